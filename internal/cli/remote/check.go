@@ -98,7 +98,9 @@ func showChecked(a *app.App, c remote.Checked) {
 	if c.Expired > 0 {
 		a.Printf("retention has deleted %s meanwhile\n", words.Of(c.Expired, "slice"))
 	}
-	showRestorable(a, c.Prefix, c.Restorable)
+	showMore(a, showSome(c.Restorable, func(e remote.Expired) {
+		a.Printf("partition %d: retention has dropped the offsets %d to %d; %s\n", e.Partition, e.Start, e.End-1, restorable(e.Grace))
+	}))
 	showDamage(a, c.Damage)
 	showNotProved(a, c.NotProved)
 }

@@ -1,7 +1,6 @@
 package remote
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -118,25 +117,13 @@ func showDamage(a *app.App, damage []remote.Damage) {
 	showMore(a, showSome(damage, func(d remote.Damage) { a.Printf("DAMAGED: %s\n", d) }))
 }
 
-// showRestorable tells in one line what retention has dropped of a prefix, and the bucket still keeps.
-func showRestorable(a *app.App, of *remote.Prefix, all []remote.Expired) {
-	if len(all) == 0 {
-		return
+// restorable says how dropped records come back, and until when.
+func restorable(g remote.Grace) string {
+	const how = "\"tidemark remote restore --expired\" brings them back"
+	if g.KeptUntil.IsZero() {
+		return how
 	}
-	var offsets int64
-	var until time.Time
-	for _, e := range all {
-		offsets += e.End - e.Start
-		if until.IsZero() || !e.KeptUntil.IsZero() && e.KeptUntil.Before(until) {
-			until = e.KeptUntil
-		}
-	}
-	deadline := ""
-	if !until.IsZero() {
-		deadline = "; with the default grace, the oldest stay until " + until.Format(time.RFC3339)
-	}
-	a.Printf("%s: retention has dropped %s that \"remote restore --expired\" brings back%s\n",
-		cmp.Or(of.Topic, of.String()), words.Of(offsets, "offset"), deadline)
+	return how + ", and with the default grace the oldest stay until " + g.KeptUntil.Format(time.RFC3339)
 }
 
 // agreed reports whether to carry out a plan that has been printed. Without --yes it asks a person at a terminal. A

@@ -19,7 +19,7 @@ func listCommand(a *app.App) *cobra.Command {
 		Short: "List the topics in a bucket, also deleted ones and those of other clusters",
 		Long: "The state \"in use\" or \"no topic\" comes from the cluster, if one answers. The prefixes of other clusters are\n" +
 			"\"unknown\". Brokers remove a prefix only if it is \"deleted\"; \"tidemark remote delete\" removes the others.\n" +
-			"Below the table it tells what retention has dropped, and until when a restore can bring that back.",
+			"Below the table it names the topics of which retention has dropped records that a restore can still bring back.",
 		Example: "  tidemark remote list 's3://logs/kafka?region=eu-west-1'",
 		Args:    cobra.ExactArgs(1),
 	}
@@ -76,7 +76,9 @@ func showHoldings(a *app.App, all []remote.Holding) {
 	}
 	a.Print(table)
 	for _, h := range all {
-		showRestorable(a, h.Prefix, h.Restorable)
+		if h.Restorable != nil {
+			a.Printf("%s: retention has dropped records; %s\n", cmp.Or(h.Topic, h.Prefix.String()), restorable(*h.Restorable))
+		}
 		if h.Damage != "" {
 			a.Note("note: %s: %s", h.Prefix, h.Damage)
 		}

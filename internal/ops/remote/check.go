@@ -124,30 +124,27 @@ func (c *checker) partition(ctx context.Context, p *partition) {
 		}
 		if err := c.slices(ctx, p); err != nil {
 			c.gaps = append(c.gaps, cluster.GapOf(what, err))
-			return
 		}
-		expired, err := c.b.expiredOf(ctx, p)
-		if err != nil {
-			c.gaps = append(c.gaps, cluster.GapOf(what, err))
-		}
-		c.Restorable = append(c.Restorable, expired...)
 	}
 }
 
 // slices stops at a request that fails, and keeps the damage that it has found until then.
 func (c *checker) slices(ctx context.Context, p *partition) error {
 	rows := p.manifest.Slices
-	if len(rows) == 0 {
+	if !p.found {
 		return nil
 	}
-	sizes, err := c.b.sizes(ctx, p.folder)
+	listed, err := c.b.contents(ctx, p.folder)
 	if err != nil {
 		return err
+	}
+	if expired, ok := listed.expired(p); ok {
+		c.Restorable = append(c.Restorable, expired)
 	}
 	faults := make([]error, len(rows))
 	sound := make([]bool, len(rows))
 	failure := each(ctx, len(rows), func(ctx context.Context, i int) error {
-		meta, err := c.b.inspect(ctx, p, rows[i], sizes)
+		meta, err := c.b.inspect(ctx, p, rows[i], listed.sizes)
 		if err == nil && c.full {
 			err = c.b.verifyBlocks(ctx, p.folder+logName(rows[i]), meta)
 		}

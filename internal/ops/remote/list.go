@@ -96,8 +96,8 @@ type Holding struct {
 	SizeBytes int64 `json:"size_bytes"`
 	// LastUpload is zero without slices.
 	LastUpload time.Time `json:"last_upload,omitzero"`
-	// Restorable has what retention has dropped, and the bucket still keeps.
-	Restorable []Expired `json:"restorable,omitempty"`
+	// Restorable is set if the bucket still keeps records that retention has dropped.
+	Restorable *Grace `json:"restorable,omitempty"`
 	// Partial is set if the sums lack a partition.
 	Partial bool `json:"partial,omitempty"`
 }
@@ -143,9 +143,7 @@ func (b *Bucket) Measure(ctx context.Context, of *Prefix) cover.Reading[Holding]
 	var gaps cover.Gaps
 	for _, p := range all {
 		if p.err == nil {
-			var expired []Expired
-			expired, p.err = b.expiredOf(ctx, p)
-			h.Restorable = append(h.Restorable, expired...)
+			p.err = h.noteGrace(ctx, b, p)
 		}
 		if p.err != nil && !h.Partial {
 			h.Partial = true

@@ -25,9 +25,7 @@ type contents struct {
 	sizes  map[string]int64 // of all objects, by name
 	// writtenMs has each slice of which there is an object.
 	writtenMs map[tier.SliceID]int64
-	marks     []tier.TimedMark
-	// Below deletedBelow, DeleteRecords has removed the records. The log start is at least droppedBelow.
-	deletedBelow, droppedBelow int64
+	dropMarks
 }
 
 func (b *Bucket) contents(ctx context.Context, folder string) (*contents, error) {
@@ -43,19 +41,9 @@ func (b *Bucket) contents(ctx context.Context, folder string) (*contents, error)
 			c.writtenMs[id] = max(c.writtenMs[id], e.Modified.UnixMilli())
 		}
 	}
-	if _, listed := c.sizes[tier.DroppedFolder]; !listed {
-		return c, nil
+	if _, listed := c.sizes[tier.DroppedFolder]; listed {
+		c.dropMarks, err = b.dropMarks(ctx, folder)
 	}
-	entries, err = b.list(ctx, folder+tier.DroppedFolder)
-	var names []string
-	for _, e := range entries {
-		if mark, ok := tier.ParseDropMark(e.Name); ok {
-			c.marks = append(c.marks, tier.TimedMark{DropMark: mark, WrittenMs: max(0, e.Modified.UnixMilli())})
-			names = append(names, e.Name)
-		}
-	}
-	c.deletedBelow = tier.DeletedBelow(names)
-	c.droppedBelow = tier.DroppedBelow(names)
 	return c, err
 }
 
