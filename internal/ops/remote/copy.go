@@ -57,7 +57,7 @@ func (r *Restore) copyPartition(ctx context.Context, p *partition, m *meter) err
 		}
 		return nil
 	}
-	if err := r.closeGaps(ctx, to); err != nil {
+	if err := r.closeGaps(ctx, to, p.namedEnd); err != nil {
 		return err
 	}
 	last := to.last[to.rows[len(to.rows)-1].SliceID]

@@ -170,14 +170,19 @@ func TestARestoreTakesAllThatIsWholeAndNamesTheRest(t *testing.T) {
 }
 
 func TestAGapGetsTheMarkersThatItHad(t *testing.T) {
-	f := newFixture(t)
-	f.addTransactions()
-	_, _, want := f.committed(f.source)
-	f.remove(f.logKey(4), f.metaKey(4))
-	r, err := f.copyWith(f.Bucket, nil)
-	f.must(err)
-	if _, _, got := f.committed(r.Target()); !slices.Equal(got, want) {
-		t.Errorf("the copy has the markers %v, and its source had %v", got, want)
+	for _, slice := range []int{4, 7} { // one in the middle, and the last
+		f := newFixture(t)
+		f.addTransactions()
+		f.add(nil, f.batch(3, 1))
+		f.add(nil, f.marker(3, true))
+		f.commit()
+		_, _, want := f.committed(f.source)
+		f.remove(f.logKey(slice), f.metaKey(slice))
+		r, err := f.copyWith(f.Bucket, nil)
+		f.must(err)
+		if _, _, got := f.committed(r.Target()); !slices.Equal(got, want) {
+			t.Errorf("without slice %d, the copy has the markers %v, and its source had %v", slice, got, want)
+		}
 	}
 }
 

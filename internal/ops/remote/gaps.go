@@ -109,31 +109,38 @@ func (b *Bucket) writeSlice(ctx context.Context, folder string, s tier.Slice, da
 	return b.write(ctx, folder+metaName(s), meta.Encode())
 }
 
-// closeGaps makes the rows of a copy follow each other. Each gap gets the markers that it needs, and the slice after it
-// is copied to a name that begins where those end.
-func (r *Restore) closeGaps(ctx context.Context, c *copied) error {
+// closeGaps makes the rows of a copy follow each other. Each gap gets the markers that it needs, also one that reaches
+// from the last row to namedEnd. The slice after a gap is copied to a name that begins where the markers end.
+func (r *Restore) closeGaps(ctx context.Context, c *copied, namedEnd int64) error {
 	open := tier.OpenTransactions{}
 	var closed []tier.Slice
 	scanned := 0
 	for i, s := range c.rows {
-		if i == 0 || c.rows[i-1].End == s.Base {
-			closed = append(closed, s)
-			continue
+		base := s.Base
+		if i > 0 {
+			base = closed[len(closed)-1].End
 		}
-		if err := r.b.followTransactions(ctx, c.folder, c.rows[scanned:i], open); err != nil {
-			return err
-		}
-		scanned = i
-		markers, err := r.writeMarkers(ctx, c, open, c.rows[i-1], s.Base)
-		if err != nil {
-			return err
-		}
-		closed = append(closed, markers...)
-		longer, err := r.lowerBase(ctx, c, s, closed[len(closed)-1].End)
+		longer, err := r.lowerBase(ctx, c, s, base)
 		if err != nil {
 			return err
 		}
 		closed = append(closed, longer)
+		gapEnd := namedEnd
+		if i+1 < len(c.rows) {
+			gapEnd = c.rows[i+1].Base
+		}
+		if gapEnd <= s.End {
+			continue
+		}
+		if err := r.b.followTransactions(ctx, c.folder, c.rows[scanned:i+1], open); err != nil {
+			return err
+		}
+		scanned = i + 1
+		markers, err := r.writeMarkers(ctx, c, open, s, gapEnd)
+		if err != nil {
+			return err
+		}
+		closed = append(closed, markers...)
 	}
 	c.rows = closed
 	return nil
