@@ -24,7 +24,7 @@ func TestRemoteCommandsPassAHealthyBucketAndDeleteNothingOnAPartialView(t *testi
 	var args []string
 	for _, setting := range append([]string{
 		"advertised.listeners=PLAINTEXT://" + s.bootstrap, "remote.log.storage.url=" + url, "remote.log.upload.interval.ms=200",
-		"remote.log.manager.task.interval.ms=50", "remote.log.delete.delay.ms=2000",
+		"remote.log.manager.task.interval.ms=50", "remote.log.delete.delay.ms=2000", "remote.log.retention.grace.ms=0",
 	}, settings...) {
 		args = append(args, "--set", setting)
 	}
@@ -33,9 +33,9 @@ func TestRemoteCommandsPassAHealthyBucketAndDeleteNothingOnAPartialView(t *testi
 	s.tm("topic create busy --partitions 1 --config remote.storage.enable=true --config retention.bytes=4000").wants(0)
 	s.feed("busy")
 	s.until(`^busy +in use +1 +[1-9]`, "remote list %s", url)
-	found, err := filepath.Glob(filepath.Join(bucket, "*", "*"))
+	found, err := filepath.Glob(filepath.Join(bucket, "*", "*", "0"))
 	s.must(err)
-	inUse, err := filepath.Rel(bucket, found[0])
+	inUse, err := filepath.Rel(bucket, filepath.Dir(found[0]))
 	s.must(err)
 	unused := filepath.Dir(inUse) + "/q1Sh9_ISia2zwGINzRvyQw"
 	s.must(os.Mkdir(filepath.Join(bucket, unused), 0o700))

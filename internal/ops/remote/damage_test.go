@@ -326,6 +326,9 @@ func TestARepairWritesOnlyWhatTheSlicesProve(t *testing.T) {
 			if len(r.Manifests)+len(r.Metas) != c.writes || gapsOf(r.Damage) != c.stays || (outcome == cover.Pass) != (c.stays == "") {
 				t.Fatalf("%s: %+v", outcome, r)
 			}
+			if warnings := r.Describe("clicks", nil).Warnings; (len(warnings) > 0) != (c.stays != "" || c.writes == 0) {
+				t.Errorf("the plan has the warnings %q", warnings)
+			}
 			if c.stays != "" {
 				return
 			}

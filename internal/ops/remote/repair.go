@@ -26,6 +26,8 @@ type Repair struct {
 	b         *Bucket
 	metas     [][]byte // the content for each of Metas
 	manifests []*partition
+	// unexplained has the partitions whose leaders report damage that the plan has not found.
+	unexplained []string
 }
 
 // JudgeRepair fails if damage stays.
@@ -92,12 +94,17 @@ func (b *Bucket) PlanRepair(ctx context.Context, l Leaders) (cover.Reading[*Repa
 	gaps := slices.Clone(l.Gaps)
 	for _, number := range slices.Sorted(maps.Keys(l.Reports)) {
 		p := &partition{number: number, folder: tier.PartitionFolder(of.folder(), number), manifest: &tier.Manifest{}}
+		before := r.findings()
 		if err := r.planPartition(ctx, p, l.Reports[number]); err != nil {
 			gaps = append(gaps, cluster.GapOf(fmt.Sprintf("partition %d", number), err))
+		} else if l.Reports[number].Cause == tiering.Damaged && r.findings() == before {
+			r.unexplained = append(r.unexplained, fmt.Sprint(number))
 		}
 	}
 	return cover.Of(r, gaps...), ctx.Err()
 }
+
+func (r *Repair) findings() int { return len(r.Manifests) + len(r.Metas) + len(r.Damage) }
 
 // neededEnd returns the offset up to which a leader relies on the bucket, or 0.
 func neededEnd(leader tiering.Report) int64 {
@@ -212,6 +219,10 @@ func (r *Repair) Describe(topic string, gaps cover.Gaps) *admin.Plan {
 	}
 	if len(r.Damage) > 0 {
 		plan.Warnings = []string{fmt.Sprintf("Damage stays in %s. The first: %s.", words.Of(len(r.Damage), "place"), r.Damage[0])}
+	}
+	if len(r.unexplained) > 0 {
+		plan.Warnings = append(plan.Warnings, "The leaders of these partitions still report damage, although their manifests and metas are whole: "+
+			some(r.unexplained)+". Their logs tell why. They may have another bucket, or miss its marker.")
 	}
 	if len(r.Manifests)+len(r.Metas) == 0 {
 		plan.Needless = "No manifest or meta was found that has to be rebuilt and can be."
