@@ -133,7 +133,7 @@ func TestAWrongRetentionIsTakenBackWithinTheGrace(t *testing.T) {
 	s.awaitUpload(acked)
 	s.deleteRecords("clicks", 7)
 	s.awaitDeletedMark(filepath.Join(bucket, s.prefixOf("clicks"), "0"), 7)
-	s.tm(0, "config set --topic clicks retention.ms=1 --yes")
+	s.tm(0, "config set --topic clicks retention.ms=1")
 	s.awaitStart("clicks", s.Admin().ListStartOffsets, 60)
 	testkit.Await(t, "the marks in the bucket", func(context.Context) error {
 		if out, _ := s.tm(0, "remote check URL clicks"); !strings.Contains(out, "retention has dropped the offsets 7 to 59") {
