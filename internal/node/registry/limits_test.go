@@ -9,7 +9,7 @@ import (
 func TestADecisionEndsWhenItsRequestMayNotGoOn(t *testing.T) {
 	p := newTopic(t)
 	p.must(p.SetConfig("s", ConfigUpdate{Level: "FULL_TRANSITIVE"}))
-	text := func(n int) string { return fmt.Sprintf(`{"type":"int","doc":"%d"}`, n) }
+	text := func(n int) string { return fmt.Sprintf(`{"type":"int","title":"%d"}`, n) }
 	for n := range 3 {
 		p.register("s", text(n))
 	}

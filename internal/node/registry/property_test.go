@@ -74,8 +74,10 @@ func (m *model) check(t *rapid.T) {
 		t.Fatalf("a replay gives\n%s\nand the state is\n%s", got, want)
 	}
 	for v := range m.All() {
-		if _, err := m.Parse(v.context, v.Schema); err != nil {
-			t.Fatalf("%+v has lost a reference: %v", v, err)
+		for _, r := range qualified(v.context, v.References) {
+			if m.version(r.Subject, r.Version) == nil {
+				t.Fatalf("%+v has lost its reference %+v", v, r)
+			}
 		}
 	}
 }
