@@ -186,6 +186,7 @@ bench-micro: ## the hot path in micro-benchmarks, compared with bench/results/mi
 docs: ## write the generated documentation and the fields of the settings again
 	$(PLAIN) $(GO) test $(TEST_FLAGS) ./internal/node/config -run '^TestDocs$$' -update
 	$(PLAIN) $(GO) test $(TEST_FLAGS) $(addprefix ./internal/,node/handlers node/telemetry cli/reference extension/formats protocol/recordschema) -run 'Docs$$|PageHasTheTable' -update
+	$(PLAIN) $(GO) test $(TEST_FLAGS) ./internal/protocol/schemas -run '^TestBuiltInNames' -update
 
 .PHONY: screenshots
 screenshots: build ## make the pictures of the console in docs/img again, two minutes

@@ -3,9 +3,7 @@ package schemas
 import (
 	_ "embed"
 	"maps"
-	"slices"
 	"strings"
-	"sync"
 
 	"github.com/bufbuild/protocompile/linker"
 	"github.com/bufbuild/protocompile/walk"
@@ -18,37 +16,16 @@ import (
 //go:embed imports.txt
 var imports string
 
-// wellKnownFiles are the files of Protobuf itself that define the types of fields and the targets of options.
-var wellKnownFiles = []string{
-	"any", "api", "descriptor", "duration", "empty", "field_mask", "source_context", "struct", "timestamp", "type", "wrappers",
-}
+// builtInNames has a line "NAME FILE" for each message, enum and extension of a built-in file. "make docs" writes it.
+//
+//go:embed builtin_names.txt
+var builtInNames string
 
-// builtIn has the name of the built-in file that defines a message, an enum or an extension, by its full name.
-var builtIn struct {
-	once  sync.Once
-	files map[string]string
-}
-
+// builtInFileOf returns the built-in file that defines a full name, or "".
 func builtInFileOf(name string) string {
-	builtIn.once.Do(func() {
-		var files []string
-		for _, file := range wellKnownFiles {
-			files = append(files, "google/protobuf/"+file+".proto")
-		}
-		for line := range strings.Lines(imports) {
-			if file, isName := strings.CutPrefix(line, "-- "); isName {
-				files = append(files, strings.TrimSuffix(file, " --\n"))
-			}
-		}
-		builtIn.files = map[string]string{}
-		compiled, _ := newProtobufCompiler(nil).importAll(files) // a test shows that they all compile
-		for _, file := range slices.Backward(compiled) {
-			for name := range namesIn(file) {
-				builtIn.files[name] = file.Path()
-			}
-		}
-	})
-	return builtIn.files[strings.TrimPrefix(name, ".")]
+	_, rest, _ := strings.Cut(builtInNames, "\n"+strings.TrimPrefix(name, ".")+" ")
+	file, _, _ := strings.Cut(rest, "\n")
+	return file
 }
 
 // namesIn returns the full names of the messages, enums and extensions of a file.
