@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
 )
@@ -24,7 +25,7 @@ func (c *Core) AllocateProducerIDs(req *kmsg.AllocateProducerIDsRequest) Result[
 		result.Refused = err.Message
 		return result
 	}
-	if encoded := schemaIDsIn(req); encoded != nil {
+	if encoded, found := apis.FindTag(&req.UnknownTags, SchemaIDsTag); found {
 		resp.UnknownTags.Set(SchemaIDsTag, nil)
 		records, err := c.schemaIDRecords(encoded)
 		if err != nil {

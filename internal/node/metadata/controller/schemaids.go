@@ -34,16 +34,6 @@ func SchemaIDsRequest(brokerID int32, brokerEpoch int64, highest map[string]int3
 	return req
 }
 
-// schemaIDsIn returns the value of SchemaIDsTag, or nil for a request for producer ids.
-func schemaIDsIn(req *kmsg.AllocateProducerIDsRequest) (encoded []byte) {
-	req.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == SchemaIDsTag {
-			encoded = value
-		}
-	})
-	return encoded
-}
-
 // schemaIDRecords returns the records that raise the stored ids. An id never falls, so the order of requests does not
 // matter.
 func (c *Core) schemaIDRecords(encoded []byte) ([]recordschema.MetadataRecord, *kerrors.Error) {
