@@ -104,6 +104,10 @@ part_operator() {
   step "the random operator" $GO test -count=1 -v -timeout 0 ./test/cluster -run '^TestRandomOperator$' -operator.for="${SOAK_OPERATOR:-1h}"
 }
 
+part_slips() {
+  step "the whole table of slips" $GO test -count=1 -v -timeout 0 ./test/slips -cells .
+}
+
 part_late() {
   step "the suites on nodes that are late" \
     scripts/late.sh -p 3 -timeout 30m ./test/{access,cases,cluster,conformance,console,groups,incidents,logins,manual,nodes,permissions,push,tiered,users}
@@ -146,7 +150,7 @@ if [ $# -gt 0 ]; then
   part_properties "$@"
   exit "$failed"
 fi
-all="properties logs fuzz faults cluster operator late frameworks long tools mirrors tiered clients"
+all="properties logs fuzz faults cluster operator slips late frameworks long tools mirrors tiered clients"
 read -ra parts <<<"${SOAK_PARTS:-$all}"
 for part in "${parts[@]}"; do
   if ! declare -F "part_$part" >/dev/null; then
