@@ -224,6 +224,7 @@ func (p *Partition) readForFollower(l *log.Log, in *FetchInput, fp *FetchPartiti
 			return c
 		}
 	}
+	res.LeaderCompacts = l.IsCompacted()
 	var a allowance
 	if fp.FetchOffset < l.LogEndOffset() {
 		now := p.m.opts.SteadyMs()

@@ -67,6 +67,7 @@ func (r *rig) start() *rig {
 	r.m = New(r.opts)
 	logs, err = log.OpenManager(log.ManagerOptions{
 		FS: r.fs, Dirs: r.set.Dirs, OnDurable: r.m.OnDurable, OnDirOffline: r.m.OnDirOffline,
+		DecidesRetention: r.m.DecidesRetention, MayCompact: r.m.MayCompact,
 		Config: config.Defaults().Log, Defaults: config.DefaultTopicConfig(), CheckpointMs: r.checkpointMs,
 	})
 	if err != nil {

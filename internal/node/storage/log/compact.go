@@ -19,6 +19,9 @@ var _ cleaner.Log = compacted{}
 // CleanerStats describes the work of the cleaner.
 func (m *Manager) CleanerStats() cleaner.Stats { return m.cleaner.Stats() }
 
+// IsCompacted reports whether the log's cleanup.policy has "compact".
+func (l *Log) IsCompacted() bool { return l.cfg.Load().CleanupCompact }
+
 // compactedLogs returns the logs that the cleaner looks at.
 func (m *Manager) compactedLogs() []cleaner.Log {
 	if !m.retains.Load() {
@@ -26,7 +29,7 @@ func (m *Manager) compactedLogs() []cleaner.Log {
 	}
 	var out []cleaner.Log
 	for _, l := range m.All() {
-		if l.cfg.Load().CleanupCompact {
+		if l.IsCompacted() && m.o.MayCompact(l) {
 			out = append(out, compacted{l})
 		}
 	}

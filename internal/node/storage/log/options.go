@@ -51,6 +51,12 @@ type ManagerOptions struct {
 	// records. It is called for every append.
 	Admit func(path string) error
 
+	// DecidesRetention reports whether retention may raise the start of l now. Only the partition's leader decides
+	// that, or one replica's wrong clock or setting would delete the records of all. The default is true.
+	DecidesRetention func(l *Log) bool
+	// MayCompact reports whether the cleaner may work on l, whose settings ask for that. The default is true.
+	MayCompact func(l *Log) bool
+
 	// OnDurable is called after an fsync made more of l durable. DurableEndOffset tells
 	// how much; a truncation may have lowered it again. The call comes from the commit
 	// loop's goroutine, with no lock held. It also follows Log.SaveLogStartSoon.
@@ -84,6 +90,12 @@ func (o ManagerOptions) withDefaults() ManagerOptions {
 	o.MaxJournaledLogs = cmp.Or(o.MaxJournaledLogs, filecache.DefaultMaxOpen)
 	if o.Admit == nil {
 		o.Admit = func(string) error { return nil }
+	}
+	if o.DecidesRetention == nil {
+		o.DecidesRetention = func(*Log) bool { return true }
+	}
+	if o.MayCompact == nil {
+		o.MayCompact = func(*Log) bool { return true }
 	}
 	if o.OnDurable == nil {
 		o.OnDurable = func(*Log) {}

@@ -92,11 +92,15 @@ func (l *Log) DeleteOldSegments(nowMs int64) (int, error) {
 	if err := l.usable(); err != nil {
 		return 0, err
 	}
-	if err := l.expireTiered(nowMs); err != nil {
-		return 0, err
+	rules := followerRules
+	if l.home.m.o.DecidesRetention(l) {
+		rules = leaderRules
+		if err := l.expireTiered(nowMs); err != nil {
+			return 0, err
+		}
 	}
 	n := 0
-	for _, r := range leaderRules {
+	for _, r := range rules {
 		gone, err := l.deleteWhile(r, nowMs)
 		n += gone
 		if err != nil {

@@ -7,9 +7,62 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/errfs"
 )
+
+// One follower has a clock that is eight days ahead, or a default that keeps next to nothing.
+func TestRetentionOfAFollowerRaisesNoLogStart(t *testing.T) {
+	const eightDaysMs = 8 * 24 * 3600 * 1000
+	wrong := map[string]func(*config.TopicConfig) (nowMs int64){
+		"clock":           func(*config.TopicConfig) int64 { return day0 + eightDaysMs },
+		"retention.ms":    func(c *config.TopicConfig) int64 { c.RetentionMs = 1; return day0 + 1000 },
+		"retention.bytes": func(c *config.TopicConfig) int64 { c.RetentionBytes = 0; return day0 },
+	}
+	for name, slip := range wrong {
+		for _, noted := range []int64{0, 24} {
+			t.Run(fmt.Sprint(name, " with a bucket up to ", noted), func(t *testing.T) {
+				d := tieredLog{lineage: committed, noted: noted, end: 36}.on(t, vfs.NewMem())
+				defer d.m.Close(false)
+				cfg := *d.l.Config()
+				nowMs := slip(&cfg)
+				d.l.Reconfigure(cfg)
+				leads := false
+				d.m.o.DecidesRetention = func(*Log) bool { return leads }
+				_, err := d.l.DeleteOldSegments(nowMs)
+				need(t, err)
+				if start, local := d.l.LogStartOffset(), d.l.LocalStartOffset(); start != tieredStart || local != max(noted, tieredStart) {
+					t.Fatalf("the follower starts at %d, and its segments at %d", start, local)
+				}
+				need(t, d.l.IncrementLogStartOffset(30))
+				d.l.DeleteBelowStartSoon()
+				d.l.home.tick(startDelayMs)
+				if first := d.l.Segments()[0].BaseOffset; first != 30 {
+					t.Errorf("the follower has its leader's log start 30, and its first segment begins at %d", first)
+				}
+				leads = true
+				_, err = d.l.DeleteOldSegments(nowMs)
+				need(t, err)
+				if start := d.l.LogStartOffset(); start != 36 {
+					t.Errorf("as the leader it starts at %d, want 36", start)
+				}
+			})
+		}
+	}
+}
+
+func TestCleanerLeavesALogAloneUntilItMayBeCompacted(t *testing.T) {
+	h := mustStart(t, vfs.NewMem(), fiveBatches())
+	defer h.stop(false)
+	copyWithHole(t, h.log(t))
+	for _, may := range []bool{false, true} {
+		h.m.o.MayCompact = func(*Log) bool { return may }
+		if cleaned := h.m.cleaner.CleanNext(); cleaned != may {
+			t.Errorf("the log may be compacted: %t, and is: %t", may, cleaned)
+		}
+	}
+}
 
 // fullDisk refuses new files while a log has any bytes, as XFS does.
 type fullDisk struct {
