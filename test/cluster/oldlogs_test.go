@@ -28,6 +28,8 @@ func TestOldLogs(t *testing.T) {
 		{"a move away and back revives no key", moveAwayAndBack},
 		{"an old copy of a log revives no key", restoreBeforeADeletion},
 		{"an old copy of a log is not elected", restoreWhileTheLeaderIsDown},
+		{"an old copy that leads hands over to the follower that has more", oldCopyHandsOver},
+		{"a follower keeps its records while an old copy commits others", oldCopyCommitsOtherRecords},
 	} {
 		if !t.Run(test.name, func(t *testing.T) { c.t = t; test.run(c, producer) }) {
 			break
@@ -56,6 +58,9 @@ func (c *cluster) snapshotLog(n *node, topic string) (restore func()) {
 		c.must(err)
 		for _, path := range journals {
 			c.must(os.Remove(path))
+		}
+		for _, dir := range append(slices.Clone(n.dirs), n.metadataDir) { // or the start would notice the old copy
+			c.must(os.RemoveAll(filepath.Join(dir, "node-record")))
 		}
 		for _, name := range names {
 			c.must(os.RemoveAll(filepath.Join(n.dirs[0], name)))

@@ -445,6 +445,8 @@ func (w *world) parseAlter(line string, version int16) kmsg.AlterPartitionReques
 			p.PartitionEpoch = int32(n)
 		case "fsynced":
 			apis.FlagFsynced.Set(&p.UnknownTags)
+		case "lacks-committed":
+			apis.FlagLacksCommitted.Set(&p.UnknownTags)
 		case "hand-over":
 			apis.FlagHandOver.Set(&p.UnknownTags)
 		case "recovery":

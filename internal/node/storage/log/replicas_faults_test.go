@@ -20,6 +20,8 @@ type testReplica struct {
 
 	// promised is the offset below which a crash must lose nothing.
 	promised int64
+	// committed is its high watermark, as if every change of that were saved at once.
+	committed int64
 	// cutting is set while a crash may undo a truncation, which looks like a loss.
 	cutting bool
 
@@ -140,6 +142,7 @@ func (s *replicaSet) must(r *testReplica, what string, step func() error) {
 
 // settled notes what the log promises after a step.
 func (r *testReplica) settled() {
+	r.committed = max(min(r.committed, r.l.LogEndOffset()), r.l.HighWatermark())
 	if r.cutting = r.l.pointAhead.Load(); !r.cutting && r.l.DurableEndOffset() > r.l.LogStartOffset() {
 		r.promised = r.l.DurableEndOffset()
 	}
@@ -149,7 +152,10 @@ func (r *testReplica) settled() {
 func (s *replicaSet) boot(r *testReplica, mem *vfs.Mem) {
 	r.disk = &faultyDisk{mem: mem}
 	files := 2 + s.rng.IntN(8) // so few that files have to be opened again
-	h, err := start(errfs.Wrap(mem, errfs.Hooks{Before: r.disk.before}), s.cfg, smallJournal, func(o *ManagerOptions) { o.MaxOpenFiles = files })
+	h, err := start(errfs.Wrap(mem, errfs.Hooks{Before: r.disk.before}), s.cfg, smallJournal, func(o *ManagerOptions) {
+		o.MaxOpenFiles = files
+		o.DecidesRetention = func(*Log) bool { return r == s.leader }
+	})
 	if err != nil {
 		s.fail(r, "start: %v", err)
 	}
@@ -198,7 +204,10 @@ func (s *replicaSet) restart(r *testReplica, left *vfs.Mem, inStep bool) {
 		r.inSync = false
 	}
 	r.cutting, r.reported = false, 0
-	if r == s.leader {
+	r.committed = min(r.committed, end)
+	if r.inSync && !s.strict && end < s.history.committed {
+		s.electUncleanly(r) // the last leader, after a power cut
+	} else if r == s.leader {
 		in := s.inSync()
 		s.changeLeader(in[s.rng.IntN(len(in))])
 	}

@@ -1,6 +1,7 @@
 package log
 
 import (
+	"bytes"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -23,7 +24,9 @@ var replicaSeed = flag.Uint64("replicas.seed", 0, "play only this seed of TestRe
 // cleaner, the journal and retention. Leaders change, so followers truncate. Processes are
 // killed, lose power or run short of space and descriptors at any operation, and disks are
 // replaced. No replica may lose what it has called durable, and each must serve what was
-// committed.
+// committed. Followers have wrong clocks, and no log start rises but by the leader's word. Where nothing is
+// compacted, some elections are unclean, and half of those partitions commit records before their fsync. A
+// follower then sets aside the committed records that it cuts, and it never refuses a cut.
 //
 // SOAK_CHECKS is the number of seeds.
 func TestReplicasOnRealLogs(t *testing.T) {
@@ -40,7 +43,7 @@ func TestReplicasOnRealLogs(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { newReplicaSet(t, seed, did).play(400) })
 	}
 	t.Log(did)
-	for _, what := range []string{"truncation", "restart", "cleaning", "retention", "journal", "shortage", "crash in a step", "gap"} {
+	for _, what := range []string{"truncation", "restart", "cleaning", "retention", "journal", "shortage", "crash in a step", "gap", "set aside"} {
 		if did[what] == 0 && seeds > 1 && !t.Failed() {
 			t.Errorf("no seed had a %s", what)
 		}
@@ -59,12 +62,16 @@ type replicaSet struct {
 	history  fullLog
 	events   []string
 	did      map[string]int
+
+	strict     bool  // only fsynced records count
+	cleanSince int32 // the epoch of the last unclean election
 }
 
 func newReplicaSet(t *testing.T, seed uint64, did map[string]int) *replicaSet {
 	s := &replicaSet{t: t, rng: rand.New(rand.NewPCG(seed, 0)), cfg: testConfig(), nowMs: day0, did: did}
 	s.cfg.SegmentBytes, s.cfg.DeleteRetentionMs, s.cfg.MinCleanableDirtyRatio = 300+s.rng.IntN(600), 1000, 0
 	s.cfg.CleanupCompact, s.cfg.CleanupDelete = seed%4 != 0, seed%2 == 0
+	s.strict = seed%8 != 4
 	s.cfg.RetentionMs, s.cfg.RetentionBytes = 20_000, 1000+s.rng.Int64N(3000)
 	s.cfg.FileDeleteDelayMs = 1000 * s.rng.Int64N(2)
 	for id := range s.replicas {
@@ -131,6 +138,8 @@ func (s *replicaSet) step(r *testReplica) {
 		s.try(r, "retention", func() error { return s.retain(r) })
 	case n < 86 && s.cfg.CleanupDelete:
 		s.try(s.leader, "delete records", s.deleteRecords)
+	case n < 90 && !r.inSync && !s.cfg.CleanupCompact && !r.cutting && r.l.LogEndOffset() > r.l.LogStartOffset():
+		s.electUncleanly(r)
 	case n < 90:
 		s.changeLeader(r)
 	case n < 92:
@@ -163,6 +172,7 @@ func (s *replicaSet) dropOut(r *testReplica) {
 		s.note("%d gets a new disk", r.id)
 		_ = r.stop(false)
 		r.promised = 0
+		r.committed = 0
 		s.boot(r, vfs.NewMem())
 	}
 }
@@ -173,6 +183,21 @@ func (s *replicaSet) changeLeader(r *testReplica) {
 		s.epoch++
 		s.elect(r)
 	}
+}
+
+// electUncleanly lets r lead whatever it lacks.
+func (s *replicaSet) electUncleanly(r *testReplica) {
+	s.note("an unclean election")
+	s.epoch++
+	s.cleanSince = s.epoch
+	for _, other := range s.replicas {
+		other.inSync = other == r
+	}
+	r.away = 0
+	r.disk.heal()
+	s.must(r, "flush", r.l.Flush)
+	s.history.committed = r.l.SetHighWatermark(r.l.LogEndOffset())
+	s.elect(r)
 }
 
 func (s *replicaSet) elect(r *testReplica) {
@@ -233,9 +258,9 @@ func (s *replicaSet) fetch(r *testReplica) error {
 		return nil
 	}
 	leader, l := s.leader.l, r.l
-	core := partition.New(partition.Config{NodeID: 1}, 0)
+	core := partition.New(partition.Config{NodeID: 1}, r.committed)
 	ends := partition.LogEnds{Start: l.LogStartOffset(), End: l.LogEndOffset(), Durable: l.DurableEndOffset()}
-	core.BecomeFollower(partition.State{Leader: 2, LeaderEpoch: s.epoch}, ends)
+	core.BecomeFollower(partition.State{Leader: 2, LeaderEpoch: s.epoch, CleanSince: s.cleanSince, CleanIsComplete: true}, ends)
 	if r.compared {
 		core.FollowerAppended(ends, 0)
 	}
@@ -247,13 +272,16 @@ func (s *replicaSet) fetch(r *testReplica) error {
 	}
 	r.mayMissDeletions = r.mayMissDeletions && !r.inSync && ends.End > ends.Start
 	answer.Compacted = r.mayMissDeletions && answer.Code == kerrors.None && answer.Diverging == nil && s.leaderLacksRecords(at.Offset)
+	if answer.Diverging != nil {
+		answer.OnlyGap = !s.hasRecords(r, answer.Diverging.EndOffset, r.committed)
+	}
 	next := core.Fetched(at, answer, l)
 	s.note("  at %d after epoch %d: %s %d", at.Offset, at.LastEpoch, next.Action, next.Offset)
 	switch next.Action {
 	case partition.Truncate:
 		s.did["truncation"]++
 		r.cutting, r.compared, r.promised = true, false, min(r.promised, next.Offset, s.history.committed)
-		err := l.TruncateTo(next.Offset)
+		err := s.truncate(r, next, answer)
 		if next.Offset == answer.LogStart { // DeleteRecords may have put that within a batch, which goes whole
 			r.promised = min(r.promised, l.LogEndOffset())
 		}
@@ -271,11 +299,43 @@ func (s *replicaSet) fetch(r *testReplica) error {
 	return fmt.Errorf("%s at offset %d", next.Action, at.Offset)
 }
 
+func (s *replicaSet) hasRecords(r *testReplica, from, upper int64) (found bool) {
+	r.disk.calm(func() {
+		var err error
+		if found, err = r.l.HasRecords(from, upper); err != nil {
+			s.fail(r, "look for records from %d: %v", from, err)
+		}
+	})
+	return found
+}
+
+// truncate checks that the first committed batch which a follower cuts lies aside afterwards, unless its disk was full.
+func (s *replicaSet) truncate(r *testReplica, step partition.Step, answer partition.FetchAnswer) error {
+	var batch record.Batch
+	if from := max(step.Offset, r.l.LogStartOffset(), answer.LogStart); from < r.committed && !answer.OnlyGap {
+		data, _ := s.read(r, ReadInput{StartOffset: from, UpperBound: r.committed})
+		batch, _ = record.Parse(data)
+	}
+	var err error
+	if step.SetAside {
+		err = r.l.SetAsideAndTruncateTo(step.Offset)
+	} else {
+		err = r.l.TruncateTo(step.Offset)
+	}
+	if batch != nil && err == nil && !r.disk.refused {
+		s.did["set aside"]++
+		if !bytes.Contains(bytesAside(s.t, r.disk.mem, "/data"), batch) {
+			s.fail(r, "the committed batch at %d is gone", batch.BaseOffset())
+		}
+	}
+	return err
+}
+
 // copy is a fetch whose position the leader accepts.
 func (s *replicaSet) copy(r *testReplica, at partition.FetchPosition) error {
 	leader, l := s.leader.l, r.l
-	r.reported, r.compared = at.Durable, true
-	r.inSync = r.inSync || at.Durable >= max(s.history.committed, s.epochStart())
+	r.reported, r.compared = s.position(r), true
+	r.inSync = r.inSync || r.reported >= max(s.history.committed, s.epochStart())
 	s.commit()
 	data, _ := s.read(s.leader, ReadInput{StartOffset: at.Offset, UpperBound: leader.LogEndOffset()})
 	if len(data) > 0 {
@@ -288,8 +348,16 @@ func (s *replicaSet) copy(r *testReplica, at partition.FetchPosition) error {
 			return err
 		}
 	}
-	hw := l.SetHighWatermark(max(l.HighWatermark(), min(leader.HighWatermark(), l.DurableEndOffset())))
+	hw := l.SetHighWatermark(max(l.HighWatermark(), min(leader.HighWatermark(), s.position(r))))
 	return l.IncrementLogStartOffset(min(leader.LogStartOffset(), hw))
+}
+
+// position returns the offset below which the records of r count for a commit.
+func (s *replicaSet) position(r *testReplica) int64 {
+	if s.strict {
+		return r.l.DurableEndOffset()
+	}
+	return r.l.LogEndOffset()
 }
 
 func (s *replicaSet) epochStart() int64 {
@@ -297,9 +365,9 @@ func (s *replicaSet) epochStart() int64 {
 	return end
 }
 
-// commit raises the high watermark to what all replicas in sync have made durable.
+// commit raises the high watermark to what all replicas in sync have.
 func (s *replicaSet) commit() {
-	s.leader.reported = s.leader.l.DurableEndOffset()
+	s.leader.reported = s.position(s.leader)
 	hw := s.leader.reported
 	for _, r := range s.inSync() {
 		hw = min(hw, r.reported)
@@ -336,6 +404,14 @@ func (s *replicaSet) clean(r *testReplica) error {
 }
 
 func (s *replicaSet) retain(r *testReplica) error {
+	if r != s.leader {
+		before := r.l.LogStartOffset()
+		_, err := r.l.DeleteOldSegments(s.nowMs + s.rng.Int64N(1<<30))
+		if start := r.l.LogStartOffset(); start != before {
+			s.fail(r, "its own retention has moved the log start from %d to %d", before, start)
+		}
+		return err
+	}
 	n, err := r.l.DeleteOldSegments(s.nowMs)
 	s.did["retention"] += n
 	s.history.deleted = max(s.history.deleted, r.l.LogStartOffset())
@@ -343,7 +419,7 @@ func (s *replicaSet) retain(r *testReplica) error {
 }
 
 func (s *replicaSet) deleteRecords() error {
-	offset := s.rng.Int64N(s.leader.l.HighWatermark() + 1)
+	offset := min(s.rng.Int64N(s.leader.l.HighWatermark()*5/4+1), s.leader.l.HighWatermark()) // often all of them
 	s.history.deleted, s.history.askedFor = max(s.history.deleted, offset), max(s.history.askedFor, offset)
 	return s.leader.l.IncrementLogStartOffset(offset)
 }
