@@ -39,7 +39,7 @@ var table = []Format{
 	// Files of a data directory.
 	{Name: "Journal", Where: "files `journal.0` and `journal.1`", Constant: "log.journalFiles"},
 	{Name: "TieredPart", Where: "file `tiered`, only in the logs of topics with `remote.log.id`", Constant: "log.tieredFile"},
-	{Name: "NodeRecord", Where: "file `node-record`", Constant: "noderecord.File"},
+	{Name: "NodeRecord", Where: "file `node-record`", Constant: "logdir.RecordFile"},
 	{Name: "CheckpointStamp", Where: "a row `@ID.GENERATION 0 0` in three offset checkpoints"},
 	{Name: "SegmentSummary", Where: "file `09223372036854775807.summary.deleted` of a partition", Constant: "segments.summaryFile"},
 	{Name: "LostRecords", Where: "file `lost-records`", Constant: "log.lostFile"},

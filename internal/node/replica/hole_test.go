@@ -1,12 +1,12 @@
 package replica
 
 import (
-	"errors"
 	"slices"
 	"testing"
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
+	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 )
 
@@ -46,8 +46,10 @@ func TestFetchAtAHoleAtTheLogEnd(t *testing.T) {
 			r.stop(false)
 			cutFile(t, mem, "/data/t-0/00000000000000000000.log", int64(len(one)))
 			cutFile(t, mem, "/data/t-0/00000000000000000002.log", 0)
-			if err := errors.Join(mem.Remove("/data/"+checkpoint.RecoveryPointFile), mem.RemoveAll("/data/journal.0"), mem.RemoveAll("/data/journal.1")); err != nil {
-				t.Fatal(err)
+			for _, name := range []string{checkpoint.RecoveryPointFile, logdir.RecordFile, "journal.0", "journal.1"} {
+				if err := mem.RemoveAll("/data/" + name); err != nil {
+					t.Fatal(err)
+				}
 			}
 			r.start()
 			defer r.stop(false)

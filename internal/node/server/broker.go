@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	rand2 "math/rand/v2"
@@ -54,6 +55,8 @@ type brokerRole struct {
 
 	inForce config.ServerConfig // with changes at run time; used only by followSettings
 	clean   []*logdir.Dir       // the directories whose logs were all closed without an error
+	// logsUntouched is set if the start has ended before it opened the log of a partition.
+	logsUntouched bool
 }
 
 // openLogs opens the partitions' logs and recovers them after a crash.
@@ -77,12 +80,14 @@ func (b *brokerRole) openLogs(context.Context) error {
 		FS: b.fs, Dirs: b.dataDirs(), Config: b.cfg.Log, Cleaner: b.cfg.Cleaner, Defaults: b.cfg.TopicDefaults, Flusher: flusher.Options{Observer: b.metrics.Storage()},
 		OnDurable: b.replicas.OnDurable, OnDirOffline: b.replicas.OnDirOffline, Logger: b.log,
 		ProducerExpirationCheckMs: b.cfg.ProducerExpirationCheckMs, Admit: b.fs.Admit,
+		Alone: b.cfg.Alone, OnlyCopy: b.hasOnlyCopy,
 
 		MaxOpenFiles: descriptors / 4, MaxJournaledLogs: max(1, descriptors/16/max(1, len(b.dataDirs()))),
 
 		DecidesRetention: b.replicas.DecidesRetention, MayCompact: b.replicas.MayCompact,
 	})
 	if err != nil {
+		b.logsUntouched = errors.Is(err, log.ErrContradictsRecord)
 		return err
 	}
 	b.onStop(stopLogs, func() (err error) {
@@ -154,7 +159,8 @@ func (b *brokerRole) openLifecycle() {
 		Channel: b.heartbeats, ClusterID: b.dirs.ClusterID, NodeID: b.cfg.NodeID, IncarnationID: b.incarnation,
 		Endpoints: b.brokerEndpoints(), Rack: b.cfg.Rack, LogDirs: dirs, Features: b.supportedFeatures(),
 		PreviousBrokerEpoch: b.dirs.PreviousBrokerEpoch(b.dataDirs()), Config: b.cfg.Lifecycle, Static: b.cfg.Static,
-		Alone:          func() bool { return b.cfg.Alone && b.loader.Image().Cluster.Len() < 2 },
+		Alone:         func() bool { return b.cfg.Alone && b.loader.Image().Cluster.Len() < 2 },
+		RecordedEpoch: b.dirs.RecordedBrokerEpoch, OnRegistered: b.recordRegistration,
 		LostRecords:    b.lostRecords,
 		MetadataOffset: func() int64 { return b.loader.Image().Offset }, AwaitMetadata: b.loader.AwaitOffset, Logger: b.log,
 		Registration: b.registeredIncarnation, MetadataCurrent: b.loader.Current,
@@ -199,6 +205,7 @@ func (b *brokerRole) register(ctx context.Context) error {
 		return err
 	}
 	b.logs.ForgetLostRecords()
+	b.logs.RecordStart()
 	registered := func(br *image.Broker) bool { return br.IncarnationID == b.incarnation }
 	if err := b.awaitOrDie(ctx, "reading the registration", b.seeingItself(ctx, registered)); err != nil {
 		return err
@@ -216,6 +223,7 @@ func (b *brokerRole) register(ctx context.Context) error {
 		}
 	}
 	b.replicas.SetStraysAside()
+	b.logs.ForgetMissingLogs()
 	b.replicas.ResumeMoves()
 	b.logs.StartRetention()
 	b.startFreeingSpace()

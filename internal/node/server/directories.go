@@ -31,6 +31,7 @@ func (s *Server) openDirectories(context.Context) error {
 	}
 	set, err := logdir.OpenAll(logdir.Options{
 		FS: s.fs, Paths: s.directories(), NodeID: s.cfg.NodeID, ClusterID: clusterID, Format: s.cfg.Alone, Random: rand.Reader, Now: time.Now(),
+		Registers: s.cfg.IsBroker,
 		OnOffline: s.dataDirFailed,
 		OnReport:  func(path string, what error) { s.log.Warn("repaired", "path", path, "what", what) },
 	})
@@ -71,11 +72,12 @@ func (s *base) checkContents(found contents) error {
 // logs were all closed without an error.
 func (s *Server) closeDirectories() error {
 	var errs []error
+	untouched := s.node == nil || s.broker != nil && s.broker.logsUntouched
 	for _, d := range s.dirs.Dirs {
 		switch {
 		case s.broker != nil && slices.Contains(s.broker.clean, d):
 			errs = append(errs, d.CloseClean(s.broker.lifecycle.Epoch()))
-		case s.node == nil && d.CleanStart: // the start has ended before it opened a log
+		case untouched && d.CleanStart: // the start has ended before it opened a log
 			errs = append(errs, d.CloseClean(d.BrokerEpoch))
 		default:
 			errs = append(errs, d.Close())

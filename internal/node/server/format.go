@@ -84,6 +84,11 @@ func (s *base) lockDirectories(o logdir.Options, do func() error) (err error) {
 	if len(s.dirs.Failed) > 0 {
 		return errors.Join(slices.Collect(maps.Values(s.dirs.Failed))...)
 	}
+	if o.Format {
+		if err := s.forgetLostMetadata(); err != nil {
+			return err
+		}
+	}
 	return do()
 }
 
@@ -133,14 +138,7 @@ func (s *base) distrustNewDisk() error {
 }
 
 func (s *base) formatMetadataLog(voters []quorum.Voter, f config.Format) error {
-	var level int16
-	if s.cfg.Mirrors.SourcesDir != "" {
-		level = formats.LevelOf(formats.Mirrors)
-	}
-	if s.cfg.Remote.URL != "" {
-		level = max(level, formats.LevelOf(formats.Tiering))
-	}
-	o := s.formatOptions(f, level)
+	o := s.formatOptions(f, s.firstOwnLevel())
 	o.Voters, o.Joins = voters, f.Observes(s.cfg)
 	o.WantsVote = o.Joins && s.cfg.Quorum.AutoJoin
 	return quorum.Format(s.fs, s.metadataDir().Path, o)

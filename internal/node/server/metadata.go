@@ -26,6 +26,7 @@ func (s *base) openQuorum(context.Context) (err error) {
 	if s.incarnation, err = types.NewUUID(rand.Reader); err != nil {
 		return err
 	}
+	s.incarnation = s.dirs.Incarnation(s.incarnation)
 	dir := s.metadataDir()
 	if err := vfs.ProtectMetadata(s.fs, dir.Path); err != nil {
 		s.log.Warn("other users of this machine may be able to read the keys in the metadata log", "err", err)
@@ -67,6 +68,7 @@ func (s *base) quorumOptions() quorum.Options {
 		BootstrapServers: s.cfg.BootstrapServers, Config: s.cfg.Quorum, Logger: s.log,
 	}
 	o.StoppedCleanly = dir.CleanStart
+	o.RecordedEnd = s.dirs.MetadataEnd()
 	_, o.HasPartitions = s.readContents().withPartitions()
 	if !s.cfg.Alone {
 		for _, v := range s.cfg.Voters {

@@ -183,7 +183,8 @@ type step struct {
 //     or a port in use ends the start before a data directory is created. Connections
 //     wait in the kernel until step 6 or 8. Only the admin listener serves at once, since
 //     recovery may take long, and whoever probes the process must see that it lives.
-//  2. The data directories are locked. A single node formats them at its first start.
+//  2. The data directories are locked, and compared with the node's record. A single node formats
+//     them at its first start.
 //  3. The metadata log is opened. A single node first formats it with the
 //     controller's address, which is known since the listeners are bound.
 //  4. The partitions' logs are opened and, after a crash, recovered. This must be done
@@ -230,6 +231,7 @@ func (s *Server) steps() []step {
 		{"open the logs", b.openLogs, b != nil},
 		{"prepare the coordinators", b.openCoordinators, b != nil},
 		{"follow the metadata", s.followMetadata, true},
+		{"keep the node's record", s.keepRecord, true},
 		{"serve the controller listener", c.serve, c != nil},
 		{"register with the controller", b.register, b != nil},
 		{"serve clients", b.serveClients, b != nil},

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/node/storage/noderecord"
 	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
@@ -17,6 +18,10 @@ const (
 	// maxDamageBytes has room for 1,000 topics with the longest names. A larger field is ignored.
 	maxDamageBytes = 512 << 10
 )
+
+// RecordedEpochTag is a tagged field of a BrokerRegistration request. It is the broker epoch in the node's record.
+// PreviousBrokerEpoch is only known at the first start after a clean stop; this one outlasts crashes and failed starts.
+const RecordedEpochTag apis.Number = 10_003
 
 // Damage is what a registering broker says if some of its logs miss fsynced records, and all others are intact.
 // The rest of such a request says that the broker has crashed and is intact nowhere, for controllers that do not
@@ -83,10 +88,19 @@ func lastStopOf(req *kmsg.BrokerRegistrationRequest, last *image.Broker) (stop l
 	// That incarnation counts even if it was never unfenced: a leader with late metadata still has the broker in its
 	// ISR, and commits records on the strength of its fetches.
 	stop.oldCopy = last != nil && previous >= 0 && previous < last.Epoch
+	stop.oldCopy = stop.oldCopy || last != nil && recordIsOlder(req, last)
 	if intact && !stop.oldCopy {
 		stop.intactDirs = req.LogDirs
 	}
 	return stop
+}
+
+// recordIsOlder reports whether the broker's record shows that its disks have missed its last registration.
+func recordIsOlder(req *kmsg.BrokerRegistrationRequest, last *image.Broker) bool {
+	return noderecord.IsOldCopy(
+		noderecord.Registration{Incarnation: req.IncarnationID, BrokerEpoch: RecordedEpochTag.Or(&req.UnknownTags, noderecord.NoBrokerEpoch)},
+		noderecord.Registration{Incarnation: last.IncarnationID, BrokerEpoch: last.Epoch},
+	)
 }
 
 // mayBeOvertaken reports whether a registration may be that of a dead process, and arrives just after its

@@ -51,6 +51,10 @@ type BrokerOptions struct {
 	// PreviousBrokerEpoch is the broker epoch stored at a clean stop (logdir's
 	// clean-shutdown file), and -1 after any other stop.
 	PreviousBrokerEpoch int64
+	// RecordedEpoch is the broker epoch in the node's record, however that process has ended. It may be nil.
+	RecordedEpoch func() int64
+	// OnRegistered is called with the answer to each registration, before the broker acts in that epoch. It may be nil.
+	OnRegistered func(epoch int64)
 	// LostRecords reports whether the recovery of the logs found fsynced records missing, and in which
 	// partitions: nil means any. There the last stop does not count as clean. It is called after Start, and may be nil.
 	LostRecords func() (lost bool, in []types.TopicPartition)
@@ -383,6 +387,9 @@ func (b *Broker) register() bool {
 	}
 	if b.refusal = code; code != kerrors.None {
 		return false
+	}
+	if b.opts.OnRegistered != nil {
+		b.opts.OnRegistered(r.BrokerEpoch)
 	}
 	first := b.epoch.Swap(r.BrokerEpoch) < 0
 	b.log.Info("registered", "brokerEpoch", r.BrokerEpoch)

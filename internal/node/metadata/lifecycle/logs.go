@@ -10,6 +10,9 @@ import (
 // describeLogs says in a registration whether the logs still have all that was fsynced. A controller that cannot
 // read the list of damaged partitions sees a broker that has crashed and may have lost anything.
 func (b *Broker) describeLogs(req *kmsg.BrokerRegistrationRequest) {
+	if b.opts.RecordedEpoch != nil {
+		controller.RecordedEpochTag.Set(&req.UnknownTags, b.opts.RecordedEpoch())
+	}
 	if b.opts.LostRecords != nil {
 		if lost, in := b.opts.LostRecords(); lost {
 			controller.NewDamage(req.PreviousBrokerEpoch, in).Set(&req.UnknownTags)

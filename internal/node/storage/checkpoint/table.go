@@ -102,6 +102,9 @@ func (t *Table) Partitions() []types.TopicPartition {
 	return all
 }
 
+// Saved reports whether the file has this content.
+func (t *Table) Saved() bool { return t.saved }
+
 func (t *Table) changed(p *page) { p.text, t.saved = p.text[:0], false }
 
 // Save replaces the file atomically, unless it has this content already; see WriteFile. After an

@@ -2,6 +2,7 @@ package journal
 
 import (
 	"crypto/rand"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -27,7 +28,7 @@ const (
 	maxFileBytes = 512 << 20
 )
 
-// File is one journal file. The first Append creates it. Make one call at a time.
+// File is one journal file. Create or the first Append creates it. Make one call at a time.
 type File struct {
 	fs       vfs.FS
 	path     string
@@ -53,6 +54,17 @@ func NewFile(fs vfs.FS, path string, maxBytes int64) *File {
 
 // FillsUp reports whether it is time to empty the file.
 func (f *File) FillsUp() bool { return f.end > f.maxBytes/4*3 }
+
+// Create makes the file, without a round, unless it exists.
+func (f *File) Create() error { return f.prepare() }
+
+// Stamp returns the stamp that the file has durably, or 0.
+func (f *File) Stamp() uint64 {
+	if f.end == 0 {
+		return 0
+	}
+	return binary.BigEndian.Uint64(f.stamp[:])
+}
 
 // Append makes r durable. r must not be empty.
 func (f *File) Append(r *Round) error {
@@ -162,6 +174,22 @@ func (f *File) Close() {
 	if f.f != nil {
 		_ = f.f.Close() // all that counts is fsynced
 	}
+}
+
+// ReadStamp returns the stamp of the file at path. That is 0 if the file is too short for one, or begins with zeros.
+func ReadStamp(fs vfs.FS, path string) (uint64, error) {
+	f, err := fs.Open(path)
+	if err != nil {
+		return 0, err
+	}
+	defer f.Close()
+	var first [frameHeader + len(signature)]byte
+	if n, err := f.ReadAt(first[:], 0); n < len(first) && errors.Is(err, io.EOF) {
+		return 0, nil
+	} else if n < len(first) {
+		return 0, err
+	}
+	return binary.BigEndian.Uint64(first[:]), nil
 }
 
 // Read returns the entries of the file at path, oldest first. With ErrDamaged it returns

@@ -65,7 +65,7 @@ func TestCheckpointWritesEpochFilesTogether(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for tp, point := range points {
+	for tp, point := range withoutStamp(points) {
 		if point != 1 {
 			t.Errorf("the recovery point of %s is %d, want 1", tp, point)
 		}

@@ -1,7 +1,6 @@
 package log
 
 import (
-	"errors"
 	"log/slog"
 	"maps"
 	"path/filepath"
@@ -12,9 +11,9 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
-	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
 	"github.com/tidemark-io/tidemark/internal/node/storage/flusher"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
+	"github.com/tidemark-io/tidemark/internal/node/storage/noderecord"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
@@ -57,6 +56,8 @@ type dataDir struct {
 	// A new partition of the same name must wait until they are rewritten. Otherwise,
 	// after a kill, it would get the recovery point and the log start of the old one.
 	stale map[types.TopicPartition]bool
+	// kept holds the rows that stay in those files although there is no log; see keepRow.
+	kept map[types.TopicPartition]noderecord.Partition
 	// deleted counts the directories of each partition that wait for their removal.
 	deleted map[types.TopicPartition]int
 
@@ -84,7 +85,7 @@ func newDataDir(m *Manager, dir *logdir.Dir) *dataDir {
 		m: m, dir: dir, logger: m.o.Logger.With(slog.String("dir", dir.Path)),
 		kick: make(chan struct{}, 1), deleted: map[types.TopicPartition]int{},
 		dueMs: none, stale: map[types.TopicPartition]bool{}, changed: map[types.TopicPartition]bool{},
-		logs: map[types.TopicPartition]*Log{}, offsetFiles: offsetFiles{cleaned: checkpoint.TableOf(nil)},
+		logs: map[types.TopicPartition]*Log{}, kept: map[types.TopicPartition]noderecord.Partition{},
 	}
 	d.err = d.offlineErr
 	o := m.o.Flusher
@@ -368,17 +369,6 @@ func (d *dataDir) removeTree(tp types.TopicPartition, path string) {
 		d.logger.Info("removed a deleted partition", "directory", filepath.Base(path))
 		return nil
 	})
-}
-
-// offsets reads a checkpoint file. It returns nil for a corrupt one, as if there were
-// none.
-func (d *dataDir) offsets(name string) (map[types.TopicPartition]int64, error) {
-	m, err := checkpoint.ReadOffsets(d.m.o.FS, d.dir.Join(name))
-	if errors.Is(err, checkpoint.ErrCorrupt) {
-		d.logger.Warn("a checkpoint does not parse; its offsets are taken from the logs", "error", err)
-		return nil, nil
-	}
-	return m, err
 }
 
 // lowerRecoveryPoint is the last step of Log.cut. The caller holds l.cutMu.

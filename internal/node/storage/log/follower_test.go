@@ -107,6 +107,7 @@ func TestLostRecordsAreRememberedUntilReported(t *testing.T) {
 		h = mustStart(t, mem, crashConfig())
 		restart(true)
 		h.m.ForgetLostRecords()
+		h.m.ForgetMissingLogs()
 		restart(false)
 	}
 }

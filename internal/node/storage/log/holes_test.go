@@ -7,6 +7,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
+	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
@@ -160,6 +161,7 @@ func TestHoleBetweenSegmentsAtRecovery(t *testing.T) {
 			if err := h.stop(false); err != nil {
 				t.Fatal(err)
 			}
+			_ = mem.Remove(h.dir.Join(logdir.RecordFile)) // the directory is one of Apache Kafka
 			for file, offset := range map[string]int64{checkpoint.RecoveryPointFile: tc.recoveryPoint, checkpoint.CleanerFile: tc.cleaned} {
 				path := filepath.Join(h.dir.Path, file)
 				_ = mem.Remove(path)

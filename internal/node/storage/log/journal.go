@@ -53,7 +53,8 @@ const (
 //
 // Take dataDir.checkpointMu, roundMu and Log.mu in this order.
 type journaler struct {
-	d *dataDir
+	d     *dataDir
+	files [len(journalFiles)]*journal.File // those of active and spare, in the order of their names
 
 	waiting logQueue // for a round
 	served  logQueue // for their OnDurable
@@ -89,11 +90,13 @@ func newJournaler(d *dataDir) *journaler {
 	half := func(name string) journalHalf {
 		return journalHalf{file: journal.NewFile(d.m.o.FS, d.dir.Join(name), d.m.o.Config.JournalBytes/2), logs: map[*Log]bool{}}
 	}
-	return &journaler{
+	j := &journaler{
 		d: d, waiting: logQueue{kind: forRound}, served: logQueue{kind: forTelling},
 		inPlace: inPlace{changed: make(chan struct{}, 1)},
 		active:  half(journalFiles[0]), spare: half(journalFiles[1]),
 	}
+	j.files = [...]*journal.File{j.active.file, j.spare.file}
+	return j
 }
 
 // request makes l durable soon, in one way or the other.
@@ -291,6 +294,36 @@ func (j *journaler) emptySpare() error {
 	}
 	j.spare.urged = false
 	return nil
+}
+
+// create makes both files, so that the node's record can say that they must be there after a crash.
+func (j *journaler) create() error {
+	j.d.lockCheckpoint()
+	defer j.d.checkpointMu.Unlock()
+	j.roundMu.Lock()
+	defer j.roundMu.Unlock()
+	if j.closed || j.d.m.o.Config.JournalBytes == 0 {
+		return nil
+	}
+	for _, file := range j.files {
+		if err := file.Create(); err != nil && !errors.Is(err, journal.ErrNoRoom) {
+			return j.d.synced(err, "create the journal")
+		}
+	}
+	return nil
+}
+
+// stamps returns the stamps of the files, or zeros once they are closed. The caller holds dataDir.checkpointMu.
+func (j *journaler) stamps() (stamps [len(journalFiles)]uint64) {
+	j.roundMu.Lock()
+	defer j.roundMu.Unlock()
+	if j.closed {
+		return stamps
+	}
+	for i, file := range j.files {
+		stamps[i] = file.Stamp()
+	}
+	return stamps
 }
 
 // close keeps the files as they are from now on. Call it before the logs are closed.

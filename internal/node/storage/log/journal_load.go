@@ -3,61 +3,77 @@ package log
 import (
 	"errors"
 	"io/fs"
-	"maps"
 	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/journal"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
+	"github.com/tidemark-io/tidemark/internal/node/storage/noderecord"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
-// readJournal returns the entries that the last process has left, by partition.
-func (d *dataDir) readJournal() (map[types.TopicPartition][]journal.Entry, error) {
-	found := map[types.TopicPartition][]journal.Entry{}
-	for _, name := range journalFiles {
+// readJournal reads the entries that the last process has left, and compares the files with the node's record.
+func (inv *inventory) readJournal() error {
+	d := inv.d
+	inv.journaled = map[types.TopicPartition][]journal.Entry{}
+	var stamps [len(journalFiles)]uint64
+	for i, name := range journalFiles {
 		entries, err := journal.Read(d.m.o.FS, d.dir.Join(name))
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
 		if errors.Is(err, journal.ErrDamaged) {
 			d.logger.Error("the disk has spoilt fsynced data; after a power cut, the last records of any partition here may be lost", "error", err)
 			d.noteLossAnywhere()
-		} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return nil, err
+		} else if err != nil {
+			return err
 		}
 		for _, e := range entries {
-			found[e.TP] = append(found[e.TP], e)
+			inv.journaled[e.TP] = append(inv.journaled[e.TP], e)
+		}
+		if stamps[i], err = journal.ReadStamp(d.m.o.FS, d.dir.Join(name)); err != nil {
+			return err
 		}
 	}
-	if d.dir.CleanStart && len(found) > 0 {
-		d.logger.Warn("dropping a journal that Apache Kafka or an older build has ignored; the last records from before the crash or kill may be lost", "partitions", len(found))
-		return nil, d.removeJournal()
+	if !d.dir.CleanStart {
+		inv.journalState = noderecord.CompareJournal(inv.known.Journal, stamps)
+	} else if len(inv.journaled) > 0 {
+		d.logger.Warn("dropping a journal that Apache Kafka or an older build has ignored; the last records from before the crash or kill may be lost", "partitions", len(inv.journaled))
+		clear(inv.journaled)
+		return d.removeJournal()
 	}
-	return found, nil
+	return nil
 }
 
 // restoreDirectories makes the directories of new partitions again that a power cut has taken, and adds
-// them to names. ext4 without a journal of its own can lose a directory whose name was fsynced.
+// them to inv.logs. ext4 without a journal of its own can lose a directory whose name was fsynced.
+func (inv *inventory) restoreDirectories() error {
+	for tp := range inv.journaled {
+		if inv.logs[tp] != nil || !inv.restorable(tp) {
+			continue
+		}
+		src := &source{tp: tp, path: inv.d.dir.Join(tp.String())}
+		if err := inv.d.m.o.FS.MkdirAll(src.path); err != nil {
+			return err
+		}
+		inv.describe(src)
+		inv.logs[tp] = src
+	}
+	return nil
+}
+
+// restorable reports whether the journal has a log from its first batch on, and no directory has its partition's name.
 //
 // Another directory of the partition shows that it was deleted or moved. So a log that is created beside
 // such a directory stays out of the journal until it is fsynced, and so does the copy of a move.
-func (d *dataDir) restoreDirectories(names []string, journaled map[types.TopicPartition][]journal.Entry) ([]string, error) {
-	missing := maps.Clone(journaled)
-	for i := 0; i < len(names) && len(missing) > 0; i++ {
-		if tp, _, err := ParseDirectoryName(names[i]); err == nil {
-			delete(missing, tp)
-		}
+func (inv *inventory) restorable(tp types.TopicPartition) bool {
+	if _, _, err := ParseDirectoryName(tp.String()); err != nil || !slices.ContainsFunc(inv.journaled[tp], journal.Entry.IsFirst) {
+		return false
 	}
-	for tp, entries := range missing {
-		if !slices.ContainsFunc(entries, journal.Entry.IsFirst) {
-			continue
-		}
-		if _, _, err := ParseDirectoryName(tp.String()); err != nil {
-			continue
-		}
-		if err := d.m.o.FS.MkdirAll(d.dir.Join(tp.String())); err != nil {
-			return nil, err
-		}
-		names = append(names, tp.String())
-	}
-	return names, nil
+	return !slices.ContainsFunc(inv.names, func(name string) bool {
+		named, _, err := ParseDirectoryName(name)
+		return err == nil && named == tp
+	})
 }
 
 // restoreID writes the topic id of a new partition again, if only the journal has it.
@@ -72,6 +88,9 @@ func (d *dataDir) restoreID(src *source) error {
 
 // removeJournal removes the files, when all logs are fsynced and nobody appends.
 func (d *dataDir) removeJournal() error {
+	if err := d.dir.ForgetJournal(); err != nil && !vfs.IsShortage(err) {
+		return err
+	}
 	removed := false
 	for _, name := range journalFiles {
 		err := d.m.o.FS.Remove(d.dir.Join(name))

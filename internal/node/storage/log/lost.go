@@ -54,6 +54,8 @@ type lossRecord struct {
 	mu      sync.Mutex // held while the file is written
 	loss    Loss
 	unsaved bool
+	// announced: see lossWasAnnounced.
+	announced bool
 }
 
 // LostRecords returns the logs in which a start has found fsynced records missing: one ended below
@@ -126,8 +128,10 @@ func (d *dataDir) readLoss(names []string) error {
 	d.lost.mu.Lock()
 	defer d.lost.mu.Unlock()
 	d.lost.loss.Anywhere = len(listed) == 0
+	d.lost.announced = len(listed) == 0
 	for tp := range listed {
 		d.lost.loss.add(tp)
+		d.logger.Error("an earlier start has found that a partition has lost records, and has ended before the controller knew", "partition", tp.String())
 	}
 	if errors.Is(err, checkpoint.ErrCorrupt) {
 		return nil
@@ -135,21 +139,11 @@ func (d *dataDir) readLoss(names []string) error {
 	return err
 }
 
-// noteMissingLogs runs when the logs are loaded. names are the files of the data directory, and
-// points the recovery points that the start found.
-func (d *dataDir) noteMissingLogs(names []string, points map[types.TopicPartition]int64) {
-	retired := map[types.TopicPartition]bool{}
-	for _, name := range names {
-		tp, suffix, err := ParseDirectoryName(name)
-		if err == nil && d.stale[tp] && (suffix == deleteSuffix || suffix == futureSuffix || suffix == straySuffix && d.strayReaches(name, points[tp])) {
-			retired[tp] = true
-		}
-	}
-	for tp := range d.stale {
-		if points[tp] > 0 && !retired[tp] {
-			d.noteLoss(tp)
-		}
-	}
+// lossWasAnnounced reports whether the start has found a lostFile that counts for all partitions.
+func (d *dataDir) lossWasAnnounced() bool {
+	d.lost.mu.Lock()
+	defer d.lost.mu.Unlock()
+	return d.lost.announced
 }
 
 // strayReaches reports whether a stray directory has a log that ends at or above offset. Then
@@ -178,6 +172,12 @@ func (d *dataDir) noteLoss(tp types.TopicPartition) {
 	}
 }
 
+// reportLoss is noteLoss, and says which offsets are gone. More may be, above the recovery point.
+func (d *dataDir) reportLoss(cause string, tp types.TopicPartition, from, recoveryPoint int64) {
+	d.logger.Error(cause+"; this replica has lost records", "partition", tp.String(), "lostFromOffset", from, "endOffsetWas", recoveryPoint)
+	d.noteLoss(tp)
+}
+
 // noteLossAnywhere is noteLoss for all partitions.
 func (d *dataDir) noteLossAnywhere() {
 	d.lost.mu.Lock()
@@ -190,6 +190,17 @@ func (d *dataDir) noteLossAnywhere() {
 func (d *dataDir) markLoss(tp types.TopicPartition) error {
 	d.noteLoss(tp)
 	return d.saveLoss()
+}
+
+// saveLosses is for a start that ends after it has recovered some logs. A recovery may have removed the proof of a loss.
+func (m *Manager) saveLosses() error {
+	var errs []error
+	for _, d := range m.dirs {
+		if d.stalePoints.Load() {
+			errs = append(errs, d.saveLoss())
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // saveLoss brings lostFile up to date.

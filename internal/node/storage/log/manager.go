@@ -51,7 +51,7 @@ type Manager struct {
 // OpenManager loads the logs of all data directories in parallel, recovers those that
 // need it, and starts the background work: retention, checkpoints, removals. A data
 // directory that fails goes offline, and the others go on. OpenManager fails if all of
-// them did, or if two have a log of the same partition (errTwoLogs).
+// them did, if two have a log of the same partition (errTwoLogs), or with ErrContradictsRecord.
 func OpenManager(o ManagerOptions) (*Manager, error) {
 	o = o.withDefaults()
 	m := &Manager{
@@ -187,6 +187,9 @@ func (m *Manager) CreateIn(dirID types.UUID, tp types.TopicPartition, topicID ty
 		l.Reconfigure(cfg)
 		return l, nil
 	}
+	if err := m.replaceMissing(tp); err != nil {
+		return nil, err
+	}
 	d, err := m.choose(dirID)
 	if err != nil {
 		return nil, err
@@ -209,6 +212,7 @@ func (m *Manager) CreateIn(dirID types.UUID, tp types.TopicPartition, topicID ty
 // forget makes sure that the checkpoint files do not contain a deleted partition of the
 // same name. If they do, it writes them again.
 func (d *dataDir) forget(tp types.TopicPartition) error {
+	d.releaseRow(tp)
 	d.mu.Lock()
 	stale := d.stale[tp]
 	d.mu.Unlock()
@@ -397,6 +401,20 @@ func (m *Manager) Checkpoint() error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// RecordStart creates the journals, and writes the node's record with them and with all logs. Call it before the first
+// append. A data directory that is full does without, and one that fails goes offline.
+func (m *Manager) RecordStart() {
+	var wg sync.WaitGroup
+	for _, d := range m.dirs {
+		wg.Go(func() {
+			if d.err() == nil && d.journal.create() == nil {
+				d.retryCheckpoint(d.checkpointNow())
+			}
+		})
+	}
+	wg.Wait()
 }
 
 // StartRetention allows deleting records by size and age, and compaction. Call it when

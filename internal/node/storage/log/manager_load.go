@@ -3,25 +3,52 @@ package log
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
+	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
+	"github.com/tidemark-io/tidemark/internal/node/storage/noderecord"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
-// loadAll loads all data directories in parallel.
+// loadAll loads all data directories in parallel. It opens no log until it has compared them all with the node's record.
 func (m *Manager) loadAll() error {
 	started := time.Now()
-	var wg sync.WaitGroup
 	errs := make([]error, len(m.dirs))
-	for i, d := range m.dirs {
-		wg.Go(func() { errs[i] = d.load() })
+	inventories := make([]*inventory, len(m.dirs))
+	inParallel := func(step func(i int) error) {
+		var wg sync.WaitGroup
+		for i := range m.dirs {
+			if errs[i] == nil {
+				wg.Go(func() { errs[i] = step(i) })
+			}
+		}
+		wg.Wait()
 	}
-	wg.Wait()
+	inParallel(func(i int) (err error) {
+		inventories[i], err = m.dirs[i].takeInventory()
+		return err
+	})
+	readable := slices.DeleteFunc(slices.Clone(inventories), func(inv *inventory) bool { return inv == nil })
+	if err := m.compareWithRecord(readable); err != nil {
+		return err
+	}
+	inParallel(func(i int) error { return inventories[i].load() })
+	if err := errors.Join(errs...); errors.Is(err, errTwoLogs) || errors.Is(err, config.ErrRefused) {
+		return fmt.Errorf("load logs: %w", errors.Join(err, m.saveLosses()))
+	}
+	for i, inv := range inventories {
+		if inv != nil && errs[i] != nil {
+			inv.giveUpMoves()
+		}
+	}
+	inParallel(func(i int) error { return inventories[i].settle() })
 	failed, scanned, restored := 0, int64(0), int64(0)
 	for i, err := range errs {
 		scanned += m.dirs[i].scannedBytes.Load()
@@ -31,118 +58,107 @@ func (m *Manager) loadAll() error {
 			failed++
 		}
 	}
-	if err := errors.Join(errs...); failed > 0 && failed == len(m.dirs) || errors.Is(err, errTwoLogs) {
-		return fmt.Errorf("load logs: %w", err)
+	if failed > 0 && failed == len(m.dirs) {
+		return fmt.Errorf("load logs: %w", errors.Join(errs...))
 	}
 	m.settleFutures()
 	m.o.Logger.Info("loaded the logs", "logs", len(m.logs), "recoveredBytes", scanned, "fromJournalBytes", restored, "tookMs", time.Since(started).Milliseconds())
 	return nil
 }
 
-// load reads the checkpoints and opens the log in every partition directory.
-func (d *dataDir) load() error {
-	points, err := d.offsets(checkpoint.RecoveryPointFile)
-	if err != nil {
+// load opens the log in every partition directory.
+func (inv *inventory) load() error {
+	d := inv.d
+	if err := inv.restoreDirectories(); err != nil {
 		return err
 	}
-	starts, err := d.offsets(checkpoint.LogStartFile)
-	if err != nil {
-		return err
-	}
-	cleaned, err := d.offsets(checkpoint.CleanerFile)
-	if err != nil {
-		return err
-	}
-	names, err := d.m.o.FS.List(d.dir.Path)
-	if err == nil {
-		err = d.readLoss(names)
-	}
-	if err != nil {
-		return err
-	}
-	journaled, err := d.readJournal()
-	if err == nil {
-		names, err = d.restoreDirectories(names, journaled)
-	}
-	if err != nil {
-		return err
-	}
-	d.markStale(points, starts, cleaned)
-	d.offsetFiles.cleaned = checkpoint.TableOf(cleaned)
-	for tp := range cleaned {
-		d.noteChanged(tp)
-	}
-	srcs := make([]source, 0, len(names))
-	for _, name := range names {
-		info, err := d.m.o.FS.Stat(d.dir.Join(name))
-		if err != nil {
-			return err
-		}
-		if info.IsDir() {
-			if src, ok := d.classify(name); ok {
-				src.recoveryPoint, src.logStart, src.cleaned = points[src.tp], starts[src.tp], cleaned[src.tp]
-				src.holesFrom, src.journaled = holesFrom(src.tp, points, cleaned), journaled[src.tp]
-				if strings.HasSuffix(name, futureSuffix) {
-					d.futures = append(d.futures, src)
-					continue
-				}
-				srcs = append(srcs, src)
-				delete(d.stale, src.tp)
-			}
+	for tp := range inv.known.Partitions.All() {
+		if inv.logs[tp] == nil { // a process that was killed before its next checkpoint may have deleted the log
+			d.noteStale(tp)
 		}
 	}
-	if !d.dir.CleanStart {
+	if !d.dir.CleanStart || len(inv.movedHere) > 0 {
 		// A process that was killed may not have fsynced the names of new partitions.
 		if err := d.syncNames(); err != nil {
 			return err
 		}
 	}
-	err = d.loadLogs(srcs)
-	if err == nil {
-		d.noteMissingLogs(names, points)
-		err = d.saveLoss()
-	}
-	if err == nil {
-		err = d.removeJournal()
-	}
-	if err != nil {
-		return err
-	}
-	return d.renewPoints(points == nil)
+	threads := d.m.o.Config.RecoveryThreadsPerDataDir
+	scans := make(chan struct{}, threads)
+	logs := slices.SortedFunc(maps.Values(inv.logs), func(a, b *source) int { return strings.Compare(a.path, b.path) })
+	return each(logs, threads+syncsAtOnce, func(src *source) error {
+		if err := inv.restoreRecordedID(src); err != nil {
+			return err
+		}
+		return d.loadOne(*src, scans)
+	})
 }
 
-// renewPoints writes the recovery points before anything is appended, in two cases. If the file was
-// missing, this start could not tell which holes are losses (holesFrom), and the next
-// one should. If a recovery point was above the end of its log, the next recovery would
-// trust new records below it that were never fsynced.
-func (d *dataDir) renewPoints(missing bool) error {
-	if !missing && !d.stalePoints.Load() {
+// restoreRecordedID writes the topic id of a log again whose partition.metadata is gone or damaged. Otherwise the log
+// would get the id of whatever topic has that name by now.
+func (inv *inventory) restoreRecordedID(src *source) error {
+	recorded := inv.known.Partitions.Get(src.tp)
+	if !src.topicID.IsZero() || recorded.TopicID.IsZero() || recorded.RecoveryPoint == 0 {
 		return nil
 	}
-	d.retryCheckpoint(d.checkpointNow())
+	src.topicID = recorded.TopicID
+	err := logdir.WritePartitionMetadata(inv.d.m.o.FS, src.path, src.topicID)
+	if err == nil {
+		err = logdir.SyncPartitionMetadata(inv.d.m.o.FS, src.path)
+	}
+	if vfs.IsShortage(err) {
+		return nil // the record keeps the id for the next start
+	}
+	return err
+}
+
+// giveUpMoves is for a data directory that has failed during the start. The journals of the others are about to go,
+// with their entries for the logs that were moved here.
+func (inv *inventory) giveUpMoves() {
+	for tp, from := range inv.movedHere {
+		if len(inv.logs[tp].journaled) > 0 {
+			from.d.noteLoss(tp)
+		}
+	}
+}
+
+// settle runs when the logs of all data directories are loaded and fsynced. It saves what the start has found, and only
+// then removes the proof.
+//
+// The recovery points are written before anything is appended, in three cases. If there were none, this start could
+// not tell which holes are losses (holesFrom), and the next one should. If a recovery point was above the end of its
+// log, the next recovery would trust new records below it that were never fsynced. And a log that was moved here has
+// its row in another data directory.
+func (inv *inventory) settle() error {
+	d := inv.d
+	if err := d.saveLoss(); err != nil {
+		return err
+	}
+	if err := d.removeJournal(); err != nil {
+		return err
+	}
+	if inv.known.PointsKnown && !d.stalePoints.Load() && len(inv.movedHere) == 0 {
+		return nil
+	}
+	err := d.checkpointNow()
+	d.retryCheckpoint(err)
+	if err == nil {
+		for tp, from := range inv.movedHere {
+			from.d.releaseRow(tp)
+		}
+	}
 	return d.err()
 }
 
 // holesFrom returns the offset from which on a hole between two segments means that
 // records were lost. Below the recovery point everything was fsynced. Below the cleaner's
 // offset, compaction may have removed whole segments, also in a data directory taken over
-// from Apache Kafka. If both files are missing, no hole counts as a loss.
-func holesFrom(tp types.TopicPartition, points, cleaned map[types.TopicPartition]int64) int64 {
-	if points == nil && cleaned == nil {
+// from Apache Kafka. If neither offset is known, no hole counts as a loss.
+func holesFrom(recorded noderecord.Partition, known bool) int64 {
+	if !known {
 		return math.MaxInt64
 	}
-	return max(points[tp], cleaned[tp])
-}
-
-// markStale marks every partition in the checkpoint files as stale. load then unmarks
-// those that have a log. The others were deleted by a process that was killed before its
-// next checkpoint.
-func (d *dataDir) markStale(files ...map[types.TopicPartition]int64) {
-	for _, file := range files {
-		for tp := range file {
-			d.stale[tp] = true
-		}
-	}
+	return max(recorded.RecoveryPoint, recorded.Cleaned)
 }
 
 // syncsAtOnce is how many logs of a data directory are fsynced in parallel. A file system
@@ -171,26 +187,10 @@ func (d *dataDir) classify(name string) (source, bool) {
 	return source{}, false
 }
 
-// loadLogs opens the logs side by side.
-func (d *dataDir) loadLogs(srcs []source) error {
-	threads := d.m.o.Config.RecoveryThreadsPerDataDir
-	scans := make(chan struct{}, threads)
-	return each(srcs, threads+syncsAtOnce, func(src source) error { return d.loadOne(src, scans) })
-}
-
 // loadOne opens one log. scans limits how many logs are read at the same time; fsyncs of
 // other logs go on meanwhile.
 func (d *dataDir) loadOne(src source, scans chan struct{}) error {
 	src.cfg = d.m.o.Defaults
-	id, _, err := logdir.ReadPartitionMetadata(d.m.o.FS, src.path)
-	if errors.Is(err, checkpoint.ErrCorrupt) {
-		d.logger.Warn("the topic id of a partition cannot be read", "partition", src.tp.String(), "error", err)
-		err = nil
-	}
-	if err != nil {
-		return err
-	}
-	src.topicID = id
 	if err := d.restoreID(&src); err != nil {
 		return err
 	}
@@ -201,7 +201,8 @@ func (d *dataDir) loadOne(src source, scans chan struct{}) error {
 		err = l.settle()
 		if l.end.Load() < src.recoveryPoint {
 			d.stalePoints.Store(true)
-			d.noteLoss(src.tp)
+			l.distrustCleaned()
+			d.reportLoss("the log of a partition ends below an offset that it had reached", src.tp, l.end.Load(), src.recoveryPoint)
 		}
 	}
 	if err != nil {
@@ -217,6 +218,10 @@ func (d *dataDir) loadOne(src source, scans chan struct{}) error {
 	}
 	return nil
 }
+
+// distrustCleaned is for a log that may be an older copy, which the cleaner's offset is not about. If the cleaner took
+// that log for clean, it would remove a tombstone and keep the value before it. Offset 1 is that of markCompacted.
+func (l *Log) distrustCleaned() { l.cleaned.Store(min(l.cleaned.Load(), 1)) }
 
 // errTwoLogs stops a start. Chance decides which log is loaded first, and the other may have records that it lacks.
 var errTwoLogs = errors.New("a partition is in two log directories")

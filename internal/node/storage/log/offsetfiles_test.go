@@ -125,7 +125,7 @@ func TestPropertyCheckpointsHaveWhatALookAtAllLogsFinds(t *testing.T) {
 				}
 			}
 			got, err := checkpoint.ReadOffsets(fs, h.dir.Join(name))
-			if d := cmp.Diff(want, got, cmpopts.EquateEmpty()); err != nil || d != "" {
+			if d := cmp.Diff(want, withoutStamp(got), cmpopts.EquateEmpty()); err != nil || d != "" {
 				t.Fatalf("round %d, %s: %v\n%s", round, name, err, d)
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/flusher"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // ManagerOptions configure a Manager. A zero value stands for the default, except in
@@ -46,6 +47,13 @@ type ManagerOptions struct {
 	// Flusher configures the flusher of each data directory. The manager sets
 	// OnOffline.
 	Flusher flusher.Options
+
+	// Alone is set on a single node. No other replica can make up for a loss there, so a loss that cannot be named
+	// ends the start.
+	Alone bool
+	// OnlyCopy reports whether the metadata has the partition with this topic id, and no other replica of it. If its
+	// directory is missing, no empty log takes its place. Nil means that there are always other replicas.
+	OnlyCopy func(tp types.TopicPartition, topicID types.UUID) bool
 
 	// Admit returns an error that vfs.IsFull knows while the data directory at a path must take no
 	// records. It is called for every append.

@@ -11,7 +11,7 @@ const (
 func (l *Log) SavedLogStartOffset() int64 { return min(l.savedStart.Load(), l.start.Load()) }
 
 // SaveLogStart makes the log start durable, with those of all other logs in the data directory. It writes
-// only their file, and leaves the rest to the next checkpoint.
+// only their file and the node's record, and leaves the rest to the next checkpoint.
 func (l *Log) SaveLogStart() error {
 	start, d := l.start.Load(), l.home
 	if l.savedStart.Load() >= start {

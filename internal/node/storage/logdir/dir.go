@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
+	"github.com/tidemark-io/tidemark/internal/node/storage/noderecord"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
@@ -25,6 +26,12 @@ type Dir struct {
 	NodeID      int32
 	CleanStart  bool  // the last process closed the directory cleanly
 	BrokerEpoch int64 // of that process, or NoBrokerEpoch
+	// Older is set if another directory of the node has known this one in a later state.
+	Older bool
+
+	known  noderecord.Known
+	record *sharedRecord
+	copy   recordCopy
 
 	fs        vfs.FS
 	onOffline func(*Dir, error)
@@ -90,6 +97,9 @@ func (d *Dir) CloseClean(brokerEpoch int64) error {
 // Close unlocks the directory without a marker, so the next start recovers the logs. A
 // second Close does nothing.
 func (d *Dir) Close() error {
+	d.copy.mu.Lock()
+	d.copy.closed = true
+	d.copy.mu.Unlock()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.lock == nil {

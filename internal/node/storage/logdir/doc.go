@@ -4,7 +4,8 @@
 //
 // The files are Kafka's own: meta.properties (MetaProperties.java, KIP-631, KIP-858),
 // .lock, .kafka_cleanshutdown (CleanShutdownFileHandler.java, KIP-966) and
-// partition.metadata (KIP-516).
+// partition.metadata (KIP-516). Only node-record is ours. This package reads and writes it, and
+// package noderecord has its rules.
 //
 // Invariants:
 //
@@ -12,6 +13,8 @@
 //   - Directory ids are unique within a node.
 //   - The clean-shutdown marker is removed, and the removal fsynced, before Open returns.
 //     CloseClean writes it again, unless the directory has failed.
+//   - A start that is refused here has changed no file.
+//   - A copy of the record names the generation of another directory only when that is durable.
 //   - A directory that goes offline stays offline until the process ends.
 //
 // A Dir is safe for concurrent use.

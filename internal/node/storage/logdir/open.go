@@ -45,8 +45,11 @@ type Options struct {
 	// Format allows a missing or empty directory to be formatted. Without it, such a
 	// directory is refused with ErrNotFormatted.
 	Format bool
-	// KeepMarker leaves the clean-shutdown marker where it is, and unread. The caller must open no partition.
+	// KeepMarker leaves the clean-shutdown marker where it is. The caller must open no partition.
 	KeepMarker bool
+	// Registers is set for the start of a broker. The node's record then has the broker epoch of the markers before
+	// they are removed, and is ready for Set.Incarnation.
+	Registers bool
 	// IDs are the ids for directories that get formatted, by clean path. Others get a new one.
 	IDs map[string]types.UUID
 	// Random provides the bytes for new ids, for example crypto/rand.Reader.
@@ -66,14 +69,18 @@ type Set struct {
 	Dirs      []*Dir           // in the order of Options.Paths
 	Failed    map[string]error // paths that could not be read or written
 	Formatted bool             // at least one directory was formatted by this call
+
+	record sharedRecord
+	// registeringSaved is set if every copy of the record has noderecord.Node.Registering.
+	registeringSaved bool
 }
 
 // OpenAll locks and checks all data directories of a node, and formats those that it may.
 //
 // A directory with an I/O error is listed in Failed, and the others are used, as in
 // Kafka. It is an error for all of them if one is in use, belongs to another cluster or
-// node, has the same id as another one, or holds foreign files: going on could damage
-// that data. After an error nothing stays locked.
+// node, has the same id as another one, holds foreign files, or is not the one that the node's
+// record has at its path: going on could damage that data. After an error nothing stays locked.
 func OpenAll(o Options) (*Set, error) {
 	if len(o.Paths) == 0 {
 		return nil, errors.New("log.dirs names no directory")
@@ -81,7 +88,10 @@ func OpenAll(o Options) (*Set, error) {
 	if o.OnReport == nil {
 		o.OnReport = func(string, error) {}
 	}
-	op := opener{o: o, set: &Set{ClusterID: o.ClusterID, NodeID: o.NodeID, Failed: map[string]error{}}}
+	op := opener{
+		o: o, set: &Set{ClusterID: o.ClusterID, NodeID: o.NodeID, Failed: map[string]error{}},
+		evidence: map[*Dir]evidence{}, adopted: map[*Dir]bool{},
+	}
 	if err := op.run(); err != nil {
 		for _, d := range op.set.Dirs {
 			err = errors.Join(err, d.Close())
@@ -122,39 +132,74 @@ func (s *Set) PreviousBrokerEpoch(partitions []*Dir) int64 {
 }
 
 type opener struct {
-	o   Options
-	set *Set
+	o        Options
+	set      *Set
+	evidence map[*Dir]evidence
+	// adopted has the formatted directories that count as new; see noderecord.Found.New.
+	adopted map[*Dir]bool
 }
 
+// run first reads and checks everything, and only then writes. The markers go last, when the record has their epoch.
 func (op *opener) run() error {
-	unformatted := map[*Dir]bool{}
 	for _, path := range op.o.Paths {
 		d, formatted, err := op.openOne(path)
 		if err != nil {
 			return err
 		}
 		if d != nil && !formatted {
-			unformatted[d] = true
+			op.evidence[d] = evidence{unformatted: true, marker: marker{brokerEpoch: NoBrokerEpoch}}
 		}
 	}
-	if len(op.set.Dirs) == 0 {
-		return fmt.Errorf("no data directory is usable: %w", errors.Join(sortedErrors(op.set.Failed)...))
+	err := op.eachDir(func(d *Dir) (err error) {
+		if !op.evidence[d].unformatted {
+			op.evidence[d], err = op.readEvidence(d)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if err := op.checkUnique(); err != nil {
+		return err
+	}
+	node, err := op.compareRecord()
+	if err != nil {
+		return err
 	}
 	if err := op.decideClusterID(); err != nil {
 		return err
 	}
+	if err := op.eachDir(op.identify); err != nil {
+		return err
+	}
+	if err := op.checkUnique(); err != nil { // Options.IDs may have one twice
+		return err
+	}
+	if err := op.keepRecord(node); err != nil {
+		return err
+	}
+	return op.eachDir(func(d *Dir) error {
+		if op.o.KeepMarker {
+			return nil
+		}
+		return op.takeCleanShutdown(d)
+	})
+}
+
+// eachDir takes a step for every open directory, and gives up those for which it fails. It returns an error if that is
+// fatal, or if no directory is left.
+func (op *opener) eachDir(step func(*Dir) error) error {
 	for _, d := range slices.Clone(op.set.Dirs) {
-		if err := op.finish(d, unformatted[d]); err != nil {
-			if fatal(err) {
-				return err
-			}
+		if err := step(d); fatal(err) {
+			return err
+		} else if err != nil {
 			op.fail(d, err)
 		}
 	}
 	if len(op.set.Dirs) == 0 {
 		return fmt.Errorf("no data directory is usable: %w", errors.Join(sortedErrors(op.set.Failed)...))
 	}
-	return op.checkUnique()
+	return nil
 }
 
 // fatalError marks an error that must stop the start. An I/O error of one disk is not
@@ -283,7 +328,10 @@ func (op *opener) checkEmpty(path string) error {
 
 // FromFormat reports whether a name in a data directory is there before any data is.
 func FromFormat(name string) bool {
-	return slices.Contains([]string{LockFile, MetaPropertiesFile, MetaPropertiesFile + checkpoint.TempSuffix, "lost+found"}, name)
+	return slices.Contains([]string{
+		LockFile, MetaPropertiesFile, MetaPropertiesFile + checkpoint.TempSuffix,
+		RecordFile, RecordFile + checkpoint.TempSuffix, "lost+found",
+	}, name)
 }
 
 func (op *opener) checkOwner(d *Dir) error {
@@ -311,32 +359,21 @@ func (op *opener) decideClusterID() error {
 	return nil
 }
 
-// finish formats a new directory, adds the directory id to an old one, and removes the
-// clean-shutdown marker.
-func (op *opener) finish(d *Dir, format bool) error {
-	if format || d.ID.IsZero() {
-		id, err := types.NewUUID(op.o.Random)
-		if err != nil {
-			return fatalError{fmt.Errorf("new directory id: %w", err)}
-		}
-		d.ID, d.ClusterID, d.NodeID = cmp.Or(op.o.IDs[filepath.Clean(d.Path)], id), op.set.ClusterID, op.set.NodeID
-		meta := MetaProperties{ClusterID: d.ClusterID, NodeID: d.NodeID, DirectoryID: d.ID}
-		if err := writeMetaProperties(op.o.FS, d.Path, meta, op.o.Now); err != nil {
-			return err
-		}
-		op.set.Formatted = op.set.Formatted || format
-	}
-	if op.o.KeepMarker {
+// identify formats a new directory, and adds the directory id to an old one.
+func (op *opener) identify(d *Dir) error {
+	if !d.ID.IsZero() {
 		return nil
 	}
-	clean, epoch, report, err := takeCleanShutdown(op.o.FS, d.Path)
+	id, err := types.NewUUID(op.o.Random)
 	if err != nil {
+		return fatalError{fmt.Errorf("new directory id: %w", err)}
+	}
+	d.ID, d.ClusterID, d.NodeID = cmp.Or(op.o.IDs[filepath.Clean(d.Path)], id), op.set.ClusterID, op.set.NodeID
+	meta := MetaProperties{ClusterID: d.ClusterID, NodeID: d.NodeID, DirectoryID: d.ID}
+	if err := writeMetaProperties(op.o.FS, d.Path, meta, op.o.Now); err != nil {
 		return err
 	}
-	if report != nil {
-		op.o.OnReport(d.Path, report)
-	}
-	d.CleanStart, d.BrokerEpoch = clean, epoch
+	op.set.Formatted = op.set.Formatted || op.evidence[d].unformatted
 	return nil
 }
 
@@ -348,7 +385,7 @@ func (op *opener) fail(d *Dir, err error) {
 func (op *opener) checkUnique() error {
 	seen := map[types.UUID]*Dir{}
 	for _, d := range op.set.Dirs {
-		if other := seen[d.ID]; other != nil {
+		if other := seen[d.ID]; other != nil && !d.ID.IsZero() {
 			return fmt.Errorf("%s and %s have the same directory.id %s: one is a copy of the other; remove one from log.dirs", other.Path, d.Path, d.ID)
 		}
 		seen[d.ID] = d

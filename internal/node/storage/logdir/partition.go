@@ -78,13 +78,13 @@ func WritePartitionMetadata(fsys vfs.FS, partitionDir string, topicID types.UUID
 	path := filepath.Join(partitionDir, PartitionMetadataFile)
 	f, err := fsys.Create(path)
 	if err != nil {
-		return fmt.Errorf("write %s: %w", path, err)
+		return err
 	}
 	// No write-out begins here. With thousands of new partitions, the fsyncs of others would wait for it.
 	_, err = f.WriteAt(EncodePartitionMetadata(topicID), 0)
 	if err = errors.Join(err, f.Close()); err != nil {
 		_ = fsys.Remove(path) // do not leave a part of the file
-		return fmt.Errorf("write %s: %w", path, err)
+		return err
 	}
 	return nil
 }

@@ -1,0 +1,135 @@
+package noderecord
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+)
+
+// Found is a directory of the node's settings, as a start finds it.
+type Found struct {
+	Path string
+	// Unreadable is set if the disk has failed. Nothing else is known then.
+	Unreadable bool
+	// ID and ClusterID are those in meta.properties.
+	ID        types.UUID
+	ClusterID string
+	// New is set if the directory is being formatted, or if "cluster format" finds it without a record and partitions.
+	New           bool
+	HasPartitions bool
+	// Copy is nil if the record is missing or damaged.
+	Copy *Record
+	// CopyOutdated is Known.RecordOutdated.
+	CopyOutdated bool
+	// StoppedEpoch is the broker epoch in the marker of a clean stop, or NoBrokerEpoch.
+	StoppedEpoch int64
+}
+
+// Merge returns what all copies say about the node together.
+func Merge(found []Found) Node {
+	n := Node{BrokerEpoch: NoBrokerEpoch}
+	for _, f := range found {
+		if f.Copy != nil && f.Copy.Node.Revision > n.Revision {
+			n.Revision = f.Copy.Node.Revision
+			n.Directories = slices.Clone(f.Copy.Node.Directories)
+		}
+		n.BrokerEpoch = max(n.BrokerEpoch, f.StoppedEpoch)
+		if f.Copy != nil && !f.CopyOutdated { // the broker may have registered since an outdated copy
+			n.BrokerEpoch = max(n.BrokerEpoch, f.Copy.Node.BrokerEpoch)
+		}
+	}
+	for _, f := range found {
+		if f.Copy == nil {
+			continue
+		}
+		said := f.Copy.Node
+		if said.BrokerEpoch == n.BrokerEpoch && n.Registering.IsZero() {
+			n.Registering = said.Registering
+		}
+		if said.Revision == n.Revision {
+			n.MetadataEnd = max(n.MetadataEnd, said.MetadataEnd)
+			for _, d := range said.Directories {
+				n.Reached(d.ID, d.Generation)
+			}
+		}
+	}
+	return n
+}
+
+// CheckDirectories returns an error, with the remedy, if a directory is not the one that the node has had at its path.
+//
+// An operator may add a path, take one away, or mount the disks at other paths. But an unknown directory at the path of
+// one that is missing looks like the mount point below a disk that is not mounted.
+func CheckDirectories(n Node, found []Found) error {
+	for _, f := range found {
+		if f.Unreadable || f.New {
+			continue
+		}
+		if f.Copy != nil && f.Copy.Directory == f.ID && f.Copy.Node.ClusterID != f.ClusterID {
+			return changedOwner(f.Path, "cluster.id", f.ClusterID, f.Copy.Node.ClusterID)
+		}
+		at := slices.IndexFunc(n.Directories, func(d Directory) bool { return d.Path == f.Path })
+		if at < 0 || n.Has(f.ID) || isFound(n.Directories[at].ID, found) {
+			continue
+		}
+		switch expected := n.Directories[at].ID; {
+		case f.Copy != nil && f.Copy.Directory == expected:
+			return changedOwner(f.Path, "directory.id", f.ID.String(), expected.String())
+		case f.Copy == nil && f.HasPartitions: // Apache Kafka or an older release has formatted it, and has used it
+		default:
+			return fmt.Errorf("%s has the directory id %s, but this node has had the directory %s there: mount that disk. "+
+				"If it is gone for good, empty %[1]s and run \"tidemark cluster format\" (docs/disks.md)", f.Path, f.ID, expected)
+		}
+	}
+	return nil
+}
+
+func changedOwner(path, key, found, recorded string) error {
+	return fmt.Errorf("meta.properties in %s has %s=%s, but the file node-record beside it was written for %[2]s=%[4]s: restore meta.properties. "+
+		"If it was changed on purpose, remove node-record from all directories of this node", path, key, found, recorded)
+}
+
+func isFound(id types.UUID, found []Found) bool {
+	return slices.ContainsFunc(found, func(f Found) bool { return !f.Unreadable && f.ID == id })
+}
+
+// OwnCopy returns the copy whose Contents are about the directory found[i], or one at generation 0. A copy that was
+// written for a directory that is gone counts: the files were carried to a new disk.
+func OwnCopy(found []Found, i int) Record {
+	f := found[i]
+	if f.Copy == nil || f.Copy.Directory != f.ID && isFound(f.Copy.Directory, found) {
+		return Record{Directory: f.ID}
+	}
+	return *f.Copy
+}
+
+// WithDirectories returns n with the directories that a start has accepted, all of which have ids by now. It also
+// returns those that the node no longer has.
+func WithDirectories(n Node, found []Found) (_ Node, dropped []Directory) {
+	var now []Directory
+	renewed := false
+	for _, f := range found {
+		switch {
+		case f.Unreadable:
+			if at := slices.IndexFunc(n.Directories, func(d Directory) bool { return d.Path == f.Path && !isFound(d.ID, found) }); at >= 0 {
+				now = append(now, n.Directories[at])
+			}
+		case f.New: // --initial-controllers gives it the id of the disk that it replaces
+			now = append(now, Directory{ID: f.ID, Path: f.Path})
+			renewed = true
+		default:
+			now = append(now, Directory{ID: f.ID, Path: f.Path, Generation: n.GenerationOf(f.ID)})
+		}
+	}
+	for _, d := range n.Directories {
+		if !slices.ContainsFunc(now, func(kept Directory) bool { return kept.ID == d.ID }) {
+			dropped = append(dropped, d)
+		}
+	}
+	if renewed || !slices.Equal(now, n.Directories) {
+		n.Revision++
+	}
+	n.Directories = now
+	return n, dropped
+}
