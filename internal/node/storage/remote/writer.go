@@ -113,7 +113,7 @@ func (w *writer) round(ctx context.Context, r Replica) (more bool, err error) {
 			otherErr = cmp.Or(otherErr, recoverErr)
 		}
 		if otherErr != nil {
-			err = fmt.Errorf("%w (besides: %v)", err, otherErr) //nolint:errorlint // the conflict stays the cause
+			err = fmt.Errorf("%w (besides: %v)", err, otherErr) // only the conflict is the cause
 		}
 	}
 	if offline && err != nil {
