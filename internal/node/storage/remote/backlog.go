@@ -68,7 +68,7 @@ func (p *Partition) scheduleOf(r Replica, batchSlices int) tier.Schedule {
 	cfg := p.s.Config()
 	schedule := tier.Schedule{
 		SliceBytes: int64(cfg.SliceBytes), BatchSlices: batchSlices, IntervalMs: cfg.UploadIntervalMs,
-		FloorBytes: min(int64(cfg.SliceBytes), r.Config.SegmentBytes), FloorMs: min(cfg.UploadIntervalMs, floorRounds*cfg.TaskIntervalMs),
+		FloorBytes: int64(min(cfg.SliceBytes, r.Config.SegmentBytes)), FloorMs: min(cfg.UploadIntervalMs, floorRounds*cfg.TaskIntervalMs),
 	}
 	schedule.LagBytes, schedule.LagMs = r.Config.RemoteCopyLag()
 	return schedule
