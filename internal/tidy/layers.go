@@ -149,5 +149,5 @@ var siblings = map[string][]string{
 	"storage/producerstate": {"storage/checkpoint"},
 	"storage/remote":        {"storage/log", "storage/objstore", "storage/producerstate"},
 	"storage/segment":       {"storage/filecache", "storage/index"},
-	"storage/segments":      {"storage/filecache", "storage/index", "storage/segment"},
+	"storage/segments":      {"storage/checkpoint", "storage/filecache", "storage/index", "storage/segment"},
 }

@@ -221,6 +221,13 @@ func (c *Cache) FlushBelow(offset int64) error {
 	return nil
 }
 
+// Dirty reports whether memory differs from the file. Right after New, the file's entries contradict each other then.
+func (c *Cache) Dirty() bool {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.dirty
+}
+
 // UnflushedFrom returns the lowest start offset of an AssignNoFlush entry that the file
 // lacks, or math.MaxInt64 if there is none.
 func (c *Cache) UnflushedFrom() int64 {

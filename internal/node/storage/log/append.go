@@ -189,6 +189,7 @@ func (l *Log) roll(base int64) error {
 	rolled, err := l.segs.Roll(base)
 	if rolled {
 		l.producers.captureAtRoll(base)
+		l.summarizeSoon()
 		l.rolled.Store(l.cfg.Load().CleanupCompact)
 		l.home.loop.Request(l)
 	}

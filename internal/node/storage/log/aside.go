@@ -37,10 +37,10 @@ func (l *Log) SetAsideAndTruncateTo(offset int64) error {
 	from := max(offset, l.local.Load())
 	end := l.end.Load()
 	found, err := l.HasRecords(from, end)
-	if err != nil {
+	if err != nil && !isCorrupt(err) {
 		return err
 	}
-	if found {
+	if found || isCorrupt(err) {
 		if err := l.setAside(from, end); err != nil {
 			return err
 		}
@@ -123,22 +123,28 @@ func (l *Log) fillAside(path string, from, end int64) error {
 
 // linkSegment returns where the segment of offset ends. If mayLink is set, it tries to give the segment's file a second
 // name, which takes neither time nor space. Otherwise it returns the batches from offset on, for the caller to copy.
+// Of a damaged segment it returns the whole file, because a read would end at the damage.
 func (l *Log) linkSegment(offset int64, name string, mayLink bool) (next int64, rest wire.Range, err error) {
 	l.files.Lock() // the cleaner and retention rename files
 	defer l.files.Unlock()
 	v := l.segs.View()
 	i := v.Floor(offset)
-	next = l.end.Load()
-	if i+1 < len(v) {
-		next = v[i+1].BaseOffset()
-	}
+	next = v.EndOf(i, l.end.Load())
 	if mayLink && v[i].BaseOffset() == offset {
 		if linked, err := l.link(v[i], name); linked || err != nil {
 			return next, wire.Range{}, err
 		}
 	}
 	got, err := l.Read(ReadInput{StartOffset: max(offset, l.local.Load()), UpperBound: next, MaxBytes: math.MaxInt32, MinOneBatch: true})
-	return next, got.Records, err
+	if !v[i].Damaged() && !isCorrupt(err) {
+		return next, got.Records, err
+	}
+	got.Release()
+	whole, err := v[i].WholeFile()
+	if err != nil {
+		return next, wire.Range{}, err
+	}
+	return next, wire.Range{File: whole.File, Len: whole.Len}, nil
 }
 
 // link reports whether the file of a segment has got a second name, and is fsynced.

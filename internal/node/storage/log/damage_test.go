@@ -182,18 +182,15 @@ func damageOne(t *testing.T, mem *vfs.Mem, dir, name string, rng *rand.Rand, che
 	}
 	var what string
 	switch k := rng.IntN(4); {
-	case k == 0 && !strings.HasSuffix(name, segment.TxnIndexSuffix):
+	case k == 0:
 		what = "deleted"
 		err = left.Remove(path)
-	case k == 1 && size > 0 && !strings.HasSuffix(name, segment.TxnIndexSuffix):
+	case k == 1 && size > 0:
 		n := rng.Int64N(size)
 		what = fmt.Sprintf("cut to %d of %d", n, size)
 		err = f.Truncate(n)
 	case size > 0:
 		at, bit := rng.Int64N(size), byte(1)<<rng.IntN(8)
-		if strings.HasSuffix(name, segment.TxnIndexSuffix) {
-			at -= at % 34 // damage the version, because a wrong value in an entry cannot be detected
-		}
 		what = fmt.Sprintf("bit %#x flipped at %d of %d", bit, at, size)
 		b := []byte{0}
 		if _, err = f.ReadAt(b, at); err == nil {

@@ -61,6 +61,9 @@ func (m *Manager) BeginFuture(tp types.TopicPartition, dirID types.UUID) (*Futur
 	if err := errors.Join(source.usable(), d.err()); err != nil {
 		return nil, err
 	}
+	if err := source.refuseGaps(0, math.MaxInt64); err != nil {
+		return nil, err
+	}
 	f := &Future{source: source, cfg: source.cfg.Load()}
 	f.cutAt.Store(notCut)
 	var err error

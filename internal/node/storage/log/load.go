@@ -60,7 +60,11 @@ func open(home *dataDir, src source) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, lowest := startsOf(tiered, src.logStart, 0)
+	summary, err := l.readSummary(names, src.clean)
+	if err != nil {
+		return nil, err
+	}
+	lowest := startsOf(&src, tiered, nil, 0).local
 	var opened segments.Opened
 	options := func() segment.Options { return l.home.segmentOptions(l.dir, l.cfg.Load()) }
 	l.segs, opened, err = segments.Open(options, segments.Start{
@@ -79,7 +83,13 @@ func open(home *dataDir, src source) (*Log, error) {
 	if opened.Lost {
 		l.epochs.Clear()
 	}
-	start, local := startsOf(tiered, src.logStart, l.segs.View()[0].BaseOffset())
+	at := startsOf(&src, tiered, summary, l.segs.View()[0].BaseOffset())
+	err = l.segs.FindGaps(segments.Expected{Summary: summary, Start: at.segmentsFrom, End: opened.End, RecoveryPoint: src.recoveryPoint})
+	if err != nil {
+		return nil, err
+	}
+	at.passGapsInBucket(l.segs.Gaps())
+	start, local := at.start, at.local
 	l.cleaned.Store(src.cleaned)
 	l.start.Store(start)
 	l.local.Store(local)
@@ -89,18 +99,25 @@ func open(home *dataDir, src source) (*Log, error) {
 	l.durable.Store(opened.End)
 	l.synced.Store(opened.End)
 	l.hw.Store(local)
-	if err := l.epochs.settle(l.segs, start, local, opened.End); err != nil {
+	if err := l.epochs.settle(l.segs, summary, start, local, opened.End); err != nil {
 		return nil, err
 	}
-	if tiered != nil {
-		if err := l.loadTiered(tiered); err != nil {
+	if at.tiered != nil {
+		if err := l.loadTiered(at.tiered); err != nil {
 			return nil, err
 		}
 	}
 	if err := l.loadProducers(opened.Names); err != nil {
 		return nil, err
 	}
-	return l, nil
+	if src.isNew {
+		return l, nil
+	}
+	if err := l.doubtTxns(summary); err != nil {
+		return nil, err
+	}
+	l.summaryBehind = l.summaryIsBehind(summary)
+	return l, l.reportGaps()
 }
 
 // listFiles returns the names in the partition directory, and what the file "tiered" says if there is one.
@@ -119,7 +136,7 @@ func (l *Log) listFiles(isNew bool) (names []string, tiered *tier.Local, err err
 	return names, tiered, err
 }
 
-// loadProducers is the last step of open. names are the files of the partition directory.
+// loadProducers is a step of open. names are the files of the partition directory.
 func (l *Log) loadProducers(names []string) (err error) {
 	m := l.home.m
 	l.producers, err = openProducers(m.o.FS, l.segs, names, l.tp, m.cfg.Load().ProducerIDExpirationMs, l.home.logger)
@@ -141,5 +158,11 @@ func (l *Log) settle() error {
 		}
 		l.newID = false
 	}
-	return l.segs.Settle()
+	if err := l.segs.Settle(); err != nil {
+		return err
+	}
+	if l.summaryBehind {
+		l.summarizeSoon()
+	}
+	return nil
 }

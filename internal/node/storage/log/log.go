@@ -1,6 +1,7 @@
 package log
 
 import (
+	"errors"
 	"sync"
 	"sync/atomic"
 
@@ -124,6 +125,8 @@ type Log struct {
 	dirty atomic.Bool
 	// savesStart is set while SaveLogStartSoon has work scheduled.
 	savesStart atomic.Bool
+	// summarizes is set while summarizeSoon has work scheduled.
+	summarizes atomic.Bool
 	// round is the round of the journaler that waits for the next Sync, or nil.
 	round atomic.Pointer[inPlaceRound]
 	// queued says which logQueues of the data directory have the log.
@@ -154,6 +157,12 @@ type Log struct {
 	syncMu  sync.Mutex
 	syncErr error // of the first fsync that failed; guarded by syncMu
 	files   sync.Mutex
+	// summarizedBytes is appendedBytes when the summary was last written. files guards it.
+	summarizedBytes int64
+	// summaryBehind is set if open has found segments that the summary does not list.
+	summaryBehind bool
+
+	txnCheck txnCheck // its lock comes before mu
 }
 
 // usable returns an error if the log is closed or its data directory is offline.
@@ -175,8 +184,13 @@ func (l *Log) storage(err error, what string) error {
 	if l.gone.Load() {
 		return kerrors.Wrap(kerrors.KafkaStorageError, err, "%s: the log is closed", what)
 	}
+	if isCorrupt(err) {
+		err = l.noteCorrupt(err)
+	}
 	return l.home.storage(err, what)
 }
+
+func isCorrupt(err error) bool { return errors.Is(err, segment.ErrCorrupt) }
 
 // LogStartOffset returns the first offset that may be read.
 func (l *Log) LogStartOffset() int64 { return l.start.Load() }

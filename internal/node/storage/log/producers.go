@@ -82,7 +82,7 @@ func (p *producers) reload(start, end, nowMs int64, tiered []producerstate.Entry
 			if !b.HasProducerID() || b.LastOffset() < from {
 				return nil
 			}
-			return p.replay(p.State, b, nowMs, func(t producerstate.AbortedTxn) error { return p.restoreAborted(seg, start, t) })
+			return replay(p.tp, p.State, b, nowMs, func(t producerstate.AbortedTxn) error { return p.restoreAborted(seg, t) })
 		})
 		if err != nil {
 			return err
@@ -99,14 +99,14 @@ func (p *producers) reload(start, end, nowMs int64, tiered []producerstate.Entry
 
 // replay applies one batch to a producer state. It calls aborted for each transaction
 // that the batch aborts.
-func (p *producers) replay(st *producerstate.State, b record.Batch, nowMs int64, aborted func(producerstate.AbortedTxn) error) error {
+func replay(tp types.TopicPartition, st *producerstate.State, b record.Batch, nowMs int64, aborted func(producerstate.AbortedTxn) error) error {
 	view, err := producerstate.BatchOf(b)
 	if err != nil {
-		return fmt.Errorf("%w: %s: %w", segment.ErrCorrupt, p.tp, err)
+		return fmt.Errorf("%w: %s: %w", segment.ErrCorrupt, tp, err)
 	}
 	_, done, err := st.Apply(view, record.OriginReplication, nowMs)
 	if err != nil {
-		return fmt.Errorf("replay producers of %s at offset %d: %w", p.tp, b.BaseOffset(), err)
+		return fmt.Errorf("replay producers of %s at offset %d: %w", tp, b.BaseOffset(), err)
 	}
 	for _, c := range done {
 		if t, ok := st.Aborted(c); ok {
@@ -122,42 +122,13 @@ func (p *producers) replay(st *producerstate.State, b record.Batch, nowMs int64,
 }
 
 // restoreAborted adds an aborted transaction that a replay found to the segment's
-// transaction index, unless it is there already. start is the log start offset.
-func (p *producers) restoreAborted(seg *segment.Segment, start int64, t producerstate.AbortedTxn) error {
+// transaction index, unless it is there already. A corrupt index is left to its check (aborted.go).
+func (p *producers) restoreAborted(seg *segment.Segment, t producerstate.AbortedTxn) error {
 	p.segs.NamesChanged()
-	err := seg.RestoreAborted(index.AbortedTxn(t))
-	if !errors.Is(err, index.ErrCorrupt) {
+	if err := seg.RestoreAborted(index.AbortedTxn(t)); !errors.Is(err, index.ErrCorrupt) {
 		return err
 	}
-	return p.rebuildTxns(seg, start, err)
-}
-
-// rebuildTxns rebuilds a transaction index. It replays the producers from the log start
-// to the end of the segment. That reads a lot, but without an entry read_committed
-// consumers would get aborted records.
-func (p *producers) rebuildTxns(seg *segment.Segment, start int64, reason error) error {
-	p.logger.Warn("rebuilding a transaction index from the log", "partition", p.tp.String(), "segment", seg.BaseOffset(), "reason", reason)
-	var aborted []index.AbortedTxn
-	st := producerstate.NewState()
-	stop := errors.New("behind the segment")
-	err := p.segs.Walk(start, func(b record.Batch, s *segment.Segment) error {
-		if s.BaseOffset() > seg.BaseOffset() {
-			return stop
-		}
-		if !b.HasProducerID() {
-			return nil
-		}
-		return p.replay(st, b, 0, func(t producerstate.AbortedTxn) error {
-			if s == seg {
-				aborted = append(aborted, index.AbortedTxn(t))
-			}
-			return nil
-		})
-	})
-	if err != nil && !errors.Is(err, stop) {
-		return err
-	}
-	return seg.ReplaceAborted(aborted)
+	return nil
 }
 
 // captureAtRoll copies the producer state at the start of a new segment. The next

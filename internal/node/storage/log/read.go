@@ -64,13 +64,6 @@ func (l *Log) read(in *ReadInput, v segments.View) (ReadResult, error) {
 	return r, nil
 }
 
-// repairTxns rebuilds the transaction index of a segment.
-func (l *Log) repairTxns(seg *segment.Segment, reason error) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.producers.rebuildTxns(seg, l.local.Load(), reason)
-}
-
 // OffsetForTimestamp returns the first local record with timestamp ts or later. It returns
 // false if there is none below offset upper. It answers ListOffsets with a time (case
 // C049).

@@ -282,7 +282,8 @@ func (s *replicaSet) fetch(r *testReplica) error {
 		s.did["truncation"]++
 		r.cutting, r.compared, r.promised = true, false, min(r.promised, next.Offset, s.history.committed)
 		err := s.truncate(r, next, answer)
-		if next.Offset == answer.LogStart { // DeleteRecords may have put that within a batch, which goes whole
+		// DeleteRecords or an unclean election may have put the offset within a batch, which goes whole.
+		if next.Offset == answer.LogStart || s.cleanSince > 0 {
 			r.promised = min(r.promised, l.LogEndOffset())
 		}
 		return err

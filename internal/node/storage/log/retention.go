@@ -281,6 +281,9 @@ func (l *Log) deleteOldest(r *retained, i int) (bool, error) {
 	if ok && err == nil && unsynced {
 		err = l.segs.SyncNames()
 	}
+	if ok && err == nil {
+		err = l.releaseOldest(r.keepsStart)
+	}
 	if !ok || err != nil {
 		return false, err
 	}

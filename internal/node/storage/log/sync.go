@@ -201,6 +201,7 @@ func (l *Log) prepareCheckpoint() {
 		return
 	}
 	l.producers.written(due, inside)
+	l.summarizeGrowth()
 }
 
 // close fsyncs the log, writes what a clean start relies on, and closes the files. After
@@ -238,6 +239,7 @@ func (l *Log) close() error {
 	if _, _, err := l.producers.TakeSnapshot(); err != nil && !vfs.IsShortage(err) {
 		return err
 	}
+	l.writeSummary(true)
 	l.durable.Store(l.end.Load())
 	l.synced.Store(l.end.Load())
 	return nil

@@ -15,8 +15,8 @@ import (
 )
 
 // This file has what a log keeps about its tiered part. The file "tiered" is written before anything relies on it, and
-// its claim is lowered before a truncation can make it false. While it exists, a start does not raise the log start
-// to the first segment. That would let the leader delete the slices below it.
+// its claim is lowered before a truncation can make it false. A start does not raise the log start to the first
+// segment, even if the file is gone (startsOf). That would let the leader delete the slices below it.
 
 // tieredFile is the name of the file with a tier.Local, in a partition directory.
 const tieredFile = "tiered"
@@ -123,20 +123,6 @@ func (l *Log) wholeTiered() (*tier.Local, error) {
 		whole.Producers = stored.Producers
 	}
 	return &whole, nil
-}
-
-// startsOf returns both starts of a log that is being opened. t may be nil. savedStart is that of the checkpoint.
-func startsOf(t *tier.Local, savedStart, firstSegment int64) (start, local int64) {
-	if t == nil {
-		start = max(savedStart, firstSegment)
-		return start, start
-	}
-	start = max(savedStart, t.LogStart)
-	local = max(start, t.RestartedAt, firstSegment)
-	if t.End() > 0 && t.End() < local { // segments went that the bucket lacks, so the log start had passed them
-		return local, local
-	}
-	return start, local
 }
 
 // loadTiered gives a log that is being opened the epochs of its tiered part. They win over those of the epoch file,

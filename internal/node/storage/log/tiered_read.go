@@ -53,6 +53,9 @@ func (l *Log) Epochs() []tier.Epoch { return tierEpochs(l.epochs.Entries()) }
 // AbortedBetween returns the aborted transactions that overlap the offsets from from to upper. It fails unless the
 // segments still have those.
 func (l *Log) AbortedBetween(from, upper int64) (aborted []tier.Aborted, err error) {
+	if err := l.refuseGaps(from, upper); err != nil {
+		return nil, err
+	}
 	err = l.segs.Read(func(v segments.View) error {
 		if from < v[0].BaseOffset() {
 			return kerrors.New(kerrors.OffsetOutOfRange, "offset %d of %s has been deleted", from, l.tp)

@@ -94,6 +94,14 @@ func (m *Manager) LatestSnapshot() (offset int64, ok bool) {
 	return m.snapshots[len(m.snapshots)-1], true
 }
 
+// SnapshotOffsets returns the offsets of all snapshots, lowest first.
+func (m *Manager) SnapshotOffsets() []int64 { return slices.Clone(m.snapshots) }
+
+// ReadSnapshot returns the producers in the snapshot at offset. It needs no lock.
+func (m *Manager) ReadSnapshot(offset int64) ([]Entry, error) {
+	return readSnapshot(m.o.FS, m.path(offset))
+}
+
 // TruncateAndReload adapts the state to a log of [logStart, logEnd). It removes snapshots
 // outside that range. Unless the state already ends at logEnd, it is loaded again from
 // the newest valid snapshot. The caller must then replay the log from EndOffset on, which

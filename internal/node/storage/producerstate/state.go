@@ -348,6 +348,15 @@ func (s *State) AddMissing(entries []Entry) {
 	}
 }
 
+// StateOf returns the state with these producers and their open transactions.
+func StateOf(entries []Entry) *State {
+	s := NewState()
+	for _, e := range entries {
+		s.load(e)
+	}
+	return s
+}
+
 // Len returns the number of producers.
 func (s *State) Len() int { return s.producers.Len() }
 

@@ -145,6 +145,7 @@ func (s *Segment) note(set []byte, pos int64) {
 // entry if more than interval bytes were written since the last one.
 func (s *Segment) noteBatch(b record.Batch, pos, size int64) {
 	ts, last := b.MaxTimestamp(), b.LastOffset()
+	s.last = LastBatch{LeaderEpoch: b.PartitionLeaderEpoch(), SkippedOffsets: b.BaseOffset() - s.next}
 	s.next = b.NextOffset()
 	if s.firstTs == noFirst && pos == 0 {
 		s.firstTs = ts
@@ -191,8 +192,7 @@ func (s *Segment) ReserveAborted(n int) (release func(), err error) {
 func (s *Segment) AppendAborted(t index.AbortedTxn) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.txnDirty = true
-	return s.txns.Append(t)
+	return s.appendAborted(t)
 }
 
 // RestoreAborted is like AppendAborted, but skips a transaction that the index already
@@ -204,16 +204,7 @@ func (s *Segment) RestoreAborted(t index.AbortedTxn) error {
 	if err != nil || t.LastOffset <= last {
 		return err
 	}
-	s.txnDirty = true
-	return s.txns.Append(t)
-}
-
-// ReplaceAborted replaces the transaction index. Readers see the old one or the whole new one.
-func (s *Segment) ReplaceAborted(all []index.AbortedTxn) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.txnDirty = true
-	return s.txns.Replace(all)
+	return s.appendAborted(t)
 }
 
 // Repair removes the bytes that a failed write left after Size.

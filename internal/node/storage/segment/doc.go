@@ -12,6 +12,8 @@
 //     does not match, the segment rebuilds its indexes from the .log and logs a warning.
 //   - A segment that was written to keeps its file open until Sync. A file that is closed
 //     and opened again could miss the error of a failed write to the disk.
+//   - Batches from before this process are verified at their first read (verify.go), and so is
+//     the transaction index (aborted.go), if the owner asks for that.
 //   - Opening a segment reads nothing. The indexes are loaded and checked at first use.
 //
 // Segment.mu guards the indexes and caches. It is held while index files are read, but

@@ -84,16 +84,27 @@ func (s *Segment) scanFor(st start, target int64) (place, bool, error) {
 	if st.claimed && !s.entryHolds(w, st) {
 		return place{}, false, fmt.Errorf("%w: its entry for offset %d at position %d names no such batch", index.ErrCorrupt, st.claim, st.pos)
 	}
+	next := s.base
 	for pos := st.pos; pos < size; {
 		b, err := w.header(pos)
+		if err == nil && b.BaseOffset() < next {
+			err = outOfOrder(b, next)
+		}
 		if err != nil {
 			return place{}, false, s.corrupt(pos, err)
 		}
+		if st.claimed && next <= st.claim && b.BaseOffset() > st.claim {
+			break
+		}
+		next = b.NextOffset()
 		n := int64(b.LengthBytes())
 		if b.LastOffset() >= target {
 			return place{pos: pos, base: b.BaseOffset(), last: b.LastOffset(), size: n}, true, nil
 		}
 		pos += n
+	}
+	if st.claimed && next <= st.claim { // going on would skip that offset without notice
+		return place{}, false, fmt.Errorf("%w: no batch has offset %d of its entry for position %d", index.ErrCorrupt, st.claim, st.pos)
 	}
 	return place{}, false, nil
 }
@@ -142,7 +153,7 @@ type ReadResult struct {
 // Read returns up to maxBytes, starting with the batch that holds offset and ending at
 // file position end at the latest. With minOne it returns the first batch whole even if
 // that is larger than maxBytes. ok is false if this segment has no batch that ends at or
-// after offset.
+// after offset. The range ends before a damaged batch. If that is the first, the error is ErrCorrupt.
 func (s *Segment) Read(offset int64, maxBytes int, end int64, minOne bool) (ReadResult, bool, error) {
 	p, ok, err := s.find(offset)
 	if err != nil || !ok {
@@ -173,11 +184,24 @@ func (s *Segment) Read(offset int64, maxBytes int, end int64, minOne bool) (Read
 		}
 		r.Len = min(r.Len, int(room))
 	}
+	if damageAt, err := s.verify(h, r.Pos, r.Pos+int64(r.Len), offset); err != nil {
+		if !errors.Is(err, ErrCorrupt) || damageAt <= r.Pos {
+			h.Release()
+			return ReadResult{}, true, err
+		}
+		r.Len = int(damageAt - r.Pos)
+	}
 	if r.Len == 0 {
 		h.Release()
 		r.File = nil
 	}
 	return r, true, nil
+}
+
+// WholeFile returns all bytes of the .log, damaged or not. Its File is never nil.
+func (s *Segment) WholeFile() (ReadResult, error) {
+	h, err := s.log.Acquire(false)
+	return ReadResult{File: h, Len: int(s.Size())}, err
 }
 
 func batchSize(h *filecache.Handle, pos, limit int64) (int64, error) {
@@ -199,18 +223,4 @@ func (s *Segment) OffsetAfter(pos int64) (int64, bool, error) {
 	defer s.mu.RUnlock()
 	e, ok, err := s.offsets.After(pos)
 	return e.Offset, ok, err
-}
-
-// CollectAborted appends to dst the aborted transactions that overlap [from, upper) and
-// end in this segment. complete means that later segments have no more of them.
-func (s *Segment) CollectAborted(dst []index.AbortedTxn, from, upper int64) (_ []index.AbortedTxn, complete bool, err error) {
-	s.mu.RLock()
-	if s.txns.Loaded() {
-		defer s.mu.RUnlock()
-	} else { // Collect loads it
-		s.mu.RUnlock()
-		s.mu.Lock()
-		defer s.mu.Unlock()
-	}
-	return s.txns.Collect(dst, from, upper)
 }

@@ -85,6 +85,13 @@ func (s *Segment) checkTail(h *filecache.Handle) error {
 		if since > tailSlack*s.interval {
 			return fmt.Errorf("%w: entries are missing behind offset %d", index.ErrCorrupt, last.Offset)
 		}
+		if b.BaseOffset() < s.next {
+			return outOfOrder(b, s.next)
+		}
+		s.last = LastBatch{LeaderEpoch: b.PartitionLeaderEpoch()}
+		if pos == 0 || pos > last.Position {
+			s.last.SkippedOffsets = b.BaseOffset() - s.next
+		}
 		s.next = b.NextOffset()
 		since += int64(b.LengthBytes())
 		pos += int64(b.LengthBytes())
@@ -110,6 +117,7 @@ func (s *Segment) repair(reason error) error {
 func (s *Segment) rebuildLocked(h *filecache.Handle, reason error) error {
 	s.logger.Warn("rebuilding the indexes of a segment from its log",
 		"segment", s.FilePath(kindLog), "sizeBytes", s.Size(), "reason", reason)
+	next := s.next
 	if err := s.resetIndexes(); err != nil {
 		return err
 	}
@@ -118,7 +126,11 @@ func (s *Segment) rebuildLocked(h *filecache.Handle, reason error) error {
 	defer w.close()
 	for pos := int64(0); pos < size; {
 		b, err := w.header(pos)
+		if err == nil && b.BaseOffset() < s.next {
+			err = outOfOrder(b, s.next)
+		}
 		if err != nil {
+			s.next = next // the segment still ends there
 			return s.corrupt(pos, err)
 		}
 		s.noteBatch(b, pos, int64(b.LengthBytes()))

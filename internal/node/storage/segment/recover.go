@@ -3,6 +3,7 @@ package segment
 import (
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/index"
@@ -182,7 +183,12 @@ func (s *Segment) stepTo(w *walker, pos, durable int64, visit func(record.Batch)
 			return pos, err
 		}
 		if b.BaseOffset() < s.next || !s.Fits(b.LastOffset()) {
-			return pos, fmt.Errorf("%w: offsets %d to %d after %d", errNotBatch, b.BaseOffset(), b.LastOffset(), s.next)
+			return pos, outOfOrder(b, s.next)
+		}
+		if b.BaseOffset() > s.next {
+			if err := s.checkGapBefore(w.r, b, pos, w.limit); err != nil {
+				return pos, err
+			}
 		}
 		if b.NextOffset() > durable {
 			break
@@ -206,6 +212,9 @@ func (s *Segment) scan(c *scanner, from, durable int64, visit func(record.Batch)
 		b, err := c.batch(pos)
 		if err == nil {
 			err = s.acceptable(b)
+		}
+		if err == nil && b.BaseOffset() > s.next {
+			err = s.checkGapBefore(c.r, b, pos, c.limit)
 		}
 		if errors.Is(err, errNotBatch) {
 			r.Reason = fmt.Errorf("at position %d: %w", pos, err)
@@ -236,6 +245,17 @@ func (s *Segment) acceptable(b record.Batch) error {
 		return fmt.Errorf("%w: offsets %d to %d after %d in a segment of base %d", errNotBatch, b.BaseOffset(), b.LastOffset(), s.next, s.base)
 	}
 	return nil
+}
+
+// checkGapBefore is for a batch at pos that does not begin where the one before has ended. Compaction leaves such gaps.
+// But if the following batch begins where b would end without the gap, a bit of b's base offset has flipped.
+func (s *Segment) checkGapBefore(r io.ReaderAt, b record.Batch, pos, limit int64) error {
+	c := scanner{r: r, limit: limit, readBytes: record.HeaderSize}
+	following, err := c.baseOffsetAt(pos+int64(b.LengthBytes()), -1)
+	if err == nil && following == s.next+b.NextOffset()-b.BaseOffset() {
+		return fmt.Errorf("%w: offsets %d to %d between %d and %d", errNotBatch, b.BaseOffset(), b.LastOffset(), s.next, following)
+	}
+	return err
 }
 
 // NoteFiles gives a segment that was just opened the sorted names in its directory. Small segments have

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -117,9 +118,11 @@ func FileEnd(fsys vfs.FS, path string, base int64) (next int64, err error) {
 type scanner struct {
 	r     io.ReaderAt
 	limit int64
-	buf   []byte
-	at    int64
-	have  int
+	// readBytes is the size of a read, if it is to be less than scanBytes.
+	readBytes int
+	buf       []byte
+	at        int64
+	have      int
 }
 
 // batch returns the whole batch at pos. It is valid until the next call. The header has
@@ -141,7 +144,7 @@ func (c *scanner) bytes(pos int64, n int) ([]byte, error) {
 		return nil, fmt.Errorf("%w: %d bytes are left", errNotBatch, max(0, c.limit-pos))
 	}
 	if pos < c.at || pos+int64(n) > c.at+int64(c.have) {
-		want := int(min(int64(max(n, scanBytes)), c.limit-pos))
+		want := int(min(int64(max(n, cmp.Or(c.readBytes, scanBytes))), c.limit-pos))
 		if cap(c.buf) < want {
 			c.buf = make([]byte, want)
 		}

@@ -122,6 +122,9 @@ type Segment struct {
 	ready   atomic.Bool  // indexes loaded
 	deleted atomic.Bool  // renamed to .deleted, or removed
 	sealed  atomic.Bool  // rolled: nothing is appended any more
+	damaged atomic.Bool  // a read has found bytes that are no right batch
+
+	unverified verification
 
 	naming sync.RWMutex // held for reading while a file is opened, so that nobody renames it
 	suffix string       // follows the names of all files; guarded by naming
@@ -132,12 +135,14 @@ type Segment struct {
 	offsets index.Offset
 	times   index.Time
 	txns    index.Txn
+	aborted abortedState
 
 	createdMs  int64
 	firstTs    int64 // largest timestamp of the first batch, or noFirst if not read yet
 	maxTs      index.TimeEntry
 	maxKnown   bool
 	next       int64 // offset after the last batch; valid once ready is set
+	last       LastBatch
 	sinceEntry int64 // bytes appended since the last index entry
 	torn       bool  // a failed write may have left bytes after size
 	pin        *filecache.Handle
@@ -296,6 +301,7 @@ func (s *Segment) FirstTimestamp() (int64, error) {
 
 func (s *Segment) corrupt(pos int64, err error) error {
 	if errors.Is(err, errNotBatch) {
+		s.damaged.Store(true)
 		return fmt.Errorf("%w: %s at position %d: %w", ErrCorrupt, s.FilePath(kindLog), pos, err)
 	}
 	return err
@@ -327,10 +333,11 @@ func (s *Segment) trim(must bool) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.sealLocked(must); err != nil && !vfs.IsShortage(err) {
-		return err
+	err := s.sealLocked(must)
+	if vfs.IsShortage(err) || errors.Is(err, ErrCorrupt) {
+		return nil // the indexes are checked when they are loaded, and a damaged batch must not stop a roll or a clean stop
 	}
-	return nil
+	return err
 }
 
 // sealLocked writes and trims the indexes. With must, it creates them even if they are

@@ -87,7 +87,8 @@ func (s *Segment) maxUpTo(h io.ReaderAt, limit int64) (index.TimeEntry, error) {
 			return best, s.corrupt(pos, err)
 		}
 		if !proven && claim.Offset <= b.LastOffset() {
-			if b.BaseOffset() > claim.Offset || b.MaxTimestamp() != claim.TimestampMs {
+			// If the batch has changed and not the entry, its timestamp could make retention delete the segment early.
+			if b.BaseOffset() > claim.Offset || b.MaxTimestamp() != claim.TimestampMs && !s.failsCRC(h, pos, limit) {
 				return best, lie
 			}
 			proven = true
@@ -101,6 +102,16 @@ func (s *Segment) maxUpTo(h io.ReaderAt, limit int64) (index.TimeEntry, error) {
 		return best, lie
 	}
 	return best, nil
+}
+
+// failsCRC reports whether the batch at pos can be read, and is damaged.
+func (s *Segment) failsCRC(r io.ReaderAt, pos, limit int64) bool {
+	b, err := (&scanner{r: r, limit: limit, readBytes: walkBytes}).batch(pos)
+	if err != nil || b.Verify() == nil {
+		return false
+	}
+	s.damaged.Store(true)
+	return true
 }
 
 // LargestTimestamp returns the time to compare with retention.ms: the largest record

@@ -1,6 +1,8 @@
 package segment
 
 import (
+	"errors"
+
 	"github.com/tidemark-io/tidemark/internal/node/storage/filecache"
 	"github.com/tidemark-io/tidemark/internal/node/storage/index"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
@@ -47,7 +49,7 @@ func (s *Segment) EndBelow(offset int64) (int64, error) {
 // offset that the segment ends at: the base offset of that batch if it began before offset,
 // or else offset. After a shortage, call it again before anything is appended.
 func (s *Segment) TruncateTo(offset int64) (end int64, err error) {
-	p, ok, err := s.find(offset)
+	p, ok, err := s.findCut(offset)
 	if err != nil {
 		return offset, err
 	}
@@ -75,9 +77,11 @@ func (s *Segment) TruncateTo(offset int64) (end int64, err error) {
 	if ok {
 		s.size.Store(p.pos) // lower Size before the bytes go, so that readers stop there
 		s.torn = true
+		s.unverified.bytes.Store(min(s.unverified.bytes.Load(), p.pos))
 	}
 	if s.size.Load() == 0 {
 		s.firstTs = noFirst
+		s.damaged.Store(false)
 	}
 	last, _ := s.offsets.Last()
 	s.sinceEntry = s.size.Load() - last.Position
@@ -89,17 +93,35 @@ func (s *Segment) TruncateTo(offset int64) (end int64, err error) {
 	return offset, s.truncateAborted(h, offset)
 }
 
+// findCut is like find. A segment that is to become empty is not read, so that a damaged one can be emptied.
+func (s *Segment) findCut(offset int64) (place, bool, error) {
+	if offset > s.base || s.Size() == 0 {
+		return s.find(offset)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.ready.Load() {
+		if err := s.resetIndexes(); err != nil {
+			return place{}, false, err
+		}
+		s.ready.Store(true)
+	}
+	return place{base: s.base}, true, nil
+}
+
 // truncateAborted removes the transactions that end at or above offset from their index. It
 // fsyncs the .log first. If a power cut brought a marker back without its entry, readers would
 // take the aborted records for committed ones. The caller holds s.mu.
 func (s *Segment) truncateAborted(log *filecache.Handle, offset int64) error {
 	last, err := s.txns.LastOffset()
-	if err != nil || last < offset {
+	corrupt := errors.Is(err, index.ErrCorrupt)
+	s.noteAbortedCut(offset, corrupt || last >= offset)
+	if !corrupt && (err != nil || last < offset) {
 		return err
 	}
 	if err := s.syncLog(log); err != nil {
 		return vfs.Final(err)
 	}
 	s.txnDirty = true // see truncateTxns
-	return s.txns.TruncateTo(offset)
+	return s.txns.Recover(offset)
 }

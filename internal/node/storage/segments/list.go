@@ -27,6 +27,7 @@ type List struct {
 	logger  *slog.Logger
 
 	view atomic.Pointer[View]
+	gaps atomic.Pointer[[]Gap]
 	// syncingMore is set while a Sync has names or sealed segments to cover.
 	syncingMore atomic.Bool
 	// firstNames is set from the creation of a log at offset 0 until its names are durable. A start
@@ -51,6 +52,8 @@ type List struct {
 	// Replace).
 	swapped  *segment.Segment
 	replaced []*segment.Segment
+
+	summary summaryState
 
 	// Recovery kept these, and Settle has to make them durable.
 	unsettled      []unsettled
@@ -107,6 +110,14 @@ func (v View) Floor(offset int64) int {
 
 // Has reports whether a segment begins at offset.
 func (v View) Has(offset int64) bool { return v[v.Floor(offset)].BaseOffset() == offset }
+
+// EndOf returns the base offset of the segment after segment i, or logEnd if there is none.
+func (v View) EndOf(i int, logEnd int64) int64 {
+	if i+1 < len(v) {
+		return v[i+1].BaseOffset()
+	}
+	return logEnd
+}
 
 // SizeBytes returns the total size of the .log files.
 func (v View) SizeBytes() int64 {

@@ -2,6 +2,7 @@ package segments
 
 import (
 	"errors"
+	"fmt"
 	"math"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/index"
@@ -53,16 +54,20 @@ func (v View) Read(r *Request) (Range, error) {
 }
 
 // Aborted returns the aborted transactions that overlap [from, upper) and end in the
-// segments of v. If a transaction index is corrupt, it calls repair, which rebuilds the
-// index, and reads it again.
+// segments of v. If a transaction index is corrupt or has not been checked, it calls
+// repair, and reads the index again.
 func (v View) Aborted(from, upper int64, repair func(*segment.Segment, error) error) ([]index.AbortedTxn, error) {
 	var found []index.AbortedTxn
 	for _, seg := range v {
 		out, complete, err := seg.CollectAborted(found, from, upper)
-		if errors.Is(err, index.ErrCorrupt) {
+		// A check can be followed by damage, and by a truncation that calls for another check.
+		for tries := 0; tries < maxRepairs && needsRepair(err); tries++ {
 			if err = repair(seg, err); err == nil {
 				out, complete, err = seg.CollectAborted(found, from, upper)
 			}
+		}
+		if needsRepair(err) {
+			return nil, fmt.Errorf("%w: the transaction index of %s: %w", segment.ErrCorrupt, seg.LogPath(), err)
 		}
 		if err != nil || complete {
 			return out, err
@@ -70,6 +75,13 @@ func (v View) Aborted(from, upper int64, repair func(*segment.Segment, error) er
 		found = out
 	}
 	return found, nil
+}
+
+// maxRepairs limits how often one read has the same transaction index repaired.
+const maxRepairs = 3
+
+func needsRepair(err error) bool {
+	return err != nil && (errors.Is(err, index.ErrCorrupt) || errors.As(err, new(segment.UncheckedError)))
 }
 
 // AbortedIn returns the aborted transactions that a reader of r must know: those that

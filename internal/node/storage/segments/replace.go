@@ -19,6 +19,9 @@ func (l *List) Holds(part []*segment.Segment) bool {
 // CreateCleaned creates the segment that will replace old, with the suffix .cleaned. The
 // owner holds the lock that Replace needs, but not mu.
 func (l *List) CreateCleaned(old []*segment.Segment) (*segment.Segment, error) {
+	if err := l.refuseWithMissingSegments(); err != nil {
+		return nil, err
+	}
 	// If a start finds a .cleaned file, it deletes the .swap files with the same or a higher
 	// base offset, because it takes them for part of an unfinished compaction (undoSwap). So
 	// the last replacement must have no .swap file left when the .cleaned file is created.

@@ -39,6 +39,8 @@ func (l *List) sweep(names []string) ([]string, error) {
 	for _, name := range names {
 		base, suffix, ok := segment.ParseName(name)
 		switch {
+		case name == summaryFile:
+			l.summary.exists = true
 		case ok && strings.HasSuffix(suffix, segment.DeletedSuffix):
 			left.deleted = append(left.deleted, name)
 		case ok && strings.HasSuffix(suffix, segment.CleanedSuffix):

@@ -35,6 +35,7 @@ func (l *List) TruncateTo(offset int64) (end int64, gone []*segment.Segment, err
 	}
 	l.generation++
 	l.newNames = true
+	l.summary.released = 0
 	for {
 		if l.cutUnsynced {
 			if err := l.SyncNames(); err != nil {
@@ -47,6 +48,9 @@ func (l *List) TruncateTo(offset int64) (end int64, gone []*segment.Segment, err
 		if len(v) == 1 || last.BaseOffset() <= offset {
 			l.forget(last) // it is the active segment now
 			end, err = last.TruncateTo(offset)
+			if err == nil {
+				l.dropGaps(func(g Gap) bool { return g.Start >= end || !g.Corrupt && g.End > end })
+			}
 			return end, gone, err
 		}
 		l.publish(slices.Clone(v[:len(v)-1]))
@@ -64,6 +68,12 @@ func (l *List) TruncateTo(offset int64) (end int64, gone []*segment.Segment, err
 // If a segment begins at offset, that one is emptied, which needs no space. Otherwise a
 // shortage means that nothing has changed.
 func (l *List) RestartAt(offset int64) (gone []*segment.Segment, err error) {
+	// A log that begins again to close a gap keeps its summary. After a crash in between, the gap must show again.
+	if len(l.Gaps()) == 0 || offset > l.View()[0].BaseOffset() {
+		if err := l.dropSummary(); err != nil {
+			return nil, err
+		}
+	}
 	if l.View().Has(offset) {
 		if _, gone, err = l.TruncateTo(offset); err != nil {
 			return gone, err
@@ -81,16 +91,25 @@ func (l *List) RestartAt(offset int64) (gone []*segment.Segment, err error) {
 	gone = l.View()
 	l.generation++
 	l.newNames = true
+	l.summary.released = 0
 	l.publish(View{fresh})
+	l.setGaps(nil)
 	// The oldest goes first. If we are killed in between and the new segment begins after
 	// the old ones, recovery finds a hole before it and keeps what is left of them.
 	return gone, l.retire(gone...)
 }
 
 // DropOldest removes the n oldest segments. The active one must not be among them. The
-// caller holds the owner's lock.
+// caller holds the owner's lock. Unless it has called Release, the summary is removed first.
 func (l *List) DropOldest(n int) (gone []*segment.Segment, err error) {
 	v := l.View()
+	first := v[n].BaseOffset()
+	if n > 0 && l.summary.released < first {
+		if err := l.dropSummary(); err != nil {
+			return nil, err
+		}
+	}
+	l.dropGaps(func(g Gap) bool { return g.End <= first })
 	l.publish(slices.Clone(v[n:]))
 	l.newNames = l.newNames || n > 0
 	return v[:n], l.retire(v[:n]...)

@@ -1,0 +1,163 @@
+package segments
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
+)
+
+// Gap is a range of offsets whose records a log had, and has lost through damage. Reads pass over missing records, as
+// they do after a compaction. Nothing is changed on the disk, so putting the files back restores the log.
+type Gap struct {
+	Start, End int64
+	// Corrupt is set if the segment of these offsets is there, and has a damaged batch.
+	Corrupt bool
+	// MayHaveAborts is set unless the missing records are known to have had no abort marker.
+	MayHaveAborts bool
+}
+
+// Expected is what the owner knows about a log that it has just opened.
+type Expected struct {
+	// Summary may be nil.
+	Summary *Summary
+	// Start is the offset from which on the segments should have the records. End is the log end.
+	Start, End int64
+	// RecoveryPoint is where a batch ended when the last checkpoint was written.
+	RecoveryPoint int64
+}
+
+// FindGaps compares the segments with what is expected, and has their first reads verified. It reads only segments
+// that differ from the summary, or that it calls damaged. Records that are missing at the end of the log make no
+// gap: the recovery point shows those.
+func (l *List) FindGaps(want Expected) error {
+	v, s := l.View(), want.Summary
+	var gaps []Gap
+	if first := v[0].BaseOffset(); want.Start < first {
+		gaps = append(gaps, Gap{Start: want.Start, End: first})
+	}
+	l.noteSummary(s)
+	for i, seg := range v {
+		end := v.EndOf(i, want.End)
+		seg.VerifyReads(end)
+		gap, err := gapOf(s, seg, end, i == len(v)-1)
+		if err != nil {
+			return err
+		}
+		if gap.Start < gap.End {
+			gaps = append(gaps, gap)
+		}
+	}
+	// The CRC does not cover the base offset, and no later batch shows that the last one has moved.
+	active := l.Active()
+	if skipped := active.LastBatch().SkippedOffsets; skipped > 0 && want.End-skipped == want.RecoveryPoint {
+		active.VerifyReads(want.RecoveryPoint)
+		gaps = append(gaps, Gap{Start: active.BaseOffset(), End: want.End, Corrupt: true})
+	}
+	l.setGaps(gaps)
+	return nil
+}
+
+// noteSummary keeps what the next summary takes over from the one that the start has found.
+func (l *List) noteSummary(s *Summary) {
+	if s == nil {
+		return
+	}
+	l.summary.crc = crcOf(s.Encode())
+	l.summary.hasCRC = true
+	l.summary.ends = map[int64]int64{}
+	for _, seg := range l.View() {
+		if at, ok := s.find(seg); ok {
+			l.summary.ends[seg.BaseOffset()] = s.Segments[at].End
+		}
+	}
+}
+
+// gapOf returns what is missing or damaged from the base offset of seg to end. The result is empty if nothing is.
+func gapOf(s *Summary, seg *segment.Segment, end int64, active bool) (Gap, error) {
+	if s == nil {
+		return Gap{}, nil
+	}
+	whole := Gap{Start: seg.BaseOffset(), End: end, Corrupt: true}
+	at, listed := s.find(seg)
+	if listed && s.Segments[at].Damaged {
+		if err := seg.Verify(); err != nil {
+			return whole, unlessCorrupt(err)
+		}
+	}
+	unchanged := listed && at+1 < len(s.Segments) && s.Segments[at+1].Base == end && !slices.ContainsFunc(s.Gaps, whole.overlaps)
+	if active || unchanged {
+		return Gap{}, nil
+	}
+	next, err := seg.NextOffset()
+	if err != nil {
+		return whole, unlessCorrupt(err)
+	}
+	return s.lostPart(Gap{Start: next, End: end}), nil
+}
+
+func unlessCorrupt(err error) error {
+	if errors.Is(err, segment.ErrCorrupt) {
+		return nil
+	}
+	return err
+}
+
+func (g Gap) overlaps(other Gap) bool { return max(g.Start, other.Start) < min(g.End, other.End) }
+
+// lostPart returns hole if the summary has records in it, and otherwise an empty Gap. Apache Kafka's compaction
+// leaves holes between segments that are no loss.
+func (s *Summary) lostPart(hole Gap) Gap {
+	lost := false
+	for i, e := range s.Segments {
+		if hole.overlaps(Gap{Start: e.Base, End: e.End}) {
+			lost = true
+			proven := i+1 < len(s.Segments) && e.Aborted.End >= s.Segments[i+1].Base
+			hole.MayHaveAborts = hole.MayHaveAborts || e.Aborted.Count > 0 || !proven
+		}
+	}
+	for _, g := range s.Gaps {
+		if hole.overlaps(g) {
+			lost = true
+			hole.MayHaveAborts = hole.MayHaveAborts || g.MayHaveAborts
+		}
+	}
+	if !lost {
+		return Gap{}
+	}
+	return hole
+}
+
+// Gaps returns what FindGaps has found, lowest first, without what has left the log since. It needs no lock.
+func (l *List) Gaps() []Gap {
+	if gaps := l.gaps.Load(); gaps != nil {
+		return *gaps
+	}
+	return nil
+}
+
+func (l *List) setGaps(gaps []Gap) {
+	if len(gaps) == 0 {
+		l.gaps.Store(nil)
+		return
+	}
+	l.gaps.Store(&gaps)
+}
+
+// dropGaps forgets the gaps for which gone returns true. The caller holds the owner's lock.
+func (l *List) dropGaps(gone func(Gap) bool) {
+	l.setGaps(slices.DeleteFunc(slices.Clone(l.Gaps()), gone))
+}
+
+// refuseWithMissingSegments stops a compaction. It would drop tombstones and markers that the missing records need,
+// and merge segments across the gap, so that their files could not be put back.
+func (l *List) refuseWithMissingSegments() error {
+	for _, g := range l.Gaps() {
+		if !g.Corrupt {
+			return fmt.Errorf("offsets %d to %d are missing in %s; stop the broker, and put their files back, or accept the loss by removing %s",
+				g.Start, g.End-1, l.dir.Path(), summaryFile)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,53 @@
+package segments_test
+
+import (
+	"encoding/hex"
+	"errors"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
+	"github.com/tidemark-io/tidemark/internal/node/storage/segments"
+)
+
+var exampleSummary = segments.Summary{
+	LogStart: 1, LocalStart: 2, EpochsCRC: 3,
+	Segments: []segments.SegmentSummary{{Base: 4, End: 5, SizeBytes: 6, Damaged: true, Aborted: segment.AbortedSum{End: 7, Count: 8, CRC: 9}}},
+	Gaps:     []segments.Gap{{Start: 10, End: 11, MayHaveAborts: true}},
+}
+
+func TestGoldenSummary(t *testing.T) {
+	const want = "544d53530000" + "0000000000000001" + "0000000000000002" + "00000003" +
+		"00000001" + "0000000000000004" + "0000000000000005" + "0000000000000006" + "01" + "0000000000000007" + "00000008" + "00000009" +
+		"00000001" + "000000000000000a" + "000000000000000b" + "01" + "71d7e6de"
+	b := exampleSummary.Encode()
+	if got := hex.EncodeToString(b); got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
+	got, err := segments.DecodeSummary(b)
+	if d := cmp.Diff(&exampleSummary, got); err != nil || d != "" {
+		t.Errorf("%v %s", err, d)
+	}
+	for bit := range 8 * len(b) {
+		b[bit/8] ^= 1 << (bit % 8)
+		if _, err := segments.DecodeSummary(b); !errors.Is(err, segments.ErrBadSummary) {
+			t.Fatalf("bit %d: %v", bit, err)
+		}
+		b[bit/8] ^= 1 << (bit % 8)
+	}
+}
+
+func FuzzDecodeSummary(f *testing.F) {
+	f.Add(exampleSummary.Encode())
+	f.Fuzz(func(t *testing.T, b []byte) {
+		s, err := segments.DecodeSummary(b)
+		if err != nil {
+			return
+		}
+		again, err := segments.DecodeSummary(s.Encode())
+		if d := cmp.Diff(s, again); err != nil || d != "" {
+			t.Errorf("%v %s", err, d)
+		}
+	})
+}
