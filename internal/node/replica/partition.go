@@ -137,7 +137,20 @@ func (p *Partition) logConfig(cfg config.TopicConfig) config.TopicConfig {
 }
 
 func logEnds(l *log.Log) partition.LogEnds {
-	return partition.LogEnds{Start: l.LogStartOffset(), Local: l.LocalStartOffset(), End: l.LogEndOffset(), Durable: l.DurableEndOffset()}
+	return partition.LogEnds{Start: l.LogStartOffset(), Local: l.LocalStartOffset(), End: l.LogEndOffset(), Durable: l.DurableEndOffset(), Gap: firstGap(l)}
+}
+
+// firstGap returns nil if the log has no missing or damaged records.
+func firstGap(l *log.Log) *partition.Gap {
+	offset, missing := l.FirstMissing()
+	if !missing {
+		return nil
+	}
+	epoch, known := l.EpochForOffset(offset - 1)
+	if !known {
+		epoch = -1
+	}
+	return &partition.Gap{Offset: offset, LastEpoch: epoch}
 }
 
 // publish makes the state of the core visible, if it has changed. The caller holds p.mu.

@@ -147,6 +147,10 @@ type Core struct {
 	kept            *keptTail // nil unless this follower keeps committed records that its leader lacks
 	yielded         bool      // it has asked that such a follower leads, and has not followed anybody since
 
+	// See gap.go.
+	gap    *Gap // LogEnds.Gap
+	hasLed bool // since the broker started
+
 	inELR bool // it is among State.Eligible
 
 	mayMissDeletions bool     // see noteAbsence

@@ -32,6 +32,8 @@ type FetchPosition struct {
 	LogStart    int64
 	// KeepsCommitted is set if the log goes on beyond Offset, with committed records that the leader lacks.
 	KeepsCommitted bool
+	// AtGap is set if the log goes on beyond Offset, behind records that are missing or damaged.
+	AtGap bool
 }
 
 // FetchAnswer is the leader's answer for one partition, without the records.
@@ -106,10 +108,18 @@ func (c *Core) NextFetch(log Epochs) (FetchPosition, bool) {
 		at.LastEpoch = c.kept.lastEpoch
 		at.KeepsCommitted = true
 	}
+	if c.mendsGap() {
+		at.LastEpoch = c.gap.LastEpoch
+		at.LogStart = min(at.LogStart, offset)
+		at.AtGap = true
+	}
 	return at, true
 }
 
 func (c *Core) fetchOffset() int64 {
+	if c.mendsGap() {
+		return min(c.gap.Offset, c.logEnd)
+	}
 	if c.kept != nil {
 		return c.kept.from
 	}
@@ -128,6 +138,8 @@ func (c *Core) Fetched(asked FetchPosition, a FetchAnswer, log Epochs) Step {
 	switch {
 	case c.role != RoleFollower || asked.LeaderEpoch != c.leaderEpoch || asked.Offset != c.fetchOffset():
 		return Step{Action: Ignore}
+	case c.mendsGap():
+		return c.fetchedAtGap(a)
 	case c.kept != nil && a.Diverging == nil:
 		return c.fetchedWhileKeeping(a)
 	case a.Code == kerrors.OffsetOutOfRange:
