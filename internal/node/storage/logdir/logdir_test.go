@@ -85,7 +85,8 @@ func TestGoldenPartitionMetadata(t *testing.T) {
 
 func TestDecodeMetaPropertiesRefuses(t *testing.T) {
 	for in, want := range map[string]string{
-		"":                                      "version 0 belongs to a ZooKeeper-based broker",
+		"":                                      "version is missing",
+		"version=0\nbroker.id=1\n":              "version 0 belongs to a ZooKeeper-based broker",
 		"version=2\nnode.id=1\ncluster.id=x\n":  `version "2", expected 1`,
 		"version=1\ncluster.id=x\n":             "node.id is missing",
 		"version=1\nnode.id=-4\ncluster.id=x\n": `node.id "-4" is not a node id`,
@@ -101,6 +102,23 @@ func TestDecodeMetaPropertiesRefuses(t *testing.T) {
 	m, err := logdir.DecodeMetaProperties([]byte("# old\nversion = 1\nnode.id: 7\ncluster.id x\nlater.key=1\n"))
 	if err != nil || m.NodeID != 7 || m.ClusterID != "x" || !m.DirectoryID.IsZero() {
 		t.Errorf("Java's other spellings: %+v, %v", m, err)
+	}
+}
+
+func TestTheRefusalOfADamagedMetaPropertiesNamesWhatItHad(t *testing.T) {
+	for name, content := range map[string][]byte{"emptied": {}, "flipped": []byte("version=0\n"), "removed": nil} {
+		mem := vfs.NewMem()
+		o := logdir.Options{FS: mem, Paths: []string{"/a"}, NodeID: 1, ClusterID: "c", Format: true, Random: rand.NewChaCha8([32]byte{})}
+		d, err := logdir.Open(o)
+		must(t, err)
+		must(t, errors.Join(d.CloseClean(1), mem.Remove("/a/"+logdir.MetaPropertiesFile)))
+		if content != nil {
+			must(t, checkpoint.WriteFile(mem, "/a/"+logdir.MetaPropertiesFile, content))
+		}
+		want := "restore the file, which has had version=1, this node's node.id, cluster.id=c and directory.id=" + d.ID.String()
+		if _, err := logdir.Open(o); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", name, err, want)
+		}
 	}
 }
 

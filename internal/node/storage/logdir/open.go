@@ -320,7 +320,8 @@ func (op *opener) checkEmpty(path string) error {
 	}
 	for _, n := range names {
 		if !FromFormat(n) {
-			return fatalError{fmt.Errorf("%s has no %s but holds %q: not formatting over it; choose an empty directory, or restore the file", path, MetaPropertiesFile, n)}
+			return fatalError{fmt.Errorf("%s has no %s but holds %q: not formatting over it; choose an empty directory, or %s",
+				path, MetaPropertiesFile, n, restoreAdvice(op.o.FS, path))}
 		}
 	}
 	return nil

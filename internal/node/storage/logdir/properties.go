@@ -72,8 +72,10 @@ func DecodeMetaProperties(data []byte) (MetaProperties, error) {
 	if err != nil {
 		return m, fmt.Errorf("%w: %w", checkpoint.ErrCorrupt, err)
 	}
-	switch v := p.GetString("version", "0"); v {
+	switch v := p.GetString("version", ""); v {
 	case "1":
+	case "":
+		return m, corrupt("version is missing")
 	case "0":
 		return m, corrupt("version 0 belongs to a ZooKeeper-based broker; migrate it with Apache Kafka 3.9 first")
 	default:
@@ -119,9 +121,19 @@ func ReadMetaProperties(fsys vfs.FS, dir string) (MetaProperties, error) {
 	}
 	m, err := DecodeMetaProperties(data)
 	if err != nil {
-		return m, fmt.Errorf("%s: %w", path, err)
+		return m, fmt.Errorf("%s: %w. If it is damaged, %s", path, err, restoreAdvice(fsys, dir))
 	}
 	return m, nil
+}
+
+// restoreAdvice is the remedy for a meta.properties that is damaged or gone. With the ids from the node's record, it
+// needs no backup.
+func restoreAdvice(fsys vfs.FS, dir string) string {
+	r, err := readRecord(fsys, dir)
+	if err != nil {
+		return "restore the file"
+	}
+	return fmt.Sprintf("restore the file, which has had version=1, this node's node.id, cluster.id=%s and directory.id=%s", r.Node.ClusterID, r.Directory)
 }
 
 func writeMetaProperties(fsys vfs.FS, dir string, m MetaProperties, now time.Time) error {

@@ -19,7 +19,7 @@ import (
 // evidence is what a locked directory says about the past. Reading it changes nothing.
 type evidence struct {
 	unformatted   bool
-	hasPartitions bool // only looked for if there is no copy
+	hasPartitions bool
 	copy          *noderecord.Record
 	checkpoints   noderecord.Checkpoints
 	marker        marker
@@ -29,13 +29,11 @@ func (op *opener) readEvidence(d *Dir) (e evidence, err error) {
 	if e.copy, err = op.readCopy(d); err != nil {
 		return e, err
 	}
-	if e.copy == nil {
-		names, err := d.fs.List(d.Path)
-		if err != nil {
-			return e, fmt.Errorf("data directory: %w", err)
-		}
-		e.hasPartitions = slices.ContainsFunc(names, isPartition)
+	names, err := d.fs.List(d.Path)
+	if err != nil {
+		return e, fmt.Errorf("data directory: %w", err)
 	}
+	e.hasPartitions = slices.ContainsFunc(names, isPartition)
 	for _, file := range []struct {
 		name string
 		rows *noderecord.Checkpoint
@@ -61,14 +59,18 @@ func isPartition(name string) bool {
 	return partitionName.MatchString(name) && !strings.HasPrefix(name, types.ClusterMetadataTopic+"-")
 }
 
+func readRecord(fsys vfs.FS, dir string) (noderecord.Record, error) {
+	data, err := checkpoint.ReadFile(fsys, filepath.Join(dir, RecordFile), noderecord.MaxFileBytes)
+	if err != nil {
+		return noderecord.Record{}, err
+	}
+	return noderecord.Decode(data)
+}
+
 // readCopy returns nil if the directory has no record, or a damaged one.
 func (op *opener) readCopy(d *Dir) (*noderecord.Record, error) {
 	path := d.Join(RecordFile)
-	data, err := checkpoint.ReadFile(d.fs, path, noderecord.MaxFileBytes)
-	var r noderecord.Record
-	if err == nil {
-		r, err = noderecord.Decode(data)
-	}
+	r, err := readRecord(d.fs, d.Path)
 	switch {
 	case err == nil:
 		return &r, nil
@@ -87,7 +89,7 @@ func (op *opener) found() (found []noderecord.Found) {
 		e := op.evidence[d]
 		found = append(found, noderecord.Found{
 			Path: filepath.Clean(d.Path), ID: d.ID, ClusterID: d.ClusterID, New: e.unformatted || op.adopted[d], HasPartitions: e.hasPartitions,
-			Copy: e.copy, CopyOutdated: d.known.RecordOutdated, StoppedEpoch: e.marker.brokerEpoch,
+			Writer: e.checkpoints.Writer(), Copy: e.copy, CopyOutdated: d.known.RecordOutdated, StoppedEpoch: e.marker.brokerEpoch,
 		})
 	}
 	for _, path := range slices.Sorted(maps.Keys(op.set.Failed)) {

@@ -18,6 +18,7 @@ type Found struct {
 	// New is set if the directory is being formatted, or if "cluster format" finds it without a record and partitions.
 	New           bool
 	HasPartitions bool
+	Writer        Writer
 	// Copy is nil if the record is missing or damaged.
 	Copy *Record
 	// CopyOutdated is Known.RecordOutdated.
@@ -57,11 +58,13 @@ func Merge(found []Found) Node {
 	return n
 }
 
-// CheckDirectories returns an error, with the remedy, if a directory is not the one that the node has had at its path.
+// CheckDirectories returns an error, with the remedy, if an unknown directory takes the place of one of the node's.
 //
 // An operator may add a path, take one away, or mount the disks at other paths. But an unknown directory at the path of
-// one that is missing looks like the mount point below a disk that is not mounted.
+// one that is missing looks like the mount point below a disk that is not mounted. So does one without partitions at
+// any other path.
 func CheckDirectories(n Node, found []Found) error {
+	missing := slices.DeleteFunc(slices.Clone(n.Directories), func(d Directory) bool { return isFound(d.ID, found) || hasFailed(d.Path, found) })
 	for _, f := range found {
 		if f.Unreadable || f.New {
 			continue
@@ -69,20 +72,35 @@ func CheckDirectories(n Node, found []Found) error {
 		if f.Copy != nil && f.Copy.Directory == f.ID && f.Copy.Node.ClusterID != f.ClusterID {
 			return changedOwner(f.Path, "cluster.id", f.ClusterID, f.Copy.Node.ClusterID)
 		}
-		at := slices.IndexFunc(n.Directories, func(d Directory) bool { return d.Path == f.Path })
-		if at < 0 || n.Has(f.ID) || isFound(n.Directories[at].ID, found) {
+		if n.Has(f.ID) || len(missing) == 0 || isOfOtherProgram(f, n, found) {
 			continue
 		}
-		switch expected := n.Directories[at].ID; {
-		case f.Copy != nil && f.Copy.Directory == expected:
-			return changedOwner(f.Path, "directory.id", f.ID.String(), expected.String())
-		case f.Copy == nil && f.HasPartitions: // Apache Kafka or an older release has formatted it, and has used it
-		default:
-			return fmt.Errorf("%s has the directory id %s, but this node has had the directory %s there: mount that disk. "+
-				"If it is gone for good, empty %[1]s and run \"tidemark cluster format\" (docs/disks.md)", f.Path, f.ID, expected)
+		if f.Copy != nil && slices.ContainsFunc(missing, func(d Directory) bool { return d.ID == f.Copy.Directory }) {
+			return changedOwner(f.Path, "directory.id", f.ID.String(), f.Copy.Directory.String())
 		}
+		at := slices.IndexFunc(missing, func(d Directory) bool { return d.Path == f.Path })
+		if at < 0 && f.HasPartitions {
+			continue
+		}
+		hidden := missing[max(at, 0)]
+		return fmt.Errorf("%s has the directory id %s, but this node has had the directory %s, last at %s: mount that disk. "+
+			"If it is gone for good, empty %[1]s and run \"tidemark cluster format\" (docs/disks.md)", f.Path, f.ID, hidden.ID, hidden.Path)
 	}
 	return nil
+}
+
+// isOfOtherProgram reports whether Apache Kafka or an older release has given the node the directory f since the record
+// was written. The checkpoints of the recorded directories show whether such a program has run. A directory with only
+// the metadata log has none.
+func isOfOtherProgram(f Found, n Node, found []Found) bool {
+	wrote := func(w Writer) bool {
+		return slices.ContainsFunc(found, func(other Found) bool { return n.Has(other.ID) && other.Writer == w })
+	}
+	return f.Copy == nil && (wrote(OtherProgram) || f.HasPartitions && !wrote(RecordKeeper))
+}
+
+func hasFailed(path string, found []Found) bool {
+	return slices.ContainsFunc(found, func(f Found) bool { return f.Unreadable && f.Path == path })
 }
 
 func changedOwner(path, key, found, recorded string) error {

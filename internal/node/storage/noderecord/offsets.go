@@ -48,6 +48,29 @@ type Checkpoints struct {
 	RecoveryPoints, LogStarts, Cleaned Checkpoint
 }
 
+// Writer says which program has made the last checkpoint of a directory.
+type Writer int
+
+const (
+	// UnknownWriter means that the directory has no recovery points.
+	UnknownWriter Writer = iota
+	// RecordKeeper is a release that keeps the record.
+	RecordKeeper
+	// OtherProgram is Apache Kafka or an older release.
+	OtherProgram
+)
+
+// Writer looks at the recovery points, because every program ends a checkpoint with them.
+func (files Checkpoints) Writer() Writer {
+	if files.RecoveryPoints == nil {
+		return UnknownWriter
+	}
+	if _, stamped := files.RecoveryPoints.stamp(types.UUID{}); stamped {
+		return RecordKeeper
+	}
+	return OtherProgram
+}
+
 // Known is what the record and the checkpoints of a directory say together.
 type Known struct {
 	// Contents has the highest generation that any of the files has. A partition that is only in an outdated file has a
@@ -73,12 +96,11 @@ const (
 // directory, or one at generation 0 if there is none.
 func Reconcile(own Record, files Checkpoints) Known {
 	recorded := own.Contents
-	pointsAt, pointsStamped := files.RecoveryPoints.stamp(own.Directory)
+	pointsAt, _ := files.RecoveryPoints.stamp(own.Directory)
 	startsAt, startsStamped := files.LogStarts.stamp(own.Directory)
 	cleanedAt, cleanedStamped := files.Cleaned.stamp(own.Directory)
-	// A checkpoint of another program always ends with the recovery points. That program may have truncated or deleted
-	// any log, so nothing is left of the record then.
-	superseded := recorded.Generation == 0 || files.RecoveryPoints != nil && !pointsStamped
+	// Another program may have truncated or deleted any log, so nothing is left of the record then.
+	superseded := recorded.Generation == 0 || files.Writer() == OtherProgram
 	newer := func(generation int64) source {
 		if superseded || generation > recorded.Generation {
 			return fromCheckpoint

@@ -125,6 +125,11 @@ func TestOnlyADirectoryThatTakesThePlaceOfAMissingOneIsRefused(t *testing.T) {
 		return Found{Path: path, ID: id, ClusterID: "c", Copy: &Record{Directory: copyOf, Node: n}}
 	}
 	a, b := at("/a", dirA, dirA, recorded), at("/b", dirB, dirB, recorded)
+	kept, usedByOther := a, a
+	kept.Writer = RecordKeeper
+	usedByOther.Writer = OtherProgram
+	usedC := at("/c", dirC, dirC, earlier)
+	usedC.HasPartitions = true
 	for name, c := range map[string]struct {
 		found   []Found
 		refusal string
@@ -142,6 +147,15 @@ func TestOnlyADirectoryThatTakesThePlaceOfAMissingOneIsRefused(t *testing.T) {
 		"id changed":   {found: []Found{at("/b", dirC, dirB, recorded)}, refusal: "restore meta.properties"},
 		"id removed":   {found: []Found{at("/b", types.UUID{}, dirB, recorded)}, refusal: "restore meta.properties"},
 		"other owners": {found: []Found{{Path: "/a", ID: dirA, ClusterID: "d", Copy: a.Copy}}, refusal: "was written for cluster.id=c"},
+
+		"hidden at another path":     {found: []Found{a, {Path: "/c", ID: dirC}}, refusal: "mount that disk"},
+		"id changed at another path": {found: []Found{at("/c", dirC, dirB, recorded)}, refusal: "restore meta.properties"},
+		"exchanged for an earlier":   {found: []Found{a, usedC}, after: []Directory{{dirA, "/a", 5}, {dirC, "/c", 0}}},
+		"added beside a failed one": {
+			found: []Found{a, {Path: "/b", Unreadable: true}, {Path: "/c", ID: dirC}}, after: []Directory{{dirA, "/a", 5}, {dirB, "/b", 7}, {dirC, "/c", 0}},
+		},
+		"replaced under an older release": {found: []Found{usedByOther, {Path: "/b", ID: dirC}}, after: []Directory{{dirA, "/a", 5}, {dirC, "/b", 0}}},
+		"hidden since an older release":   {found: []Found{kept, {Path: "/b", ID: dirC, HasPartitions: true}}, refusal: "mount that disk"},
 	} {
 		n := Merge(c.found)
 		err := CheckDirectories(n, c.found)
