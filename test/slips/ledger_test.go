@@ -33,6 +33,8 @@ const (
 	transactionalID = "payments"
 )
 
+const deletedByTombstone = "deleted by a tombstone"
+
 // record is a record that was acknowledged.
 type record struct {
 	offset, timestampMs int64

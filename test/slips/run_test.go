@@ -61,6 +61,7 @@ func (r *run) play() (string, error) {
 	r.lost, r.indexesChecked = map[string]bool{}, map[string]bool{}
 	r.slipped, r.changed = r.applySlip()
 	r.findDestroyed()
+	r.allowKeysOfAnOlderLog()
 	err := r.playSteps()
 	if slices.ContainsFunc(r.site.logLines(), crash.MatchString) {
 		err = errors.Join(err, errors.New("a node has had a panic"))
@@ -136,6 +137,22 @@ func (r *run) findDestroyed() {
 					r.destroyed[topic] = append(r.destroyed[topic], b)
 				}
 			}
+		}
+	}
+}
+
+// allowKeysOfAnOlderLog is for the only copy of the compacted topic. If that has gone back as a whole, the deletion of
+// a key is among the records whose loss must be reported.
+func (r *run) allowKeysOfAnOlderLog() {
+	wentBack := slices.ContainsFunc(r.changed, func(name string) bool { return filepath.Base(name) == compacted+"-0" })
+	if !wentBack || len(r.destroyed[compacted]) == 0 {
+		return
+	}
+	records := r.ledger.topics[compacted].records
+	for i, rec := range records {
+		if rec.forbidden == deletedByTombstone {
+			records[i].forbidden = ""
+			records[i].optional = true
 		}
 	}
 }

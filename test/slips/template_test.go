@@ -355,7 +355,7 @@ func (b *builder) deleteKeyForGood(key string) {
 	})
 	for i, r := range b.ledger.topics[compacted].records {
 		if r.key == key {
-			b.ledger.topics[compacted].records[i].forbidden = "deleted by a tombstone"
+			b.ledger.topics[compacted].records[i].forbidden = deletedByTombstone
 		}
 	}
 	b.alter(compacted, "delete.retention.ms=86400000")
