@@ -80,7 +80,7 @@ type Core struct {
 	silence       silence
 	proof         quorumProof
 	sweeps        []*sweep             // in the order in which they began
-	unelected     []types.PartitionKey // had no leader but an active replica when this core began
+	unelected     []types.PartitionKey // had no leader but an active replica when this core began, or first heard that replica
 	sliceSize     int                  // partitionsPerSlice; tests lower it
 	nextUncleanMs int64
 	nextBalanceMs int64

@@ -49,7 +49,10 @@ func (c *Core) BrokerHeartbeat(in BrokerHeartbeatInput) Result[*kmsg.BrokerHeart
 	b, _ := c.now().Cluster.Broker(req.BrokerID)
 	c.contacts[brokerSession{b.ID, b.Epoch}] = in.NowMs
 	pr := c.progress[b.ID]
-	pr.heard, pr.metadataOffset = true, req.CurrentMetadataOffset
+	if !pr.heard {
+		c.noteHeard(b.ID)
+	}
+	pr.metadataOffset = req.CurrentMetadataOffset
 	current := brokerStateOf(b)
 	if current == stateControlledShutdown && pr.shutdownOffset < 0 && c.sweepOf(b.ID) == nil {
 		// The other brokers must first read the records that removed this broker from its

@@ -206,6 +206,9 @@ func (p *plan) changeLeader(u leaderUpdate, k types.PartitionKey) {
 		// It has lost fsynced records. If it led again, the others would truncate theirs.
 		b.forgetLastLeader = u.intactDirs == nil && len(part.Replicas) > 1 && (part.Leader == u.unclean || slices.Contains(part.LastKnownELR, u.unclean))
 	}
+	if b.needsHeardLeader(u) {
+		b.acceptOnlyHeard()
+	}
 	if slices.Contains(part.ISR, u.remove) || slices.Contains(part.ISR, u.unclean) {
 		b.isr = without(part.ISR, u.remove, u.unclean)
 	}
