@@ -37,25 +37,30 @@ func startBroker(p *process) *broker {
 	req.LogDirs = [][16]byte{n.dir}
 	req.Listeners = []kmsg.BrokerRegistrationRequestListener{{Name: "PLAINTEXT", Port: uint16(n.id)}}
 	req.PreviousBrokerEpoch, n.cleanEpoch = n.cleanEpoch, -1
-	if !n.damaged {
-		apis.FlagLogsIntact.Set(&req.UnknownTags)
-	}
 	features := controller.SupportedFeatures()
 	for _, name := range slices.Sorted(maps.Keys(features)) {
 		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{
 			Name: name, MinSupportedVersion: features[name].Min, MaxSupportedVersion: features[name].Max,
 		})
 	}
-	b.register(req)
+	b.register(*req, !n.damaged)
 	return b
 }
 
-func (b *broker) register(req *kmsg.BrokerRegistrationRequest) {
+// register asks until the broker is registered. Each attempt has tags of its own, because an earlier one may still be on
+// its way. A server reads the metadata before it is registered, so an attempt knows what is committed.
+func (b *broker) register(attempt kmsg.BrokerRegistrationRequest, intact bool) {
+	req := &attempt
+	req.UnknownTags = kmsg.Tags{}
+	controller.MetadataOffsetTag.Set(&req.UnknownTags, b.w.quorum.image.Offset)
+	if intact {
+		apis.FlagLogsIntact.Set(&req.UnknownTags)
+	}
 	ask(b.process, func(c *controller.Core) controller.Result[*kmsg.BrokerRegistrationResponse] {
 		return c.RegisterBroker(controller.RegisterBrokerInput{NowMs: b.w.nowMs, Req: req, NextOffset: b.w.quorum.nextOffset})
 	}, func(resp *kmsg.BrokerRegistrationResponse) {
 		if resp == nil || resp.ErrorCode != 0 {
-			b.after(retryMs, func() { b.register(req) })
+			b.after(retryMs, func() { b.register(attempt, intact) })
 			return
 		}
 		b.w.note("n%d is registered with epoch %d", int64(b.node.id), resp.BrokerEpoch)

@@ -50,6 +50,7 @@ func TestSeedsThatOnceFailed(t *testing.T) {
 		1387,                // an ISR proposal was applied after its repetition had been refused
 		7226447015722355253, // a leader dropped tombstones before it had read that a lagging replica was removed
 		7226447015722361063, // the late registration of a dead process was taken for an old copy of the disk
+		4881733677662339438, // such a registration reached a new controller, and made the successor's disk look like a copy
 	} {
 		if _, err := Run(seed, nil); err != nil {
 			t.Error(err)

@@ -78,6 +78,7 @@ var table = []Format{
 	{Name: "LogsIntact", Where: "tag 10001 of BrokerRegistration", Constant: "apis.FlagLogsIntact"},
 	{Name: "Damage", Where: "tag 10002 of BrokerRegistration", Constant: "controller.damageTag"},
 	{Name: "RecordedEpoch", Where: "tag 10003 of BrokerRegistration", Constant: "controller.RecordedEpochTag"},
+	{Name: "RegistrationOffset", Where: "tag 10004 of BrokerRegistration", Constant: "controller.MetadataOffsetTag"},
 	{Name: "SchemaIDs", Where: "tag 10000 of AllocateProducerIds", Constant: "controller.SchemaIDsTag"},
 	{Name: "HeartbeatInterval", Where: "tag 10007 of BrokerHeartbeat", Constant: "apis.HeartbeatInterval"},
 	{Name: "HeartbeatLateness", Where: "tag 10008 of BrokerHeartbeat", Constant: "apis.HeartbeatLateness"},

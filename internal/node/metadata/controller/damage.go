@@ -103,14 +103,6 @@ func recordIsOlder(req *kmsg.BrokerRegistrationRequest, last *image.Broker) bool
 	)
 }
 
-// mayBeOvertaken reports whether a registration may be that of a dead process, and arrives just after its
-// successor's. It looks like an old copy of the disk, whose replicas are trusted no more. So it is refused for as long
-// as a session lasts. A process that lives asks again.
-func (c *Core) mayBeOvertaken(in RegisterBrokerInput, last *image.Broker) bool {
-	admittedMs, ok := c.admittedMs[last.ID]
-	return ok && in.NowMs <= c.expiresMs(admittedMs) && lastStopOf(in.Req, last).oldCopy
-}
-
 // replicasIn returns those partitions of a Damage of which a broker has a replica.
 func (c *Core) replicasIn(d Damage, broker int32) *keySet {
 	set := newKeySet()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/brokerlease"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/controller"
 	"github.com/tidemark-io/tidemark/internal/node/peer"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
@@ -404,6 +405,7 @@ func (b *Broker) registration() *kmsg.BrokerRegistrationRequest {
 	req.BrokerID, req.ClusterID, req.IncarnationID = b.opts.NodeID, b.opts.ClusterID, b.opts.IncarnationID
 	req.Rack, req.PreviousBrokerEpoch = b.opts.Rack, b.opts.PreviousBrokerEpoch
 	b.describeLogs(req)
+	controller.MetadataOffsetTag.Set(&req.UnknownTags, b.opts.MetadataOffset())
 	for _, e := range b.opts.Endpoints {
 		l := kmsg.NewBrokerRegistrationRequestListener()
 		l.Name, l.Host, l.Port, l.SecurityProtocol = e.Listener, e.Host, uint16(e.Port), e.SecurityProtocol

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/controller"
 	"github.com/tidemark-io/tidemark/internal/node/peer"
 	"github.com/tidemark-io/tidemark/internal/node/peer/peertest"
 	"github.com/tidemark-io/tidemark/internal/protocol/apis"
@@ -138,7 +139,7 @@ func heartbeats(f *peertest.Node) []*kmsg.BrokerHeartbeatRequest {
 
 func TestLostRecordsMakeTheLastStopUnclean(t *testing.T) {
 	for lost, wantEpoch := range map[bool]int64{false: 17, true: -1} {
-		b := &Broker{opts: BrokerOptions{PreviousBrokerEpoch: 17, LostRecords: func() (bool, []types.TopicPartition) {
+		b := &Broker{opts: BrokerOptions{PreviousBrokerEpoch: 17, MetadataOffset: newMetadata().get, LostRecords: func() (bool, []types.TopicPartition) {
 			return lost, []types.TopicPartition{{Topic: "t"}} // the rest is all that an older controller reads
 		}}}
 		reg := b.registration()
@@ -392,5 +393,16 @@ func TestRepeatedRefusalIsLoggedOnce(t *testing.T) {
 	}
 	if strings.Count(logged.String(), "DUPLICATE_BROKER_REGISTRATION") != 1 {
 		t.Error(&logged)
+	}
+}
+
+func TestEachRegistrationSaysHowFarTheMetadataIsRead(t *testing.T) {
+	var offset int64
+	b := &Broker{opts: BrokerOptions{MetadataOffset: func() int64 { return offset }}}
+	for _, read := range []int64{-1, 40} {
+		offset = read
+		if got := controller.MetadataOffsetTag.Or(&b.registration().UnknownTags, -2); got != offset {
+			t.Errorf("the registration has offset %d, want %d", got, offset)
+		}
 	}
 }
