@@ -129,6 +129,7 @@ func (c compacted) Replace(v *cleaner.View, old []*segment.Segment, fresh *segme
 	published := false
 	if err == nil {
 		published, err = l.segs.Replace(&l.mu, old, fresh)
+		l.summarizeSoon()
 	}
 	if err == nil {
 		return nil

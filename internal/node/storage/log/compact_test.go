@@ -375,6 +375,9 @@ func survived(t *testing.T, left vfs.FS, cfg config.TopicConfig, j *history) err
 	if k.end() != last {
 		return fmt.Errorf("the log ends at %d, want %d\n%s", k.end(), last, h.logged)
 	}
+	if h.m.LostRecords().Any() {
+		return fmt.Errorf("it reports lost records\n%s", h.logged)
+	}
 	k.l.SetHighWatermark(last)
 	if k.l.LastStableOffset() != last {
 		return fmt.Errorf("a transaction is open from %d on", k.l.LastStableOffset())

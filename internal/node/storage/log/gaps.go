@@ -106,6 +106,9 @@ func (l *Log) reportGaps() error {
 		if g.Corrupt {
 			what = "a segment of a log has damaged records; "
 		}
+		if g.Outdated {
+			what = "a segment of a log is not the file that the last compaction has left, or the summary of the segments is an older copy; "
+		}
 		l.home.logger.Error(what+damageRemedy, "partition", l.tp.String(), "directory", l.dir.Path(), "firstOffset", g.Start, "lastOffset", g.End-1)
 		if err := l.home.markLoss(l.tp); err != nil {
 			return err
@@ -117,6 +120,15 @@ func (l *Log) reportGaps() error {
 		}
 	}
 	return nil
+}
+
+// reportOpenTransaction is for a log that has lost its end. No coordinator writes a marker a second time.
+func (l *Log) reportOpenTransaction() {
+	if first, open := l.producers.FirstUndecidedOffset(); open {
+		l.home.logger.Warn("a transaction is open where a log has lost its end, and consumers with read_committed stop there; "+
+			"if this is the only replica, stop the broker and put the files back, or end it with \"tidemark txn abort\"",
+			"partition", l.tp.String(), "firstOffset", first)
+	}
 }
 
 // hideUndecidedBefore keeps read_committed consumers from the transactions that are open where a gap begins.

@@ -161,6 +161,9 @@ func (l *Log) settle() error {
 	if err := l.segs.Settle(); err != nil {
 		return err
 	}
+	if err := l.prepareAppends(); err != nil {
+		return err
+	}
 	if l.summaryBehind {
 		l.summarizeSoon()
 	}

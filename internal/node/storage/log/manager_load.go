@@ -203,6 +203,7 @@ func (d *dataDir) loadOne(src source, scans chan struct{}) error {
 			d.stalePoints.Store(true)
 			l.distrustCleaned()
 			d.reportLoss("the log of a partition ends below an offset that it had reached", src.tp, l.end.Load(), src.recoveryPoint)
+			l.reportOpenTransaction()
 		}
 	}
 	if err != nil {

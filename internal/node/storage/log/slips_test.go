@@ -327,3 +327,62 @@ func TestTieredLogKeepsItsStartWithoutItsFiles(t *testing.T) {
 		}
 	}
 }
+
+func TestSegmentFromBeforeACompactionIsNotServed(t *testing.T) {
+	h, mem, j := mustFill(t, 20)
+	before := mem.CrashClone(vfs.CrashOptions{UnsyncedPercent: 100})
+	older := j.l.Segments()
+	for range 2 { // the second round merges what the first has shrunk
+		h.m.CleanNow()
+		need(t, j.fill(20))
+	}
+	cleaned := j.l.segs.View()
+	need(t, h.stop(true))
+	merged := 0
+	for _, seg := range older[:len(older)-1] {
+		path := segmentPath(seg.BaseOffset)
+		if bytes.Equal(contentOf(before, path), contentOf(mem, path)) {
+			continue
+		}
+		fs := mem.CrashClone(vfs.CrashOptions{UnsyncedPercent: 100})
+		replaceFile(t, fs, path, contentOf(before, path))
+		for range 2 { // every start finds it
+			h := mustStart(t, fs, compactConfig())
+			l := h.log(t)
+			_, err := l.Read(ReadInput{StartOffset: seg.BaseOffset, MaxBytes: 1, UpperBound: l.LogEndOffset(), MinOneBatch: true})
+			wantCode(t, err, kerrors.CorruptMessage)
+			_, compactionErr := l.segs.CreateCleaned(l.segs.View()[:1])
+			if offset, missing := l.FirstMissing(); !missing || !cleaned.Has(offset) || compactionErr == nil || !h.m.LostRecords().Any() {
+				t.Fatalf("segment %d: missing %t, a compaction gets %v\n%s", seg.BaseOffset, missing, compactionErr, h.logged)
+			}
+			h.m.ForgetLostRecords()
+			need(t, h.stop(true))
+		}
+		if cleaned.Has(seg.BaseOffset) {
+			replaceFile(t, fs, path, contentOf(mem, path))
+		} else {
+			merged++
+			need(t, fs.Remove(path))
+		}
+		h := mustStart(t, fs, compactConfig())
+		j.l = h.log(t)
+		j.l.SetHighWatermark(j.end())
+		if err := j.check(); err != nil || h.m.LostRecords().Any() {
+			t.Fatalf("segment %d is right again: %v\n%s", seg.BaseOffset, err, h.logged)
+		}
+		need(t, h.stop(false))
+	}
+	if merged == 0 {
+		t.Error("no segment was merged")
+	}
+}
+
+func TestTransactionWhoseMarkerWasAtTheLostEndIsReported(t *testing.T) {
+	s := newSlipScene(t, 1<<20, true)
+	replaceFile(t, s.mem, segmentPath(0), slices.Concat(slipBatches()[:35]...))
+	h := mustStart(t, s.mem, testConfig())
+	defer h.stop(false)
+	if logged := h.logged.String(); !strings.Contains(logged, "tidemark txn abort") || !strings.Contains(logged, "firstOffset=33") {
+		t.Errorf("it logs:\n%s", logged)
+	}
+}

@@ -8,8 +8,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 )
 
-// This file keeps the segments.Summary of a log up to date. It is written in the background after a roll, before
-// retention deletes a segment, and when the log is closed.
+// This file keeps the segments.Summary of a log up to date. It is written in the background after a roll or a
+// compaction, before retention deletes a segment, and when the log is closed.
 
 const (
 	// unsummarizedBytes is the size up to which a log of one segment has no summary. Reading all of it costs little,
@@ -95,6 +95,15 @@ func (l *Log) summarizeSoon() {
 		}
 		return nil
 	})
+}
+
+// prepareAppends ends a start or a truncation. The caller holds l.files, or is opening the log.
+func (l *Log) prepareAppends() error {
+	dropped, err := l.segs.PrepareAppends()
+	if dropped {
+		l.summarizeSoon()
+	}
+	return err
 }
 
 // summarizeGrowth follows a new producer snapshot. A check of the transaction index can then begin at that snapshot.

@@ -306,6 +306,9 @@ func (l *Log) cutSegments(c *unfinishedCut) (err error) {
 	} else {
 		l.discard(gone, l.cfg.Load().FileDeleteDelayMs)
 	}
+	if err == nil {
+		err = l.prepareAppends()
+	}
 	if err != nil {
 		if !c.all { // the marker of any transaction may be among what goes
 			l.producers.partial = true

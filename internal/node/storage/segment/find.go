@@ -155,6 +155,9 @@ type ReadResult struct {
 // that is larger than maxBytes. ok is false if this segment has no batch that ends at or
 // after offset. The range ends before a damaged batch. If that is the first, the error is ErrCorrupt.
 func (s *Segment) Read(offset int64, maxBytes int, end int64, minOne bool) (ReadResult, bool, error) {
+	if s.Outdated() {
+		return ReadResult{}, false, s.outdatedError()
+	}
 	p, ok, err := s.find(offset)
 	if err != nil || !ok {
 		return ReadResult{}, ok, err

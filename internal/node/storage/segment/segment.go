@@ -124,7 +124,8 @@ type Segment struct {
 	sealed  atomic.Bool  // rolled: nothing is appended any more
 	damaged atomic.Bool  // a read has found bytes that are no right batch
 
-	unverified verification
+	unverified   verification
+	cleanedBytes atomic.Int64 // see outdated.go
 
 	naming sync.RWMutex // held for reading while a file is opened, so that nobody renames it
 	suffix string       // follows the names of all files; guarded by naming

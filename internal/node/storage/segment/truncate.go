@@ -53,6 +53,7 @@ func (s *Segment) TruncateTo(offset int64) (end int64, err error) {
 	if err != nil {
 		return offset, err
 	}
+	s.cleanedBytes.Store(0)
 	if ok {
 		offset = min(offset, p.base)
 	}

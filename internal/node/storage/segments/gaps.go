@@ -12,8 +12,10 @@ import (
 // they do after a compaction. Nothing is changed on the disk, so putting the files back restores the log.
 type Gap struct {
 	Start, End int64
-	// Corrupt is set if the segment of these offsets is there, and has a damaged batch.
+	// Corrupt is set if the segment of these offsets is there, and has a damaged batch or is outdated.
 	Corrupt bool
+	// Outdated goes with Corrupt. A file is not the one that the last compaction has left.
+	Outdated bool
 	// MayHaveAborts is set unless the missing records are known to have had no abort marker.
 	MayHaveAborts bool
 }
@@ -41,6 +43,10 @@ func (l *List) FindGaps(want Expected) error {
 	for i, seg := range v {
 		end := v.EndOf(i, want.End)
 		seg.VerifyReads(end)
+		if seg.Outdated() {
+			gaps = append(gaps, Gap{Start: v.mergedInto(i).BaseOffset(), End: end, Corrupt: true, Outdated: true})
+			continue
+		}
 		gap, err := gapOf(s, seg, end, i == len(v)-1)
 		if err != nil {
 			return err
@@ -59,6 +65,15 @@ func (l *List) FindGaps(want Expected) error {
 	return nil
 }
 
+// mergedInto returns the segment to which the cleaner has given the offsets of segment i. A truncation at the base offset
+// of a later one would leave two segments that overlap.
+func (v View) mergedInto(i int) *segment.Segment {
+	for i > 0 && v[i].CleanedBytes() == segment.MergedAway {
+		i--
+	}
+	return v[i]
+}
+
 // noteSummary keeps what the next summary takes over from the one that the start has found.
 func (l *List) noteSummary(s *Summary) {
 	if s == nil {
@@ -67,7 +82,11 @@ func (l *List) noteSummary(s *Summary) {
 	l.summary.crc = crcOf(s.Encode())
 	l.summary.hasCRC = true
 	l.summary.ends = map[int64]int64{}
+	l.summary.noteCleaned(s)
 	for _, seg := range l.View() {
+		if seg != l.Active() {
+			seg.SetCleanedBytes(s.cleanedBytesOf(seg.BaseOffset()))
+		}
 		if at, ok := s.find(seg); ok {
 			l.summary.ends[seg.BaseOffset()] = s.Segments[at].End
 		}
@@ -151,11 +170,12 @@ func (l *List) dropGaps(gone func(Gap) bool) {
 }
 
 // refuseWithMissingSegments stops a compaction. It would drop tombstones and markers that the missing records need,
-// and merge segments across the gap, so that their files could not be put back.
+// and merge segments across the gap, so that their files could not be put back. And it would keep the deleted keys of
+// an outdated segment.
 func (l *List) refuseWithMissingSegments() error {
 	for _, g := range l.Gaps() {
-		if !g.Corrupt {
-			return fmt.Errorf("offsets %d to %d are missing in %s; stop the broker, and put their files back, or accept the loss by removing %s",
+		if !g.Corrupt || g.Outdated {
+			return fmt.Errorf("offsets %d to %d are missing or outdated in %s; stop the broker, and put their files back, or accept the loss by removing %s",
 				g.Start, g.End-1, l.dir.Path(), summaryFile)
 		}
 	}

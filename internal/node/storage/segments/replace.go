@@ -66,6 +66,15 @@ func (l *List) CreateCleaned(old []*segment.Segment) (*segment.Segment, error) {
 // but not mu. Appends, which need mu, go on. After an error the list is unchanged if
 // published is false. Otherwise memory and files may disagree.
 func (l *List) Replace(mu sync.Locker, old []*segment.Segment, fresh *segment.Segment) (published bool, err error) {
+	if slices.ContainsFunc(old, func(s *segment.Segment) bool { return s.CleanedBytes() != 0 }) {
+		if err := l.dropSummary(); err != nil {
+			return false, err
+		}
+	}
+	for _, s := range old { // even after an error, a crash may complete the replacement
+		s.SetCleanedBytes(0)
+	}
+	fresh.SetCleanedBytes(fresh.Size())
 	if err := fresh.Rename(segment.SwapSuffix); err != nil {
 		return false, err
 	}

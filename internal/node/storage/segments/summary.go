@@ -19,6 +19,9 @@ import (
 // The file may lag behind appends, rolls, truncations and compactions, because none of them leaves a gap. So it is
 // written without an fsync. Only the removal of the oldest segments looks like a loss. Before that, the file durably
 // allows it (Release), or is durably gone (dropSummary).
+//
+// The size of a cleaned segment is the exception: a start takes any other size for an older copy. So the file is
+// durably gone before such a segment is replaced again or appended to (dropSummaryIfCleanedFrom).
 const summaryFile = "09223372036854775807.summary.deleted"
 
 // summaryState is what a List knows of its file. The lock that the owner holds for WriteSummary guards it.
@@ -30,6 +33,8 @@ type summaryState struct {
 	hasCRC bool
 	// released is the offset below which the fsynced file allows segments to go.
 	released int64
+	// cleanedBelow lies above the base offsets of all segments for which the file may have CleanedBytes.
+	cleanedBelow int64
 	// ends has the End of the segments that were not read since the start, by base offset.
 	ends map[int64]int64
 }
@@ -56,7 +61,7 @@ func (s *Summary) find(seg *segment.Segment) (int, bool) {
 	if s == nil {
 		return 0, false
 	}
-	i, found := slices.BinarySearchFunc(s.Segments, seg.BaseOffset(), func(e SegmentSummary, base int64) int { return cmp.Compare(e.Base, base) })
+	i, found := s.search(seg.BaseOffset())
 	if !found {
 		return 0, false
 	}
@@ -82,7 +87,7 @@ func (l *List) HasSummary() bool { return l.summary.exists }
 // Describe returns the entry for a segment whose offsets end at or below end. It reads nothing. The caller holds the
 // lock for WriteSummary, and for the active segment the owner's lock too.
 func (l *List) Describe(seg *segment.Segment, end int64) SegmentSummary {
-	e := SegmentSummary{Base: seg.BaseOffset(), SizeBytes: seg.Size(), Damaged: seg.Damaged(), Aborted: seg.AbortedSum(end)}
+	e := SegmentSummary{Base: seg.BaseOffset(), SizeBytes: seg.Size(), CleanedBytes: seg.CleanedBytes(), Damaged: seg.Damaged(), Aborted: seg.AbortedSum(end)}
 	known, ok := seg.KnownEnd()
 	if !ok {
 		known = max(l.summary.ends[e.Base], e.Base+min(e.SizeBytes, 1))
@@ -113,6 +118,7 @@ func (l *List) writeSummary(s *Summary, write func(vfs.FS, string, []byte) error
 	}
 	l.summary.exists = true
 	l.summary.released = 0
+	l.summary.noteCleaned(s)
 	err := write(l.fs, l.Path(summaryFile), data)
 	l.summary.crc = crcOf(data)
 	l.summary.hasCRC = err == nil
@@ -133,5 +139,46 @@ func (l *List) dropSummary() error {
 		return err
 	}
 	l.summary.exists = false
+	l.summary.cleanedBelow = 0
 	return nil
+}
+
+func (st *summaryState) noteCleaned(s *Summary) {
+	for _, e := range s.Segments {
+		if e.CleanedBytes != 0 {
+			st.cleanedBelow = max(st.cleanedBelow, e.Base+1)
+		}
+	}
+}
+
+// dropSummaryIfCleanedFrom is called before segments with this base offset or a higher one get another size.
+func (l *List) dropSummaryIfCleanedFrom(base int64) error {
+	if base >= l.summary.cleanedBelow {
+		return nil
+	}
+	return l.dropSummary()
+}
+
+// PrepareAppends is called after a start or a truncation, which may have ended the log in its cleaned part. It reports
+// whether it has removed the summary. The caller holds the lock for WriteSummary, or is opening the log.
+func (l *List) PrepareAppends() (dropped bool, err error) {
+	existed := l.summary.exists
+	err = l.dropSummaryIfCleanedFrom(l.Active().BaseOffset())
+	return existed && !l.summary.exists, err
+}
+
+// cleanedBytesOf returns the size that the segment with this base offset must have, or 0.
+func (s *Summary) cleanedBytesOf(base int64) int64 {
+	i, found := s.search(base)
+	switch {
+	case found:
+		return s.Segments[i].CleanedBytes
+	case i > 0 && s.Segments[i-1].CleanedBytes > 0 && base < s.Segments[i-1].End:
+		return segment.MergedAway
+	}
+	return 0
+}
+
+func (s *Summary) search(base int64) (int, bool) {
+	return slices.BinarySearchFunc(s.Segments, base, func(e SegmentSummary, base int64) int { return cmp.Compare(e.Base, base) })
 }

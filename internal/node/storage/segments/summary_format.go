@@ -29,6 +29,8 @@ type SegmentSummary struct {
 	// The segment has the offsets from Base to at least End.
 	Base, End int64
 	SizeBytes int64
+	// CleanedBytes is the size that the file must have, if the cleaner wrote it, and otherwise 0.
+	CleanedBytes int64
 	// Damaged is set if a read has found a batch that is not right.
 	Damaged bool
 	Aborted segment.AbortedSum
@@ -55,6 +57,7 @@ func (s *Summary) Encode() []byte {
 		b = kbin.AppendInt64(b, e.Base)
 		b = kbin.AppendInt64(b, e.End)
 		b = kbin.AppendInt64(b, e.SizeBytes)
+		b = kbin.AppendInt64(b, e.CleanedBytes)
 		b = kbin.AppendBool(b, e.Damaged)
 		b = kbin.AppendInt64(b, e.Aborted.End)
 		b = kbin.AppendInt32(b, e.Aborted.Count)
@@ -81,7 +84,7 @@ func DecodeSummary(b []byte) (*Summary, error) {
 	r := kbin.Reader{Src: body[len(summaryMagic):]}
 	s := &Summary{LogStart: r.Int64(), LocalStart: r.Int64(), EpochsCRC: r.Uint32()}
 	for n := r.ArrayLen(); n > 0 && r.Ok(); n-- {
-		e := SegmentSummary{Base: r.Int64(), End: r.Int64(), SizeBytes: r.Int64(), Damaged: r.Bool()}
+		e := SegmentSummary{Base: r.Int64(), End: r.Int64(), SizeBytes: r.Int64(), CleanedBytes: r.Int64(), Damaged: r.Bool()}
 		e.Aborted = segment.AbortedSum{End: r.Int64(), Count: r.Int32(), CRC: r.Uint32()}
 		s.Segments = append(s.Segments, e)
 	}

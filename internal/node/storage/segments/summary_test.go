@@ -13,14 +13,15 @@ import (
 
 var exampleSummary = segments.Summary{
 	LogStart: 1, LocalStart: 2, EpochsCRC: 3,
-	Segments: []segments.SegmentSummary{{Base: 4, End: 5, SizeBytes: 6, Damaged: true, Aborted: segment.AbortedSum{End: 7, Count: 8, CRC: 9}}},
+	Segments: []segments.SegmentSummary{{Base: 4, End: 5, SizeBytes: 6, CleanedBytes: 12, Damaged: true, Aborted: segment.AbortedSum{End: 7, Count: 8, CRC: 9}}},
 	Gaps:     []segments.Gap{{Start: 10, End: 11, MayHaveAborts: true}},
 }
 
 func TestGoldenSummary(t *testing.T) {
 	const want = "544d53530000" + "0000000000000001" + "0000000000000002" + "00000003" +
-		"00000001" + "0000000000000004" + "0000000000000005" + "0000000000000006" + "01" + "0000000000000007" + "00000008" + "00000009" +
-		"00000001" + "000000000000000a" + "000000000000000b" + "01" + "71d7e6de"
+		"00000001" + "0000000000000004" + "0000000000000005" + "0000000000000006" + "000000000000000c" +
+		"01" + "0000000000000007" + "00000008" + "00000009" +
+		"00000001" + "000000000000000a" + "000000000000000b" + "01" + "47596f92"
 	b := exampleSummary.Encode()
 	if got := hex.EncodeToString(b); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
