@@ -26,11 +26,12 @@ const (
 	kindQuorum     = "quorum-state"
 	kindProperties = "properties"
 	kindText       = "text"
+	kindSummary    = "summary"
 )
 
 var kinds = []string{
 	kindLog, kindMetadata, kindOffsets, kindIndex, kindTimeIndex, kindTxnIndex,
-	kindProducers, kindEpochs, kindCheckpoint, kindQuorum, kindProperties, kindText,
+	kindProducers, kindEpochs, kindCheckpoint, kindQuorum, kindProperties, kindText, kindSummary,
 }
 
 type options struct {
@@ -95,6 +96,8 @@ func kindOf(path string) string {
 		return kindTxnIndex
 	case ".snapshot":
 		return kindProducers
+	case ".summary":
+		return kindSummary
 	}
 	return ""
 }
@@ -180,6 +183,8 @@ func (f *file) dump() error {
 		return f.dumpProperties()
 	case kindText:
 		return f.dumpText()
+	case kindSummary:
+		return f.dumpSummary()
 	}
 	return app.Usage("--as %q is unknown", f.kind).Fix("use one of %s", strings.Join(kinds, ", "))
 }
