@@ -211,13 +211,24 @@ func (d *dataDir) loadOne(src source, scans chan struct{}) error {
 	}
 	if !d.m.attach(l) {
 		l.abandon()
-		if other, ok := d.m.Get(src.tp); ok && other.TopicID() == l.TopicID() {
-			return fmt.Errorf("%w: %s ends at offset %d, and %s ends at offset %d; move the one away whose disk was missing",
-				errTwoLogs, src.path, l.end.Load(), other.Dir().Join(src.tp.String()), other.end.Load())
+		if other, ok := d.m.Get(src.tp); ok && mayBeOneTopic(l.TopicID(), other.TopicID()) {
+			return fmt.Errorf("%w: %s, and %s. If files were moved by hand, put them back. Otherwise move the directory away whose disk was missing",
+				errTwoLogs, l.describeCopy(), other.describeCopy())
 		}
 		return fmt.Errorf("%s is in two log directories; remove one of them (the one that failed last): %s", src.tp, src.path)
 	}
 	return nil
+}
+
+// mayBeOneTopic reports whether two topic ids are equal, or one of them is unknown.
+func mayBeOneTopic(a, b types.UUID) bool { return a == b || a.IsZero() || b.IsZero() }
+
+// describeCopy says what tells a log from another one of its partition.
+func (l *Log) describeCopy() string {
+	if l.TopicID().IsZero() {
+		return fmt.Sprintf("%s has no topic id and ends at offset %d", l.dir.Path(), l.end.Load())
+	}
+	return fmt.Sprintf("%s ends at offset %d", l.dir.Path(), l.end.Load())
 }
 
 // distrustCleaned is for a log that may be an older copy, which the cleaner's offset is not about. If the cleaner took

@@ -2,6 +2,7 @@ package log
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -24,7 +25,7 @@ const slipDir = "/data/t-0/"
 
 // slipBatches has three epochs, and in every six offsets an aborted and a committed transaction.
 func slipBatches() (batches []record.Batch) {
-	for at := int64(0); at < 36; at++ {
+	for at := range int64(36) {
 		var b record.Batch
 		switch pid := 1 + at%6/3; at % 6 {
 		case 0, 3:
@@ -384,5 +385,25 @@ func TestTransactionWhoseMarkerWasAtTheLostEndIsReported(t *testing.T) {
 	defer h.stop(false)
 	if logged := h.logged.String(); !strings.Contains(logged, "tidemark txn abort") || !strings.Contains(logged, "firstOffset=33") {
 		t.Errorf("it logs:\n%s", logged)
+	}
+}
+
+// A segment that is moved to the other disk makes a second directory there, which has no topic id.
+func TestNoStartChoosesBetweenALogAndOneOfItsSegmentsOnAnotherDisk(t *testing.T) {
+	mem := vfs.NewMem()
+	d := filledDisks(t, mem)
+	need(t, d.flush())
+	d.crash()
+	name := fmt.Sprintf("/%s/%020d.log", testTP, 0)
+	need(t, mem.MkdirAll("/b/"+testTP.String()))
+	replaceFile(t, mem, "/b"+name, contentOf(mem, "/a"+name))
+
+	both, err := startDisks(mem, "/a", "/b")
+	if err == nil {
+		defer both.crash()
+		t.Fatalf("the start has chosen the log in %s", both.l.Dir().Path)
+	}
+	if !errors.Is(err, errTwoLogs) || !strings.Contains(err.Error(), "/b/"+testTP.String()+" has no topic id") {
+		t.Errorf("the start ends with: %v", err)
 	}
 }
