@@ -36,6 +36,6 @@ var brokerRemoteRows = []row{
 	{"remote.log.storage.manager.impl.prefix", TypeString, "rsm.config.", readOnly, needsTiered, notEmpty, "Prefix of settings handed to the storage manager."},
 	{"remote.log.storage.secret.key", TypePassword, null, readOnly | ours, into("Remote.SecretKey"), free, "Secret of the access key for the bucket."},
 	{"remote.log.storage.system.enable", TypeBool, "false", readOnly, needsTiered, free, "Kafka's switch for tiered storage."},
-	{"remote.log.storage.url", TypeString, "", readOnly | ours, into("Remote.URL"), free, "Turns tiered storage on: s3://BUCKET/PREFIX?region=REGION, with &endpoint=URL for another store than AWS, or file:///DIR for a directory that all brokers share. Controllers need it too."},
+	{"remote.log.storage.url", TypeString, "", readOnly | ours, into("Remote.URL"), free, "Turns tiered storage on: s3://BUCKET/PREFIX?region=REGION, with &endpoint=URL for another store than AWS, or file:///DIR for a directory that all brokers share. An S3 URL also takes sse, kms-key-id and addressing. Controllers need it too."},
 	{"remote.log.upload.interval.ms", TypeLong, "3600000", clusterWide | ours, into("Remote.UploadIntervalMs"), atLeast(1), "Records of a tiered topic are uploaded after this time, in ms, even if they do not fill an object."},
 }
