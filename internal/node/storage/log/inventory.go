@@ -48,6 +48,9 @@ func (d *dataDir) takeInventory() (inv *inventory, err error) {
 	}
 	var all []*source
 	for _, name := range inv.names {
+		if slices.Contains(journalFiles[:], name) { // readJournal may have removed it
+			continue
+		}
 		info, err := d.m.o.FS.Stat(d.dir.Join(name))
 		if err != nil {
 			return nil, err

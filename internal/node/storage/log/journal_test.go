@@ -232,6 +232,20 @@ func TestCleanStopLeavesNoJournal(t *testing.T) {
 	r.survivesPowerCut(mem)
 }
 
+// After a crash, Apache Kafka has run on the directory and has stopped cleanly.
+func TestJournalBesideTheMarkOfACleanStopIsDropped(t *testing.T) {
+	const path = "/data/journal.1"
+	mem := vfs.NewMem()
+	r := newJournalRig(t, mem)
+	r.commit(0, 1, 2)
+	ignored := contentOf(mem, path)
+	r.must(r.stop(true))
+	replaceFile(t, mem, path, ignored)
+	if restored, err := r.check(mem); err != nil || restored != 0 {
+		t.Errorf("the start has restored %d bytes: %v", restored, err)
+	}
+}
+
 // The flusher's fsync fails, and a checkpoint comes before the directory is offline. Its own
 // fsync would succeed, but the journal has the only copy.
 func TestJournalIsKeptAfterAFailedFsync(t *testing.T) {
