@@ -9,6 +9,7 @@ var toolExceptions = map[string]map[string]string{
 		"internal/node/storage/index":         "reads files of a data directory, not a cluster",
 		"internal/node/storage/checkpoint":    "reads files of a data directory, not a cluster",
 		"internal/node/storage/producerstate": "reads files of a data directory, not a cluster",
+		"internal/node/storage/segments":      "reads files of a data directory, not a cluster",
 	},
 	"internal/ops/remote": {
 		"internal/node/storage/objstore": "reads and writes a bucket, also when no cluster is left",
