@@ -1,4 +1,4 @@
-# The image holds the binary and nothing else: no shell, no libc, no package to patch.
+# The image holds the binary and the public root certificates: no shell, no libc, no package to patch.
 #
 #   docker build -f packaging/Dockerfile -t tidemark .
 #   docker run -p 9092:9092 -v tidemark:/data tidemark
@@ -9,13 +9,16 @@ WORKDIR /src
 COPY . .
 # The release that the binary says it is; make reads it from the environment.
 ARG VERSION
+RUN make build
 # A new volume gets the owner and mode of the directory on which it is mounted. Group 0 may write,
 # since that is the group of any user that the image does not know.
-RUN make build && umask 002 && mkdir /image && cd /image && \
+RUN umask 002 && mkdir /image && cd /image && \
     mkdir -p data var/lib/kafka/data bitnami/kafka/data tmp/kraft-combined-logs tmp/kafka-logs && chmod 1777 tmp
 
 FROM scratch
 COPY --from=build /src/bin/tidemark /tidemark
+# Without these, the server could verify no bucket, OAuth provider or hosted Kafka.
+COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 COPY --from=build --chown=65532:0 /image/ /
 USER 65532
 VOLUME /data

@@ -37,6 +37,16 @@ security:
   # The first user, who may do everything.
   adminUser: admin
 
+# The account of the nodes' pods. A cloud gives it a role, with which the nodes reach the bucket of tiered storage.
+# It needs no rights in Kubernetes, and the pods get no token for the API server.
+serviceAccount:
+  # With false, the account must exist already.
+  create: true
+  # Empty means the name of the release, or without create the default account of the namespace.
+  name: ""
+  # Such as {eks.amazonaws.com/role-arn: ARN}. They need create. A change restarts the pods one by one.
+  annotations: {}
+
 # HOST:PORT under which clients reach a node, with {id} for its id. The default is the name of its pod, which
 # works inside Kubernetes. For another one, route each address to port 9092 of its pod.
 clientAddress: ""

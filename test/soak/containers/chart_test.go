@@ -38,6 +38,9 @@ func TestWrongValuesAreRefused(t *testing.T) {
 		"clientAddress=kafka.example:90": "clientAddress",
 		"security.secret=a,security.issuerRef.name=b": "not both",
 
+		"serviceAccount.name=Nodes":                                  "serviceAccount",
+		"serviceAccount.create=false,serviceAccount.annotations.a=b": "needs serviceAccount.create",
+
 		"schemaRegistryListener=8081":               "schemaRegistryListener",
 		`settings.schema\.registry\.listener=:8081`: "as the value schemaRegistryListener",
 
@@ -80,6 +83,37 @@ func TestSettingsKeepWhatTheChartNeeds(t *testing.T) {
 		}
 	}
 }
+
+// The hook runs before an upgrade creates anything, so it must not name an account that the chart creates.
+func TestServiceAccount(t *testing.T) {
+	for _, c := range []struct{ values, created, ofNodes, ofHook string }{
+		{"replicas=3", "a", "a", ""},
+		{"serviceAccount=null", "a", "a", ""}, // as after an upgrade with --reuse-values
+		{"serviceAccount.name=nodes", "nodes", "nodes", ""},
+		{"serviceAccount.create=false", "", "default", "default"},
+		{"serviceAccount.create=false,serviceAccount.name=ours", "", "ours", "ours"},
+	} {
+		out, err := run(exec.Command(program(t, "helm"), "template", "a", chart, "--set", "image=tidemark,"+c.values))
+		must(t, err)
+		got := map[string]string{}
+		for document := range strings.SplitSeq(out, "\n---\n") {
+			if m := accountInDocument.FindStringSubmatch(document); m != nil {
+				got[m[1]] = m[2]
+			}
+		}
+		if got["ServiceAccount"] != c.created || got["StatefulSet"] != c.ofNodes || got["Job"] != c.ofHook {
+			t.Errorf("--set %s: the accounts are %v, want %+v", c.values, got, c)
+		}
+	}
+	out, err := run(exec.Command(program(t, "helm"), "template", "a", chart, "--set", `image=tidemark,serviceAccount.annotations.a\.b/role=r`))
+	must(t, err)
+	if !strings.Contains(out, `annotations: {"a.b/role":"r"}`) || !strings.Contains(out, "checksum/account") {
+		t.Errorf("an annotation does not reach the account, or does not restart the pods:\n%s", out)
+	}
+}
+
+// accountInDocument finds the kind of a document, and the account that the document creates or uses.
+var accountInDocument = regexp.MustCompile(`(?s)\nkind: (\w+)(?:\nmetadata:\n  name|.*serviceAccountName): "(\w+)"`)
 
 // A pod that changed its role with the number of pods would take a vote out of the quorum, or fail to start.
 func TestScalingChangesNoRole(t *testing.T) {

@@ -19,6 +19,17 @@ connections, which a node takes for the death of its peer. */}}
 {{ regexFind "[0-9]+$" (.Values.schemaRegistryListener | default "none") }}
 {{- end }}
 
+{{/* "true" if the chart creates the service account, or nothing. After an upgrade with --reuse-values, the values
+of the account may be missing. */}}
+{{- define "tidemark.createsAccount" -}}
+{{ if dig "create" true (.Values.serviceAccount | default dict) }}true{{ end }}
+{{- end }}
+
+{{- define "tidemark.account" -}}
+{{- $fallback := ternary (include "tidemark.name" .) "default" (eq (include "tidemark.createsAccount" .) "true") -}}
+{{ (.Values.serviceAccount).name | default $fallback | quote }}
+{{- end }}
+
 {{- define "tidemark.selector" -}}
 app.kubernetes.io/name: tidemark
 app.kubernetes.io/instance: {{ .Release.Name | quote }}

@@ -21,6 +21,11 @@ spec:
     spec:
       restartPolicy: Never
       {{- include "tidemark.pod" . | nindent 6 }}
+      {{- /* The hook runs before the upgrade, so an account that the chart creates may not exist yet. An account
+      of the user's may hold the secrets for pulling the image. */}}
+      {{- if not (include "tidemark.createsAccount" .) }}
+      serviceAccountName: {{ include "tidemark.account" . }}
+      {{- end }}
       containers:
         - name: check
           args: [cluster, may-shrink, {{ quote .Values.replicas }}, --command-config, /etc/tidemark/client.properties, --timeout, 1m]

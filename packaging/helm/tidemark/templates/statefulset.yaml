@@ -20,11 +20,16 @@ spec:
       labels: {{- include "tidemark.selector" . | nindent 8 }}
       annotations:
         checksum/settings: {{ include "tidemark.server" (list $ 1) | sha256sum | quote }}
+        {{- with (.Values.serviceAccount).annotations }}
+        # A cloud reads the account's annotations only when a pod is created.
+        checksum/account: {{ toJson . | sha256sum | quote }}
+        {{- end }}
         {{- range $key, $value := .Values.podAnnotations }}
         {{ quote $key }}: {{ quote $value }}
         {{- end }}
     spec:
       {{- include "tidemark.pod" . | nindent 6 }}
+      serviceAccountName: {{ include "tidemark.account" . }}
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
       {{- with .Values.affinity }}
       affinity: {{ toJson . }}
