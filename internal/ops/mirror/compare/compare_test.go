@@ -231,3 +231,17 @@ func FuzzSplit(f *testing.F) {
 		}
 	})
 }
+
+// The source has lost the offsets from 1 on after they were verified, and has given them to other records.
+func TestADifferenceInTheTailIsListedFromWhereItBegins(t *testing.T) {
+	var source, copied []entry
+	for offset := range int64(5) {
+		source = append(source, entry{offset: offset, batch: offset, value: "other"})
+		copied = append(copied, entry{offset: offset, batch: offset, value: "lost"})
+	}
+	source[0] = copied[0]
+	got, err := Partition(Options{Source: sideOf(source, 5, 5), Copy: sideOf(copied, 5, 5), Verified: 5, Stable: 5})
+	if diff := cmp.Diff([]Difference{{Kind: Changed, First: 1, Last: 4, Records: 4}}, got.Differences); diff != "" || err != nil {
+		t.Error(diff, err)
+	}
+}

@@ -49,6 +49,11 @@ func Partition(o Options) (Result, error) {
 	// differs.
 	c := comparison{Options: o, Result: Result{First: max(o.First, o.Verified-1), Differences: []Difference{}}}
 	err := c.records()
+	if err == nil && len(c.Differences) > 0 && c.Result.First > o.First {
+		// The difference may begin in what was verified, and the list tells people which records to save.
+		o.Verified = 0
+		return Partition(o)
+	}
 	// Where the tail has a hole, a tombstone may be gone whose key lies below the tail.
 	end := min(o.Source.End, o.Copy.End)
 	holes := o.Verified > o.First && c.newOffsets < end-o.Verified
