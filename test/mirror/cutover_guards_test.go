@@ -110,6 +110,7 @@ func (s *site) theRollbackCountsWhatGroupsWouldMiss() {
 	s.tm("lines --once").wants(2, "^tidemark.back.old: .* deleted by retention")
 	s.tm("change plan rollback orders %s", briefly).wants(0)
 	s.tm("change run change-rollback-orders").wants(2, "GONE 1: .* LATE 2: ")
+	s.tm("change run change-rollback-orders --resume seen").wants(2, "ERASED: this cluster has deleted records of orders")
 	s.tm("change run change-rollback-orders --resume seen --until reconcile").wants(0, "old takes writes")
 	s.awaitCommit(s.old, "billing", "orders", 19) // after n3
 	s.tm("consume orders --context old --from 19 --count 1 --headers").wants(0, `tidemark.mirror.offset.18.*n4`)

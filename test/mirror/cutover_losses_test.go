@@ -12,7 +12,7 @@ import (
 func TestACutoverMovesNoGroupPastRecordsThatItHasNotRead(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, rig.Spec{}, rig.Spec{})
-	s.old.CreateTopic("orders", 1)
+	s.old.CreateTopic("orders", 1, "retention.bytes=1000000") // so only a group makes the old records count
 	s.send(s.old, "orders", numbered("o", 10)...)
 	s.commit(s.old, "slow", "orders", 2)
 	s.commit(s.old, "beyond", "orders", 1000)

@@ -48,7 +48,8 @@ func runCommand(a *app.App) *cobra.Command {
 			"  - the topic was created again, or somebody else has added partitions that got records\n" +
 			"  - a condition of --stop-if holds. Its age is that of the oldest record that the verdict speaks of. Consumers\n" +
 			"    report every ten seconds, so the stop can come that much later\n" +
-			"  - in a cutover or rollback, a mirror is held, the clusters differ, or records or commits come LATE\n" +
+			"  - in a cutover or rollback, a mirror is held, the clusters differ in records, settings or log starts, or\n" +
+			"    records or commits come LATE\n" +
 			"  - during moves of replicas, a disk fills up, a broker fails, somebody else moves a partition, or nothing moves\n\n" +
 			"The exit code is 0 if the step is done, 2 if the change must stop, and 3 if the step still waits or is\n" +
 			"UNDECIDED: something that it depends on could not be seen. Without --wait, it gives up on that after 15 s.",

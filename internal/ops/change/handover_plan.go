@@ -64,9 +64,13 @@ func PlanHandover(ctx context.Context, p *staged.Plan, t Tools) (notes []string,
 	}
 	h.state.Handed.Final = true // nothing is translated for a plan
 	h.readGroups(ctx, r)
+	h.readTerms(ctx, r)
+	for _, sentence := range r.Differences {
+		notes = append(notes, "the change will stop at "+sentence)
+	}
 	notes = append(notes, staged.SayAgain(r.Again())...)
 	if unread, sentence := r.Unread(); unread > 0 {
-		notes = append(notes, sentence+", which stops the drain unless the group reads on or --loss allows it")
+		notes = append(notes, sentence+", which stops the change unless --loss allows it, or a group that lags reads on")
 	}
 	if p.Handover.Fence {
 		more, err := h.tryFence(limited)

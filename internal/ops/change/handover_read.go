@@ -38,6 +38,9 @@ func (h *handover) read(ctx context.Context) (*staged.Sides, error) {
 	if step != staged.Stop && !ending && r.Broken == "" && len(r.Gaps) == 0 {
 		h.readGroups(ctx, r)
 	}
+	if step != staged.Reconcile && !ending && r.Broken == "" && len(r.Gaps) == 0 {
+		h.readTerms(ctx, r)
+	}
 	if step == staged.Drain || step == staged.Switch {
 		h.readFence(ctx, r)
 		if !ending && r.Broken == "" && len(r.Gaps) == 0 {

@@ -18,6 +18,10 @@ const (
 	streamsAssignor   = "stream"
 )
 
+// IsRepartitionTopic reports whether a topic is named like one through which Kafka Streams passes records. The
+// application deletes them as soon as it has committed them.
+func IsRepartitionTopic(name string) bool { return strings.HasSuffix(name, repartitionSuffix) }
+
 // StreamsTopics returns, by group, those of some topics that belong to a Kafka Streams application: all that the
 // topology of a streams group names, and for other groups the internal topics that bear their name.
 func StreamsTopics(

@@ -108,7 +108,7 @@ func TestACopiedCommitOnlyMovesForwardWithinTheCopy(t *testing.T) {
 func TestSettingsThatCouldRemoveRecordsAreOnlyReported(t *testing.T) {
 	set, notFollowed := follow(
 		values{
-			"retention.ms": "1000", "retention.bytes": "-1", "delete.retention.ms": "5", "cleanup.policy": "compact",
+			"retention.ms": "1000", "retention.bytes": "-1", "delete.retention.ms": "5", "cleanup.policy": "compact,delete",
 			"max.message.bytes": "7", "min.insync.replicas": "3", "remote.storage.enable": "true", "vendor.key": "x",
 		},
 		values{"retention.ms": "-1", "retention.bytes": "100", "delete.retention.ms": "4", "cleanup.policy": "delete"})

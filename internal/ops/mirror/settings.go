@@ -21,10 +21,12 @@ import (
 const (
 	cleanupPolicy     = "cleanup.policy"
 	deleteRetentionMs = "delete.retention.ms"
+	retentionBytes    = "retention.bytes"
+	retentionMs       = "retention.ms"
 )
 
 // limits are the settings that say how long records stay. A lower value would remove records here.
-var limits = []string{deleteRetentionMs, "min.compaction.lag.ms", "retention.bytes", "retention.ms"}
+var limits = []string{deleteRetentionMs, "min.compaction.lag.ms", retentionBytes, retentionMs}
 
 // copiedSettings are those that belong to the records. Replication, durability, tiering and the keys of vendors
 // belong to a cluster, and stay as they are here.
@@ -57,6 +59,8 @@ func valuesOf(settings []cluster.Setting) values {
 
 func (v values) compacted() bool { return slices.Contains(v.policy(), "compact") }
 
+func (v values) deletes() bool { return slices.Contains(v.policy(), "delete") }
+
 func (v values) tiered() bool { return cluster.IsTrue(v[tiering.EnableSetting]) }
 
 func (v values) policy() []string {
@@ -86,6 +90,8 @@ func follow(source, here values) (set values, notFollowed []string) {
 		switch {
 		case !told, value == here[name]:
 		case name == cleanupPolicy && slices.Equal(source.policy(), here.policy()):
+		case name == cleanupPolicy && source.compacted() && !source.deletes():
+			set[name] = value // otherwise retention would delete the keys that the source keeps for ever
 		case name == cleanupPolicy, slices.Contains(limits, name) && source.limit(name) < here.limit(name):
 			notFollowed = append(notFollowed, fmt.Sprintf("%s is %s at the source, and stays %s here", name, value, here[name]))
 		default:

@@ -96,6 +96,8 @@ type Handed struct {
 	Accepted       int64 `json:"accepted,omitempty"`
 	AcceptedHere   int64 `json:"accepted_here,omitempty"`
 	AcceptedUnread int64 `json:"accepted_unread,omitempty"`
+	// AcceptedDifferences are those of Sides.Differences at which the change has stopped. They add up.
+	AcceptedDifferences []string `json:"accepted_differences,omitempty"`
 	// Proofs say how far the way back was compared.
 	Proofs back.Proofs `json:"proofs,omitempty"`
 }
@@ -118,6 +120,7 @@ func (h *Handed) replay(e *Handed) {
 	h.Final = h.Final || e.Final
 	h.Moved = union(h.Moved, e.Moved)
 	h.Denials = union(h.Denials, e.Denials)
+	h.AcceptedDifferences = union(h.AcceptedDifferences, e.AcceptedDifferences)
 	h.Gone += e.Gone
 	h.Accepted = max(h.Accepted, e.Accepted)
 	h.AcceptedHere = max(h.AcceptedHere, e.AcceptedHere)
@@ -154,6 +157,9 @@ type Sides struct {
 	// partition that has some.
 	Late      int64
 	FirstLate cluster.TopicPartition
+	// Differences has a sentence, with its remedy, for each thing that applications would find changed in the cluster
+	// that takes over. A sentence stays the same for as long as its difference does.
+	Differences []string
 	// Proof is nil until the records were compared.
 	Proof *Proof
 	// Broken tells why the change cannot go on, such as a topic that was created again.
@@ -172,6 +178,8 @@ type Log struct {
 	Unreplicated int64
 	// Start is its log start. The cluster that takes over has its records from the offset Kept on.
 	Start, Kept int64
+	// Retained is its first offset that retention must still keep. It is read only if Kept is above Start.
+	Retained Offset
 	// Copy is the report of the mirror's leader, or nil if the mirror lacks the partition.
 	Copy *mirroring.Report
 	// Back is set on the way back.
@@ -264,6 +272,37 @@ func (p *Plan) silentIn(where string, s *State, r *Sides) (Order, bool) {
 		}
 	}
 	return Order{}, true
+}
+
+// alike stops a change at the differences that nobody has accepted yet.
+func alike(s *State, differences []string) (Order, bool) {
+	fresh := slices.DeleteFunc(slices.Clone(differences), func(sentence string) bool {
+		return slices.Contains(s.Handed.AcceptedDifferences, sentence)
+	})
+	if len(fresh) == 0 {
+		return Order{}, true
+	}
+	return order(Halt, "%s. --resume accepts what is left as it is", strings.Join(fresh, ". ")).
+		noting(Handed{AcceptedDifferences: fresh}), false
+}
+
+// fitToStop checks, before any client is stopped, what would stop the drain and does not pass by itself.
+func (p *Plan) fitToStop(s *State, r *Sides) (Order, bool) {
+	if o, ok := alike(s, r.Differences); !ok {
+		return o, false
+	}
+	return p.nothingUnread(s, &Sides{Logs: r.Logs, Late: r.Late}) // a group that lags may still read on
+}
+
+// fitToTakeOver waits until applications would find in the target, which is called where, what they have left.
+func (p *Plan) fitToTakeOver(where string, s *State, r *Sides) (Order, bool) {
+	if o, ok := alike(s, r.Differences); !ok {
+		return o, false
+	}
+	if o, ok := p.nothingUnread(s, r); !ok {
+		return o, false
+	}
+	return commitsCopied(where, s, r)
 }
 
 // tolerated reports whether a count of LATE and GONE lets the change go on.

@@ -101,8 +101,9 @@ func SayAgain(again map[string]int64) (sentences []string) {
 	return sentences
 }
 
-// Unread counts the offsets that a group has yet to read in the cluster that is left, and that the target has removed.
-// Each cluster applies retention at its own time. The sentence names the first such group, and is "" if there is none.
+// Unread counts the offsets that the target has removed, and that the cluster that is left must still keep, or that a
+// group has yet to read there. Each cluster applies retention at its own time, so other offsets are no loss. The
+// sentence names the first such group or else the first such log, and is "" if there is none.
 func (r *Sides) Unread() (offsets int64, sentence string) {
 	logs := map[cluster.TopicPartition]Log{}
 	for _, l := range r.Logs {
@@ -125,16 +126,32 @@ func (r *Sides) Unread() (offsets int64, sentence string) {
 			}
 		}
 	}
+	for _, l := range r.Logs {
+		first, retains := l.Retained.Get()
+		missed := min(l.Kept, l.End) - max(first, l.Start)
+		if !retains || missed <= most[l.At] {
+			continue
+		}
+		offsets += missed - most[l.At]
+		if sentence == "" {
+			sentence = fmt.Sprintf("the cluster that is left keeps %v from offset %d on, and the one that takes over has removed "+
+				"the records below %d", l.At, first, l.Kept)
+		}
+	}
 	return offsets, sentence
 }
 
-// nothingUnread stops a change after which groups would miss records that they can still read.
+// nothingUnread stops a change after which readers would miss records that they can still read.
 func (p *Plan) nothingUnread(s *State, r *Sides) (Order, bool) {
 	unread, sentence := r.Unread()
 	if unread <= max(p.Loss-s.Handed.Gone-r.Late, s.Handed.AcceptedUnread) {
 		return Order{}, true
 	}
-	return order(Halt, "EXPIRED %d: %s; %s. Let the group read them first, or name it with --moved", unread, sentence, p.Allowed()).
+	remedy := "Let the group read them first, or name it with --moved"
+	if retained, _ := (&Sides{Logs: r.Logs}).Unread(); retained > 0 {
+		remedy = "Only a new copy of the topic brings them back; --resume goes on without them"
+	}
+	return order(Halt, "EXPIRED %d: %s; %s. %s", unread, sentence, p.Allowed(), remedy).
 		noting(Handed{AcceptedUnread: unread}), false
 }
 

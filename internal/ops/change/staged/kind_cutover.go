@@ -102,6 +102,9 @@ func (p *Plan) closeBehind(s *State, r *Sides) Order {
 	if r.Proof == nil {
 		return order(Waits, "the copy is compared with %s", p.Handover.Mirror).by(Compare)
 	}
+	if o, ok := p.fitToStop(s, r); !ok {
+		return o
+	}
 	return order(Waits, "%s", r.Proof.Text).by(SetSwitching)
 }
 
@@ -133,10 +136,7 @@ func (p *Plan) copied(s *State, r *Sides) Order {
 			return order(Waits, "%v ends at %d here, and at %d %s", l.At, l.Copy.HighWatermark, l.End, p.inSource())
 		}
 	}
-	if o, ok := p.nothingUnread(s, r); !ok {
-		return o
-	}
-	if o, ok := commitsCopied("here", s, r); !ok {
+	if o, ok := p.fitToTakeOver("here", s, r); !ok {
 		return o
 	}
 	return handedOver("this cluster has every record", r)

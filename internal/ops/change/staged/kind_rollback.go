@@ -82,6 +82,9 @@ func (p *Plan) closeAhead(s *State, r *Sides) Order {
 	if o, ok := wentBack(r, closeOffsets); !ok {
 		return o
 	}
+	if o, ok := p.fitToStop(s, r); !ok {
+		return o
+	}
 	return order(Holds, "%s", r.Proof.Text).noting(Handed{Proofs: r.Proof.Back})
 }
 
@@ -96,10 +99,7 @@ func (p *Plan) drainedBack(s *State, r *Sides) Order {
 	if o, ok := wentBack(r, 0); !ok {
 		return o
 	}
-	if o, ok := p.nothingUnread(s, r); !ok {
-		return o
-	}
-	if o, ok := commitsCopied(p.inSource(), s, r); !ok {
+	if o, ok := p.fitToTakeOver(p.inSource(), s, r); !ok {
 		return o
 	}
 	o := handedOver(p.Handover.Mirror+" has every committed record", r)
