@@ -49,7 +49,7 @@ func runCommand(a *app.App) *cobra.Command {
 			"  - a condition of --stop-if holds. Its age is that of the oldest record that the verdict speaks of. Consumers\n" +
 			"    report every ten seconds, so the stop can come that much later\n" +
 			"  - in a cutover or rollback, a mirror is held, the clusters differ in records, settings or log starts, or\n" +
-			"    records or commits come LATE\n" +
+			"    records or commits come LATE, or a group has NO COMMIT in a partition\n" +
 			"  - during moves of replicas, a disk fills up, a broker fails, somebody else moves a partition, or nothing moves\n\n" +
 			"The exit code is 0 if the step is done, 2 if the change must stop, and 3 if the step still waits or is\n" +
 			"UNDECIDED: something that it depends on could not be seen. Without --wait, it gives up on that after 15 s.",
@@ -65,7 +65,7 @@ func runCommand(a *app.App) *cobra.Command {
 	f.BoolVar(&o.all, "all", false, "do all steps")
 	f.StringVar(&o.until, "until", "", "do all steps before this `STEP`")
 	f.StringVar(&o.resume, "resume", "", "go on after a stop, for this `REASON`")
-	f.StringSliceVar(&o.fromStart, "from-start", nil, "partitions: these running `GROUPS` have auto.offset.reset=earliest, and need no commit in the new partitions")
+	f.StringSliceVar(&o.fromStart, "from-start", nil, "partitions, cutover, rollback: these `GROUPS` have auto.offset.reset=earliest, and need no commit in a partition that they have not read")
 	f.BoolVar(&o.sendersEnded, "senders-ended", false, "partitions: the processes of all senders have ended, so do not wait until a paused one knows the new partitions")
 	f.StringSliceVar(&o.moved, "moved", nil, "cutover, rollback: "+movedUsage)
 	return cmd

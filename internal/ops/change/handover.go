@@ -51,10 +51,9 @@ const afterAction = 50 * time.Millisecond
 
 // handOver works on a step of a change between two clusters, until it is done, must stop, or has waited too long.
 func (c *Change) handOver(ctx context.Context, t Tools, step staged.Name) (staged.Decision, error) {
-	if moved := slices.DeleteFunc(slices.Clone(t.Moved), func(g string) bool {
-		return slices.Contains(c.State.Handed.Moved, g)
-	}); len(moved) > 0 {
-		if err := c.write(staged.Entry{Step: step, Event: staged.Begun, Facts: staged.Facts{Handed: &staged.Handed{Moved: moved}}}); err != nil {
+	named := staged.Handed{Moved: unnoted(t.Moved, c.State.Handed.Moved), FromStart: unnoted(t.FromStart, c.State.Handed.FromStart)}
+	if len(named.Moved)+len(named.FromStart) > 0 {
+		if err := c.write(staged.Entry{Step: step, Event: staged.Begun, Facts: staged.Facts{Handed: &named}}); err != nil {
 			return staged.Decision{}, err
 		}
 	}
@@ -94,6 +93,11 @@ func (c *Change) handOver(ctx context.Context, t Tools, step staged.Name) (stage
 			return w.last, nil
 		}
 	}
+}
+
+// unnoted returns those of some groups that the journal does not have yet.
+func unnoted(groups, noted []string) []string {
+	return slices.DeleteFunc(slices.Clone(groups), func(g string) bool { return slices.Contains(noted, g) })
 }
 
 // passes reports whether an action may succeed later. The next reading also shows a member that has just joined, or
@@ -142,6 +146,8 @@ func (c *Change) carryOut(ctx context.Context, h *handover, o staged.Order, fres
 		return h.changeACLs(ctx, access.Change{Remove: c.Plan.Handover.Denials})
 	case staged.CopyCommits:
 		return h.copyCommits(ctx, o.Groups)
+	case staged.NoteBegins:
+		return nil
 	case staged.PassGone:
 		h.passGone = true
 		return nil

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -36,7 +37,8 @@ func (h *handover) sides() *mirror.Pair {
 func (h *handover) readGroups(ctx context.Context, r *staged.Sides) {
 	limited, cancel := context.WithTimeout(ctx, 3*h.t.Timeout)
 	defer cancel()
-	groups, gaps := h.sides().Groups(limited, h.plan.Handover.Names()).Seen()
+	noted := slices.Sorted(maps.Keys(h.state.Handed.Begins))
+	groups, gaps := h.sides().Groups(limited, h.plan.Handover.Names(), noted...).Seen()
 	if h.toSource() {
 		gaps = mirror.SwapSides(gaps)
 	}
@@ -51,7 +53,10 @@ func (h *handover) readGroups(ctx context.Context, r *staged.Sides) {
 			continue
 		}
 		g := groupOf(&groups[i], logs)
-		if g.Members == 0 && !h.state.Handed.Final {
+		if !g.Share && !h.state.Handed.Final && !slices.Contains(h.state.Handed.FromStart, name) {
+			addUncommitted(&g, &groups[i], r.Logs, h.state.Handed.Begins[name])
+		}
+		if g.Members == 0 && !h.state.Handed.Final && h.state.Step != staged.Stop {
 			if err := h.complete(ctx, &g, groups[i].Source.Coordinator, logs); err != nil {
 				r.Gaps = append(r.Gaps, cluster.GapOf("the commits of group "+name, err))
 			}
@@ -81,6 +86,38 @@ func groupOf(found *mirror.Group, logs map[cluster.TopicPartition]staged.Log) st
 		g.Commits = append(g.Commits, commit)
 	}
 	return g
+}
+
+// addUncommitted finds the logs in which a group has no commit. One for which the journal has an offset in begins gets
+// that as its commit. The others are uncommitted, if the group reads their topics and has no commit in the target.
+func addUncommitted(g *staged.Group, found *mirror.Group, logs []staged.Log, begins map[string]int64) {
+	committed := map[cluster.TopicPartition]bool{}
+	for _, c := range found.Source.Commits {
+		committed[c.TopicPartition] = true
+	}
+	inTarget := map[cluster.TopicPartition]cluster.Commit{}
+	for _, c := range found.Here.Commits {
+		inTarget[c.TopicPartition] = c
+	}
+	reads := map[string]bool{}
+	for _, topic := range found.Topics() {
+		reads[topic] = true
+	}
+	for _, l := range logs {
+		offset, noted := begins[l.At.String()]
+		theirs, has := inTarget[l.At]
+		switch {
+		case committed[l.At]:
+		case noted:
+			commit := staged.Commit{At: l.At, Offset: offset, HasMetadata: theirs.Metadata}
+			if has {
+				commit.Has = boundary.At(theirs.Offset)
+			}
+			g.Commits = append(g.Commits, commit)
+		case reads[l.At.Topic] && !has:
+			g.Uncommitted = append(g.Uncommitted, l)
+		}
+	}
 }
 
 // complete adds what only the handover of a group without members needs.

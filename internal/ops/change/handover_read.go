@@ -35,7 +35,7 @@ func (h *handover) read(ctx context.Context) (*staged.Sides, error) {
 	} else if !ending {
 		h.readWayBack(ctx, r)
 	}
-	if step != staged.Stop && !ending && r.Broken == "" && len(r.Gaps) == 0 {
+	if !ending && r.Broken == "" && len(r.Gaps) == 0 {
 		h.readGroups(ctx, r)
 	}
 	if step != staged.Reconcile && !ending && r.Broken == "" && len(r.Gaps) == 0 {

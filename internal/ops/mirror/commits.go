@@ -25,16 +25,24 @@ type Group struct {
 }
 
 // Groups reads the groups that have a commit or a member in some topics at the source, by name. One that either
-// cluster did not show is a gap, and left out.
-func (p *Pair) Groups(ctx context.Context, topics []string) cover.Reading[[]Group] {
+// cluster did not show is a gap, and left out. The groups in also are read even if they have neither.
+func (p *Pair) Groups(ctx context.Context, topics []string, also ...string) cover.Reading[[]Group] {
 	wanted := map[string]bool{}
 	for _, name := range topics {
 		wanted[name] = true
 	}
 	all, gaps := dependents.AllGroups(ctx, p.Source)
+	unlisted := slices.DeleteFunc(slices.Clone(also), func(name string) bool {
+		return slices.ContainsFunc(all, func(g cluster.Group) bool { return g.Name == name })
+	})
+	if len(unlisted) > 0 { // a group without commits ends with its last member
+		ended, unread := p.Source.ReadGroups(ctx, unlisted).Seen()
+		all = append(all, ended...)
+		gaps = append(gaps, unread...)
+	}
 	all = slices.DeleteFunc(all, func(g cluster.Group) bool {
 		return g.Err != nil || g.DescribeErr != nil ||
-			!slices.ContainsFunc(topicsOf(&g), func(topic string) bool { return wanted[topic] })
+			!slices.Contains(also, g.Name) && !slices.ContainsFunc(topicsOf(&g), func(topic string) bool { return wanted[topic] })
 	})
 	p.Source.ReadReports(ctx, all) // the coordinator of a share group tells its starts late
 	names := make([]string, len(all))
@@ -50,6 +58,9 @@ func (p *Pair) Groups(ctx context.Context, topics []string) cover.Reading[[]Grou
 	}
 	return cover.Of(groups, append(AtSource(gaps), unread...)...)
 }
+
+// Topics returns those in which the group has a commit or a member at the source, some of them more than once.
+func (g *Group) Topics() []string { return topicsOf(&g.Source) }
 
 // topicsOf returns the topics in which a group has a commit or a member, some of them more than once.
 func topicsOf(g *cluster.Group) []string {

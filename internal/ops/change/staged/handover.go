@@ -33,6 +33,7 @@ const (
 	Fence        Action = "fence"         // add Sides.Unfenced to the ACLs of the source
 	LiftFence    Action = "lift-fence"    // remove Handover.Denials from them
 	CopyCommits  Action = "copy-commits"  // give Order.Groups their commits in the cluster that takes over
+	NoteBegins   Action = "note-begins"   // only write Handed.Begins into the journal
 	PassGone     Action = "pass-gone"     // let the way back go on where retention has taken records
 )
 
@@ -96,6 +97,10 @@ type Handed struct {
 	Accepted       int64 `json:"accepted,omitempty"`
 	AcceptedHere   int64 `json:"accepted_here,omitempty"`
 	AcceptedUnread int64 `json:"accepted_unread,omitempty"`
+	// Begins has, like Commits, the offsets that stand in for commits which groups lack. FromStart are the groups that
+	// need none. Both add up.
+	Begins    map[string]map[string]int64 `json:"begins,omitempty"`
+	FromStart []string                    `json:"from_start,omitempty"`
 	// AcceptedDifferences are those of Sides.Differences at which the change has stopped. They add up.
 	AcceptedDifferences []string `json:"accepted_differences,omitempty"`
 	// Proofs say how far the way back was compared.
@@ -121,6 +126,10 @@ func (h *Handed) replay(e *Handed) {
 	h.Moved = union(h.Moved, e.Moved)
 	h.Denials = union(h.Denials, e.Denials)
 	h.AcceptedDifferences = union(h.AcceptedDifferences, e.AcceptedDifferences)
+	h.FromStart = union(h.FromStart, e.FromStart)
+	for group, offsets := range e.Begins {
+		h.addBegins(group, offsets)
+	}
 	h.Gone += e.Gone
 	h.Accepted = max(h.Accepted, e.Accepted)
 	h.AcceptedHere = max(h.AcceptedHere, e.AcceptedHere)
@@ -291,12 +300,18 @@ func (p *Plan) fitToStop(s *State, r *Sides) (Order, bool) {
 	if o, ok := alike(s, r.Differences); !ok {
 		return o, false
 	}
-	return p.nothingUnread(s, &Sides{Logs: r.Logs, Late: r.Late}) // a group that lags may still read on
+	if o, ok := p.nothingUnread(s, &Sides{Logs: r.Logs, Late: r.Late}); !ok { // a group that lags may still read on
+		return o, false
+	}
+	return beginsKnown(s, r)
 }
 
 // fitToTakeOver waits until applications would find in the target, which is called where, what they have left.
 func (p *Plan) fitToTakeOver(where string, s *State, r *Sides) (Order, bool) {
 	if o, ok := alike(s, r.Differences); !ok {
+		return o, false
+	}
+	if o, ok := beginsKnown(s, r); !ok {
 		return o, false
 	}
 	if o, ok := p.nothingUnread(s, r); !ok {

@@ -19,6 +19,8 @@ type Group struct {
 	// Pending is true if an open transaction has commits for it.
 	Pending bool
 	Commits []Commit
+	// Uncommitted are the logs of its topics in which neither cluster has a commit, and Handed.Begins no offset.
+	Uncommitted []Log
 	// TargetMembers counts its members in the target. TargetUsed is true if it has ever had some there.
 	TargetMembers int
 	TargetUsed    bool
