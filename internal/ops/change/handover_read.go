@@ -235,6 +235,9 @@ func (h *handover) readWayBack(ctx context.Context, r *staged.Sides) {
 		proof := proofs[l.At.String()]
 		same += proof.Same
 		oneSided += proof.OneSided
+		if proof.Keys != nil && proof.Keys.Undeleted > 0 {
+			r.Differences = append(r.Differences, deletesMissing(l.At, proof.Keys, h.pair.Name))
+		}
 		if proof.Fault != "" && r.Proof.Fault == "" {
 			r.Proof.Fault = fmt.Sprintf("%v: %s", l.At, proof.Fault)
 		}
@@ -243,6 +246,14 @@ func (h *handover) readWayBack(ctx context.Context, r *staged.Sides) {
 	if oneSided > 0 {
 		r.Proof.Text += fmt.Sprintf(", and retention or compaction has removed %d from one", oneSided)
 	}
+}
+
+// deletesMissing returns the sentence on keys that would have their values again in the cluster old.
+func deletesMissing(at cluster.TopicPartition, keys *back.Keys, old string) string {
+	const shown = 10
+	return fmt.Sprintf("%s: %v has lost the tombstones of %s before they went back, and %s still has values for them, first at "+
+		"the offsets %v. \"tidemark change status --format json\" lists more. Delete those keys here again",
+		mirror.DeletesMissing, at, words.Of(keys.Undeleted, "key"), old, keys.Offsets[:min(len(keys.Offsets), shown)])
 }
 
 // readFence reads the ACLs of the source, if the change has to add or remove some.

@@ -284,20 +284,23 @@ func (p *Plan) silentIn(where string, s *State, r *Sides) (Order, bool) {
 }
 
 // alike stops a change at the differences that nobody has accepted yet.
-func alike(s *State, differences []string) (Order, bool) {
-	fresh := slices.DeleteFunc(slices.Clone(differences), func(sentence string) bool {
+func alike(s *State, r *Sides) (Order, bool) {
+	fresh := slices.DeleteFunc(slices.Clone(r.Differences), func(sentence string) bool {
 		return slices.Contains(s.Handed.AcceptedDifferences, sentence)
 	})
 	if len(fresh) == 0 {
 		return Order{}, true
 	}
-	return order(Halt, "%s. --resume accepts what is left as it is", strings.Join(fresh, ". ")).
-		noting(Handed{AcceptedDifferences: fresh}), false
+	noted := Handed{AcceptedDifferences: fresh}
+	if r.Proof != nil {
+		noted.Proofs = r.Proof.Back // they have the details
+	}
+	return order(Halt, "%s. --resume accepts what is left as it is", strings.Join(fresh, ". ")).noting(noted), false
 }
 
 // fitToStop checks, before any client is stopped, what would stop the drain and does not pass by itself.
 func (p *Plan) fitToStop(s *State, r *Sides) (Order, bool) {
-	if o, ok := alike(s, r.Differences); !ok {
+	if o, ok := alike(s, r); !ok {
 		return o, false
 	}
 	if o, ok := p.nothingUnread(s, &Sides{Logs: r.Logs, Late: r.Late}); !ok { // a group that lags may still read on
@@ -308,7 +311,7 @@ func (p *Plan) fitToStop(s *State, r *Sides) (Order, bool) {
 
 // fitToTakeOver waits until applications would find in the target, which is called where, what they have left.
 func (p *Plan) fitToTakeOver(where string, s *State, r *Sides) (Order, bool) {
-	if o, ok := alike(s, r.Differences); !ok {
+	if o, ok := alike(s, r); !ok {
 		return o, false
 	}
 	if o, ok := beginsKnown(s, r); !ok {

@@ -21,6 +21,8 @@ type Proof struct {
 	OneSided int64 `json:"one_sided"`
 	// Fault is the first difference, or "".
 	Fault string `json:"fault,omitempty"`
+	// Keys is nil unless the topic is compacted, and the partition has caught up once.
+	Keys *Keys `json:"keys,omitempty"`
 }
 
 // comparison merges the committed records of this cluster with those that the way back has written.

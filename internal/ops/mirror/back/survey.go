@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -29,6 +31,17 @@ type sides struct {
 	here, old *logbounds.Bounds
 	leaders   cluster.Layout // of the old cluster
 	settings  map[string][]cluster.Setting
+	began     time.Time
+}
+
+// setting returns the value of a setting of a topic here, or "".
+func (s *sides) setting(topic, name string) string {
+	for _, found := range s.settings[topic] {
+		if found.Name == name && found.Value != nil {
+			return *found.Value
+		}
+	}
+	return ""
 }
 
 // survey returns the partitions whose bounds were read on both sides.
@@ -46,10 +59,10 @@ func (w *Way) survey(ctx context.Context) ([]*lane, cover.Gaps, error) {
 	if err != nil {
 		return nil, cover.Gaps{cluster.GapOf("the old cluster", err)}, nil
 	}
+	s := sides{began: time.Now()}
 	old := w.old.Bounds(ctx, names...)
 	here := w.here.Bounds(ctx, names...)
 	settings := w.here.TopicSettings(ctx, names) // after the bounds: what lies below them was not copied if it is no mirror
-	var s sides
 	s.leaders, _ = layout.Seen()
 	s.old, _ = old.Seen()
 	s.here, _ = here.Seen()
@@ -96,9 +109,6 @@ func (w *Way) readNotes(ctx context.Context) cover.Gaps {
 func (s *sides) check(t Topic) (seen bool, err error) {
 	here := s.here.Topics[t.Name]
 	old := s.old.Topics[t.Name]
-	isMirror := func(s cluster.Setting) bool {
-		return s.Name == mirroring.StateSetting && s.Value != nil && *s.Value != ""
-	}
 	switch {
 	case errors.Is(here.Err, kerr.UnknownTopicOrPartition), here.Err == nil && here.ID != t.ID:
 		return false, errors.New("the topic that the cut-over has promoted is not in this cluster")
@@ -106,7 +116,7 @@ func (s *sides) check(t Topic) (seen bool, err error) {
 		return false, errors.New("the topic from which it was copied is not in the old cluster")
 	case here.Err != nil || old.Err != nil || len(s.settings[t.Name]) == 0:
 		return false, nil
-	case slices.ContainsFunc(s.settings[t.Name], isMirror):
+	case s.setting(t.Name, mirroring.StateSetting) != "":
 		return false, errMirrorAgain
 	case len(old.Partitions) < len(here.Partitions):
 		return false, fmt.Errorf("it has %d partitions here, and %d in the old cluster: add them there",
@@ -123,8 +133,9 @@ func (w *Way) lane(s *sides, t Topic, id int32) (*lane, error) {
 	end, noEnd := s.here.Find(s.here.HighWatermark, t.Name, id)
 	oldStart, noOldStart := s.old.Find(s.old.LogStart, t.Name, id)
 	top, noTop := s.old.Find(s.old.HighWatermark, t.Name, id)
+	oldStable, noOldStable := s.old.Find(s.old.LastStable, t.Name, id)
 	led := s.leaders.Partition(at)
-	switch err := cmp.Or(noStart, noStable, noEnd, noOldStart, noTop); {
+	switch err := cmp.Or(noStart, noStable, noEnd, noOldStart, noTop, noOldStable); {
 	case err != nil:
 		return nil, err
 	case led == nil || led.Leader < 0:
@@ -144,6 +155,10 @@ func (w *Way) lane(s *sides, t Topic, id int32) (*lane, error) {
 	l.start = start.Offset
 	l.stable = stable.Offset
 	l.end = end.Offset
+	l.surveyedAt = s.began
+	l.oldOpen = oldStable.Offset < top.Offset
+	l.compacted = strings.Contains(s.setting(t.Name, "cleanup.policy"), "compact")
+	l.keepsDeletesMs, _ = strconv.ParseInt(s.setting(t.Name, "delete.retention.ms"), 10, 64) // with 0, keys are always searched
 	if l.next > l.end {
 		return nil, fmt.Errorf("the log here ends at %d, and what has gone back at %d", l.end, l.next)
 	}

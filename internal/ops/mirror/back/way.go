@@ -99,6 +99,12 @@ type lane struct {
 	at                      cluster.TopicPartition
 	start, stable, end, top int64 // top is the high watermark of the old log
 	committedAt             time.Time
+	// surveyedAt is a time before the bounds were read. oldOpen tells that a transaction is open in the old log.
+	surveyedAt time.Time
+	oldOpen    bool
+	// compacted and keepsDeletesMs are the cleanup.policy and the delete.retention.ms here.
+	compacted      bool
+	keepsDeletesMs int64
 }
 
 // due reports whether the position must be committed, given the note that its commit has.
@@ -272,6 +278,9 @@ func (w *Way) Compare(ctx context.Context, earlier Proofs) cover.Reading[Proofs]
 			}
 			return records, err
 		})
+		if err == nil {
+			found[i].Keys, err = w.proveKeys(ctx, l, from.Keys)
+		}
 		return err
 	})
 	proofs := Proofs{}

@@ -1,0 +1,53 @@
+package mirror
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tidemark-io/tidemark/internal/testkit"
+)
+
+// cutOver moves a topic that is mirrored, with its unit.
+func (s *site) cutOver(topic string) {
+	s.t.Helper()
+	s.untilCode(0, "change plan cutover %s --mirror old %s", topic, briefly)
+	s.tm("change run change-cutover-%s --all", topic).wants(0)
+}
+
+// sendInTransaction commits one record with a key here. Its marker takes an offset that does not go back.
+func (s *site) sendInTransaction(topic, key string) {
+	s.t.Helper()
+	cl := s.fresh.Client(testkit.Superuser, kgo.TransactionalID("shop"))
+	defer cl.Close()
+	s.must(cl.BeginTransaction(), cl.ProduceSync(s.t.Context(), &kgo.Record{Topic: topic, Key: []byte(key), Value: []byte("v")}).FirstErr(),
+		cl.EndTransaction(s.t.Context(), kgo.TryCommit))
+}
+
+func TestARollbackStopsAtKeysWhoseTombstonesHaveExpired(t *testing.T) {
+	t.Parallel()
+	s := mirrorOf(t, "users", "cleanup.policy=compact", "delete.retention.ms=1", "segment.ms=100", "min.cleanable.dirty.ratio=0.01")
+	s.cutOver("users")
+	producer := s.fresh.Client(testkit.Superuser)
+	deleteKeys := func() {
+		for _, key := range []string{"k2", "k5"} {
+			s.must(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "users", Key: []byte(key)}).FirstErr())
+		}
+	}
+	s.sendInTransaction("users", "k7")
+	s.tm("change plan rollback users %s", briefly).wants(0)
+	s.tm("change run change-rollback-users").wants(0).lacks("DELETES")
+
+	deleteKeys()
+	testkit.Until(t, "the end of the tombstones", func() bool {
+		s.send(s.fresh, "users", "other")
+		return !s.tm("consume users --keys --exit-at-end").matches("^k[25]")
+	})
+	s.tm("change run change-rollback-users --all").wants(2, `DELETES MISSING: users/0 .* 2 keys .* offsets \[2 5\]`)
+	for _, context := range []string{"old", "new"} {
+		s.tm("config set --topic users delete.retention.ms=86400000 --context %s", context).wants(0)
+	}
+	deleteKeys()
+	s.tm("change run change-rollback-users --all --resume deleted").wants(0)
+	s.tm("change status change-rollback-users --format json").wants(0, `"undeleted": 0`)
+}
