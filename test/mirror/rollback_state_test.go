@@ -51,3 +51,16 @@ func TestARollbackStopsAtKeysWhoseTombstonesHaveExpired(t *testing.T) {
 	s.tm("change run change-rollback-users --all --resume deleted").wants(0)
 	s.tm("change status change-rollback-users --format json").wants(0, `"undeleted": 0`)
 }
+
+func TestARollbackStopsUntilTheStateOfStreamsIsWipedIfOffsetsShift(t *testing.T) {
+	t.Parallel()
+	const topic = "count-counts-changelog"
+	s := mirrorOf(t, topic, "cleanup.policy=compact")
+	s.cutOver(topic)
+	s.send(s.fresh, topic, "plain")
+	s.tm("change plan rollback %s --dir back %s", topic, briefly).wants(0, "Kafka Streams uses these topics")
+	s.tm("change run back --until switch").wants(0).lacks("STREAMS STATE")
+	s.sendInTransaction(topic, "exactly once")
+	s.tm("change run back --all").wants(2, "STREAMS STATE: count-counts-changelog/0 has other offsets in old")
+	s.tm("change run back --all --resume wiped").wants(0, "old takes writes")
+}

@@ -13,6 +13,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/dependents"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror/back"
 )
@@ -69,6 +70,7 @@ func groupOf(found *mirror.Group, logs map[cluster.TopicPartition]staged.Log) st
 	g := staged.Group{
 		Name: found.Name, Share: found.Source.Type == cluster.ShareGroup, Members: len(found.Source.Members),
 		TargetMembers: len(found.Here.Members), TargetUsed: found.Here.ProtocolType != "",
+		Streams: dependents.RunsStreams(&found.Source),
 	}
 	for _, c := range found.Source.Commits {
 		l, read := logs[c.TopicPartition]

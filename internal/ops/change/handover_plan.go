@@ -13,6 +13,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/dependents"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror/back"
 )
@@ -64,6 +65,11 @@ func PlanHandover(ctx context.Context, p *staged.Plan, t Tools) (notes []string,
 	}
 	h.state.Handed.Final = true // nothing is translated for a plan
 	h.readGroups(ctx, r)
+	if h.toSource() && usesStreams(p.Handover, r) {
+		p.Handover.Streams = true
+		notes = append(notes, "Kafka Streams uses these topics. If records go back with other offsets, the drain stops "+
+			"until you have wiped the state.dir of every instance")
+	}
 	h.readTerms(ctx, r)
 	for _, sentence := range r.Differences {
 		notes = append(notes, "the change will stop at "+sentence)
@@ -77,6 +83,12 @@ func PlanHandover(ctx context.Context, p *staged.Plan, t Tools) (notes []string,
 		return append(notes, more...), r.Gaps, err
 	}
 	return notes, r.Gaps, nil
+}
+
+// usesStreams reports whether a group or the name of a topic shows a Kafka Streams application.
+func usesStreams(h *staged.Handover, r *staged.Sides) bool {
+	return slices.ContainsFunc(h.Names(), dependents.IsChangelogTopic) ||
+		slices.ContainsFunc(r.Groups, func(g staged.Group) bool { return g.Streams })
 }
 
 func (h *handover) mayWrite(ctx context.Context) (cover.Gaps, error) {

@@ -22,6 +22,15 @@ const (
 // application deletes them as soon as it has committed them.
 func IsRepartitionTopic(name string) bool { return strings.HasSuffix(name, repartitionSuffix) }
 
+// IsChangelogTopic reports whether a topic is named like one in which Kafka Streams keeps a state store.
+func IsChangelogTopic(name string) bool { return strings.HasSuffix(name, changelogSuffix) }
+
+// RunsStreams reports whether a group shows that it is a Kafka Streams application. A classic one does so only while it
+// has members.
+func RunsStreams(g *cluster.Group) bool {
+	return g.Type == cluster.Streams || g.Assignor == streamsAssignor
+}
+
 // StreamsTopics returns, by group, those of some topics that belong to a Kafka Streams application: all that the
 // topology of a streams group names, and for other groups the internal topics that bear their name.
 func StreamsTopics(

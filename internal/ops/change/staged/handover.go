@@ -49,6 +49,8 @@ type Handover struct {
 	Login string `json:"login,omitempty"`
 	// Moved are the groups whose commits are left as they are on both sides.
 	Moved []string `json:"moved,omitempty"`
+	// Streams is true in the plan of a way back if a Kafka Streams application uses the topics.
+	Streams bool `json:"streams,omitempty"`
 	// Denials are the ACLs that an earlier change has added as its fence.
 	Denials []acl.Entry `json:"denials,omitempty"`
 }
@@ -101,6 +103,8 @@ type Handed struct {
 	// need none. Both add up.
 	Begins    map[string]map[string]int64 `json:"begins,omitempty"`
 	FromStart []string                    `json:"from_start,omitempty"`
+	// ToldToWipe is true once the change has stopped so that the state of Kafka Streams is wiped.
+	ToldToWipe bool `json:"told_to_wipe,omitempty"`
 	// AcceptedDifferences are those of Sides.Differences at which the change has stopped. They add up.
 	AcceptedDifferences []string `json:"accepted_differences,omitempty"`
 	// Proofs say how far the way back was compared.
@@ -130,6 +134,7 @@ func (h *Handed) replay(e *Handed) {
 	for group, offsets := range e.Begins {
 		h.addBegins(group, offsets)
 	}
+	h.ToldToWipe = h.ToldToWipe || e.ToldToWipe
 	h.Gone += e.Gone
 	h.Accepted = max(h.Accepted, e.Accepted)
 	h.AcceptedHere = max(h.AcceptedHere, e.AcceptedHere)

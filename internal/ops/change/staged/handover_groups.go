@@ -16,6 +16,8 @@ type Group struct {
 	Name    string
 	Share   bool
 	Members int
+	// Streams is true if it shows that it is a Kafka Streams application.
+	Streams bool
 	// Pending is true if an open transaction has commits for it.
 	Pending bool
 	Commits []Commit

@@ -2,6 +2,7 @@ package staged
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -102,9 +103,24 @@ func (p *Plan) drainedBack(s *State, r *Sides) Order {
 	if o, ok := p.fitToTakeOver(p.inSource(), s, r); !ok {
 		return o
 	}
+	if o, ok := p.stateWiped(s, r); !ok {
+		return o
+	}
 	o := handedOver(p.Handover.Mirror+" has every committed record", r)
 	o.Handed.Proofs = r.Proof.Back
 	return o
+}
+
+// stateWiped stops once, when all instances of Kafka Streams have ended, if offsets have shifted. Each instance keeps
+// on its disk up to which offset it has applied a changelog, and would skip the records that now lie below that.
+func (p *Plan) stateWiped(s *State, r *Sides) (Order, bool) {
+	shifted := slices.IndexFunc(r.Logs, func(l Log) bool { return l.Back.Drifted })
+	if !p.Handover.Streams || shifted < 0 || s.Handed.ToldToWipe {
+		return Order{}, true
+	}
+	return order(Halt, "STREAMS STATE: %v has other offsets %s, so the local state of Kafka Streams is wrong there. Delete "+
+		"the application's directory in the state.dir of every instance, also of those that do not run now, and then go on "+
+		"with --resume", r.Logs[shifted].At, p.inSource()).noting(Handed{ToldToWipe: true}), false
 }
 
 // returned looks at both clusters for the last time, and lifts the fence.
