@@ -4,6 +4,10 @@
 #   docker run -p 9092:9092 -v tidemark:/data tidemark
 #
 # It also takes the variables and volumes of Kafka's images; see docs/containers.md.
+#
+# The target compat adds a shell and scripts, for Testcontainers and for the health checks of compose files:
+#
+#   docker build -f packaging/Dockerfile --target compat -t tidemark-compat .
 FROM golang:1.26 AS build
 WORKDIR /src
 COPY . .
@@ -15,7 +19,11 @@ RUN make build
 RUN umask 002 && mkdir /image && cd /image && \
     mkdir -p data var/lib/kafka/data bitnami/kafka/data tmp/kraft-combined-logs tmp/kafka-logs && chmod 1777 tmp
 
-FROM scratch
+FROM build AS build-compat
+RUN apt-get update && apt-get install -y --no-install-recommends busybox netcat-openbsd
+RUN packaging/compat/files.sh /image-compat
+
+FROM scratch AS plain
 COPY --from=build /src/bin/tidemark /tidemark
 # Without these, the server could verify no bucket, OAuth provider or hosted Kafka.
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
@@ -30,3 +38,15 @@ ENV TIDEMARK_CONTAINER=true \
     TIDEMARK_ADMIN_LISTENER=0.0.0.0:9644
 ENTRYPOINT ["/tidemark"]
 CMD ["server"]
+
+FROM plain AS compat
+COPY --from=build-compat /image-compat/ /
+ENV BASH_ENV=/etc/confluent/docker/bash-config
+# The module of Testcontainers for Python writes a file into the working directory.
+WORKDIR /tmp
+# As in Kafka's images, a command replaces the server. Testcontainers gives "sh -c".
+ENTRYPOINT []
+CMD ["/etc/kafka/docker/run"]
+
+# The last stage is the one that is built without --target.
+FROM plain

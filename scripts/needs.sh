@@ -32,6 +32,8 @@ needs=(
   "mkfs.ext4:e2fsprogs:file systems that lose power"
   "mkfs.xfs:xfsprogs:file systems that fill up in another way"
   "ip:iproute2:networks that lose packets"
+  "busybox:busybox:the programs of the image with a shell"
+  "nc.openbsd:netcat-openbsd:the nc of that image"
   "mount:mount:file systems that lose power"
   "mariadbd:mariadb-server-core:ledgers in MySQL; this package has the server without a service"
   "my_print_defaults:mariadb-client-core:makes the data directory of that server"

@@ -1,8 +1,9 @@
-# Builds a release from a tag such as v1.2.3: archives, packages and checksums, and the image.
+# Builds a release from a tag such as v1.2.3: archives, packages and checksums, and the images.
 #
-# The files go into a draft release, which a maintainer publishes. The image is pushed if the repository has:
+# The files go into a draft release, which a maintainer publishes. The images are pushed, with the tags
+# 1.2.3 and 1.2.3-compat, if the repository has:
 #
-#   variable IMAGE             its name with the registry, as HOST/OWNER/NAME
+#   variable IMAGE             their name with the registry, as HOST/OWNER/NAME
 #   secret REGISTRY_USER       the login there
 #   secret REGISTRY_PASSWORD
 #
@@ -59,12 +60,13 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - name: Build the image, and check that it names the release
-        run: |
-          version=${GITHUB_REF_NAME#v}
-          docker build -f packaging/Dockerfile --build-arg VERSION="$version" -t tidemark .
-          docker run --rm tidemark version | grep -F "$version"
-      - name: Push it
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+          cache: false
+      - name: Build both images, and run them under Docker and Testcontainers
+        run: VERSION="${GITHUB_REF_NAME#v}" scripts/images.sh
+      - name: Push them
         if: vars.IMAGE != ''
         env:
           IMAGE: ${{ vars.IMAGE }}
@@ -76,3 +78,5 @@ jobs:
           docker login "${IMAGE%%/*}" --username "$REGISTRY_USER" --password-stdin <<<"$REGISTRY_PASSWORD"
           docker tag tidemark "$name"
           docker push "$name"
+          docker tag tidemark-compat "$name-compat"
+          docker push "$name-compat"

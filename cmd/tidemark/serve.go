@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"os"
 
@@ -11,6 +12,14 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/server"
 	"github.com/tidemark-io/tidemark/internal/node/telemetry"
 )
+
+// kafkaReadyLines are the lines that Apache Kafka logs when it has started: the first and the last with KRaft, and the
+// second with ZooKeeper. Each module of Testcontainers waits for one of them. They do not go through the logger, whose
+// level may hide them.
+const kafkaReadyLines = `[BrokerLifecycleManager id=%[1]d] Transitioning from RECOVERY to RUNNING.
+[KafkaServer id=%[1]d] started (kafka.server.KafkaServer)
+[KafkaRaftServer nodeId=%[1]d] Kafka Server started (kafka.server.KafkaRaftServer)
+`
 
 // node gives the command line the server.
 type node struct{}
@@ -40,7 +49,12 @@ func (node) Run(ctx context.Context, cfg config.ServerConfig, logJSON bool) erro
 		LogLevel: level,
 		Version:  cli.Version(),
 		Services: []server.Service{{Name: "console", Start: startConsole}},
-		Started:  unmap.Binary,
+		Started: func() {
+			unmap.Binary()
+			if cfg.KafkaReadyLines {
+				fmt.Printf(kafkaReadyLines, cfg.NodeID)
+			}
+		},
 
 		OpenMirrorSource: openMirrorSource,
 	}

@@ -60,6 +60,11 @@ type builder struct {
 func buildImage(t *testing.T, target string) image {
 	t.Helper()
 	testkit.NeedRoot(t)
+	if target == "compat" {
+		testkit.NeedProgram(t, "dpkg-query", "dpkg")
+		testkit.NeedProgram(t, "busybox", "busybox")
+		testkit.NeedProgram(t, "nc.openbsd", "netcat-openbsd")
+	}
 	b := &builder{t: t, stages: readStages(t), dir: t.TempDir()}
 	b.image = image{files: filepath.Join(b.dir, "files"), workDir: "/"}
 	run(t, "", "mkdir", "-m", "755", b.image.files)

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/testkit"
@@ -22,7 +23,8 @@ const rootCertificates = "/etc/ssl/certs/ca-certificates.crt"
 
 // TestImageServesVerifiesAndStops starts each target as "docker run --read-only" without arguments does.
 func TestImageServesVerifiesAndStops(t *testing.T) {
-	for name, target := range map[string]string{"default": ""} {
+	t.Parallel()
+	for name, target := range map[string]string{"default": "", "compat": "compat"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			keys := []string{"AWS_ACCESS_KEY_ID=id", "AWS_SECRET_ACCESS_KEY=secret", "AWS_EC2_METADATA_DISABLED=true"}
@@ -44,16 +46,16 @@ func checkRecords(c *container, published string, port int) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
-	if out, err := c.exec("/tidemark", "topic", "create", "orders", "-b", "localhost:9092"); err != nil {
-		t.Fatalf("topic create: %v\n%s", err, out)
-	}
 	client, err := kgo.NewClient(kgo.SeedBrokers(published), kgo.Dialer(c.publish(published, port)), kgo.TransactionalID("writer"),
-		kgo.ConsumerGroup("readers"), kgo.ConsumeTopics("orders"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+		kgo.ConsumerGroup("readers"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	must(t, err)
 	defer client.Close()
+	_, err = kadm.NewClient(client).CreateTopic(ctx, 1, 1, nil, "orders")
+	must(t, err)
 	must(t, client.BeginTransaction())
 	must(t, client.ProduceSync(ctx, &kgo.Record{Topic: "orders", Value: []byte("first")}).FirstErr())
 	must(t, client.EndTransaction(ctx, kgo.TryCommit))
+	client.AddConsumeTopics("orders")
 	fetches := client.PollRecords(ctx, 1)
 	must(t, fetches.Err())
 	if records := fetches.Records(); len(records) != 1 || string(records[0].Value) != "first" {

@@ -38,7 +38,7 @@ const envConfig = config.EnvPrefix + "CONFIG"
 
 // Command returns the server command.
 func Command(a *app.App, node Node) *cobra.Command {
-	var check bool
+	var check, kafkaReadyLines bool
 	var src config.ServerSources
 	cmd := &cobra.Command{
 		Use:   "server",
@@ -64,6 +64,7 @@ func Command(a *app.App, node Node) *cobra.Command {
 				}
 				return err
 			}
+			cfg.KafkaReadyLines = kafkaReadyLines
 			return runServer(cmd.Context(), a, node, src, cfg)
 		},
 	}
@@ -74,6 +75,7 @@ func Command(a *app.App, node Node) *cobra.Command {
 	f.StringVar(&src.Flags.Admin, "admin", "", "`HOST:PORT` for the console, /metrics, /healthz, /readyz and pprof, or none (default 127.0.0.1:9644)")
 	f.StringVar(&src.Flags.NodeID, "node-id", "", "`NUMBER` of this node in the cluster (default 1)")
 	f.BoolVar(&check, "check", false, "check the configuration, print its directories and listeners, and stop")
+	f.BoolVar(&kafkaReadyLines, "kafka-ready-lines", false, "once the node serves, print the lines of Kafka's log for which Testcontainers and scripts wait")
 	_ = cmd.MarkFlagDirname("data-dir")
 	return cmd
 }

@@ -22,6 +22,8 @@ type ServerConfig struct {
 	Node
 	// Warnings are messages for the logger about settings that have no effect.
 	Warnings []string
+	// KafkaReadyLines is the flag --kafka-ready-lines of the server command. No setting stands for it.
+	KafkaReadyLines bool
 
 	IsBroker     bool     // process.roles contains broker
 	IsController bool     // process.roles contains controller
