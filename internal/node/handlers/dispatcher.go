@@ -72,8 +72,12 @@ func (d *dispatcher[H]) serve(ctx context.Context, h H, r *network.Request) {
 // decode finds the route of a request, and decodes its body within the limits.
 func (d *dispatcher[H]) decode(r *network.Request) (*entry[H], any, error) {
 	e := d.open[r.Header.Key]
-	if e == nil || !e.anyVersion && !e.api.Supports(r.Header.Version) {
+	if e == nil {
 		return nil, nil, fmt.Errorf("%w: %s version %d on this listener", wire.ErrUnsupportedVersion, kmsg.NameForKey(r.Header.Key), r.Header.Version)
+	}
+	if !e.anyVersion && !e.api.Supports(r.Header.Version) {
+		return nil, nil, fmt.Errorf("%w: %s version %d; use a client, or a protocol version in its settings, that sends one from %d to %d",
+			wire.ErrUnsupportedVersion, e.api.Name, r.Header.Version, e.api.Min, e.api.Max)
 	}
 	decode := e.decode
 	if decode == nil {

@@ -143,7 +143,7 @@ func (c *Conn) complete(r *Request, state slotState) {
 	c.respBytes += out
 	shed := c.srv.respBytes.Add(int64(out)) > c.srv.opts.ResponseMemoryBytes && !c.srv.shedding.Swap(true)
 	if state == slotClosing {
-		c.stopReadingLocked(ReasonHandler, r.closeErr)
+		c.stopReadingLocked(closeReason(r.closeErr), r.closeErr)
 	}
 	spawn := !c.writing && c.writable()
 	if spawn {

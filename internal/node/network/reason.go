@@ -3,6 +3,8 @@ package network
 import (
 	"errors"
 	"os"
+
+	"github.com/tidemark-io/tidemark/internal/node/wire"
 )
 
 // Reason tells why a connection ended. It is a label of the metric that counts closed
@@ -21,9 +23,10 @@ const (
 	ReasonBadRequest          Reason = "bad_request"       // the header cannot be parsed
 	ReasonWriteTimeout        Reason = "write_timeout"     // the client does not read
 	ReasonWriteError          Reason = "write_error"
-	ReasonUnread              Reason = "unread_answers" // unread answers fill the memory for answers
-	ReasonSlow                Reason = "slow_request"   // holds memory for which others wait
-	ReasonHandler             Reason = "handler"        // Request.Close or Conn.Close
+	ReasonUnread              Reason = "unread_answers"      // unread answers fill the memory for answers
+	ReasonSlow                Reason = "slow_request"        // holds memory for which others wait
+	ReasonHandler             Reason = "handler"             // Request.Close or Conn.Close
+	ReasonUnsupportedVersion  Reason = "unsupported_version" // Request.Close, for an API or a version that is not served
 	ReasonPanic               Reason = "panic"
 	ReasonDrained             Reason = "drained"
 	ReasonShutdown            Reason = "shutdown"
@@ -38,6 +41,14 @@ const (
 	ReasonCrowded             Reason = "login_crowded"     // too many clients have not logged in
 	ReasonSessionExpired      Reason = "session_expired"
 )
+
+// closeReason returns the reason for a connection that a handler has ended with Request.Close(err).
+func closeReason(err error) Reason {
+	if errors.Is(err, wire.ErrUnsupportedVersion) {
+		return ReasonUnsupportedVersion
+	}
+	return ReasonHandler
+}
 
 // routine reports whether the reason is normal and needs no warning in the log.
 func (r Reason) routine() bool {

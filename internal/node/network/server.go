@@ -196,6 +196,9 @@ func (s *Server) checkEmpty() {
 	}
 }
 
+// maxLoggedClientIDBytes cuts a client id in the log. A client may send 32 KiB, also before its login.
+const maxLoggedClientIDBytes = 200
+
 // forget removes a connection. It is the last thing the connection's reader goroutine
 // does.
 func (s *Server) forget(c *Conn) {
@@ -215,7 +218,8 @@ func (s *Server) forget(c *Conn) {
 		s.log.Debug("connection ended", "reason", reason, "err", err, "remote", c.remote, "conn", c.id)
 		return
 	}
-	s.warn("connection closed", "reason", reason, "err", err, "remote", c.remote, "listener", c.listener, "conn", c.id)
+	clientID := c.clientID[:min(len(c.clientID), maxLoggedClientIDBytes)]
+	s.warn("connection closed", "reason", reason, "err", err, "client", clientID, "remote", c.remote, "listener", c.listener, "conn", c.id)
 }
 
 // panicked reports a panic that ends one connection.
