@@ -11,11 +11,12 @@ groups:
         annotations:
           summary: "{{ $labels.topic }}/{{ $labels.partition }} has no leader"
           description: "Nobody can write to it or read from it. `tidemark topic describe {{ $labels.topic }}` names its replicas; start one of their brokers."
+      # Nodes of older releases have only the second series.
       - alert: DataDirectoryOffline
-        expr: increase(tidemark_fsync_errors_total[10m]) > 0
+        expr: tidemark_data_directory_offline == 1 or on (cluster, instance) increase(tidemark_fsync_errors_total[10m]) > 0
         labels: {severity: critical}
         annotations:
-          summary: "an fsync failed on {{ $labels.instance }}, so a data directory is offline"
+          summary: "a data directory of {{ $labels.instance }} is offline{{ with $labels.dir }}: {{ . }}{{ end }}"
           description: "Its partitions answer KAFKA_STORAGE_ERROR. Replace the disk, then restart the node."
       - alert: FsyncHangs
         expr: tidemark_fsync_running_seconds > 30

@@ -115,6 +115,7 @@ func TestMonitoringUsesRealSeries(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		text = regexp.MustCompile(`\brecord: \w+`).ReplaceAll(text, nil) // the name that a recording rule makes
 		used := regexp.MustCompile(`\b(tidemark|kafka)_[a-z_]+`).FindAllString(string(text), -1)
 		if len(used) == 0 {
 			t.Errorf("%s uses no series", file)

@@ -13,6 +13,7 @@ import (
 // Replication is what only the leader knows about a partition.
 type Replication struct {
 	UnderMinISR bool
+	AtMinISR    bool
 	Followers   []partition.Follower
 }
 
@@ -26,7 +27,7 @@ func (m *Manager) Replication(tp types.TopicPartition) (Replication, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	v := p.view.Load()
-	return Replication{UnderMinISR: v.UnderMinISR(), Followers: p.core.Followers()}, v.Role == partition.RoleLeader && !v.Solo
+	return Replication{UnderMinISR: v.UnderMinISR(), AtMinISR: p.core.AtMinISR(), Followers: p.core.Followers()}, v.Role == partition.RoleLeader && !v.Solo
 }
 
 // ISRChanges returns how often a replica has left, and how often one has joined, the ISR of a

@@ -107,6 +107,7 @@ func (b *brokerRole) openLogs(context.Context) error {
 		m.CollectRecovery(b.logs.SetAsideBatches)
 		m.CollectISRChanges(b.replicas.ISRChanges)
 		m.CollectMoves(b.replicas.MovedBytes)
+		m.CollectDataDirectories(b.offlineDirectories)
 		m.CollectCleaner(b.cleanerSample)
 		m.CollectPartitions(b.partitionSamples)
 	})

@@ -12,6 +12,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/quorumcontroller"
 	"github.com/tidemark-io/tidemark/internal/node/peer"
+	"github.com/tidemark-io/tidemark/internal/node/telemetry"
 )
 
 // controllerRole is the part of a node that votes, and changes the metadata while it leads the quorum.
@@ -38,6 +39,7 @@ func (c *controllerRole) open(context.Context) error {
 		Predecessor: c.node.SilentPredecessor, NowMs: monotonicMs(), OnFatal: c.die, Logger: c.log,
 	})
 	c.failover = newFailover(c)
+	c.collect(func(m *telemetry.Registry) { m.CollectController(c.controllerSample) })
 	return c.openVote()
 }
 

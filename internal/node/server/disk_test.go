@@ -173,6 +173,7 @@ func TestReadOnlyFileSystem(t *testing.T) {
 	if body := awaitStatus(t, n.out.find(t, `admin +(http://[^/]+)`)+"/readyz", http.StatusServiceUnavailable); !strings.Contains(body, "read-only") {
 		t.Errorf("not ready because of %q", body)
 	}
+	awaitSeries(t, n.out.find(t, `admin +(http://[^/]+)`), fmt.Sprintf("tidemark_data_directory_offline{dir=%q} 1", bad))
 }
 
 // TestFailedMetadataSyncIsCounted does without Run, which would close the admin listener

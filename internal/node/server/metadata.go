@@ -53,10 +53,7 @@ func (s *base) openQuorum(context.Context) (err error) {
 	s.onStop(stopLogs, s.node.Close)
 	s.loader = loader.New(loader.Options{Logger: s.log, OnError: s.die})
 	s.channel = s.controllerChannel(0)
-	s.collect(func(m *telemetry.Registry) {
-		m.CollectMetadata(s.metadataSample)
-		m.CollectCluster(s.brokerSamples)
-	})
+	s.collect(func(m *telemetry.Registry) { m.CollectCluster(s.brokerSamples) })
 	return nil
 }
 

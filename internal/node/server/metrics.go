@@ -1,14 +1,17 @@
 package server
 
 import (
+	"context"
 	"iter"
 	"net"
+	"path/filepath"
 	"strconv"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum"
 	"github.com/tidemark-io/tidemark/internal/node/telemetry"
+	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
@@ -19,6 +22,25 @@ func (s *base) diskSamples() []telemetry.DiskSample {
 		out = append(out, telemetry.DiskSample{Dir: d.Path, TotalBytes: now.TotalBytes, FreeBytes: now.FreeBytes, OldestSync: now.OldestSync})
 	}
 	return out
+}
+
+// offlineDirectories says for each path of log.dirs whether it has failed. One that failed at the start is not open.
+func (b *brokerRole) offlineDirectories() map[string]bool {
+	offline := map[string]bool{}
+	for _, path := range b.cfg.DataDirs {
+		offline[filepath.Clean(path)] = true
+	}
+	for _, d := range b.dataDirs() {
+		offline[filepath.Clean(d.Path)] = d.IsOffline()
+	}
+	return offline
+}
+
+// collectQuorumMetrics registers the metrics of the quorum before the others. Without a quorum a broker's start does not
+// end, and an alert needs tidemark_controller_active to see that.
+func (s *base) collectQuorumMetrics(context.Context) error {
+	s.metrics.CollectMetadata(s.metadataSample)
+	return nil
 }
 
 func (s *base) metadataSample() telemetry.MetadataSample {
@@ -52,6 +74,23 @@ func (s *base) brokerSamples() []telemetry.BrokerSample {
 	return out
 }
 
+func (c *controllerRole) controllerSample() telemetry.ControllerSample {
+	out := telemetry.ControllerSample{UncleanElections: c.shell.UncleanElections()}
+	for t := range c.loader.Image().Topics.All() {
+		out.Topics++
+		out.Partitions += len(t.Partitions)
+		for _, p := range t.Partitions {
+			if p.Leader == recordschema.NoLeader {
+				out.Offline++
+			}
+			if p.Leader != p.PreferredReplica() {
+				out.WithoutPreferredLeader++
+			}
+		}
+	}
+	return out
+}
+
 func (b *brokerRole) cleanerSample() telemetry.CleanerSample {
 	st := b.logs.CleanerStats()
 	out := telemetry.CleanerSample{
@@ -79,6 +118,8 @@ func (b *brokerRole) partitionSamples() iter.Seq[telemetry.PartitionSample] {
 func (b *brokerRole) partitionSample(tp types.TopicPartition, p *image.Partition) telemetry.PartitionSample {
 	out := telemetry.PartitionSample{Topic: tp.Topic, Partition: tp.Partition, Leader: p.Leader, Replicas: p.Replicas, InSync: len(p.ISR)}
 	out.LeaderEpoch, out.Eligible = p.LeaderEpoch, len(p.ELR)
+	out.Adding, out.Reassigning = len(p.AddingReplicas), p.Reassigning()
+	out.IsReplica, out.Leads = p.HasReplica(b.cfg.NodeID), p.Leader == b.cfg.NodeID
 	l, ok := b.logs.Get(tp)
 	if !ok {
 		return out
@@ -91,7 +132,7 @@ func (b *brokerRole) partitionSample(tp types.TopicPartition, p *image.Partition
 		out.KeptOffsets = b.replicas.KeptOffsets(tp)
 	}
 	if r, ok := b.replicas.Replication(tp); ok {
-		out.UnderMinISR = r.UnderMinISR
+		out.UnderMinISR, out.AtMinISR = r.UnderMinISR, r.AtMinISR
 		for _, f := range r.Followers {
 			out.Followers = append(out.Followers, telemetry.FollowerSample{ID: f.ID, LagRecords: max(0, out.LogEndOffset-max(f.Position, out.LogStartOffset))})
 		}

@@ -232,6 +232,7 @@ func (s *Server) steps() []step {
 		{"prepare the coordinators", b.openCoordinators, b != nil},
 		{"follow the metadata", s.followMetadata, true},
 		{"keep the node's record", s.keepRecord, true},
+		{"collect the metrics of the quorum", s.collectQuorumMetrics, true},
 		{"serve the controller listener", c.serve, c != nil},
 		{"register with the controller", b.register, b != nil},
 		{"serve clients", b.serveClients, b != nil},

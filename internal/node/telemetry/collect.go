@@ -190,10 +190,12 @@ func (r *Registry) CollectPartitions(all func() iter.Seq[PartitionSample]) {
 	metrics := []*metric{
 		topicPartitions, currentOffset, oldestOffset, partitionLeader, replicas, inSync, preferred,
 		underReplicated, stableOffset, endOffset, durableOffset, partitionSize, notDurable,
-		leaderEpoch, eligible, underMinISR, followerLag, keptOffsets,
+		leaderEpoch, eligible, underMinISR, atMinISR, followerLag, keptOffsets,
+		brokerReplicas, brokerLeaders, brokerUnderReplicated, brokerUnderMinISR, brokerAtMinISR, brokerReassigning,
 	}
 	r.streamOnScrape(metrics, func(emit func(*metric, float64, ...string)) {
 		var unsafeBytes int64
+		var totals brokerTotals
 		topic, count := "", 0
 		endTopic := func() {
 			if count > 0 {
@@ -207,10 +209,12 @@ func (r *Registry) CollectPartitions(all func() iter.Seq[PartitionSample]) {
 			}
 			count++
 			unsafeBytes += s.NotDurableBytes
+			totals.add(s)
 			emitPartition(s, emit)
 		}
 		endTopic()
 		emit(notDurable, float64(unsafeBytes))
+		totals.emit(emit)
 	})
 }
 
@@ -227,6 +231,7 @@ func emitPartition(s PartitionSample, emit func(*metric, float64, ...string)) {
 	}
 	if len(s.Followers) > 0 {
 		emit(underMinISR, oneIf(s.UnderMinISR), s.Topic, partition)
+		emit(atMinISR, oneIf(s.AtMinISR), s.Topic, partition)
 	}
 	for _, f := range s.Followers {
 		emit(followerLag, float64(f.LagRecords), s.Topic, partition, strconv.Itoa(int(f.ID)))

@@ -60,8 +60,13 @@ type PartitionSample struct {
 	InSync      int // how many replicas are in sync
 	Eligible    int // how many others may be elected (KIP-966)
 	LeaderEpoch int32
+	Adding      int // how many of Replicas a move adds
+	Reassigning bool
+	IsReplica   bool // this node is among Replicas
+	Leads       bool // this node is Leader
 	// From the leader, if that is this node and it has followers.
 	UnderMinISR bool
+	AtMinISR    bool
 	Followers   []FollowerSample
 	// From the partition's log, if this node has a replica.
 	HasLog           bool

@@ -139,6 +139,7 @@ var (
 	eligible        = define("tidemark_partition_eligible_leader_replicas", gauge, "Replicas that are not in sync but have all committed records (ELR), of a partition with several.", "topic", "partition")
 	keptOffsets     = define("tidemark_partition_kept_offsets", gauge, "Committed offsets that this follower keeps although its leader lacks them. Reported only while there are any.", "topic", "partition")
 	underMinISR     = define("tidemark_partition_under_min_isr", gauge, "1 if too few replicas are in sync for acks=all. Reported by a leader that has followers.", "topic", "partition")
+	atMinISR        = define("tidemark_partition_at_min_isr", gauge, "1 if exactly min.insync.replicas are in sync. Reported by a leader that has followers.", "topic", "partition")
 	followerLag     = define("tidemark_partition_follower_missing_offsets", gauge,
 		"Offsets that a follower lacks, or in durability=strict has not fsynced; the whole log until it fetches. Reported by the leader.", "topic", "partition", "follower")
 	isrShrinks    = define("tidemark_isr_shrinks_total", counter, "Replicas that have left the in-sync replicas of partitions that this broker leads.")

@@ -330,7 +330,9 @@ func (s *Shell) internal(name string, run func(*controller.Core, Input) ([]recor
 			return proposeError(name, err)
 		}
 		l.proposed, l.lastWriteMs = next+int64(len(records))-1, now
-		s.logEvents(l.core.Events(records), next)
+		events := l.core.Events(records)
+		s.logEvents(events, next)
+		s.uncleanElections.Add(int64(events.Unclean))
 		return s.replay(name, records, next)
 	}
 	return kerrors.New(kerrors.RequestTimedOut, "%s: other records kept taking its offset", name)

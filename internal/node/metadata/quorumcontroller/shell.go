@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/metadata/controller"
@@ -67,6 +68,8 @@ type Shell struct {
 	wake     chan struct{}
 	epoch    int32 // epoch of the active controller if it is this node, else -1
 
+	uncleanElections atomic.Int64
+
 	done chan struct{}
 	loop loop
 }
@@ -101,6 +104,9 @@ func (s *Shell) Close() {
 	s.wakeLoop()
 	<-s.done
 }
+
+// UncleanElections returns how many elections this shell has proposed that may lose records.
+func (s *Shell) UncleanElections() int64 { return s.uncleanElections.Load() }
 
 // Active reports whether this shell is the active controller, and its epoch.
 func (s *Shell) Active() (epoch int32, ok bool) {

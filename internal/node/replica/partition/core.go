@@ -176,6 +176,9 @@ func (c *Core) IsReplica(id int32) bool { return slices.Contains(c.replicas, id)
 // minISR returns min.insync.replicas, capped by the replication factor.
 func (c *Core) minISR() int { return min(c.cfg.MinISR, max(len(c.replicas), 1)) }
 
+// AtMinISR reports whether the loss of one more in-sync replica would stop appends with acks=all.
+func (c *Core) AtMinISR() bool { return len(c.committed) == c.minISR() }
+
 // underMinISR reports whether the high watermark must stand still. The controller relies on
 // that while replicas outside the ISR are eligible. Counting is not enough: when
 // min.insync.replicas is raised, the leader may hear of a smaller ISR before the new setting.

@@ -9,6 +9,7 @@ tests:
       - {series: 'kafka_topic_partition_leader{topic="orders",partition="0"}', values: 0x19 -1}
       - {series: 'kafka_topic_partition_under_replicated_partition{topic="orders",partition="0"}', values: 0x17 1x2}
       - {series: 'tidemark_fsync_errors_total{log="data"}', values: 0x20}
+      - {series: 'tidemark_data_directory_offline{dir="/data"}', values: 0x20}
       - {series: 'tidemark_fsync_running_seconds{dir="/data"}', values: 1x20}
       - {series: 'tidemark_cleaner_failed_partitions', values: 0x15 1x4}
       - {series: 'tidemark_transactions_torn_total', values: 0x20}
@@ -57,6 +58,12 @@ tests:
   - interval: 1m
     input_series:
       - {series: 'tidemark_fsync_errors_total{log="data"}', values: 0x15 1x4}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="DataDirectoryOffline"}', value: 1}]}
+  - name: a directory that was offline from the start, without a failed fsync
+    interval: 1m
+    input_series:
+      - {series: 'tidemark_data_directory_offline{dir="/data"}', values: 1x20}
     promql_expr_test:
       - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="DataDirectoryOffline"}', value: 1}]}
   - interval: 1m

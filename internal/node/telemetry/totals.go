@@ -1,0 +1,83 @@
+package telemetry
+
+// Totals of a broker. They count what Kafka's ReplicaManager and LogManager count, and are 0 while all is well, so
+// monitoring/jmx-names.yml only has to rename them.
+var (
+	brokerReplicas = define("tidemark_broker_replicas", gauge, "Partitions of which this broker is a replica.")
+	brokerLeaders  = define("tidemark_broker_leaders", gauge, "Partitions that this broker leads.")
+
+	brokerUnderReplicated = define("tidemark_broker_under_replicated_partitions", gauge,
+		"Partitions that this broker leads with fewer in-sync replicas than their replication factor. Replicas that a move adds do not raise that factor.")
+	brokerUnderMinISR = define("tidemark_broker_under_min_isr_partitions", gauge, "Partitions that this broker leads with too few in-sync replicas for acks=all.")
+	brokerAtMinISR    = define("tidemark_broker_at_min_isr_partitions", gauge,
+		"Partitions that this broker leads with no in-sync replica to spare, those with a single replica included.")
+	brokerReassigning = define("tidemark_broker_reassigning_partitions", gauge, "Partitions that this broker leads while they move to other brokers.")
+
+	directoryOffline = define("tidemark_data_directory_offline", gauge, "1 if a data directory of this broker has failed, at the start or since.", "dir")
+)
+
+// Totals of the cluster. As in Kafka, each controller reports them, whether it is active or not.
+var (
+	clusterTopics     = define("tidemark_controller_topics", gauge, "Topics of the cluster, the internal ones included. Reported by each controller.")
+	clusterPartitions = define("tidemark_controller_partitions", gauge, "Partitions of the cluster. Reported by each controller.")
+	clusterOffline    = define("tidemark_controller_offline_partitions", gauge, "Partitions without a leader. Reported by each controller.")
+	clusterImbalance  = define("tidemark_controller_partitions_without_preferred_leader", gauge, "Partitions whose first replica does not lead. Reported by each controller.")
+	uncleanElections  = define("tidemark_controller_unclean_elections_total", counter,
+		"Elections that may have lost records, which this node has decided as the active controller. The return of a partition's only replica is not counted.")
+)
+
+// brokerTotals counts partitions while a scrape walks them.
+type brokerTotals struct {
+	replicas, leaders, underReplicated, underMinISR, atMinISR, reassigning float64
+}
+
+func (t *brokerTotals) add(s PartitionSample) {
+	t.replicas += oneIf(s.IsReplica)
+	if !s.Leads {
+		return
+	}
+	t.leaders++
+	t.underReplicated += oneIf(s.InSync < len(s.Replicas)-s.Adding)
+	t.underMinISR += oneIf(s.UnderMinISR)
+	t.atMinISR += oneIf(s.AtMinISR || len(s.Replicas) == 1)
+	t.reassigning += oneIf(s.Reassigning)
+}
+
+func (t *brokerTotals) emit(emit func(*metric, float64, ...string)) {
+	emit(brokerReplicas, t.replicas)
+	emit(brokerLeaders, t.leaders)
+	emit(brokerUnderReplicated, t.underReplicated)
+	emit(brokerUnderMinISR, t.underMinISR)
+	emit(brokerAtMinISR, t.atMinISR)
+	emit(brokerReassigning, t.reassigning)
+}
+
+// CollectDataDirectories registers a collector for a broker's data directories. offline has an entry for each path.
+func (r *Registry) CollectDataDirectories(offline func() map[string]bool) {
+	r.onScrape([]*metric{directoryOffline}, nil, func(emit func(*metric, float64, ...string)) {
+		for dir, failed := range offline() {
+			emit(directoryOffline, oneIf(failed), dir)
+		}
+	})
+}
+
+// ControllerSample describes the cluster as a controller sees it.
+type ControllerSample struct {
+	Topics, Partitions     int
+	Offline                int // partitions without a leader
+	WithoutPreferredLeader int // the offline partitions are among them
+	UncleanElections       int64
+}
+
+// CollectController registers a collector for a node that is a controller.
+func (r *Registry) CollectController(read func() ControllerSample) {
+	metrics := []*metric{clusterTopics, clusterPartitions, clusterOffline, clusterImbalance, uncleanElections}
+	r.onScrape(metrics, nil, func(emit func(*metric, float64, ...string)) {
+		s := read()
+		emit(clusterTopics, float64(s.Topics))
+		emit(clusterPartitions, float64(s.Partitions))
+		emit(clusterOffline, float64(s.Offline))
+		emit(clusterImbalance, float64(s.WithoutPreferredLeader))
+		emit(uncleanElections, float64(s.UncleanElections))
+	})
+}
