@@ -45,7 +45,7 @@ func (s *base) voterAddress(id int32) (string, error) {
 // dialer returns the way to a listener of other nodes. As in Kafka, a node uses the keys and the JAAS
 // entry that it has for that listener itself.
 func (s *base) dialer(listener string) (d *peer.Dialer, err error) {
-	d = &peer.Dialer{Listener: listener, MayFallBack: s.inTransition, Logger: s.log}
+	d = &peer.Dialer{Listener: listener, Connect: s.connect, MayFallBack: s.inTransition, Logger: s.log}
 	if keys := s.tls[listener]; keys != nil {
 		d.TLS = func(addr string) *tls.Config {
 			c := keys.ToPeers()

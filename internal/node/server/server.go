@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"runtime/debug"
 	"slices"
 	"sync/atomic"
@@ -80,6 +81,10 @@ type base struct {
 	brokerAPIs, controllerAPIs lateHandler
 	tls                        map[string]*keywatch.Keys // by listener name
 	logins                     *authn.Service
+
+	// A Guest sets these two. connect opens a socket to another node, and nil means net.Dialer.
+	isGuest bool
+	connect func(ctx context.Context, addr string) (net.Conn, error)
 
 	toBrokers, toControllers *peer.Dialer
 	anyController            *peer.Peers

@@ -10,7 +10,7 @@ import (
 // when the process exists. Without such a manager there is nobody to tell.
 func (s *Server) tellSystemd(state string) {
 	socket := os.Getenv("NOTIFY_SOCKET")
-	if socket == "" {
+	if socket == "" || s.isGuest {
 		return
 	}
 	c, err := net.Dial("unixgram", socket) // a leading @ means an abstract socket, for net as for systemd

@@ -26,6 +26,7 @@ type Mem struct {
 	capacityBytes int64 // 0 means no limit
 	usedBytes     int64
 	inodes        uint64
+	now           func() time.Time // nil gives the same times in every run
 }
 
 // NewMem returns an empty file system. All paths are absolute: "a/b" is the same as
@@ -54,6 +55,7 @@ func (m *Mem) CrashClone(o CrashOptions) *Mem {
 	defer m.mu.Unlock()
 	c := NewMem()
 	c.capacityBytes = m.capacityBytes
+	c.now = m.now
 	cl := cloner{to: c, keep: keeper(o), seen: map[*memNode]*memNode{}}
 	c.root = cl.node(m.root)
 	for _, n := range cl.seen {
@@ -75,6 +77,20 @@ func (m *Mem) SetCapacity(sizeBytes int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.capacityBytes = sizeBytes
+}
+
+// SetClock gives files the time of their last write. Without a clock, their times lie in 1970 and only show the order
+// in which they were created.
+func (m *Mem) SetClock(now func() time.Time) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.now = now
+}
+
+func (m *Mem) touch(n *memNode) {
+	if m.now != nil {
+		n.mod = m.now()
+	}
 }
 
 // DropDirty does what Linux does with the pages of a file that cannot be written to the

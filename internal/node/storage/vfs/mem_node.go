@@ -38,6 +38,7 @@ type memNode struct {
 func (m *Mem) newNode(dir bool) *memNode {
 	m.inodes++
 	n := &memNode{dir: dir, id: m.inodes, mod: time.Unix(int64(m.inodes), 0)}
+	m.touch(n)
 	if dir {
 		n.names, n.syncedNames = map[string]*memNode{}, map[string]*memNode{}
 	}
@@ -227,6 +228,7 @@ func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 		f.n.data = op.apply(f.n.data)
 		f.m.usedBytes += int64(len(f.n.data) - before)
 		f.n.pending = append(f.n.pending, op)
+		f.m.touch(f.n)
 	}
 	if full {
 		return int(fits), pathErr("write", f.name, syscall.ENOSPC)
