@@ -56,9 +56,10 @@ var layers = map[string]layer{
 	"node/registry/registryservice": engine,
 	"node/registry/rest":            engine,
 
-	"node/handlers": outer,
-	"node/server":   outer,
-	"client":        outer,
+	"node/handlers":  outer,
+	"node/throwaway": outer,
+	"node/server":    outer,
+	"client":         outer,
 }
 
 func layerOf(dir string) layer {

@@ -11,6 +11,7 @@ import (
 var concurrentLibraries = []string{
 	"github.com/twmb/franz-go/pkg/kfake", "net/http", "net/http/httptest", "database/sql",
 	"github.com/rogpeppe/go-internal/testscript", module + "/consumer", module + "/internal/testkit/rig",
+	module + "/tidemarktest", module + "/internal/testkit/registrytest",
 }
 
 // Sequential returns the directories of the packages whose tests have nothing that could race. The race detector

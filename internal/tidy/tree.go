@@ -13,7 +13,7 @@ const (
 	shared        // what both a node and the tools may import
 	node          // broker and controller
 	tools         // speak only the Kafka protocol
-	program       // cmd, which puts a node and the tools into one binary
+	program       // cmd and tidemarktest, which put a node into a binary
 	forTests      // may import anything
 )
 
@@ -22,7 +22,7 @@ const nodeFolder = "internal/node/"
 // A folder in one of these lists imports only those after it.
 var (
 	nodeFolders = []string{
-		"server", "handlers", "registry", "share", "coordinator", "replica", "auth", "metadata", "network", "storage", "peer",
+		"throwaway", "server", "handlers", "registry", "share", "coordinator", "replica", "auth", "metadata", "network", "storage", "peer",
 		"telemetry", "config", "wire",
 	}
 	sharedFolders = []string{"client", "extension", "security", "protocol", "text"}
@@ -30,7 +30,7 @@ var (
 
 var sides = map[string]side{
 	"internal/cli": tools, "internal/console": tools, "internal/ops": tools, "consumer": tools, "examples": tools,
-	"cmd":           program,
+	"cmd": program, "tidemarktest": program,
 	"internal/tidy": forTests, "internal/testkit": forTests, "internal/sim": forTests, "test": forTests, "bench": forTests,
 }
 

@@ -26,7 +26,7 @@ const module = "github.com/tidemark-io/tidemark"
 func goNames(t *testing.T, tree string) (offers []string) {
 	t.Helper()
 	compiled := map[string]string{}
-	for line := range strings.Lines(string(goTool(t, tree, "list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}", "./consumer/..."))) {
+	for line := range strings.Lines(string(goTool(t, tree, "list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}", "./consumer/...", "./tidemarktest..."))) {
 		pkg, file, _ := strings.Cut(strings.TrimSpace(line), " ")
 		compiled[pkg] = file
 	}
