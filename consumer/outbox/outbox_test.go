@@ -23,6 +23,7 @@ import (
 	"github.com/tidemark-io/tidemark/consumer/internal/sqlstore"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 	"github.com/tidemark-io/tidemark/internal/testkit/rig"
+	"github.com/tidemark-io/tidemark/tidemarktest"
 )
 
 // bench is one empty outbox and one empty cluster.
@@ -126,7 +127,7 @@ func TestPostgres(t *testing.T) {
 }
 
 func TestTidemark(t *testing.T) {
-	runAll(t, SQLite, sqliteFile, onBroker(testkit.StartServer(t, "").Bootstrap()))
+	runAll(t, SQLite, sqliteFile, onBroker(tidemarktest.Start(t, tidemarktest.Options{}).BootstrapServers()))
 }
 
 func TestKafka(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/testkit"
 	"github.com/tidemark-io/tidemark/internal/testkit/mock"
+	"github.com/tidemark-io/tidemark/tidemarktest"
 )
 
 // says runs a command, and checks its exit code and parts of its output.
@@ -117,7 +118,7 @@ func schemasFiltersAndMasks(s shell, registry string) {
 }
 
 func TestAnImportNamesTheShareGroupsThatWouldGetIt(t *testing.T) {
-	s := shell{t, testkit.StartServer(t, "").Bootstrap()}
+	s := shell{t, tidemarktest.Start(t, tidemarktest.Options{}).BootstrapServers()}
 	s.run(0, nil, "topic create jobs")
 	s.run(0, nil, "topic create unread")
 	testkit.ClientOf(t, s.bootstrap, kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"))

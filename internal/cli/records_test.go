@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/internal/testkit/registrytest"
 )
 
 // shell runs commands in this process.
@@ -54,7 +55,7 @@ func TestRecordsGoInAndComeOut(t *testing.T) {
 		} {
 			t.Run(name, func(t *testing.T) { test(shell{t, bootstrap}) })
 		}
-		registry := testkit.StartRegistry(t, testkit.ShopSchemas()...)
+		registry := registrytest.Start(t, registrytest.ShopSchemas()...)
 		for _, c := range []struct {
 			name string
 			test func(shell, string)

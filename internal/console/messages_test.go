@@ -24,15 +24,15 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/messages"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/mask"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
-	"github.com/tidemark-io/tidemark/internal/testkit"
 	"github.com/tidemark-io/tidemark/internal/testkit/mock"
+	"github.com/tidemark-io/tidemark/internal/testkit/registrytest"
 )
 
 // withMocks gives a console a registry and Kafka Connect.
 func withMocks(t *testing.T) func(*Options) {
 	return func(o *Options) {
 		var err error
-		if o.Registry, err = payload.Registry([]string{testkit.StartRegistry(t, testkit.ShopSchemas()...)}); err != nil {
+		if o.Registry, err = payload.Registry([]string{registrytest.Start(t, registrytest.ShopSchemas()...)}); err != nil {
 			t.Fatal(err)
 		}
 		o.Connect = connect.New([]string{mock.Connect(t).URL}, nil, http.DefaultClient)

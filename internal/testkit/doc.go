@@ -1,5 +1,6 @@
 // Package testkit starts real brokers for tests and talks to them byte by byte.
 //
+// A test that only needs a broker takes one from package tidemarktest. This package has what needs processes.
 // Start runs a cluster that a rig.Spec describes: open or secured, of Tidemark or of Apache Kafka.
 // Each node is a Server, a process of its own, so that a test can kill it. StartServer runs a
 // single Tidemark as a new user would. Await, CreateTopic and Metric serve all suites. RawConn

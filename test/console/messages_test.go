@@ -16,6 +16,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/testkit"
 	"github.com/tidemark-io/tidemark/internal/testkit/mock"
+	"github.com/tidemark-io/tidemark/internal/testkit/registrytest"
 	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
@@ -36,7 +37,7 @@ func TestMessagesAndWhatRunsInACluster(t *testing.T) {
 		d := desk{scene: newScene(t, c.Bootstrap()), cluster: c, worker: mock.Connect(t), changes: t.TempDir()}
 		d.orders(0, 40)
 		d.commit("billing", 0)
-		page := b.openTrusting(t, startConsole(t, c.Bootstrap(), "--allow-changes", "--schema-registry", testkit.StartRegistry(t, testkit.ShopSchemas()...),
+		page := b.openTrusting(t, startConsole(t, c.Bootstrap(), "--allow-changes", "--schema-registry", registrytest.Start(t, registrytest.ShopSchemas()...),
 			"--connect", d.worker.URL, "--changes", d.changes, "--mask", "sales:value.card"))
 		t.Cleanup(func() { page.call("Page.navigate", map[string]any{"url": "about:blank"}, nil) }) // before the console ends
 		for _, test := range []struct {

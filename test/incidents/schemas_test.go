@@ -3,10 +3,10 @@ package incidents
 import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/internal/testkit/registrytest"
 )
 
-// framedOrder is an edit for send. It makes the value an order of testkit.ShopSchemas, in version 1 or 2.
+// framedOrder is an edit for send. It makes the value an order of registrytest.ShopSchemas, in version 1 or 2.
 func framedOrder(version int) func(*kgo.Record) {
 	values := map[int]string{1: "\x00\x00\x00\x00\x01\x02\x00", 2: "\x00\x00\x00\x00\x02\x02\x00\x00"}
 	return func(r *kgo.Record) { r.Value = []byte(values[version]) }
@@ -16,7 +16,7 @@ func framedOrder(version int) func(*kgo.Record) {
 // not version 1.
 func (s *site) addSchemas() string {
 	s.write("order.avsc", `{"type":"record","name":"Order","fields":[{"name":"city","type":"string"}]}`)
-	return testkit.StartRegistry(s.t, testkit.ShopSchemas()...)
+	return registrytest.Start(s.t, registrytest.ShopSchemas()...)
 }
 
 // addAvroTopic returns the names {avro} and {registry}, each followed by what it stands for.

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/internal/testkit/registrytest"
 )
 
 // schemaLog has every kind of record that other registries write to _schemas, also in their older spellings.
@@ -68,7 +69,7 @@ func startOnSchemaLog(t *testing.T) string {
 func TestCopyReproducesARegistryAndOverwritesNothing(t *testing.T) {
 	t.Parallel()
 	sourceURL := startOnSchemaLog(t)
-	targetURL := testkit.StartRegistry(t)
+	targetURL := registrytest.Start(t)
 	source := testkit.RegistryClient(t, sourceURL)
 	target := testkit.RegistryClient(t, targetURL)
 	copySays := func(code int, flag, want string) {

@@ -16,6 +16,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/tidemarktest"
 )
 
 func must[T any](v T, err error) T {
@@ -46,7 +47,7 @@ func hasGap(gaps cover.Gaps, cause cover.Cause, what string) bool {
 }
 
 func TestAHealthyNodeIsReadWithoutGaps(t *testing.T) {
-	cl := connect(t, testkit.StartServer(t, "").Bootstrap())
+	cl := connect(t, tidemarktest.Start(t, tidemarktest.Options{}).BootstrapServers())
 	ctx, r := t.Context(), cluster.New(cl, time.Minute)
 	must(kadm.NewClient(cl).CreateTopic(ctx, 2, 1, nil, "orders"))
 	if err := cl.ProduceSync(ctx, &kgo.Record{Topic: "orders"}, &kgo.Record{Topic: "orders"}).FirstErr(); err != nil {

@@ -24,6 +24,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/tidemarktest"
 )
 
 // These tests run on an in-process cluster, on Tidemark and on Apache Kafka.
@@ -44,7 +45,7 @@ func TestFake(t *testing.T) {
 }
 
 func TestTidemark(t *testing.T) {
-	addr := testkit.StartServer(t, "").Bootstrap()
+	addr := tidemarktest.Start(t, tidemarktest.Options{}).BootstrapServers()
 	suite(t, addr, both)
 	t.Run("Positions", func(t *testing.T) { positions(t, addr) })
 }

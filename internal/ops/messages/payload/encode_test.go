@@ -6,14 +6,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/internal/testkit/registrytest"
 )
 
 func TestEncode(t *testing.T) {
 	jsonSchema := func(id int, subject, text string, refs ...sr.SchemaReference) sr.SubjectSchema {
 		return sr.SubjectSchema{Subject: subject, Version: 1, ID: id, Schema: sr.Schema{Type: sr.TypeJSON, Schema: text, References: refs}}
 	}
-	cl, err := Registry([]string{testkit.StartRegistry(t, append(testkit.ShopSchemas(),
+	cl, err := Registry([]string{registrytest.Start(t, append(registrytest.ShopSchemas(),
 		jsonSchema(5, "refers", `{"allOf":[{"$ref":"shop.json"}],"properties":{"next":{"$ref":"#"}}}`, sr.SchemaReference{Name: "shop.json", Subject: "sales-key", Version: 1}),
 		sr.SubjectSchema{Subject: "a:union", Version: 1, ID: 8, Schema: sr.Schema{Schema: `["int","long"]`}},
 		sr.SubjectSchema{Subject: "nested", Version: 1, ID: 9, Schema: sr.Schema{Schema: `["null",{"type":"array","items":["null",` +
