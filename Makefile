@@ -45,8 +45,9 @@ UNIT_JOBS ?= 4
 SUITE_JOBS ?= 3
 # Modules of their own: clients that must not be in the broker's go.mod.
 NESTED := bench/natsclient bench/rabbitclient test/conformance/clients
-# What "make test" runs, in this order.
-STAGES := needs lint nested tidy cores unit fuzz platforms suites
+# What "make test" runs, and what "make test-all" adds, in this order.
+test: STAGES := lint tidy cores unit
+test-all: STAGES := needs nested fuzz platforms suites
 
 .PHONY: help
 help: ## show this list
@@ -86,8 +87,10 @@ run: build ## build and start a node of its own in ./data (DATA=, LISTEN=, ADMIN
 	exec bin/tidemark server --data-dir $(DATA) --listen $(LISTEN) --admin $(ADMIN) --set schema.registry.listener=$$registry \
 	  --set admin.console=$(or $(TIDEMARK_ADMIN_CONSOLE),local-change)
 
-.PHONY: test
-test: ## everything that CI runs, each stage although another failed; STAGES="lint unit" for some
+.PHONY: test test-all
+test: ## the linter, the house rules and the unit tests; STAGES="lint unit" for some
+test-all: ## the rest of what CI runs: fuzzing, and the suites with other programs, which it installs
+test test-all:
 	@MAKE="$(MAKE)" scripts/stages.sh $(STAGES)
 
 .PHONY: test-quick
