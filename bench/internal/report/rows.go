@@ -20,6 +20,7 @@ var rows = map[string]struct{ code, title string }{
 	"memory":          {"P6", "Memory"},
 	"clients":         {title: "Connected clients, each with a waiting fetch"},
 	"start":           {"P7", "Start"},
+	"throwaway":       {title: "A cluster for a test"},
 	"many-partitions": {"P8", "Ten thousand partitions"},
 	"large-group":     {"P9b", "One consumer group (KIP-848) of 1,000 members and 10,000 partitions"},
 	"rabbitmq":        {"P12", "The same work with RabbitMQ and NATS JetStream"},

@@ -110,6 +110,7 @@ var rows = []row{
 	{"huge-node", false, 2, (*Run).hugeNode},
 	{"idle-partitions", false, 2, (*Run).idlePartitions},
 	{"start", true, 10, (*Run).start},
+	{"throwaway", false, 1, (*Run).throwaway},
 	{"failover", false, 14, (*Run).failover},
 	{"moves", false, 4, (*Run).moves},
 	{"fetch-tls", true, 4, (*Run).fetchTLS},
