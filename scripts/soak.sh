@@ -121,6 +121,7 @@ part_frameworks() {
 part_long() {
   step "test/soak" $GO test -count=1 -p 1 -timeout 60m ./test/soak/...
   step "the slow commands of the manual" slow -timeout 30m ./test/manual
+  step "tidemarktest in another module" slow -timeout 30m ./test/throwaway
 }
 
 part_tools() {

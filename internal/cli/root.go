@@ -42,6 +42,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/txn"
 	"github.com/tidemark-io/tidemark/internal/cli/user"
 	"github.com/tidemark-io/tidemark/internal/cli/why"
+	"github.com/tidemark-io/tidemark/internal/cli/with"
 	_ "github.com/tidemark-io/tidemark/internal/ops/source/drivers" // the databases in which ledgers can be
 )
 
@@ -77,7 +78,9 @@ func Main(ctx context.Context, args []string, s Streams, node serve.Node) int {
 	if errors.Is(err, context.Canceled) && ctx.Err() != nil {
 		return app.ExitError
 	}
-	a.Report(explainUsage(cmd, err))
+	if !errors.Is(err, app.ErrSaid) {
+		a.Report(explainUsage(cmd, err))
+	}
 	return app.Code(err)
 }
 
@@ -128,7 +131,7 @@ func addTools(root *cobra.Command, a *app.App, node serve.Node) {
 		configs.Command(a), log, group.Command(a), group.QueueCommand(a), txn.Command(a), bench.Command(a), drill.Command(a), versionCommand(a),
 	)
 	root.AddCommand(lines.Command(a), why.Command(a), quarantine.Command(a), exporter.Command(a), evidence.Command(a), reconcile.Command(a), change.Command(a))
-	root.AddCommand(clusterCommand(a, node))
+	root.AddCommand(clusterCommand(a, node), with.Command(a, node))
 	root.AddCommand(disk.Command(a), support.Command(a, Version()))
 	root.AddCommand(user.Command(a), acl.Command(a), security.Command(a))
 	root.AddCommand(contextcmd.Command(a), quota.Command(a))

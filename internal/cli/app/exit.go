@@ -71,6 +71,12 @@ func Inconclusive(format string, args ...any) *Error {
 // Refused returns an error for something that the tool does not do, to avoid harm.
 func Refused(format string, args ...any) *Error { return newError(ExitRefused, format, args) }
 
+// ErrSaid is the cause of an error that is not reported, because another program has said what is wrong.
+var ErrSaid = errors.New("the command has failed")
+
+// Exit returns an error that only sets the exit code.
+func Exit(code int) *Error { return &Error{Code: code, Message: ErrSaid.Error(), Cause: ErrSaid} }
+
 // Code returns the exit code for err.
 func Code(err error) int {
 	var e *Error

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/with"
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/security/tlsconf"
 )
@@ -30,6 +31,7 @@ type Node interface {
 	// Format prepares the data directories for a cluster.
 	Format(cfg config.ServerConfig, f config.Format) (clusterID string, err error)
 	Adopter
+	with.Starter
 }
 
 // envConfig is the environment variable for the configuration file, if --config is not
