@@ -74,3 +74,14 @@ func TestRecordsBeyondTheirRetentionStopNoCutover(t *testing.T) {
 	s.untilCode(0, "change plan cutover clicks --mirror old %s", briefly).lacks("will stop")
 	s.tm("change run change-cutover-clicks --all").wants(0)
 }
+
+func TestACutoverStopsAtAShareGroupThatWouldGetAbortedRecords(t *testing.T) {
+	t.Parallel()
+	s := mirrorOf(t, "jobs")
+	s.untilCode(0, "queue reset workers --context old --topic jobs --to start --yes")
+	s.tm("config set --group workers share.isolation.level=read_committed --context old").wants(0)
+	s.untilCode(0, "change plan cutover jobs --mirror old %s", briefly).wants(0, "will stop at SETTINGS")
+	s.tm("change run change-cutover-jobs --all").wants(2, `stop stopped: SETTINGS: share group workers has share.isolation.level="read_committed"`)
+	s.tm("config set --group workers share.isolation.level=read_committed").wants(0)
+	s.tm("change run change-cutover-jobs --all --resume copied").wants(0)
+}

@@ -71,6 +71,7 @@ func PlanHandover(ctx context.Context, p *staged.Plan, t Tools) (notes []string,
 			"until you have wiped the state.dir of every instance")
 	}
 	h.readTerms(ctx, r)
+	h.readShareSettings(ctx, r)
 	for _, sentence := range r.Differences {
 		notes = append(notes, "the change will stop at "+sentence)
 	}

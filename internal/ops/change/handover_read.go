@@ -40,6 +40,7 @@ func (h *handover) read(ctx context.Context) (*staged.Sides, error) {
 	}
 	if step != staged.Reconcile && !ending && r.Broken == "" && len(r.Gaps) == 0 {
 		h.readTerms(ctx, r)
+		h.readShareSettings(ctx, r)
 	}
 	if step == staged.Drain || step == staged.Switch {
 		h.readFence(ctx, r)
