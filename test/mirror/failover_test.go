@@ -98,3 +98,15 @@ func (s *site) finishAllButTheFirst(group, topic string, records int) {
 	}
 	s.must(worker.FlushAcks(ctx))
 }
+
+func TestOnlyAFailoverOrACutoverRemovesTheSettingsOfAMirror(t *testing.T) {
+	t.Parallel()
+	s := mirrorOf(t, "orders")
+	const unset = "topic alter orders --unset mirror.source --unset mirror.source.id --unset mirror.state"
+	s.tm("config set --topic orders mirror.state=stopped").wants(0)
+	for _, command := range []string{unset, unset + " --dry-run", "config set --topic orders mirror.source= mirror.source.id= mirror.state="} {
+		s.tm("%s", command).wants(1, "it is a mirror", "tidemark mirror failover")
+	}
+	s.tm("mirror failover old --yes").wants(0, "promoted: orders")
+	s.tm(unset).wants(0)
+}

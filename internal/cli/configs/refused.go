@@ -70,6 +70,9 @@ func Alter(ctx context.Context, a *app.App, r cluster.Resource, c cluster.Change
 	warnings := losses(ctx, a, from, r, c)
 	reqCtx, cancel := a.Request(ctx)
 	defer cancel()
+	if err := admin.CheckMirrorKept(reqCtx, from, r, c); err != nil {
+		return app.From(err)
+	}
 	if err := from.Alter(reqCtx, r, c, false); err != nil {
 		return refused(reqCtx, from, err, r)
 	}

@@ -167,6 +167,7 @@ func (s side) set(topic string, pairs ...string) {
 func (s side) setState(topic string, state mirroring.State) mirroring.Report {
 	s.t.Helper()
 	if state == "" {
+		s.set(topic, mirroring.StateSetting, string(mirroring.Stopped))
 		s.set(topic, mirroring.SourceSetting, "", mirroring.SourceIDSetting, "", mirroring.StateSetting, "")
 	} else {
 		s.set(topic, mirroring.StateSetting, string(state))

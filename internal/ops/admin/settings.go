@@ -24,6 +24,9 @@ type edit struct{ name, before, after string }
 
 // PlanSettings plans a change of settings. The cluster has checked the values. timeout is that of one reading.
 func PlanSettings(ctx context.Context, r *cluster.Reader, timeout time.Duration, of cluster.Resource, c cluster.Change) (*Plan, error) {
+	if err := CheckMirrorKept(ctx, r, of, c); err != nil {
+		return nil, err
+	}
 	names := slices.Concat(slices.Sorted(maps.Keys(c.Set)), c.Unset)
 	whose := strings.TrimPrefix(of.String(), "topic ")
 	p := &Plan{Title: "Change " + strings.Join(names, ", ") + " of " + whose, Head: []string{"Setting", "Now", "Then"}}

@@ -30,7 +30,12 @@ func storedValue(r image.Resource, key string, value *string) *string {
 func (c *Core) checkMirror(topic string, proposed map[string]string) *kerrors.Error {
 	_, exists := c.now().Topics.ByName(topic)
 	ordinary := exists && !c.now().Configs.IsMirror(topic)
+	state, _ := c.now().Configs.Value(image.ResourceTopic, topic, mirroring.StateSetting)
 	switch {
+	case proposed[mirroring.StateSetting] == "" && exists && mirroring.State(state).Copies():
+		// A program that resets topics to declared settings would end the copy, and leave its transactions open.
+		return kerrors.New(kerrors.InvalidConfig, "%s is a mirror that is %s, so its mirror.* settings cannot be removed; "+
+			"promote it with \"tidemark change plan cutover\" or \"tidemark mirror failover\"", topic, state)
 	case proposed[mirroring.StateSetting] == "":
 		return nil
 	case types.IsInternalTopic(topic):
