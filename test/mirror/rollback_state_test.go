@@ -64,3 +64,25 @@ func TestARollbackStopsUntilTheStateOfStreamsIsWipedIfOffsetsShift(t *testing.T)
 	s.tm("change run back --all").wants(2, "STREAMS STATE: count-counts-changelog/0 has other offsets in old")
 	s.tm("change run back --all --resume wiped").wants(0, "old takes writes")
 }
+
+func TestWhatStreamsHasPurgedHoldsUpNeitherAMirrorNorARollback(t *testing.T) {
+	t.Parallel()
+	const topic = "count-byuser-repartition"
+	s := mirrorOf(t, topic, "retention.ms=-1")
+	work := func(c *testkit.Cluster, context string, end int64) {
+		s.send(c, topic, numbered("more", 5)...)
+		s.commit(c, "count", topic, end)
+		s.tm("topic empty %s --yes --context %s", topic, context).wants(0)
+	}
+	s.fresh.Kill(1)
+	work(s.old, "old", 15)
+	s.fresh.Up(1)
+	s.awaitEnd(s.fresh, topic, 15)
+	s.cutOver(topic)
+
+	work(s.fresh, "new", 20)
+	s.send(s.fresh, topic, "unread")
+	s.tm("change plan rollback %s --dir back %s", topic, briefly).wants(0)
+	s.tm("change run back --all").wants(0, "need not go back")
+	s.tm("consume %s --context old --group count --count 1", topic).wants(0, "^unread")
+}

@@ -16,6 +16,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/dependents"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror/back"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
@@ -222,7 +223,10 @@ func (h *handover) readWayBack(ctx context.Context, r *staged.Sides) {
 		if err != nil {
 			r.Gaps = append(r.Gaps, cluster.GapOf("the first record of "+p.Place().String()+" in the old cluster", err))
 		}
-		r.Logs = append(r.Logs, staged.Log{At: p.Place(), Start: p.Start, Kept: kept, End: p.End, Open: p.Stable < p.End, Back: p})
+		r.Logs = append(r.Logs, staged.Log{
+			At: p.Place(), Start: p.Start, Kept: kept, End: p.End, Open: p.Stable < p.End, Back: p,
+			Repartition: dependents.IsRepartitionTopic(p.Topic),
+		})
 	}
 	if r.Broken != "" || len(r.Gaps) > 0 {
 		return

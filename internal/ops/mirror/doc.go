@@ -10,7 +10,8 @@
 //
 // Invariants:
 //   - Nothing here removes a record because the source has lost it, and nothing writes to the source. Only Skip, which
-//     a person starts, lets a partition begin again.
+//     a person starts, lets a partition begin again. The exception is a repartition topic of Kafka Streams: a Runner lets
+//     it pass records that every group has finished.
 //   - A Runner never changes an ordinary topic or a stopped mirror, so a promotion lasts.
 //   - A copied commit has no leader epoch, is never beyond the high watermark here, and is never written into a group
 //     that has members here, or for a partition whose offsets may mean other records than at the source.

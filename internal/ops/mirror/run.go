@@ -76,6 +76,9 @@ func (r *Runner) Round(ctx context.Context) (Round, error) {
 	notes := c.note(ctx, running, failing)
 	for _, t := range running {
 		c.keepUp(ctx, t, notes)
+		if len(unread) == 0 && onlyPurged(t, groups) && c.changeState(ctx, t, mirroring.Starting) {
+			c.Done = append(c.Done, t.Name+": it goes on after the records that Kafka Streams has finished and deleted")
+		}
 	}
 	for _, name := range absent {
 		c.create(ctx, c.source.Topic(name))
@@ -182,14 +185,19 @@ func (c *round) keepUp(ctx context.Context, t Topic, notes Notes) {
 	if t.Mirror.State != mirroring.Starting || slices.ContainsFunc(t.Partitions, behind) {
 		return
 	}
-	// A failover may have stopped it since the round began.
-	now, err := c.Here.Settings(ctx, cluster.OfTopic(t.Name), mirroring.StateSetting)
-	if c.failed(err) || valuesOf(now)[mirroring.StateSetting] != string(mirroring.Starting) {
-		return
-	}
-	if !c.failed(SetState(ctx, c.Here, t.Name, mirroring.Following)) {
+	if c.changeState(ctx, t, mirroring.Following) {
 		c.Done = append(c.Done, t.Name+": it has caught up, and is following")
 	}
+}
+
+// changeState sets the state of a mirror, and reports whether it has. It does not if the state has changed since the
+// round began, because a failover may have stopped the mirror.
+func (c *round) changeState(ctx context.Context, t Topic, to mirroring.State) bool {
+	now, err := c.Here.Settings(ctx, cluster.OfTopic(t.Name), mirroring.StateSetting)
+	if c.failed(err) || valuesOf(now)[mirroring.StateSetting] != string(t.Mirror.State) {
+		return false
+	}
+	return !c.failed(SetState(ctx, c.Here, t.Name, to))
 }
 
 // set changes the settings of a topic one by one, so that one that is refused does not hold up the others. Two that

@@ -194,6 +194,8 @@ type Log struct {
 	Start, Kept int64
 	// Retained is its first offset that retention must still keep. It is read only if Kept is above Start.
 	Retained Offset
+	// Repartition is true on the way back for a repartition topic of Kafka Streams.
+	Repartition bool
 	// Copy is the report of the mirror's leader, or nil if the mirror lacks the partition.
 	Copy *mirroring.Report
 	// Back is set on the way back.

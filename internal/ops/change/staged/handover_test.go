@@ -217,6 +217,13 @@ func TestTheCopyOfAShareGroupThatFellBackIsTriedAgain(t *testing.T) {
 }
 
 func TestWhatHoldsUpAHandover(t *testing.T) {
+	purgedBelow := func(start int64) func(*Sides) {
+		return func(r *Sides) {
+			r.Logs[0].Repartition = true
+			r.Logs[0].Start = start
+			r.Logs[0].Back.Gone = start
+		}
+	}
 	further := func(r *Sides) { r.Groups[0].Commits[0].Has = boundary.At(8) }
 	for _, c := range []struct {
 		kind Kind
@@ -252,6 +259,9 @@ func TestWhatHoldsUpAHandover(t *testing.T) {
 		{Rollback, Stop, func(r *Sides) { r.Groups[0] = Group{Members: 1, Uncommitted: r.Logs} }, Waits, "1 further partition yet"},
 		{Cutover, Reconcile, func(r *Sides) { r.Groups[0].Commits[0].Offset++ }, Halt, "LATE: group billing"},
 		{Rollback, Stop, func(r *Sides) { r.Logs[0].Back.Gone = 3 }, Halt, "GONE 3"},
+		{Rollback, Stop, purgedBelow(5), Waits, "need not go back"},
+		{Rollback, Stop, purgedBelow(6), Halt, "GONE 6"},
+		{Rollback, Stop, func(r *Sides) { purgedBelow(5)(r); r.Groups = nil }, Halt, "GONE 5"},
 		{Rollback, Drain, func(r *Sides) { r.Late = 2 }, Halt, "LATE 2"},
 		{Rollback, Drain, func(r *Sides) { r.Logs[0].Open = true }, Waits, "transaction"},
 		{Rollback, Switch, func(r *Sides) { r.Logs[1].End++ }, Waits, "must go back"},

@@ -41,9 +41,13 @@ func (p *Plan) adviseReturned(s *State, _ string, _ time.Time) Advice {
 // whole checks what groups would miss in the old cluster: records that retention has taken here, and those of other
 // producers there, which a translated commit passes.
 func (p *Plan) whole(s *State, r *Sides) (Order, bool) {
-	var gone int64
+	var gone, purged int64
 	for _, l := range r.Logs {
-		gone += l.Back.Gone
+		if l.Repartition && r.passedByAll(l) {
+			purged += l.Back.Gone
+		} else {
+			gone += l.Back.Gone
+		}
 	}
 	var losses []string
 	if all := s.Handed.Gone + gone; all > 0 {
@@ -59,7 +63,23 @@ func (p *Plan) whole(s *State, r *Sides) (Order, bool) {
 	if gone > 0 {
 		return order(Waits, "GONE %d is passed", gone).by(PassGone).noting(Handed{Gone: gone}), false
 	}
+	if purged > 0 {
+		return order(Waits, "Kafka Streams has finished and deleted %s, which need not go back", words.Of(purged, "offset")).by(PassGone), false
+	}
 	return Order{}, true
+}
+
+// passedByAll reports whether some group reads a log, and none has a commit below its start.
+func (r *Sides) passedByAll(l Log) (passed bool) {
+	for _, g := range r.Groups {
+		for _, c := range g.Commits {
+			if c.At == l.At && c.Offset < l.Start {
+				return false
+			}
+			passed = passed || c.At == l.At
+		}
+	}
+	return passed
 }
 
 // wentBack waits until at most some offsets of each log have not gone back.

@@ -69,7 +69,7 @@ type Mode int
 const (
 	Look     Mode = iota // changes nothing
 	Write                // writes records back
-	PastGone             // also goes on where retention has taken records that were not written back
+	PastGone             // also passes the records that the last round has reported as gone
 )
 
 const (
@@ -99,6 +99,8 @@ type lane struct {
 	at                      cluster.TopicPartition
 	start, stable, end, top int64 // top is the high watermark of the old log
 	committedAt             time.Time
+	// toldStart is the log start that the last finished round has reported.
+	toldStart int64
 	// surveyedAt is a time before the bounds were read. oldOpen tells that a transaction is open in the old log.
 	surveyedAt time.Time
 	oldOpen    bool
@@ -136,6 +138,7 @@ func (w *Way) Round(ctx context.Context, mode Mode) (cover.Reading[[]Progress], 
 		if failures[i] != nil {
 			gaps = append(gaps, cluster.GapOf("the way back of "+l.at.String(), failures[i]))
 		}
+		l.toldStart = l.start
 		all = append(all, Progress{
 			Topic: l.at.Topic, Partition: l.at.Partition, Next: l.next, Start: l.start, End: l.end, Stable: l.stable,
 			Written: l.written, Late: l.late(l.position), Drifted: !l.keepsOffset(l.position, l.next),
@@ -180,7 +183,7 @@ func (w *Way) advance(ctx context.Context, l *lane, mode Mode) error {
 		return err
 	}
 	if mode == PastGone {
-		l.next = max(l.next, l.start)
+		l.next = max(l.next, l.toldStart) // nobody has judged what has gone since
 	}
 	for began := time.Now(); mode != Look && l.start <= l.next && l.next < l.stable && time.Since(began) < turn; {
 		log := w.reader(l.at, l.next, l.stable)
