@@ -69,12 +69,12 @@ func (s *site) anAbortTakesAllBack() {
 }
 
 func (s *site) theDrainWaitsAndCopiesCommitsExactly() {
-	open := s.leaveOpen(s.old, testkit.Superuser, "orders", "in a transaction") // offset 11
 	s.commit(s.old, "billing", "orders", 6)
-	s.awaitEnd(s.fresh, "orders", 12)
 	s.tm("consume orders --group early --count 2").wants(0, "o8", "o9")
 	s.tm("change plan cutover orders --mirror old --fence %s", briefly).wants(0)
 	s.tm("change run change-cutover-orders").wants(0, "the copy is verified")
+	open := s.leaveOpen(s.old, testkit.Superuser, "orders", "in a transaction") // offset 11
+	s.awaitEnd(s.fresh, "orders", 12)
 	s.until("a transaction is open in orders/0", "change run change-cutover-orders --wait 1ms").wants(3)
 	s.must(open.EndTransaction(s.t.Context(), kgo.TryCommit))
 	s.until("group early has read further here", "change run change-cutover-orders --wait 1s").wants(3, "--moved")
@@ -122,4 +122,30 @@ func (s *site) theRollbackCountsWhatGroupsWouldMiss() {
 	s.tm("change run change-rollback-orders --resume seen").wants(0, "the same 6 records")
 	s.tm("consume orders --context old --from 14 --exit-at-end").
 		wants(0, "^late0\nlate1\nn1\nn2\nn3\nn4\nn5\nshop\nstraggler\n")
+}
+
+func TestNobodyIsStoppedForADrainThatWouldNotEnd(t *testing.T) {
+	t.Parallel()
+	testkit.OnEach(t, func(t *testing.T, system rig.System) {
+		security := &rig.Security{Users: []string{"ops"}, Mechanisms: []string{rig.Plain}, Nodes: rig.Plaintext}
+		s := newSite(t, rig.Spec{System: system, Security: security, Listeners: []rig.Listener{{Protocol: rig.SASLPlaintext}}}, rig.Spec{})
+		s.old.CreateTopic("orders", 1)
+		s.commit(s.old, "billing", "orders", 0)
+		open := s.leaveOpen(s.old, testkit.Superuser, "orders", "in a transaction")
+		s.run("orders")
+		s.awaitFollowing("orders")
+		s.untilCode(0, "change plan cutover orders --mirror old %s", briefly)
+		s.until("stop is not done: a transaction is open in orders/0 from offset 0", "change run change-cutover-orders --wait 1s")
+		s.must(open.EndTransaction(t.Context(), kgo.TryCommit))
+		s.tm("change run change-cutover-orders --all").wants(0)
+
+		s.old.Allow("ops", kmsg.ACLResourceTypeTopic, "*", kadm.OpRead, kadm.OpWrite, kadm.OpDescribeConfigs)
+		s.old.Allow("ops", kmsg.ACLResourceTypeGroup, "*", kadm.OpDescribe)
+		s.old.Allow("ops", kmsg.ACLResourceTypeCluster, "", kadm.OpDescribe)
+		s.writeClientFile("contexts/old.properties", s.old.Login("ops"))
+		s.tm("change plan rollback orders %s", briefly).wants(4, "your user in old lacks Read on group billing")
+		s.old.Allow("ops", kmsg.ACLResourceTypeGroup, "*", kadm.OpRead)
+		s.tm("change plan rollback orders %s", briefly).wants(0)
+		s.wantCommits(s.old, "billing", "orders", map[int32]int64{0: 0})
+	})
 }

@@ -34,6 +34,8 @@ type handover struct {
 	proofs back.Proofs
 	// translated has the offsets of the old cluster for commits here. They never change.
 	translated map[commitAt]int64
+	// firstRead has each log as the step has first read it.
+	firstRead map[cluster.TopicPartition]staged.Log
 	// still is what the cluster that is left has shown since stillSince.
 	still      string
 	stillSince time.Time
@@ -42,7 +44,8 @@ type handover struct {
 func newHandover(p *staged.Plan, s *staged.State, t Tools) *handover {
 	return &handover{
 		plan: p, state: s, t: t, proofs: s.Handed.Proofs, translated: map[commitAt]int64{},
-		pair: &mirror.Pair{Name: p.Handover.Mirror, Source: t.Source, Here: t.Cluster, Timeout: t.Timeout},
+		firstRead: map[cluster.TopicPartition]staged.Log{},
+		pair:      &mirror.Pair{Name: p.Handover.Mirror, Source: t.Source, Here: t.Cluster, Timeout: t.Timeout},
 	}
 }
 

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/ops/access"
@@ -65,6 +67,9 @@ func PlanHandover(ctx context.Context, p *staged.Plan, t Tools) (notes []string,
 	}
 	h.state.Handed.Final = true // nothing is translated for a plan
 	h.readGroups(ctx, r)
+	if err := h.mayCommit(limited, r); err != nil {
+		return nil, nil, err
+	}
 	if h.toSource() && usesStreams(p.Handover, r) {
 		p.Handover.Streams = true
 		notes = append(notes, "Kafka Streams uses these topics. If records go back with other offsets, the drain stops "+
@@ -100,6 +105,20 @@ func (h *handover) mayWrite(ctx context.Context) (cover.Gaps, error) {
 		}
 	}
 	return mirror.AtSource(cluster.UntoldRights(rights)), err
+}
+
+// mayCommit finds out whether the drain may write the commits of the groups. It commits in a partition that does not
+// exist, which changes nothing, and a broker checks the right on the group first. Other errors tell nothing of that.
+func (h *handover) mayCommit(ctx context.Context, r *staged.Sides) error {
+	for _, g := range r.Groups {
+		nowhere := cluster.TopicPartition{Topic: h.plan.Handover.Topics[0].Name, Partition: math.MaxInt32}
+		err := mirror.WriteCommits(ctx, h.sides().Here, g.Name, cluster.Classic, []cluster.Commit{{TopicPartition: nowhere}})
+		if errors.Is(err, kerr.GroupAuthorizationFailed) {
+			_, target := h.names()
+			return fmt.Errorf("your user in %s lacks Read on group %s, which the drain needs to copy its commits", target, g.Name)
+		}
+	}
+	return nil
 }
 
 // findUnit puts the topics that the plan names into it, with the mirrors that must move together with them.

@@ -49,6 +49,7 @@ func (h *handover) read(ctx context.Context) (*staged.Sides, error) {
 			h.readUnreplicated(ctx, r)
 		}
 	}
+	h.markStuck(r)
 	r.NowMs = time.Now().UnixMilli()
 	// What was read late in the first reading is known to have stood still only from its end on.
 	if now := fmt.Sprint(r.Ends(), r.Commits()); len(r.Gaps) == 0 && now != h.still {
@@ -59,6 +60,17 @@ func (h *handover) read(ctx context.Context) (*staged.Sides, error) {
 		r.StillMs = max(0, began.Sub(h.stillSince).Milliseconds())
 	}
 	return r, ctx.Err()
+}
+
+// markStuck marks the logs whose last stable offset has not moved since they were first read with an open transaction.
+func (h *handover) markStuck(r *staged.Sides) {
+	for i, l := range r.Logs {
+		if _, seen := h.firstRead[l.At]; !seen {
+			h.firstRead[l.At] = l
+		}
+		first := h.firstRead[l.At]
+		r.Logs[i].Stuck = first.Open && l.Open && l.Stable == first.Stable
+	}
 }
 
 // readUnreplicated asks the leaders of the cluster that is left what they have beyond their high watermarks.
@@ -159,7 +171,7 @@ func logsOf(m mirror.Topic, source *logbounds.Bounds) (logs []staged.Log) {
 			continue
 		}
 		at := cluster.TopicPartition{Topic: m.Name, Partition: number}
-		l := staged.Log{At: at, Start: start.Offset, End: end.Offset, Open: stable.Offset < end.Offset}
+		l := staged.Log{At: at, Start: start.Offset, End: end.Offset, Stable: stable.Offset, Open: stable.Offset < end.Offset}
 		if int(number) < len(m.Partitions) {
 			l.Copy = m.Partitions[number].Report
 		}
@@ -224,7 +236,7 @@ func (h *handover) readWayBack(ctx context.Context, r *staged.Sides) {
 			r.Gaps = append(r.Gaps, cluster.GapOf("the first record of "+p.Place().String()+" in the old cluster", err))
 		}
 		r.Logs = append(r.Logs, staged.Log{
-			At: p.Place(), Start: p.Start, Kept: kept, End: p.End, Open: p.Stable < p.End, Back: p,
+			At: p.Place(), Start: p.Start, Kept: kept, End: p.End, Stable: p.Stable, Open: p.Stable < p.End, Back: p,
 			Repartition: dependents.IsRepartitionTopic(p.Topic),
 		})
 	}

@@ -187,6 +187,9 @@ type Log struct {
 	// End is its high watermark. Open tells that a transaction is open below it.
 	End  int64
 	Open bool
+	// Stable is its last stable offset. Stuck tells that one transaction has held that since the step's first reading.
+	Stable int64
+	Stuck  bool
 	// Unreplicated counts the offsets that its leader has beyond End. With acks=1 they are acknowledged, and below
 	// the minimum ISR the high watermark stands still while they come. It is read for the drain and the switch.
 	Unreplicated int64
@@ -313,7 +316,16 @@ func (p *Plan) fitToStop(s *State, r *Sides) (Order, bool) {
 	if o, ok := p.nothingUnread(s, &Sides{Logs: r.Logs, Late: r.Late}); !ok { // a group that lags may still read on
 		return o, false
 	}
-	return beginsKnown(s, r)
+	if o, ok := beginsKnown(s, r); !ok {
+		return o, false
+	}
+	for _, l := range r.Logs {
+		if l.Stuck {
+			return order(Waits, "a transaction is open in %v from offset %d on, and the drain would wait for it while producers "+
+				"stand still: let it end, or see \"tidemark txn list\"", l.At, l.Stable), false
+		}
+	}
+	return Order{}, true
 }
 
 // fitToTakeOver waits until applications would find in the target, which is called where, what they have left.
