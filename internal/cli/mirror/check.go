@@ -107,6 +107,9 @@ func clientsOf(u mirror.Unit) string {
 	if u.Producers > 0 {
 		parts = append(parts, words.Of(u.Producers, "transactional producer"))
 	}
+	if len(u.AlsoWritten) > 0 {
+		parts = append(parts, "a producer also writes to "+strings.Join(u.AlsoWritten, ", "))
+	}
 	if u.Topics[0] == mirror.SchemasTopic {
 		parts = append(parts, "written by the source's schema registry")
 	}

@@ -144,9 +144,16 @@ func (h *handover) findUnit(ctx context.Context) (notes []string, gaps cover.Gap
 		return nil, nil, err
 	}
 	units, unseen := found.Seen()
-	var tied []string
+	var tied, alsoWritten []string
 	for _, u := range units {
 		tied = append(tied, u.Topics...)
+		alsoWritten = append(alsoWritten, u.AlsoWritten...)
+	}
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(alsoWritten))) {
+		if !slices.Contains(tied, name) {
+			notes = append(notes, fmt.Sprintf("a producer of these topics also writes to %s, which does not move. Once it is "+
+				"restarted here, a mirror refuses those records: name that topic too, or give it a producer of its own", name))
+		}
 	}
 	for _, name := range tied {
 		i := slices.IndexFunc(mirrors, func(m mirror.Topic) bool { return m.Name == name })

@@ -25,6 +25,9 @@ type Unit struct {
 	Groups []string `json:"groups"`
 	// Producers counts the transactional producers that have written to the topics.
 	Producers int `json:"transactional_producers"`
+	// AlsoWritten are topics outside the unit to which a producer of its topics has written too. That ties nothing,
+	// because one topic for audit records would join all units. Only idempotent producers can be seen.
+	AlsoWritten []string `json:"also_written,omitempty"`
 }
 
 // tie is a client of the source, with the topics that it uses.
@@ -77,9 +80,38 @@ func (p *Pair) Units(ctx context.Context, topics []string, apart ...string) (cov
 	}
 	producers, unasked := txns.Producers(ctx, p.Source, wanted).Seen()
 	elsewhere, unaskedElsewhere := txns.Producers(ctx, p.Source, others).Seen()
-	ties = append(ties, transactionTies(append(producers, elsewhere...))...)
+	producers = append(producers, elsewhere...)
+	units := unitsOf(topics, append(ties, transactionTies(producers)...))
+	addAlsoWritten(units, producers)
 	gaps = slices.Concat(gaps, unread, untold, unasked, unaskedElsewhere.Failures())
-	return cover.Of(unitsOf(topics, ties), AtSource(gaps)...), nil
+	return cover.Of(units, AtSource(gaps)...), nil
+}
+
+// addAlsoWritten gives each unit the other topics of its producers.
+func addAlsoWritten(units []Unit, producers []txns.Producer) {
+	topicsBy := map[int64]map[string]bool{}
+	writers := map[string][]int64{}
+	for _, p := range producers {
+		if topicsBy[p.ProducerID] == nil {
+			topicsBy[p.ProducerID] = map[string]bool{}
+		}
+		if !topicsBy[p.ProducerID][p.Topic] {
+			topicsBy[p.ProducerID][p.Topic] = true
+			writers[p.Topic] = append(writers[p.Topic], p.ProducerID)
+		}
+	}
+	for i, u := range units {
+		others := map[string]bool{}
+		for _, topic := range u.Topics {
+			for _, id := range writers[topic] {
+				maps.Copy(others, topicsBy[id])
+			}
+		}
+		for _, topic := range u.Topics {
+			delete(others, topic)
+		}
+		units[i].AlsoWritten = slices.Sorted(maps.Keys(others))
+	}
 }
 
 // transactionTies returns a tie for each producer that has begun or ended a transaction in some partition.
