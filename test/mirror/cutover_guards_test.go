@@ -88,6 +88,7 @@ func (s *site) theDrainWaitsAndCopiesCommitsExactly() {
 	s.send(s.old, "orders", "just in time") // offset 13
 	s.tm("change run change-cutover-orders").wants(0, "takes writes")
 	s.awaitEnd(s.fresh, "orders", 14)
+	s.until("looks like the fence of a cut-over: .*User:shop", "mirror check old --topics none").lacks("(?i)^  deny")
 }
 
 func (s *site) lateWritesAndCommitsStopTheCutover() {

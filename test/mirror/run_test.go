@@ -53,6 +53,10 @@ func (s *site) checkProposesUnits() {
 	s.tm("mirror check old --topics orders|paid|_schemas").wants(0, `^orders +1 +\d+ B +new`,
 		`^  billing-totals-changelog, orders, refunds \(read by billing\)`, `^  booked, paid \(1 transactional producer\)`,
 		`^  _schemas \(written by`, "not chosen: billing-totals-changelog, refunds")
+	s.tm("quota set --client-id batch producer_byte_rate=1000000 --yes --context old").wants(0)
+	s.until("lacks the source's quota of .*batch", "mirror check old --topics orders")
+	s.tm("quota set --client-id batch producer_byte_rate=1000000 --yes").wants(0)
+	s.tm("mirror check old --topics orders").wants(0).lacks("quota")
 	s.tm("mirror check old --topics taken").wants(2, "taken: it is an ordinary topic here")
 	s.tm("mirror check old --topics order").wants(2, "no topic of old matches")
 	s.tm("mirror status").wants(0, "no topic is a mirror")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/ops/access"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
@@ -96,7 +98,8 @@ func (p *Pair) Check(ctx context.Context, chosen Selection) (cover.Reading[Readi
 		return cover.Reading[Readiness]{}, err
 	}
 	c.checkUnits(units, names)
-	c.checkAccess(ctx)
+	c.checkAccess(ctx, here)
+	c.checkQuotas(ctx)
 	return cover.Of(c.Readiness, distinct(c.gaps)...), nil
 }
 
@@ -277,34 +280,71 @@ func (c *checker) checkUnits(reading cover.Reading[[]Unit], chosen []string) {
 
 // checkAccess lists the ACLs and users that this cluster lacks. The copy does not need them, so what cannot be read
 // is only a remark.
-func (c *checker) checkAccess(ctx context.Context) {
-	compared := func(what string, err error) bool {
-		if err != nil && !errors.Is(err, kerr.SecurityDisabled) && !cluster.Unsupported(err) {
-			c.remark("", "the %s were not compared: %v", what, err)
-			return false
-		}
-		return true
-	}
+func (c *checker) checkAccess(ctx context.Context, here []Topic) {
 	theirACLs, err := access.ReadACLs(ctx, c.Source)
-	if compared("ACLs", err) && len(theirACLs) > 0 {
+	if c.compared("ACLs", err) && len(theirACLs) > 0 {
 		ours, err := access.ReadACLs(ctx, c.Here)
-		if compared("ACLs", err) {
+		if c.compared("ACLs", err) {
 			for _, e := range access.Without(theirACLs, ours) {
-				c.ACLs = append(c.ACLs, access.Sentence(e))
+				if isFence(e, here) {
+					c.remark("leave it out when you copy the ACLs, or it stops the producers that have moved",
+						"this looks like the fence of a cut-over: %s", access.Sentence(e))
+				} else {
+					c.ACLs = append(c.ACLs, access.Sentence(e))
+				}
 			}
 		}
 	}
 	theirUsers, err := access.Users(ctx, c.Source)
-	if !compared("users", err) || len(theirUsers) == 0 {
+	if !c.compared("users", err) || len(theirUsers) == 0 {
 		return
 	}
 	ours, err := access.Users(ctx, c.Here)
-	if !compared("users", err) {
+	if !c.compared("users", err) {
 		return
 	}
 	for _, u := range theirUsers {
 		if !slices.ContainsFunc(ours, func(own access.User) bool { return own.Name == u.Name }) {
 			c.Users = append(c.Users, u.Name)
+		}
+	}
+}
+
+// compared reports whether something that the copy does not need could be read, and otherwise adds a remark.
+func (c *checker) compared(what string, err error) bool {
+	if err != nil && !errors.Is(err, kerr.SecurityDisabled) && !cluster.Unsupported(err) {
+		c.remark("", "the %s were not compared: %v", what, err)
+		return false
+	}
+	return true
+}
+
+// isFence reports whether an ACL has the form that a cut-over gives its fence, on a topic that has moved or is moving.
+func isFence(e acl.Entry, here []Topic) bool {
+	moves := func(t Topic) bool {
+		return t.Name == e.Name && t.Mirror.State != mirroring.Starting && t.Mirror.State != mirroring.Following
+	}
+	return e.Type == acl.Topic && e.Pattern == acl.Literal && e.Host == acl.Wildcard && e.Operation == acl.Write &&
+		e.Permission == acl.Deny && slices.ContainsFunc(here, moves)
+}
+
+// checkQuotas adds a remark for each quota of the source that this cluster lacks, or has with other values.
+func (c *checker) checkQuotas(ctx context.Context) {
+	theirs, err := admin.Quotas(ctx, c.Source)
+	if !c.compared("quotas", err) || len(theirs) == 0 {
+		return
+	}
+	ours, err := admin.Quotas(ctx, c.Here)
+	if !c.compared("quotas", err) {
+		return
+	}
+	for _, q := range theirs {
+		same := func(own admin.Quota) bool {
+			return own.Entity.String() == q.Entity.String() && maps.Equal(own.Limits, q.Limits)
+		}
+		if !slices.ContainsFunc(ours, same) {
+			c.remark("see \"tidemark quota list --context "+c.Name+"\", and set it with \"tidemark quota set\"",
+				"this cluster lacks the source's quota of %s", q.Entity)
 		}
 	}
 }
