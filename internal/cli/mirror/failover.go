@@ -101,6 +101,11 @@ func showLosses(a *app.App, losses mirror.Losses) {
 	}
 	a.Print(table)
 	a.Printf("lost: at least %s, and all that the source has got since it was last seen\n", words.Of(losses.AtLeast, "offset"))
+	if ms, noted := losses.CommitsAgeMs.Get(); noted {
+		a.Printf("commits were last copied %s ago: groups get again what they have read since\n", words.Time(time.Duration(ms)*time.Millisecond))
+	} else {
+		a.Printf("it is not known when commits were last copied: groups may get many records again\n")
+	}
 	if len(losses.Aborted) > 0 {
 		a.Printf("aborted, although they may be committed in other partitions:\n")
 	}

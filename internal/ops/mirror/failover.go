@@ -44,6 +44,9 @@ type Losses struct {
 	AtLeast int64 `json:"lost_at_least"`
 	// Aborted are the transactions that were open in the copy.
 	Aborted []Unfinished `json:"aborted"`
+	// CommitsAgeMs is how long ago "mirror run" last copied the commits of all partitions. It is absent if some have
+	// no note.
+	CommitsAgeMs boundary.Offset `json:"commits_age_ms"`
 	// Unnoted tells why the ends of the copies are not noted, which Verify needs to be exact.
 	Unnoted string `json:"unnoted,omitempty"`
 }
@@ -89,6 +92,16 @@ func lossOf(at cluster.TopicPartition, r mirroring.Report, note Note, nowMs int6
 	return loss
 }
 
+// commitsAge returns how long ago a Runner has last copied the commits of some partitions without a failure.
+func commitsAge(partitions []cluster.TopicPartition, notes Notes, nowMs int64) boundary.Offset {
+	age := figure{join: largest}
+	for _, at := range partitions {
+		note, noted := notes.Progress[at]
+		age.add(max(0, nowMs-cmp.Or(note.FailingMs, note.AtMs)), noted)
+	}
+	return age.total()
+}
+
 // failing is a failover at work.
 type failing struct {
 	Failover
@@ -118,6 +131,7 @@ func (f Failover) begin(ctx context.Context) (*failing, []Topic, cover.Gaps, err
 		return nil, nil, nil, cluster.Failed(ErrNoMirrors, "source %s", f.Source)
 	}
 	run.Losses.Topics = Names(topics)
+	run.CommitsAgeMs = commitsAge(Places(topics), notes, time.Now().UnixMilli())
 	unheard := withReports(ctx, f.Here, topics).Gaps()
 	for _, t := range topics {
 		run.count(t)
