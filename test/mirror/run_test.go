@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
 // TestRunCopiesAllButTheRecords follows one pair of clusters from the check to a mirror that is kept up.
@@ -95,4 +96,20 @@ func (s *site) shareGroupsFollow() {
 		s.until(`"committed": `+start, "lines workers --once --format json")
 	}
 	s.tm("mirror verify old").wants(0, "and [34] commits") // the share group may have a start in the new partition too
+}
+
+func TestATopicThatHasMovedAndIsDeletedDoesNotComeBack(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, rig.Spec{}, rig.Spec{})
+	s.old.CreateTopic("jobs", 1)
+	run := s.run("jobs")
+	says := func(pattern string) {
+		testkit.Until(t, pattern, func() bool { return answer{out: run.Log()}.matches(pattern) })
+	}
+	s.awaitFollowing("jobs")
+	s.cutOver("jobs")
+	says("jobs: it is an ordinary topic here")
+	s.tm("topic delete jobs --yes").wants(0)
+	says("jobs: it has moved here and was deleted")
+	s.tm("topic create jobs").wants(0)
 }

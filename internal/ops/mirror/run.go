@@ -17,12 +17,15 @@ import (
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
-// Runner copies all but the records. It remembers nothing between two rounds, so it may be killed or run twice.
+// Runner copies all but the records. It may be killed or run twice.
 type Runner struct {
 	Pair *Pair
 	// Topics are those of the source that get a mirror. The mirrors that exist are kept up, whether they are among
 	// them or not.
 	Topics Selection
+	// promoted has the topics of the source whose mirrors were seen promoted. The note of a promotion goes away with its
+	// topic, so only this keeps a topic that has moved and was deleted from being copied again.
+	promoted map[mirroring.SourceID]bool
 }
 
 // Round is what a Runner has done and seen in one round.
@@ -64,6 +67,7 @@ func (r *Runner) Round(ctx context.Context) (Round, error) {
 	c.source = layout
 	c.Gaps = append(gaps, AtSource(hidden)...).Failures() // neither login need see other topics
 	absent := c.absent(r.Topics, topics)
+	ordinary := slices.DeleteFunc(slices.Clone(topics), func(t Topic) bool { return t.Mirror.IsMirror() })
 	mirrors := slices.DeleteFunc(topics, func(t Topic) bool { return t.Mirror.Source != c.Name })
 	running := slices.DeleteFunc(slices.Clone(mirrors), func(t Topic) bool {
 		return !t.Mirror.State.Copies() || original(&c.source, t) == nil
@@ -80,13 +84,30 @@ func (r *Runner) Round(ctx context.Context) (Round, error) {
 			c.Done = append(c.Done, t.Name+": it goes on after the records that Kafka Streams has finished and deleted")
 		}
 	}
+	r.remember(ordinary, notes)
 	for _, name := range absent {
-		c.create(ctx, c.source.Topic(name))
+		if t := c.source.Topic(name); r.promoted[sourceID(&c.source, t)] {
+			c.Remarks = append(c.Remarks, name+": it has moved here and was deleted; take it out of --topics, or the next start copies it again")
+		} else {
+			c.create(ctx, t)
+		}
 	}
 	for _, t := range mirrors {
 		c.Mirrors = append(c.Mirrors, statusOf(t, notes, time.Now().UnixMilli()))
 	}
 	return c.Round, nil
+}
+
+// remember notes those of some ordinary topics that were mirrors.
+func (r *Runner) remember(ordinary []Topic, notes Notes) {
+	if r.promoted == nil {
+		r.promoted = map[mirroring.SourceID]bool{}
+	}
+	for _, t := range ordinary {
+		if end, noted := notes.Promoted[cluster.TopicPartition{Topic: t.Name}]; noted {
+			r.promoted[end.Of] = true
+		}
+	}
 }
 
 // failed notes an error, and reports whether there is one.
