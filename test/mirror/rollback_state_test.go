@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -85,4 +86,16 @@ func TestWhatStreamsHasPurgedHoldsUpNeitherAMirrorNorARollback(t *testing.T) {
 	s.tm("change plan rollback %s --dir back %s", topic, briefly).wants(0)
 	s.tm("change run back --all").wants(0, "need not go back")
 	s.tm("consume %s --context old --group count --count 1", topic).wants(0, "^unread")
+}
+
+func TestTheWayBackNamesTheLimitThatItsHeaderExceeds(t *testing.T) {
+	t.Parallel()
+	s := mirrorOf(t, "docs", "max.message.bytes=10000")
+	s.cutOver("docs")
+	s.sendInTransaction("docs", "shifts")
+	s.send(s.fresh, "docs", strings.Repeat("x", 4960)) // as key and as value
+	s.tm("mirror back change-cutover-docs").wants(1, `offset 12 takes 100\d\d bytes.* raise max.message.bytes of the old topic`)
+	s.tm("config set --topic docs max.message.bytes=10100 --context old").wants(0)
+	s.tm("change plan rollback docs %s", briefly).wants(0)
+	s.tm("change run change-rollback-docs --all").wants(0, "the same 2 records")
 }
