@@ -27,6 +27,8 @@ type Mem struct {
 	usedBytes     int64
 	inodes        uint64
 	now           func() time.Time // nil gives the same times in every run
+	// skipsPowerCuts is set if files have no durable state apart from their present one.
+	skipsPowerCuts bool
 }
 
 // NewMem returns an empty file system. All paths are absolute: "a/b" is the same as
@@ -56,6 +58,7 @@ func (m *Mem) CrashClone(o CrashOptions) *Mem {
 	c := NewMem()
 	c.capacityBytes = m.capacityBytes
 	c.now = m.now
+	c.skipsPowerCuts = m.skipsPowerCuts
 	cl := cloner{to: c, keep: keeper(o), seen: map[*memNode]*memNode{}}
 	c.root = cl.node(m.root)
 	for _, n := range cl.seen {
@@ -85,6 +88,14 @@ func (m *Mem) SetClock(now func() time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.now = now
+}
+
+// SkipPowerCuts makes every write to a file durable at once, so that its bytes are in memory only once. Call it before
+// the first write.
+func (m *Mem) SkipPowerCuts() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.skipsPowerCuts = true
 }
 
 func (m *Mem) touch(n *memNode) {

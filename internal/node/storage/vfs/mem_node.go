@@ -99,7 +99,7 @@ func setLen(b []byte, n int64) []byte {
 		clear(b[have:])
 		return b
 	}
-	grown := make([]byte, n, max(n, 2*int64(cap(b))))
+	grown := make([]byte, n, max(n, int64(cap(b))+min(int64(cap(b)), 1<<20+n/4)))
 	copy(grown, b)
 	return grown
 }
@@ -143,6 +143,10 @@ func (c *cloner) node(n *memNode) *memNode {
 	out := c.to.newNode(n.dir)
 	out.mod = n.mod
 	c.seen[n] = out
+	if !n.dir && c.to.skipsPowerCuts {
+		out.data = slices.Clone(n.data)
+		return out
+	}
 	if !n.dir {
 		out.data = c.bytes(n)
 		out.synced = append([]byte(nil), out.data...)
@@ -223,11 +227,11 @@ func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 	}
 	fits, full := f.m.fit(f.n, off, int64(len(p)))
 	if fits > 0 {
-		op := dataOp{off: off, data: append([]byte(nil), p[:fits]...)}
+		op := dataOp{off: off, data: p[:fits]}
 		before := len(f.n.data)
 		f.n.data = op.apply(f.n.data)
 		f.m.usedBytes += int64(len(f.n.data) - before)
-		f.n.pending = append(f.n.pending, op)
+		f.m.notePending(f.n, op)
 		f.m.touch(f.n)
 	}
 	if full {
@@ -254,7 +258,14 @@ func (m *Mem) resize(n *memNode, size int64) {
 	}
 	m.usedBytes += size - int64(len(n.data))
 	n.data = setLen(n.data, size)
-	n.pending = append(n.pending, dataOp{off: size})
+	m.notePending(n, dataOp{off: size})
+}
+
+// notePending keeps a copy of an operation until the next sync of its file.
+func (m *Mem) notePending(n *memNode, op dataOp) {
+	if !m.skipsPowerCuts {
+		n.pending = append(n.pending, dataOp{off: op.off, data: slices.Clone(op.data)})
+	}
 }
 
 func (f *memFile) Truncate(sizeBytes int64) error {

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"runtime"
 	"slices"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -220,4 +222,31 @@ func present(t *testing.T, m *vfs.Mem) map[string]string {
 		out[n] = read(t, m, "/"+n)
 	}
 	return out
+}
+
+func TestWithoutPowerCutsAFileIsInMemoryOnce(t *testing.T) {
+	const sizeBytes, pieceBytes = 40 << 20, 1 << 20
+	heapBytes := func() int64 {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return int64(stats.HeapAlloc)
+	}
+	before := heapBytes()
+	m := vfs.NewMem()
+	m.SkipPowerCuts()
+	f, err := m.Create("/f")
+	must(t, err)
+	for at := int64(0); at < sizeBytes; at += pieceBytes {
+		_, err := f.WriteAt(bytes.Repeat([]byte{'a'}, pieceBytes), at)
+		must(t, err)
+		must(t, f.Sync())
+	}
+	must(t, f.Truncate(sizeBytes-1))
+	if used := heapBytes() - before; used > sizeBytes*3/2 {
+		t.Errorf("a file of %d bytes takes %d", sizeBytes, used)
+	}
+	if left := content(t, m.CrashClone(vfs.CrashOptions{UnsyncedPercent: 100}), "/f"); left != strings.Repeat("a", sizeBytes-1) {
+		t.Errorf("a crash leaves %d bytes", len(left))
+	}
 }
