@@ -2,6 +2,7 @@ package tidemarktest
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
@@ -62,8 +63,10 @@ func Start(t testing.TB, o Options) *Cluster {
 	}
 	c := &Cluster{t: t}
 	c.must("start the cluster", func(ctx context.Context) (err error) {
-		c.nodes, err = throwaway.Start(ctx, spec)
-		return err
+		if c.nodes, err = throwaway.Start(ctx, spec); err != nil {
+			return fmt.Errorf("%w\n%s", err, logs)
+		}
+		return nil
 	})
 	t.Cleanup(func() {
 		beforeTheEnd := logs.String()
@@ -103,7 +106,8 @@ func (c *Cluster) Leader(topic string, partition int32) (node int32) {
 	return node
 }
 
-// MoveLeader makes a running broker the leader of a partition, and returns when all brokers know that.
+// MoveLeader makes a running broker the leader of a partition, and returns when all brokers know that. A broker
+// without a replica takes over that of the present leader.
 func (c *Cluster) MoveLeader(topic string, partition, node int32) {
 	c.t.Helper()
 	c.must("move the leader", func(ctx context.Context) error { return c.nodes.MoveLeader(ctx, topic, partition, node) })

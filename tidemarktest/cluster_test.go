@@ -172,6 +172,12 @@ func TestAllNodesCanBeDown(t *testing.T) {
 		if _, err := net.Dial("tcp", addr); runtime.GOOS == "linux" && !errors.Is(err, syscall.ECONNREFUSED) {
 			t.Errorf("a connection to a node that is down ends with %v", err)
 		}
+		if intruder, err := net.Listen("tcp", addr); err == nil {
+			must(t, intruder.Close())
+			if runtime.GOOS == "linux" {
+				t.Errorf("another program can take the port of a node that is down")
+			}
+		}
 	}
 	for _, node := range []int32{1, 2, 3, 3} {
 		c.Restart(node)
@@ -317,6 +323,7 @@ func TestASlipEndsTheTestWithItsCause(t *testing.T) {
 		{want: "listeners cannot be set", options: options{Settings: setting("listeners", "PLAINTEXT://:9092")}},
 		{want: "num.partitions", options: options{Settings: setting("num.partitions", "many")}},
 		{want: "num.partitons", options: options{Settings: setting("num.partitons", "2")}},
+		{want: "an authorizer needs users", options: options{Settings: setting("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")}},
 		{want: `user "ann" needs a name and a password`, options: options{Users: setting("ann", "")}},
 		{want: `create topic "a b"`, options: options{Topics: []tidemarktest.Topic{{Name: "a b"}}}},
 		{want: "cannot have -1 partitions", options: options{Topics: []tidemarktest.Topic{{Name: "a", Partitions: -1}}}},

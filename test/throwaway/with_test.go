@@ -95,6 +95,7 @@ func TestExitCodesAndComplaints(t *testing.T) {
 		{[]string{"--", "echo hello"}, 127, "without quotes"},
 		{[]string{"--", "/dev/null"}, 126, "cannot be run"},
 		{[]string{"--"}, 1, "no command after --"},
+		{[]string{"--topic", "--", "true"}, 1, "--topic has no name"},
 		{[]string{"--nodes", "0", "echo"}, 1, "at least 1"},
 		{[]string{"--nodes", "17", "echo"}, 1, "1 to 16 nodes"},
 		{[]string{"--topic", "orders:six", "echo"}, 1, "no number of partitions"},

@@ -10,6 +10,7 @@ from confluent_kafka.admin import AdminClient
 def kafka(*flags):
     with subprocess.Popen(["tidemark", "with", *flags], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as cluster:
         yield json.loads(cluster.stdout.readline())["bootstrap_servers"]
+        cluster.terminate()
 
 
 class FixtureTest(unittest.TestCase):

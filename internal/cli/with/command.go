@@ -91,6 +91,9 @@ func parseSpec(nodes int, topics, settings []string) (Spec, error) {
 		return spec, app.Usage("--nodes is %d; it must be at least 1", nodes)
 	}
 	for _, text := range topics {
+		if strings.HasPrefix(text, "--") { // as when a script's variable is empty
+			return spec, app.Usage("--topic has no name before %s", text).Fix("write --topic orders:6")
+		}
 		name, number, hasNumber := strings.Cut(text, ":")
 		partitions, err := strconv.ParseInt(number, 10, 32)
 		if hasNumber && (err != nil || partitions < 1) {

@@ -99,6 +99,7 @@ func (c *Cluster) layOut() (err error) {
 func (c *Cluster) newNode(id int32, hasRegistry bool) (n *node, err error) {
 	n = &node{id: id, disk: vfs.NewMem()}
 	n.disk.SetCapacity(diskBytes)
+	n.disk.SkipPowerCuts()
 	n.disk.SetClock(time.Now)
 	if n.port, err = c.reservePort(); err != nil {
 		return nil, err
@@ -148,12 +149,15 @@ func (c *Cluster) format() error {
 }
 
 func (c *Cluster) startNode(ctx context.Context, n *node) error {
-	o := server.Options{Logger: c.spec.Logger.With("node", n.id), Version: c.spec.Version}
+	o := server.Options{Logger: c.spec.Logger.With("on", n.id), Version: c.spec.Version}
+	if err := errors.Join(n.port.share(), n.registryPort.share()); err != nil {
+		return ofNode(n, err)
+	}
 	running, err := server.StartGuest(ctx, n.config, n.disk, o)
-	if err != nil {
+	c.setRunning(n, running)
+	if err := errors.Join(err, n.port.keep(), n.registryPort.keep()); err != nil {
 		return fmt.Errorf("start node %d: %w", n.id, err)
 	}
-	c.setRunning(n, running)
 	return nil
 }
 

@@ -8,9 +8,10 @@ import (
 
 // port is a free TCP port that the system gives to nobody else until it is released.
 //
-// Its socket is bound and never listens. With SO_REUSEADDR, a node can listen on the same port of loopback. While no
-// node does, a connection is refused, which is how the other nodes and the clients see that a process has ended. The
-// socket is bound to all addresses, because BSD systems do not let two sockets have exactly the same one.
+// Its socket is bound and never listens. While it has SO_REUSEADDR, a node can begin to listen on the same port of
+// loopback. While no node listens, a connection is refused, which is how the other nodes and the clients see that a
+// process has ended. The socket is bound to all addresses, because BSD systems do not let two sockets have exactly the
+// same one.
 type port struct {
 	socket int
 	// addr is host:port on loopback.
@@ -35,11 +36,7 @@ func reservePort() (*port, error) {
 }
 
 func bindToFreePort(socket int) (number int, err error) {
-	// SO_REUSEADDR comes after the bind, so that the system chooses a port that no other socket has.
 	if err := syscall.Bind(socket, &syscall.SockaddrInet4{}); err != nil {
-		return 0, err
-	}
-	if err := syscall.SetsockoptInt(socket, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1); err != nil {
 		return 0, err
 	}
 	bound, err := syscall.Getsockname(socket)
@@ -47,6 +44,18 @@ func bindToFreePort(socket int) (number int, err error) {
 		return 0, err
 	}
 	return bound.(*syscall.SockaddrInet4).Port, nil
+}
+
+// share lets a listener bind the port. Until keep, that may be one of another program too.
+func (p *port) share() error { return p.setReuse(1) }
+
+func (p *port) keep() error { return p.setReuse(0) }
+
+func (p *port) setReuse(value int) error {
+	if p == nil {
+		return nil
+	}
+	return syscall.SetsockoptInt(p.socket, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, value)
 }
 
 func (p *port) release() error { return syscall.Close(p.socket) }

@@ -3,6 +3,7 @@ package throwaway
 import (
 	"cmp"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -35,7 +36,7 @@ type Spec struct {
 	Registry bool
 	// Users has a password for each name. With users, clients must log in.
 	Users map[string]string
-	// Logger gets what the nodes log, with the attribute "node". It may be nil.
+	// Logger gets what the nodes log, with the node's id in the attribute "on". It may be nil.
 	Logger  *slog.Logger
 	Version string
 }
@@ -73,6 +74,10 @@ func (s Spec) check() error {
 	if _, found := s.Users[nodeUser]; found {
 		return fmt.Errorf("the user name %s belongs to the nodes", nodeUser)
 	}
+	letsNodesIn := s.Settings["super.users"] != "" || s.Settings["allow.everyone.if.no.acl.found"] != ""
+	if s.Settings["authorizer.class.name"] != "" && len(s.Users) == 0 && !letsNodesIn {
+		return errors.New("an authorizer needs users or allow.everyone.if.no.acl.found=true, because it would otherwise refuse the nodes too")
+	}
 	return nil
 }
 
@@ -95,7 +100,10 @@ func (s Spec) defaults() map[string]string {
 		"group.initial.rebalance.delay.ms":             "0",
 		"group.streams.initial.rebalance.delay.ms":     "0",
 		"auto.leader.rebalance.enable":                 "false",
+		"log.retention.check.interval.ms":              "1000",
 
+		// A file in memory is copied when it grows.
+		"log.segment.bytes": "67108864",
 		// A disk in memory needs neither a reserve nor shared fsyncs.
 		"log.dir.reserve.bytes": "0",
 		"log.journal.bytes":     "0",

@@ -92,7 +92,8 @@ func (c *Cluster) awaitLeader(ctx context.Context, topic string, partition int32
 		}
 		p, err := v.partition(topic, partition)
 		if err != nil || p.Leader != newest.Leader || !slices.Contains(v.running, p.Leader) {
-			return fmt.Errorf("partition %d of %s has no leader; its replicas are on the nodes %v", partition, topic, newest.Replicas)
+			return fmt.Errorf("partition %d of %s has no leader; its replicas are on the nodes %v, and only %v run; restart the others",
+				partition, topic, newest.Replicas, v.running)
 		}
 		agreed = newest
 		return nil
