@@ -110,3 +110,15 @@ func TestOnlyAFailoverOrACutoverRemovesTheSettingsOfAMirror(t *testing.T) {
 	s.tm("mirror failover old --yes").wants(0, "promoted: orders")
 	s.tm(unset).wants(0)
 }
+
+func TestAFailoverWarnsOfASourceThatAnswersAndOfAFirstCopy(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, rig.Spec{}, rig.Spec{})
+	s.old.CreateTopic("orders", 1)
+	run := s.run("orders")
+	s.awaitFollowing("orders")
+	run.Kill()
+	s.tm("config set --topic orders mirror.state=starting").wants(0)
+	s.until("still answers", "mirror failover old").wants(0, "the first copy of orders has not ended")
+	s.tm("mirror failover old --yes").wants(0, "warning: old still answers", "the first copy of orders has not ended")
+}

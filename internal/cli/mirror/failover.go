@@ -3,7 +3,6 @@ package mirror
 import (
 	"context"
 	"errors"
-	"slices"
 	"strings"
 	"time"
 
@@ -113,13 +112,19 @@ func showLosses(a *app.App, losses mirror.Losses) {
 }
 
 func concludeFailover(a *app.App, source string, losses mirror.Losses, executed, whole bool) {
+	if len(losses.Starting) > 0 {
+		a.Note("warning: the first copy of %s has not ended, so old records may be missing too", strings.Join(losses.Starting, ", "))
+	}
+	if executed && losses.SourceAnswered {
+		a.Note("warning: %s still answers, and what it takes from now on is not copied: stop its producers and consumers", source)
+	}
 	switch {
 	case executed && whole:
 		a.Printf("promoted: %s. When %s returns, keep its producers away; \"tidemark mirror verify %s TOPIC\" lists what was lost\n",
 			strings.Join(losses.Topics, ", "), source, source)
 	case executed:
 		a.Note("not every topic takes writes yet: run it again")
-	case slices.ContainsFunc(losses.Partitions, func(l mirror.Loss) bool { return l.Linked }):
+	case losses.SourceAnswered:
 		a.Note("nothing was changed. %s still answers, so \"tidemark change plan cutover\" would lose nothing; otherwise add --yes", source)
 	default:
 		a.Note("nothing was changed: add --yes to promote %s", words.Of(len(losses.Topics), "topic"))

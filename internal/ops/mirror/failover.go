@@ -47,6 +47,10 @@ type Losses struct {
 	// CommitsAgeMs is how long ago "mirror run" last copied the commits of all partitions. It is absent if some have
 	// no note.
 	CommitsAgeMs boundary.Offset `json:"commits_age_ms"`
+	// SourceAnswered is true if some leader heard the source when the failover began. Starting are the topics whose
+	// first copy had not ended then.
+	SourceAnswered bool     `json:"source_answered"`
+	Starting       []string `json:"starting,omitempty"`
 	// Unnoted tells why the ends of the copies are not noted, which Verify needs to be exact.
 	Unnoted string `json:"unnoted,omitempty"`
 }
@@ -135,7 +139,11 @@ func (f Failover) begin(ctx context.Context) (*failing, []Topic, cover.Gaps, err
 	unheard := withReports(ctx, f.Here, topics).Gaps()
 	for _, t := range topics {
 		run.count(t)
+		if t.Mirror.State == mirroring.Starting {
+			run.Starting = append(run.Starting, t.Name)
+		}
 	}
+	run.SourceAnswered = slices.ContainsFunc(run.Partitions, func(l Loss) bool { return l.Linked })
 	if len(topics) == 0 {
 		gaps = append(gaps, unread...)
 	}
