@@ -88,7 +88,7 @@ func checkTopic(ctx context.Context, a *app.App, b *remote.Bucket, topic string,
 		}{app.JudgedBy(verdict), checked},
 		Text:    func() { showChecked(a, checked) },
 		Finding: prefix.String() + " is damaged in " + words.Of(len(checked.Damage), "place"),
-		Fix:     "\"tidemark remote repair\" rebuilds manifests and metas; see \"A damaged bucket\" in docs/tiered.md",
+		Fix:     "\"tidemark remote repair\" rebuilds manifests and metas, but no records; see \"A damaged bucket\" in docs/tiered.md",
 	})
 }
 

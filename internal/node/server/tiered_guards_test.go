@@ -113,6 +113,11 @@ func emptyMountPointGetsNothing(s withBucket, topic string) {
 	s.awaitTieringAt(0, topic, "the report of the wrong bucket", func(r tiering.Report) bool {
 		return r.Cause == tiering.Damaged && strings.Contains(r.Detail, config.MarkerSetting) && r.OverdueMs > 0
 	})
+	s.unsetForAllBrokers(config.MarkerSetting)
+	s.awaitTieringAt(0, topic, "the name of the topic that has records in the other bucket", func(r tiering.Report) bool {
+		_, named, _ := strings.Cut(r.Detail, "such as")
+		return strings.Contains(named, topic+"-first")
+	})
 	s.must(os.Remove(s.bucket + ".up")) // it is empty
 	s.must(os.Rename(s.bucket+".share", s.bucket+".up"))
 	s.awaitOnlyInBucket(0, topic, 20)

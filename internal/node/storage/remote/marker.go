@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -27,6 +28,8 @@ const (
 	markTimeout = 5 * time.Second
 	// markAgainAfter is the pause after the controller has not stored the marker. One of release 0.4.0 never does.
 	markAgainAfter = time.Minute
+	// maxNamedTopics is how many topics a message lists.
+	maxNamedTopics = 10
 )
 
 // markerState is what a Service knows of the marker.
@@ -149,10 +152,13 @@ func (s *Service) chooseMarker(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if ids := s.uploadedIDs(); len(ids) > 0 && !slices.ContainsFunc(names, func(name string) bool { return ids[strings.TrimSuffix(name, "/")] }) {
+	uploaded := s.uploadedTopics()
+	isUploaded := func(name string) bool { return uploaded[strings.TrimSuffix(name, "/")] != "" }
+	if len(uploaded) > 0 && !slices.ContainsFunc(names, isUploaded) {
+		topics := slices.Sorted(maps.Values(uploaded))
 		return "", fmt.Errorf("%w, or is the wrong one: %s has no folder of this broker's tiered topics, so nothing is uploaded. "+
-			"Mount its directory, or correct %s; if the records are gone for good, turn the tiering of those topics off and on",
-			errLost, folder, config.BucketSetting)
+			"Mount its directory, or correct %s; if the records are gone for good, turn tiering off and on for each of its %d tiered topics, such as %s",
+			errLost, folder, config.BucketSetting, len(topics), strings.Join(topics[:min(len(topics), maxNamedTopics)], ", "))
 	}
 	if i := slices.IndexFunc(names, tier.IsBucketObject); i >= 0 {
 		return folder + names[i], nil
@@ -165,15 +171,15 @@ func (s *Service) chooseMarker(ctx context.Context) (string, error) {
 	return key, s.store.Put(ctx, key, objstore.Bytes(nil))
 }
 
-// uploadedIDs returns the remote.log.id of each topic of which a log on this broker has seen records in the bucket.
-func (s *Service) uploadedIDs() map[string]bool {
-	ids := map[string]bool{}
+// uploadedTopics returns the topics of which a log on this broker has seen records in the bucket, by remote.log.id.
+func (s *Service) uploadedTopics() map[string]string {
+	topics := map[string]string{}
 	for _, p := range s.Partitions() {
 		if l := p.host.Replica().Log; l != nil {
 			if noted := l.Tiered(); noted.ID == p.id && noted.End() > 0 {
-				ids[p.id] = true
+				topics[p.id] = p.tp.Topic
 			}
 		}
 	}
-	return ids
+	return topics
 }

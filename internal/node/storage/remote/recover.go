@@ -2,6 +2,7 @@ package remote
 
 import (
 	"context"
+	"log/slog"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
@@ -24,7 +25,11 @@ func (w *writer) recover(ctx context.Context, r Replica) error {
 			return err
 		}
 		from = w.base.LocalAt(w.p.id, last)
-		w.p.logger.Warn("the bucket has records that this leader lacks; its log begins again after them",
+		level := slog.LevelWarn
+		if state.End == 0 { // as after every restore
+			level = slog.LevelInfo
+		}
+		w.p.logger.Log(ctx, level, "the bucket has records that this leader lacks; its log begins again after them",
 			"logEnd", state.End, "offset", w.base.Next())
 	}
 	if err := w.p.host.Recovered(w.epoch, from); err != nil {
