@@ -117,9 +117,9 @@ func TestDeletedLogIsNotLost(t *testing.T) {
 	mem := vfs.NewMem()
 	h := mustStart(t, mem, crashConfig())
 	_, err := appendValues(h.log(t), day0, "a")
-	if err := errors.Join(err, h.stop(true), mem.Rename(h.dir.Join(testTP.String()), h.dir.Join(retiredName(testTP, deleteSuffix)))); err != nil {
-		t.Fatal(err)
-	}
+	need(t, err, h.stop(true))
+	h = mustStart(t, mem, crashConfig())
+	need(t, h.stop(false), mem.Rename(h.dir.Join(testTP.String()), h.dir.Join(retiredName(testTP, deleteSuffix))))
 	h = mustStart(t, mem, crashConfig())
 	defer func() { _ = h.stop(false) }()
 	if h.m.LostRecords().Any() {

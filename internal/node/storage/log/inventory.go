@@ -112,11 +112,34 @@ func (inv *inventory) listing() noderecord.Listing {
 		if err != nil || suffix == "" {
 			continue
 		}
-		if suffix != straySuffix || inv.logs[tp] == nil && inv.d.strayReaches(name, inv.known.Partitions.Get(tp).RecoveryPoint) {
+		if inv.mayHaveRow(name, tp, suffix) {
 			l.Retired[tp] = true
 		}
 	}
 	return l
+}
+
+// mayHaveRow reports whether the row of a partition may be that of the directory name, which is not in service. That
+// explains why the row has no log. A directory that an earlier log has left must not hide the loss of a later one.
+func (inv *inventory) mayHaveRow(name string, tp types.TopicPartition, suffix string) bool {
+	d, row := inv.d, inv.known.Partitions.Get(tp)
+	switch {
+	case suffix != deleteSuffix && suffix != straySuffix: // the copy of a move
+		return true
+	case d.dir.CleanStart: // the last checkpoint has dropped the rows of retired logs
+		return false
+	case suffix == straySuffix && inv.logs[tp] != nil:
+		return false
+	}
+	// A directory without a topic id is being removed, is too new to have one, or has what a recovery has set aside.
+	id, _, err := logdir.ReadPartitionMetadata(d.m.o.FS, d.dir.Join(name))
+	if err != nil || id.IsZero() {
+		return suffix == deleteSuffix
+	}
+	if id != row.TopicID && !row.TopicID.IsZero() {
+		return false
+	}
+	return suffix == deleteSuffix && row.RecoveryPoint == 0 || d.reaches(name, row.RecoveryPoint)
 }
 
 // compareWithRecord acts on all that contradicts the node's record. It changes no file.
@@ -133,6 +156,8 @@ func (m *Manager) compareWithRecord(inventories []*inventory) error {
 		switch f.Verdict {
 		case noderecord.Moved:
 			inventories[f.To].takeOver(tp, inv)
+		case noderecord.MaybeMoved:
+			inventories[f.To].takeOverStart(tp, inv)
 		case noderecord.Missing:
 			if inv.restorable(tp) {
 				continue
@@ -192,4 +217,16 @@ func (inv *inventory) takeOver(tp types.TopicPartition, from *inventory) {
 	inv.movedHere[tp] = from
 	inv.known.Partitions.Set(tp, noderecord.Partition{TopicID: cmp.Or(recorded.TopicID, src.topicID), RecoveryPoint: recorded.RecoveryPoint})
 	inv.d.logger.Info("a partition was moved here from another data directory", "partition", tp.String(), "from", from.d.dir.Path)
+}
+
+// takeOverStart is takeOver for a row that may be that of an earlier log of the partition. It takes what holds for any
+// log of the topic: which records were deleted, and that compaction may have left holes.
+func (inv *inventory) takeOverStart(tp types.TopicPartition, from *inventory) {
+	src, recorded := inv.logs[tp], from.known.Partitions.Get(tp)
+	src.logStart = recorded.LogStart
+	src.cleaned = min(recorded.Cleaned, 1) // see distrustCleaned
+	src.holesFrom = max(src.holesFrom, recorded.Cleaned)
+	src.clean = false
+	from.d.keepRow(tp, noderecord.Partition{TopicID: recorded.TopicID, LogStart: recorded.LogStart, Cleaned: recorded.Cleaned})
+	inv.movedHere[tp] = from
 }

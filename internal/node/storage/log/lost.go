@@ -8,7 +8,6 @@ import (
 	"sync"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
-	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segments"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
@@ -146,12 +145,11 @@ func (d *dataDir) lossWasAnnounced() bool {
 	return d.lost.announced
 }
 
-// strayReaches reports whether a stray directory has a log that ends at or above offset. Then
-// it explains why a partition with that recovery point is gone. An older stray does not.
-func (d *dataDir) strayReaches(name string, offset int64) bool {
+// reaches reports whether a directory that is out of service has a log that ends at or above offset.
+func (d *dataDir) reaches(name string, offset int64) bool {
 	dir := d.dir.Join(name)
 	files, err := d.m.o.FS.List(dir)
-	if err != nil || !slices.Contains(files, logdir.PartitionMetadataFile) { // what recovery sets aside has none
+	if err != nil {
 		return false
 	}
 	for _, file := range slices.Backward(files) {

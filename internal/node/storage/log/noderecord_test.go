@@ -482,3 +482,75 @@ func withoutStamp(rows map[types.TopicPartition]int64) map[types.TopicPartition]
 	maps.DeleteFunc(rows, func(tp types.TopicPartition, _ int64) bool { return noderecord.IsStamp(tp) })
 	return rows
 }
+
+// leftover is a retired directory of partition 0, which is not the log that the record has.
+type leftover struct {
+	clean  bool // the broker has stopped cleanly
+	suffix string
+	// content is "another topic", "fewer records" or "the same records".
+	content string
+}
+
+// beside returns a disk with the leftover beside /a/t-0, and the state of its logs.
+func (l leftover) beside(t *testing.T) (disk *vfs.Mem, state string) {
+	older, disk, state := twoRuns(t, true)
+	if !l.clean {
+		mustOpenTwoDisks(t, disk, true).register().kill()
+	}
+	from := cloneDisk(disk)
+	switch l.content {
+	case "another topic":
+		putFile(t, from, "/a/t-0/"+logdir.PartitionMetadataFile, logdir.EncodePartitionMetadata(types.UUID{9}))
+	case "fewer records":
+		from = older
+	}
+	path := "/a/" + retiredName(testTP, l.suffix)
+	need(t, from.Rename("/a/t-0", path))
+	putTree(t, disk, from, path)
+	return disk, state
+}
+
+// explainsRow reports whether a start cannot tell the leftover from the recorded log.
+func (l leftover) explainsRow() bool { return !l.clean && l.content == "the same records" }
+
+func allLeftovers() (all []leftover) {
+	for _, clean := range []bool{true, false} {
+		for _, suffix := range []string{deleteSuffix, straySuffix} {
+			for _, content := range []string{"another topic", "fewer records", "the same records"} {
+				all = append(all, leftover{clean, suffix, content})
+			}
+		}
+	}
+	return all
+}
+
+func TestALeftoverDoesNotHideAMoveByHand(t *testing.T) {
+	for _, l := range allLeftovers() {
+		disk, want := l.beside(t)
+		if l.explainsRow() { // the cleaner's offset may be that of the leftover
+			want = strings.Replace(want, "cleaned to 8", "cleaned to 1", 1)
+		}
+		need(t, disk.Rename("/a/t-0", "/b/t-0"))
+		for start := range 2 {
+			b := mustOpenTwoDisks(t, disk, true).register()
+			if got := b.state(); got != want {
+				t.Errorf("%+v, start %d:\n got %s\nwant %s", l, start, got, want)
+			}
+			b.kill()
+		}
+	}
+}
+
+func TestALeftoverDoesNotHideAMissingLog(t *testing.T) {
+	for _, l := range allLeftovers() {
+		disk, _ := l.beside(t)
+		need(t, disk.Rename("/a/t-0", "/elsewhere"))
+		b := mustOpenTwoDisks(t, disk, true)
+		lost := b.m.LostRecords().Partitions[testTP]
+		_, err := b.register().m.Create(testTP, testID, testConfig())
+		if lost == l.explainsRow() || (err == nil) != l.explainsRow() {
+			t.Errorf("%+v: a loss is reported: %v; the log is created again with %v", l, lost, err)
+		}
+		b.kill()
+	}
+}

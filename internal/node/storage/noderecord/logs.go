@@ -30,6 +30,9 @@ const (
 	Replaced
 	// OtherTopic means that the partition's directory is there, with another topic id than the recorded log.
 	OtherTopic
+	// MaybeMoved means that the data directory Finding.To has the log without a row, and that a retired directory is
+	// here. The row may be that of the log, which somebody has moved, or that of the retired one.
+	MaybeMoved
 )
 
 // Finding is a log that is not as the data directory with the index Dir has recorded it.
@@ -54,6 +57,8 @@ func CompareLogs(dirs []Listing) (findings []Finding) {
 				})
 			}
 			switch {
+			case !here && d.Retired[tp] && found.To >= 0 && dirs[found.To].hasUnrecorded(tp, recorded.TopicID):
+				found.Verdict = MaybeMoved
 			case here && (recorded.RecoveryPoint == 0 || recorded.mayBe(id)), !here && d.Retired[tp]:
 				continue
 			case here:
@@ -89,4 +94,10 @@ func (d Listing) expected() Partitions {
 func (d Listing) lacksRecordOf(tp types.TopicPartition) bool {
 	own := d.Recorded.Get(tp)
 	return !d.Journaled[tp] && (own.RecoveryPoint == 0 && own.LogStart == 0 || d.Retired[tp])
+}
+
+// hasUnrecorded reports whether a log of this topic is in service, of which neither the record nor the journal knows.
+func (d Listing) hasUnrecorded(tp types.TopicPartition, topicID types.UUID) bool {
+	own := d.Recorded.Get(tp)
+	return !topicID.IsZero() && d.InService[tp] == topicID && !d.Journaled[tp] && own.RecoveryPoint == 0 && own.LogStart == 0
 }

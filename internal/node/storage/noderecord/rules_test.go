@@ -208,6 +208,9 @@ func TestEachLogThatContradictsTheRecordGetsItsVerdict(t *testing.T) {
 		"of another topic":    {a: listing(9, topicY, false), want: []Verdict{OtherTopic}},
 		"moved by hand":       {a: listing(9, none, false), b: listing(-1, topicX, false), want: []Verdict{Moved}},
 		"moved to its copy":   {a: listing(9, none, false), b: listing(4, topicX, true), want: []Verdict{Moved}},
+		"moved or deleted":    {a: listing(9, none, true), b: listing(-1, topicX, false), want: []Verdict{MaybeMoved}},
+		"switched":            {a: listing(9, none, true), b: listing(4, topicX, false)},
+		"deleted, made anew":  {a: listing(9, none, true), b: listing(-1, topicY, false)},
 		"begun again":         {a: listing(9, none, false), b: listing(4, topicX, false), want: []Verdict{Replaced}},
 		"another elsewhere":   {a: listing(9, none, false), b: listing(-1, topicY, false), want: []Verdict{Replaced}},
 	} {
