@@ -59,6 +59,8 @@ type Manager struct {
 	// missing counts partitions whose log could not be created, for example on a full
 	// disk.
 	missing atomic.Int32
+	// caughtUp is set by SetStraysAside. Until then, the images tell of the time before this start. It is guarded by applyMu.
+	caughtUp bool
 }
 
 // New returns a manager without logs. First pass its OnDurable and OnDirOffline methods

@@ -50,6 +50,7 @@ func (m *Manager) ApplyDelta(d *image.Delta, im *image.Image) {
 func (m *Manager) SetStraysAside() {
 	m.applyMu.Lock()
 	defer m.applyMu.Unlock()
+	m.caughtUp = true
 	im := m.image.Load()
 	var again image.LocalChanges
 	for _, l := range m.logs.All() {
@@ -281,8 +282,13 @@ func (m *Manager) logOf(p *Partition, v *view, reg *image.Partition) (*log.Log, 
 	tiered := m.isTiered(tp.Topic)
 	old := reg.PartitionEpoch > 0 || reg.LeaderEpoch > 0 && !tiered
 	_, here := m.logs.Get(tp)
+	if !here && !known && (old || !assigned.Reserved()) && m.mayBeInAbsentDir(reg) {
+		p.awaitsDir = true
+	}
 	dir := assigned
 	switch {
+	case p.awaitsDir:
+		return nil, m.errAbsentDir(tp)
 	case known || here || assigned.Reserved() && !(failed && old):
 	case failed:
 		return nil, kerrors.New(kerrors.KafkaStorageError, "%s may be in a directory that is not online (assigned to %s)", tp, assigned)

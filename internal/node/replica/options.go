@@ -44,6 +44,8 @@ type Options struct {
 	// create a log that may exist there.
 	Dirs       []*logdir.Dir
 	FailedDirs []string
+	// AbsentDirs are the paths of the directories that the node has had, and that log.dirs no longer names.
+	AbsentDirs []string
 	// NowMs is the wall clock, for timestamps. Default: the system's.
 	NowMs func() int64
 	// SteadyMs measures how long followers lag and readers rest. Nobody can set it, and it begins

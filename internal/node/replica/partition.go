@@ -47,7 +47,9 @@ type Partition struct {
 
 	// Only changes of metadata use these two.
 	missing bool // its log could not be created
-	fsynced bool // partition.State.Fsynced (see logConfig)
+	// awaitsDir is set if this is the only replica, and its log may be in one of Options.AbsentDirs.
+	awaitsDir bool
+	fsynced   bool // partition.State.Fsynced (see logConfig)
 
 	mu       sync.Mutex // guards the fields down to outflows
 	core     *partition.Core

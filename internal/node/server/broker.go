@@ -71,6 +71,7 @@ func (b *brokerRole) openLogs(context.Context) error {
 		Controller: replica.NewISRSender(b.cfg.NodeID, b.lifecycle.Epoch, b.isrChannel.Send),
 		Listener:   b.cfg.InterBrokerListener, BrokerEpoch: b.lifecycle.Epoch, Lease: b.lifecycle.Lease,
 		Dial:        b.toBrokers.Dial,
+		AbsentDirs:  b.dirs.AbsentPaths(),
 		OnDirFailed: func(id types.UUID, _ error) { b.lifecycle.DirOffline(id) },
 	})
 	// Files that nobody uses get a quarter of the descriptors. The rest is for connections, and for files in use.
@@ -225,6 +226,7 @@ func (b *brokerRole) register(ctx context.Context) error {
 	}
 	b.replicas.SetStraysAside()
 	b.logs.ForgetMissingLogs()
+	b.forgetAbsentDirs()
 	b.replicas.ResumeMoves()
 	b.logs.StartRetention()
 	b.startFreeingSpace()

@@ -99,3 +99,14 @@ func (b *brokerRole) hasOnlyCopy(tp types.TopicPartition, topicID types.UUID) bo
 	holders := slices.DeleteFunc(slices.Clone(part.Replicas), func(id int32) bool { return slices.Contains(part.AddingReplicas, id) })
 	return slices.Equal(holders, []int32{b.cfg.NodeID})
 }
+
+// forgetAbsentDirs takes the directories that log.dirs no longer names out of the record, unless a partition waits for them.
+func (b *brokerRole) forgetAbsentDirs() {
+	absent := b.dirs.AbsentPaths()
+	if len(absent) == 0 || b.replicas.AwaitsAbsentDir() {
+		return
+	}
+	b.log.Info("the node's record forgets directories that the settings no longer name; no partition waits for them", "directories", absent)
+	b.dirs.ForgetAbsent()
+	b.saveRecord(b.dirs.Dirs...)
+}

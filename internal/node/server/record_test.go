@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
@@ -181,4 +182,53 @@ func TestEveryDirectoryLearnsTheEndOfTheMetadataUntilItsLogIsFormattedAgain(t *t
 		t.Errorf("the record has %+v, %v", r.Node, err)
 	}
 	c.start(0)
+}
+
+// withoutSecondDisk returns a single node that has run twice without /b, which has the only replica of on-b, and is stopped.
+func withoutSecondDisk(t *testing.T) (*cluster, *kgo.Client) {
+	c, cl := twoDisks(t)
+	c.set = []string{"log.dirs=/a"}
+	for start := range int64(2) {
+		c.nodes[0] = runNode(c.config(0), c.disks[0])
+		c.nodes[0].logs.find(t, `(on-b-0 has no other replica, and may be in /b|begins again empty)`)
+		if offset := writeOne(t, cl, "on-a"); offset != 1+start {
+			t.Errorf("the other topic goes on at offset %d", offset)
+		}
+		c.stop(0)
+		if _, err := c.disks[0].Stat("/a/on-b-0"); err == nil {
+			t.Fatal("an empty log has taken the place of the only replica")
+		}
+	}
+	return c, cl
+}
+
+func TestTheOnlyReplicaWaitsForADiskThatIsLeftOut(t *testing.T) {
+	c, cl := withoutSecondDisk(t)
+	c.set = []string{"log.dirs=/a,/b"}
+	c.start(0)
+	if offset := writeOne(t, cl, "on-b"); offset != 1 {
+		t.Errorf("the second record has offset %d", offset)
+	}
+}
+
+func TestAPersonGivesUpTheRecordsOfADiskThatIsLeftOut(t *testing.T) {
+	for name, giveUp := range map[string]func(c *cluster) error{
+		"one partition": func(c *cluster) error { return c.disks[0].MkdirAll("/a/on-b-0") },
+		"all":           func(c *cluster) error { return c.disks[0].Remove("/a/" + logdir.RecordFile) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, cl := withoutSecondDisk(t)
+			if err := giveUp(c); err != nil {
+				t.Fatal(err)
+			}
+			c.start(0)
+			if offset := writeOne(t, cl, "on-b"); offset != 0 {
+				t.Errorf("the empty log begins at %d", offset)
+			}
+			c.stop(0)
+			if r, err := c.recordIn(0, "/a"); err != nil || len(r.Node.Directories) != 1 {
+				t.Errorf("the record has %+v, %v", r.Node, err)
+			}
+		})
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
+	"github.com/tidemark-io/tidemark/internal/node/storage/noderecord"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
@@ -71,6 +72,8 @@ type Set struct {
 	Formatted bool             // at least one directory was formatted by this call
 
 	record sharedRecord
+	// absent are the directories that the record has, and Options.Paths has not.
+	absent []noderecord.Directory
 	// registeringSaved is set if every copy of the record has noderecord.Node.Registering.
 	registeringSaved bool
 }

@@ -1,6 +1,7 @@
 package logdir
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
@@ -136,4 +137,22 @@ func (s *Set) NoteMetadataEnd(present func() int64) (offset int64) {
 		n.MetadataEnd = offset
 	})
 	return offset
+}
+
+// AbsentPaths returns the last paths of the directories that the node has had, and that its settings no longer name.
+func (s *Set) AbsentPaths() (paths []string) {
+	for _, d := range s.absent {
+		paths = append(paths, d.Path)
+	}
+	return paths
+}
+
+// ForgetAbsent takes those directories out of the record. The next write of each copy lacks them.
+func (s *Set) ForgetAbsent() {
+	s.record.change(func(n *noderecord.Node) {
+		for _, gone := range s.absent {
+			n.Directories = slices.DeleteFunc(n.Directories, func(d noderecord.Directory) bool { return d.ID == gone.ID })
+			n.Revision++
+		}
+	})
 }

@@ -116,7 +116,8 @@ func (op *opener) compareRecord() (noderecord.Node, error) {
 // keepRecord brings the record up to date with the directories, all of which have ids by now.
 func (op *opener) keepRecord(node noderecord.Node) error {
 	found := op.found()
-	node, dropped := noderecord.WithDirectories(node, found)
+	node, dropped, absent := noderecord.WithDirectories(node, found)
+	op.set.absent = absent
 	node.ClusterID = op.set.ClusterID
 	if op.o.Registers && node.Registering.IsZero() {
 		var err error

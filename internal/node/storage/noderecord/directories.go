@@ -123,8 +123,9 @@ func OwnCopy(found []Found, i int) Record {
 }
 
 // WithDirectories returns n with the directories that a start has accepted, all of which have ids by now. It also
-// returns those that the node no longer has.
-func WithDirectories(n Node, found []Found) (_ Node, dropped []Directory) {
+// returns those that new ones have replaced, and those that are absent: the settings no longer name them. These stay
+// in n, because they may have the only replica of a partition.
+func WithDirectories(n Node, found []Found) (_ Node, dropped, absent []Directory) {
 	var now []Directory
 	renewed := false
 	for _, f := range found {
@@ -141,13 +142,18 @@ func WithDirectories(n Node, found []Found) (_ Node, dropped []Directory) {
 		}
 	}
 	for _, d := range n.Directories {
-		if !slices.ContainsFunc(now, func(kept Directory) bool { return kept.ID == d.ID }) {
+		switch {
+		case slices.ContainsFunc(now, func(kept Directory) bool { return kept.ID == d.ID }):
+		case slices.ContainsFunc(now, func(other Directory) bool { return other.Path == d.Path && !n.Has(other.ID) }):
 			dropped = append(dropped, d)
+		default:
+			absent = append(absent, d)
 		}
 	}
+	now = append(now, absent...)
 	if renewed || !slices.Equal(now, n.Directories) {
 		n.Revision++
 	}
 	n.Directories = now
-	return n, dropped
+	return n, dropped, absent
 }

@@ -137,7 +137,7 @@ func TestOnlyADirectoryThatTakesThePlaceOfAMissingOneIsRefused(t *testing.T) {
 	}{
 		"the same":     {found: []Found{a, b}, after: recorded.Directories},
 		"swapped":      {found: []Found{at("/a", dirB, dirB, recorded), at("/b", dirA, dirA, recorded)}, after: []Directory{{dirB, "/a", 7}, {dirA, "/b", 5}}},
-		"taken away":   {found: []Found{a}, after: recorded.Directories[:1]},
+		"taken away":   {found: []Found{a}, after: recorded.Directories},
 		"added again":  {found: []Found{a, b, at("/c", dirC, dirC, earlier)}, after: []Directory{{dirA, "/a", 5}, {dirB, "/b", 7}, {dirC, "/c", 0}}},
 		"failed":       {found: []Found{a, {Path: "/b", Unreadable: true}}, after: recorded.Directories},
 		"formatted":    {found: []Found{a, {Path: "/b", ID: dirB, New: true}}, after: []Directory{{dirA, "/a", 5}, {dirB, "/b", 0}}},
@@ -150,7 +150,7 @@ func TestOnlyADirectoryThatTakesThePlaceOfAMissingOneIsRefused(t *testing.T) {
 
 		"hidden at another path":     {found: []Found{a, {Path: "/c", ID: dirC}}, refusal: "mount that disk"},
 		"id changed at another path": {found: []Found{at("/c", dirC, dirB, recorded)}, refusal: "restore meta.properties"},
-		"exchanged for an earlier":   {found: []Found{a, usedC}, after: []Directory{{dirA, "/a", 5}, {dirC, "/c", 0}}},
+		"exchanged for an earlier":   {found: []Found{a, usedC}, after: []Directory{{dirA, "/a", 5}, {dirC, "/c", 0}, {dirB, "/b", 7}}},
 		"added beside a failed one": {
 			found: []Found{a, {Path: "/b", Unreadable: true}, {Path: "/c", ID: dirC}}, after: []Directory{{dirA, "/a", 5}, {dirB, "/b", 7}, {dirC, "/c", 0}},
 		},
@@ -165,7 +165,7 @@ func TestOnlyADirectoryThatTakesThePlaceOfAMissingOneIsRefused(t *testing.T) {
 		if err != nil {
 			continue
 		}
-		n, _ = WithDirectories(n, c.found)
+		n, _, _ = WithDirectories(n, c.found)
 		if diff := cmp.Diff(c.after, n.Directories); diff != "" || (n.Revision == recorded.Revision) != cmp.Equal(c.after, recorded.Directories) {
 			t.Errorf("%s: revision %d\n%s", name, n.Revision, diff)
 		}

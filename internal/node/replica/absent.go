@@ -1,0 +1,44 @@
+package replica
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+)
+
+// A disk may be left out of log.dirs by mistake. If an only replica began again empty then, it would give its offsets
+// out a second time, and the disk could not come back. So it stays offline until a person decides.
+
+// mayBeInAbsentDir reports whether a partition that has no log here has to wait for one of Options.AbsentDirs. A replica
+// that is being added has nothing yet, and a partition that this broker gets after its start never was on such a disk.
+func (m *Manager) mayBeInAbsentDir(reg *image.Partition) bool {
+	if m.caughtUp || len(m.opts.AbsentDirs) == 0 {
+		return false
+	}
+	holders := slices.DeleteFunc(slices.Clone(reg.Replicas), func(id int32) bool { return slices.Contains(reg.AddingReplicas, id) })
+	return slices.Equal(holders, []int32{m.opts.NodeID})
+}
+
+func (m *Manager) errAbsentDir(tp types.TopicPartition) error {
+	return kerrors.New(kerrors.KafkaStorageError, "%s has no other replica, and may be in %s, which log.dirs no longer names: stop the node and put "+
+		"that disk back into log.dirs. To give the records up, create the directory %[1]s empty in a data directory instead, or delete the topic. "+
+		"To give up all of that disk, remove %[3]s from all directories of the stopped node",
+		tp, strings.Join(m.opts.AbsentDirs, " or "), logdir.RecordFile)
+}
+
+// AwaitsAbsentDir reports whether a partition is offline because its log may be in one of Options.AbsentDirs. Call it
+// after SetStraysAside.
+func (m *Manager) AwaitsAbsentDir() bool {
+	m.applyMu.Lock()
+	defer m.applyMu.Unlock()
+	for _, p := range m.table.Load().all() {
+		if p.awaitsDir {
+			return true
+		}
+	}
+	return false
+}
