@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"bytes"
+	"log/slog"
 	"strings"
 	"testing"
 	"time"
@@ -550,6 +552,8 @@ func TestStraysAreSetAside(t *testing.T) {
 	r.m.Start(r.logs)
 	r.apply(&recordschema.RemoveTopicRecord{TopicID: topicID(2)}, &recordschema.RemoveTopicRecord{TopicID: topicID(3)})
 	r.m.Close()
+	var logged bytes.Buffer
+	r.opts.Logger = slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelError}))
 	r.start()
 	defer r.stop(true)
 	r.replayAll()
@@ -558,6 +562,9 @@ func TestStraysAreSetAside(t *testing.T) {
 		t.Fatalf("before the strays are set aside: %v", got.Err)
 	}
 	r.m.SetStraysAside()
+	if logged.Len() > 0 {
+		t.Errorf("ordinary work is logged as an error: %s", &logged)
+	}
 	if kept := r.logs.Strays(); len(kept) != 2 || !strings.HasSuffix(kept[0], "-stray") || !strings.HasSuffix(kept[1], "-stray") {
 		t.Fatalf("set aside: %v", kept)
 	}

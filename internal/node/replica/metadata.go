@@ -180,6 +180,10 @@ func (m *Manager) become(p *Partition, reg *image.Partition) {
 		return // a partition that never got a log is tried again
 	}
 	l, err := m.logOf(p, v, reg)
+	if !m.caughtUp && kerrors.CodeOf(err) == kerrors.InconsistentTopicID {
+		m.missing.Add(1)
+		return // the topic was made anew while the broker was down, and SetStraysAside is about to make room
+	}
 	if err != nil {
 		if !p.missing {
 			m.opts.Logger.Error("partition is offline: no log", "partition", p.tp.TopicPartition().String(), "err", err)
