@@ -30,6 +30,8 @@ type description struct {
 	Strays     []cluster.Strays `json:"strays"`
 	// Kept are committed records that followers have, and their leaders lack.
 	Kept []cluster.KeptRecords `json:"kept_records,omitempty"`
+	// Unserved are replicas that have no log or a gap, whatever the metadata says.
+	Unserved []cluster.UnservedReplica `json:"unserved_replicas,omitempty"`
 	// Quorum is nil if the cluster does not tell.
 	Quorum *cluster.Quorum `json:"quorum,omitempty"`
 	// QuorumMs is how long its leader took to answer.
@@ -54,9 +56,9 @@ func describeCommand(a *app.App) *cobra.Command {
 		Long: "Shows the nodes, the metadata quorum, the features, the partitions that lack replicas, the moves under way and\n" +
 			"the disks. A controller answers too, with what it knows of the quorum.\n\n" +
 			"With --check, the exit code is 0 only if all is well. It is 2 if a broker is down, a voter is behind, a replica is\n" +
-			"not in sync, or a disk is offline or full, and 3 if something could not be seen. Moves and warnings do not count.\n" +
-			"Without --check, it is 2 only if the quorum has no leader or no broker can be reached, and what the\n" +
-			"user may not see is only a note.",
+			"not in sync or lacks its log or records, or a disk is offline or full, and 3 if something could not be seen. Moves\n" +
+			"and warnings do not count. Without --check, it is 2 only if the quorum has no leader or no broker can be reached,\n" +
+			"and what the user may not see is only a note.",
 		Example: "  tidemark cluster describe --check\n  tidemark cluster describe --bootstrap-controller node1:9093,node2:9093",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -102,20 +104,23 @@ func askBrokers(parent context.Context, a *app.App, from *cluster.Reader) (*desc
 	// What the controller answers may take all the time that there is, so it is asked beside the rest.
 	var asking sync.WaitGroup
 	var quorumErr, unreached error
-	var ofMoves, ofStrays, ofKept cover.Gaps
+	var ofMoves, ofStrays, ofKept, ofUnserved cover.Gaps
 	asking.Go(func() { quorumErr = d.readQuorum(ctx, from) })
 	asking.Go(func() { d.Moves, ofMoves = readMoves(ctx, from).Seen() })
 	asking.Go(func() { d.Strays, ofStrays = from.Strays(ctx, nodes.IDs()).Seen() })
 	asking.Go(func() { d.Kept, ofKept = from.KeptRecords(ctx, nodes.IDs()).Seen() })
+	asking.Go(func() { d.Unserved, ofUnserved = from.UnservedReplicas(ctx, nodes.IDs()).Seen() })
 	asking.Go(func() { unreached = from.Ping(ctx) })
 	topics, minISR, gaps := d.readReplication(ctx, from)
 	d.Features, _ = from.Features(ctx) // they are shown if the cluster tells
 	d.Health = readHealth(ctx, from, nodes)
 	asking.Wait()
 	if d.Gaps = slices.Concat(gaps, d.Health.gaps, ofMoves); len(d.Health.gaps) == 0 { // else the same brokers are missing
-		d.Gaps = append(d.Gaps, ofStrays...)
-		if len(ofStrays) == 0 {
-			d.Gaps = append(d.Gaps, ofKept...)
+		for _, gaps := range []cover.Gaps{ofStrays, ofKept, ofUnserved} {
+			if len(gaps) > 0 {
+				d.Gaps = append(d.Gaps, gaps...)
+				break
+			}
 		}
 	}
 	if topics != nil {
@@ -191,7 +196,7 @@ func show(a *app.App, d description) {
 	}
 	showNodes(a, d)
 	if d.Controllers == nil {
-		showPartitions(a, d.Partitions)
+		showPartitions(a, d.Partitions, len(d.Unserved))
 	}
 	if len(d.Moves) > 0 {
 		a.Printf("\n")

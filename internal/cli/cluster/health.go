@@ -51,8 +51,9 @@ func readHealth(ctx context.Context, from *cluster.Reader, nodes cluster.Nodes) 
 	return h
 }
 
-// show prints the disks. Those of fenced brokers were not asked for.
-func (h *health) show(a *app.App, someFenced bool) {
+// show prints the disks. Those of fenced brokers were not asked for. A replica that lacks its log or records is
+// shown among the problems.
+func (h *health) show(a *app.App, someFenced, someUnserved bool) {
 	a.Printf("\n")
 	for _, d := range h.Dirs {
 		a.Printf("broker %d: %s of logs, %s\n", d.Broker, words.Bytes(d.LogsBytes), d.state)
@@ -63,7 +64,7 @@ func (h *health) show(a *app.App, someFenced bool) {
 	switch {
 	case someFenced || len(h.gaps) > 0:
 		a.Printf("not all disks were seen\n")
-	case len(h.Findings) == 0:
+	case len(h.Findings) == 0 && !someUnserved:
 		a.Printf("the disks are all right\n")
 	}
 }

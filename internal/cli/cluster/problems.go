@@ -12,6 +12,9 @@ import (
 // maxKeptShown is how many followers are named that keep records which their leaders lack.
 const maxKeptShown = 10
 
+// maxUnservedShown is how many replicas are named that have no log or a gap. Each comes with its remedy.
+const maxUnservedShown = 5
+
 // problems returns what is wrong with a cluster, the worst first.
 func (d *description) problems(nowMs int64) []string {
 	all := []string{}
@@ -24,6 +27,16 @@ func (d *description) problems(nowMs int64) []string {
 	}
 	if more := len(d.Kept) - maxKeptShown; more > 0 {
 		add("%s with committed records that the leader lacks (the JSON output lists them)", words.Of(more, "other follower"))
+	}
+	for _, u := range d.Unserved[:min(len(d.Unserved), maxUnservedShown)] {
+		state := "has no log"
+		if u.HasLog {
+			state = "lacks records"
+		}
+		add("%s/%d on broker %d %s: %s", u.Topic, u.Partition, u.Broker, state, u.Cause)
+	}
+	if more := len(d.Unserved) - maxUnservedShown; more > 0 {
+		add("%s without a log or with missing records (the JSON output lists up to %d of each broker)", words.Of(more, "other replica"), strayreport.MaxUnserved)
 	}
 	if p := d.Partitions; p != nil {
 		if p.Leaderless > 0 {
@@ -84,7 +97,7 @@ func strayWarnings(strays []cluster.Strays) []string {
 
 func showHealth(a *app.App, d *description) {
 	if d.Health != nil {
-		d.Health.show(a, len(d.Fenced) > 0)
+		d.Health.show(a, len(d.Fenced) > 0, len(d.Unserved) > 0)
 	}
 	for _, w := range d.Warnings {
 		a.Printf("warning: %s\n", w)

@@ -98,12 +98,16 @@ func summarize(topics []cluster.Topic, minISR map[string]int, moves []cluster.Mo
 	}
 }
 
-func showPartitions(a *app.App, p *partitions) {
+func showPartitions(a *app.App, p *partitions, unserved int) {
 	if p == nil {
 		a.Printf("partitions could not be read; give it longer with --timeout\n")
 		return
 	}
 	a.Printf("\n%s with %s, internal ones included: ", words.Of(p.Topics, "topic"), words.Of(p.Total, "partition"))
+	if len(p.Lacking) == 0 && unserved > 0 {
+		a.Printf("%s without a log or with missing records\n", words.Of(unserved, "replica"))
+		return
+	}
 	if len(p.Lacking) == 0 {
 		a.Printf("all replicas in sync\n")
 		return

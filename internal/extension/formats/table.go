@@ -103,5 +103,6 @@ var table = []Format{
 	{Name: "ClientMetrics", Where: "tag 10070 of DescribeCluster", Constant: "report.Tag"},
 	{Name: "Strays", Where: "tag 10040 of DescribeLogDirs", Constant: "strayreport.Tag"},
 	{Name: "KeptRecords", Where: "tag 10041 of DescribeLogDirs", Constant: "strayreport.KeptTag"},
+	{Name: "UnservedReplicas", Where: "tag 10042 of DescribeLogDirs", Constant: "strayreport.UnservedTag"},
 	{Name: "EpochEnded", Where: "tag 10002 of DescribeTransactions", Constant: "apis.FlagEpochEnded"},
 }

@@ -7,12 +7,17 @@ import (
 	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 )
 
-// tellStrays adds the logs that lie aside to each directory, and the records that followers keep against their
-// leaders, if the request asks for them.
+// tellStrays adds the logs that lie aside to each directory, the records that followers keep against their
+// leaders, and the replicas that have no log or a gap, if the request asks for them.
 func (b *Broker) tellStrays(req *kmsg.DescribeLogDirsRequest, resp *kmsg.DescribeLogDirsResponse) {
 	if apis.HasTag(&req.UnknownTags, strayreport.KeptTag) {
 		if kept := b.d.Replicas.Kept(); len(kept) > 0 {
 			resp.UnknownTags.Set(strayreport.KeptTag, strayreport.EncodeKept(kept))
+		}
+	}
+	if apis.HasTag(&req.UnknownTags, strayreport.UnservedTag) {
+		if unserved := b.d.Replicas.Unserved(); len(unserved) > 0 {
+			resp.UnknownTags.Set(strayreport.UnservedTag, strayreport.EncodeUnserved(unserved))
 		}
 	}
 	if !apis.HasTag(&req.UnknownTags, strayreport.Tag) {

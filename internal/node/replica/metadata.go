@@ -185,10 +185,9 @@ func (m *Manager) become(p *Partition, reg *image.Partition) {
 		return // the topic was made anew while the broker was down, and SetStraysAside is about to make room
 	}
 	if err != nil {
-		if !p.missing {
+		if p.noLog.Swap(new(kerrors.MessageOf(err))) == nil {
 			m.opts.Logger.Error("partition is offline: no log", "partition", p.tp.TopicPartition().String(), "err", err)
 		}
-		p.missing = true
 		m.missing.Add(1)
 		return
 	}

@@ -45,8 +45,10 @@ type Partition struct {
 	// leader epoch.
 	leadership sync.RWMutex
 
+	// noLog says why the log could not be created at the last try. It means nothing once the view has a log.
+	noLog atomic.Pointer[string]
+
 	// Only changes of metadata use these two.
-	missing bool // its log could not be created
 	// awaitsDir is set if this is the only replica, and its log may be in one of Options.AbsentDirs.
 	awaitsDir bool
 	fsynced   bool // partition.State.Fsynced (see logConfig)

@@ -85,6 +85,22 @@ func (l *Log) FirstMissing() (offset int64, ok bool) {
 	return 0, false
 }
 
+// CheckWhole returns an error, with the remedy, if the start or a read has found records missing or damaged.
+func (l *Log) CheckWhole() error {
+	end := l.end.Load()
+	if err := l.refuseGaps(l.start.Load(), end); err != nil {
+		return err
+	}
+	v := l.segs.View()
+	for i, seg := range v {
+		g := segments.Gap{Start: seg.BaseOffset(), End: v.EndOf(i, end)}
+		if seg.Damaged() && l.lacks(g) && isCorrupt(seg.Verify()) { // a truncation may have removed the damage
+			return kerrors.New(kerrors.KafkaStorageError, "some of the offsets %d to %d of %s are damaged; %s", g.Start, g.End-1, l.tp, damageRemedy)
+		}
+	}
+	return nil
+}
+
 // refuseGaps returns an error if records from offset from to upper are missing. A copy of them would pass for a
 // whole one.
 func (l *Log) refuseGaps(from, upper int64) error {

@@ -269,6 +269,9 @@ func TestFlippedBitInABatchIsNeverServedAndIsCopiedAgain(t *testing.T) {
 					}
 					from++
 				}
+				if l.CheckWhole() == nil && !h.m.LostRecords().Any() {
+					t.Fatalf("%s: the log passes for whole after it was read", name)
+				}
 				if _, missing := l.FirstMissing(); !missing {
 					need(t, h.stop(true))
 					h = mustStart(t, fs, testConfig())
@@ -277,6 +280,7 @@ func TestFlippedBitInABatchIsNeverServedAndIsCopiedAgain(t *testing.T) {
 					t.Fatalf("%s: the replica counts as complete\n%s", name, h.logged)
 				}
 				copyAgain(t, h.log(t))
+				need(t, h.log(t).CheckWhole())
 				if d := cmp.Diff(s.want, served(h.log(t))); d != "" {
 					t.Fatalf("%s: %s\n%s", name, d, h.logged)
 				}
