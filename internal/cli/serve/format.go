@@ -104,7 +104,7 @@ func runFormat(a *app.App, node Node, cfg config.ServerConfig, f config.Format) 
 		return a.Emit(map[string]any{"cluster_id": id, "node_id": cfg.NodeID})
 	}
 	a.Printf("node %d is formatted for cluster %s\n", cfg.NodeID, id)
-	if f.ClusterID == "" {
+	if f.ClusterID == "" && !cfg.Alone {
 		a.Printf("format the other nodes with --cluster-id %s\n", id)
 	}
 	return nil
