@@ -51,6 +51,7 @@ func (s *scene) mirrors(t *testing.T) {
 	s.Grant(entry(owner, acl.Allow, acl.Alter, acl.Cluster, ""))
 	s.awaitMirror(t, owner, copied, func(r mirroring.Report) bool { return r.Detail != "" })
 	wantCode(t, "a new mirror with Alter", s.createMirror(owner, forClients, "owned-new"), kerrors.None)
+	wantCode(t, "a stop with Alter", s.stopMirror(owner, copied), kerrors.None)
 	wantCode(t, "a promotion with Alter", s.changeMirror(owner, forClients, copied, kmsg.IncrementalAlterConfigOpDelete), kerrors.None)
 	s.awaitMirror(t, owner, copied, func(r mirroring.Report) bool { return r.State == "" })
 }
@@ -70,6 +71,13 @@ func (s *scene) changeMirror(user, listener, topic string, op kmsg.IncrementalAl
 		r.Configs = append(r.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Op: op, Value: &value})
 	}
 	resp := s.ask(user, listener, &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{r}})
+	return resp.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode
+}
+
+func (s *scene) stopMirror(user, topic string) int16 {
+	r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic}
+	r.Configs = []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: mirroring.StateSetting, Value: new(string(mirroring.Stopped))}}
+	resp := s.ask(user, forClients, &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{r}})
 	return resp.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode
 }
 
