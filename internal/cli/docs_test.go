@@ -26,6 +26,7 @@ func TestDocsShowRealCommands(t *testing.T) {
 		for _, m := range written.FindAllStringSubmatch(strings.ReplaceAll(string(text), "\\\n", " "), -1) {
 			seen++
 			line, _, _ := strings.Cut(m[1], " #")
+			line, _, _ = strings.Cut(line, " -- ") // the rest is another program
 			args := strings.Fields(line)
 			cmd, rest, err := root.Find(args)
 			if err != nil || !cmd.Runnable() && len(rest) > 0 && rest[0][0] >= 'a' {
