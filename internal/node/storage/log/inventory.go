@@ -11,6 +11,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/journal"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/node/storage/noderecord"
+	"github.com/tidemark-io/tidemark/internal/protocol/record"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
@@ -158,6 +159,7 @@ func (m *Manager) compareWithRecord(inventories []*inventory) error {
 			inventories[f.To].takeOver(tp, inv)
 		case noderecord.MaybeMoved:
 			inventories[f.To].takeOverStart(tp, inv)
+			refusals = append(refusals, inv.checkJournalOfMoved(inventories[f.To].logs[tp]))
 		case noderecord.Missing:
 			if inv.restorable(tp) {
 				continue
@@ -229,4 +231,29 @@ func (inv *inventory) takeOverStart(tp types.TopicPartition, from *inventory) {
 	src.clean = false
 	from.d.keepRow(tp, noderecord.Partition{TopicID: recorded.TopicID, LogStart: recorded.LogStart, Cleaned: recorded.Cleaned})
 	inv.movedHere[tp] = from
+}
+
+// checkJournalOfMoved is for a log on another disk whose entries in this journal are not restored, because they may be
+// those of a retired directory. If no such directory has the last of them, the log was moved by hand and may lack it.
+// A replica that was removed or truncated can look the same, so only a single node refuses.
+func (inv *inventory) checkJournalOfMoved(moved *source) error {
+	d := inv.d
+	offset := int64(-1)
+	for _, e := range inv.journaled[moved.tp] {
+		if e.TopicID == moved.topicID && len(e.Batches) >= record.HeaderSize {
+			offset = max(offset, record.Batch(e.Batches).BaseOffset())
+		}
+	}
+	hasEntry := func(name string) bool {
+		tp, _, err := ParseDirectoryName(name)
+		return err == nil && tp == moved.tp && d.reaches(name, offset+1)
+	}
+	if offset < 0 || slices.ContainsFunc(inv.names, hasEntry) {
+		return nil
+	}
+	if d.m.o.Alone {
+		return fmt.Errorf("the journal in %s has records of %s: move that directory back, and move it again after a clean stop", d.dir.Path, moved.path)
+	}
+	d.reportLoss("a partition was moved away from the journal that has its last records", moved.tp, offset, offset+1)
+	return nil
 }

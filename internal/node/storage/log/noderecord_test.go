@@ -554,3 +554,37 @@ func TestALeftoverDoesNotHideAMissingLog(t *testing.T) {
 		b.kill()
 	}
 }
+
+// The log has come back to a disk that still has its earlier copy. It takes a record, crashes, and is moved by hand.
+func TestALeftoverDoesNotHideThatAMovedLogHasRecordsInTheJournal(t *testing.T) {
+	for _, alone := range []bool{true, false} {
+		disk, _ := leftover{suffix: deleteSuffix, content: "the same records"}.beside(t)
+		b := mustOpenTwoDisks(t, disk, true).register()
+		for p := range 2 { // the first append after a start stays out of the journal
+			_, err := appendValues(b.log(p), day0, "v")
+			need(t, err, b.log(p).Flush())
+		}
+		want := b.journal().state()
+		disk = disk.CrashClone(vfs.CrashOptions{})
+		b.kill()
+		need(t, disk.Rename("/a/t-0", "/b/t-0"))
+		b, err := openTwoDisks(t, disk, alone)
+		if !alone {
+			need(t, err)
+			if !b.m.LostRecords().Partitions[testTP] {
+				t.Errorf("a broker of a cluster reports no loss: %s", b.state())
+			}
+			b.kill()
+			continue
+		}
+		if !errors.Is(err, ErrContradictsRecord) {
+			t.Fatalf("the start of a single node ends with %v", err)
+		}
+		need(t, disk.Rename("/b/t-0", "/a/t-0"))
+		b = mustOpenTwoDisks(t, disk, true)
+		if got := b.state(); got != want {
+			t.Errorf("with the directory back:\n got %s\nwant %s", got, want)
+		}
+		b.kill()
+	}
+}
