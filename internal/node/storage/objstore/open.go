@@ -68,7 +68,7 @@ var parameters = []string{"region", "endpoint", "sse", "kms-key-id", "addressing
 var (
 	bucketName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]+[a-zA-Z0-9]$`)
 	regionName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_-]*$`)
-	kmsKeyName = regexp.MustCompile(`^[a-zA-Z0-9:/._-]{1,1000}$`)
+	kmsKeyName = regexp.MustCompile(`^[a-zA-Z0-9:/._-]+$`)
 
 	errNoURL = errors.New("the URL of a bucket is s3://BUCKET/PREFIX?region=REGION, with &endpoint=URL for another store " +
 		"than AWS, or file:///DIR")
@@ -144,7 +144,7 @@ func (at location) withOptions(query url.Values) (location, error) {
 		return location{}, errors.New("sse in the URL of a bucket must be AES256 or aws:kms")
 	case query.Has("kms-key-id") && at.encryption != sseKMS:
 		return location{}, errors.New("kms-key-id in the URL of a bucket needs sse=aws:kms")
-	case query.Has("kms-key-id") && !kmsKeyName.MatchString(at.kmsKeyID):
+	case query.Has("kms-key-id") && (!kmsKeyName.MatchString(at.kmsKeyID) || len(at.kmsKeyID) > 1000):
 		return location{}, errors.New("kms-key-id in the URL of a bucket must be the id, alias or ARN of a key")
 	case query.Has("addressing") && at.addressing != virtualHost && at.addressing != pathStyle:
 		return location{}, errors.New("addressing in the URL of a bucket must be virtual or path")
