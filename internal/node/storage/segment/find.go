@@ -223,7 +223,18 @@ func batchSize(h *filecache.Handle, pos, limit int64) (int64, error) {
 // (OffsetIndex.fetchUpperBoundOffset).
 func (s *Segment) OffsetAfter(pos int64) (int64, bool, error) {
 	s.mu.RLock()
-	defer s.mu.RUnlock()
 	e, ok, err := s.offsets.After(pos)
-	return e.Offset, ok, err
+	s.mu.RUnlock()
+	if err != nil || !ok || s.unverified.bytes.Load() == 0 || e.Offset >= s.unverified.end.Load() {
+		return e.Offset, ok, err
+	}
+	// The entry is from before this process. If damage has lowered it, a consumer would miss an aborted transaction.
+	h, err := s.log.Acquire(false)
+	if err != nil {
+		return 0, false, err
+	}
+	defer h.Release()
+	w := newWalker(h, s.Size())
+	defer w.close()
+	return e.Offset, e.Position >= pos && s.entryHolds(w, start{pos: e.Position, claim: e.Offset}), nil
 }
