@@ -141,6 +141,9 @@ func (r *run) learn(files []*segment.Segment, from int64) error {
 			continue
 		}
 		full := false
+		if err := f.Verify(); err != nil { // a damaged base offset would pass for the newest of its key
+			return damaged(f, err)
+		}
 		err := f.Batches(max(from, f.BaseOffset()), func(b record.Batch) (bool, error) {
 			if err := r.pace.spend(len(b)); err != nil {
 				return false, err
@@ -209,6 +212,9 @@ const chunkBytes = 1 << 20
 // copy fills the new segment and fsyncs it.
 func (r *run) copy(old []*segment.Segment, fresh *segment.Segment) error {
 	for _, s := range old {
+		if err := s.Verify(); err != nil { // reads would trust the copy
+			return damaged(s, err)
+		}
 		err := s.Batches(s.BaseOffset(), func(b record.Batch) (bool, error) {
 			if err := r.pace.spend(len(b)); err != nil {
 				return false, err

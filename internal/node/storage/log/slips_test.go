@@ -17,6 +17,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/errfs"
+	"github.com/tidemark-io/tidemark/internal/node/wire"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
 )
@@ -409,5 +410,55 @@ func TestNoStartChoosesBetweenALogAndOneOfItsSegmentsOnAnotherDisk(t *testing.T)
 	}
 	if !errors.Is(err, errTwoLogs) || !strings.Contains(err.Error(), "/b/"+testTP.String()+" has no topic id") {
 		t.Errorf("the start ends with: %v", err)
+	}
+}
+
+// The index tells where the range of a fetch ends, and so which aborted transactions the consumer must know.
+func TestFlippedBitInAnIndexHidesNoAbortedTransaction(t *testing.T) {
+	s := newSlipScene(t, 1<<20, true)
+	path := slipDir + segment.FileName(0, ".index")
+	for bit := range 8 * len(contentOf(s.mem, path)) {
+		fs := s.copy()
+		flipBit(t, fs, path, bit)
+		h := mustStart(t, fs, testConfig())
+		for aborted := int64(30); aborted > 0; aborted -= 6 {
+			in := ReadInput{StartOffset: aborted - 1, MaxBytes: len(slices.Concat(slipBatches()[aborted-1 : aborted+1]...)), UpperBound: 36, IncludeAborted: true}
+			got, err := h.log(t).Read(in)
+			need(t, err)
+			got.Release()
+			if !slices.ContainsFunc(got.Aborted, func(a wire.AbortedTransaction) bool { return a.FirstOffset == aborted }) {
+				t.Fatalf("bit %d: offset %d is served with the aborted transactions %v", bit, aborted, got.Aborted)
+			}
+		}
+		need(t, h.stop(false))
+	}
+}
+
+// The CRC does not cover the base offset, and reads do not verify a segment that this process has written.
+func TestTheCleanerCopiesNoBatchWhoseOffsetIsDamaged(t *testing.T) {
+	h, mem, j := mustFill(t, 20)
+	h.m.CleanNow()
+	need(t, j.fill(20))
+	closed := j.l.Segments()
+	closed = closed[:len(closed)-1]
+	need(t, h.stop(true))
+	for _, seg := range closed {
+		path := segmentPath(seg.BaseOffset)
+		content := contentOf(mem, path)
+		lastAt := len(content)
+		for b, err := range record.Batches(content) {
+			need(t, err)
+			lastAt = len(content) - len(b)
+		}
+		fs := mem.CrashClone(vfs.CrashOptions{UnsyncedPercent: 100})
+		flipBit(t, fs, path, 8*(lastAt+1))
+		damaged := contentOf(fs, path)
+		h := mustStart(t, fs, compactConfig())
+		h.log(t).SetHighWatermark(h.log(t).LogEndOffset())
+		h.m.CleanNow()
+		if !bytes.Equal(contentOf(fs, path), damaged) {
+			t.Errorf("the cleaner has rewritten the damaged segment %d", seg.BaseOffset)
+		}
+		need(t, h.stop(false))
 	}
 }
