@@ -25,7 +25,7 @@ var (
 		"throwaway", "server", "handlers", "registry", "share", "coordinator", "replica", "auth", "metadata", "network", "storage", "peer",
 		"telemetry", "config", "wire",
 	}
-	sharedFolders = []string{"client", "extension", "security", "protocol", "text"}
+	sharedFolders = []string{"client", "extension", "security", "protocol", "text", "wait"}
 )
 
 var sides = map[string]side{
