@@ -201,7 +201,7 @@ func (m *move) runAmidKills(dir string, until staged.Name) {
 		var status struct {
 			Next    staged.Name
 			Stopped string
-			Handed  staged.Handed
+			Handed  staged.HandoverState
 		}
 		m.must(json.Unmarshal([]byte(m.tm("change status %s --format json", dir).out), &status))
 		if status.Stopped != "" || round > 100 {

@@ -12,6 +12,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/mirror"
 	"github.com/tidemark-io/tidemark/internal/ops/access"
 	"github.com/tidemark-io/tidemark/internal/ops/change"
+	"github.com/tidemark-io/tidemark/internal/ops/change/handover"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 )
 
@@ -71,6 +72,6 @@ func (o *planOptions) examineHandover(ctx context.Context, a *app.App, t change.
 	if login := source.File.Password(); login != nil {
 		o.Handover.Login = access.Principal(login.Username())
 	}
-	notes, gaps, err := change.PlanHandover(ctx, &o.Plan, t)
+	notes, gaps, err := handover.Plan(ctx, &o.Plan, t.Tools)
 	return vetted(a, notes, gaps, err)
 }

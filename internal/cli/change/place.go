@@ -13,6 +13,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/balance"
 	"github.com/tidemark-io/tidemark/internal/ops/change"
+	"github.com/tidemark-io/tidemark/internal/ops/change/moves"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
@@ -39,7 +40,7 @@ func (o *placeOptions) bind(f *pflag.FlagSet) {
 
 // place plans the moves of a change.
 func (o *planOptions) place(ctx context.Context, a *app.App, t change.Tools) error {
-	r, err := change.Survey(ctx, &o.Plan, t, o.sample)
+	r, err := moves.Survey(ctx, &o.Plan, t.Tools, o.sample)
 	if err != nil {
 		return explain(err, "read the cluster")
 	}

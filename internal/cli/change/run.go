@@ -14,6 +14,8 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/change"
+	"github.com/tidemark-io/tidemark/internal/ops/change/handover"
+	"github.com/tidemark-io/tidemark/internal/ops/change/loop"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
@@ -206,10 +208,10 @@ func narrator(a *app.App, width int) func(staged.Name, staged.Decision) {
 }
 
 func explain(err error, what string) error {
-	if errors.Is(err, change.ErrOtherCluster) {
+	if errors.Is(err, loop.ErrOtherCluster) {
 		return app.Refused("%w", err).Fix("name its brokers with -b")
 	}
-	if errors.Is(err, change.ErrHalfSwitched) {
+	if errors.Is(err, handover.ErrHalfSwitched) {
 		return app.Refused("%w", err)
 	}
 	if tried, ok := errors.AsType[*cluster.Error](err); ok {

@@ -10,12 +10,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/tidemark-io/tidemark/internal/ops/change/loop"
+	"github.com/tidemark-io/tidemark/internal/ops/change/moves"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // switcher carries out the action of a switch. Only do is needed.
@@ -64,18 +67,9 @@ func (c *Change) undo(ctx context.Context, t Tools) (left staged.Facts, err erro
 	case err != nil:
 		return left, err
 	case m.ID != c.Plan.Cluster:
-		return left, ErrOtherCluster
-	case c.Plan.Handover != nil:
-		return left, c.takeBack(ctx, t)
-	case c.Plan.Placement != nil:
-		return c.withdraw(ctx, t, m.IDs())
+		return left, loop.ErrOtherCluster
 	}
-	undo := c.switcher().undo
-	replaced, err := c.replaced(one, t)
-	if err != nil || replaced || undo == nil { // what the change has done to a replaced topic went with it
-		return left, err
-	}
-	return left, undo(c, one, t)
+	return c.engine(t).undo(ctx, m.IDs())
 }
 
 func (c *Change) alter(ctx context.Context, t Tools, _ *evidence.Evidence) error {
@@ -87,7 +81,7 @@ func (c *Change) setBack(ctx context.Context, t Tools) error {
 	for key, value := range c.State.Old {
 		back = append(back, staged.Setting{Of: cluster.OfTopic(c.Plan.Topic), Key: key, Value: value})
 	}
-	_, err := configure(ctx, t, back, nil)
+	_, err := moves.Configure(ctx, t.Tools, back, nil)
 	return err
 }
 
@@ -167,7 +161,7 @@ func commitNew(ctx context.Context, t Tools, g *survey.View, commits kadm.Offset
 	}
 	for {
 		err := commit(ctx, g.Group, commits)
-		if !errors.Is(err, kerr.UnknownTopicOrPartition) || !t.pause(ctx) {
+		if !errors.Is(err, kerr.UnknownTopicOrPartition) || wait.Sleep(ctx, t.Interval()) != nil {
 			return err
 		}
 	}

@@ -9,12 +9,8 @@
 // can be repeated, so a kill in between does no harm. Two processes never work on the
 // same change.
 //
-// Each wave of moves is in the journal before the cluster has it. A run that was killed does not submit a wave
-// again: it waits for what is under way, and leaves the rest to the next wave. So a move that somebody has
-// cancelled can be told from one that never began.
-//
-// A change that hands topics over reads two clusters. Its journal has the ends of the logs before the first topic is
-// promoted, and from then on the switch only goes forward.
+// Package loop runs each step with the engine that the kind names: topicEngine in this package for the change of one
+// topic, package moves for moves of replicas, and package handover for a cut-over and its rollback.
 //
 // Guards can be set aside by name: --fewer-racks lets the last broker of a rack leave, and --fill-limit lets a dead
 // broker be removed from a full cluster. Growing a cluster has missing internal topics created and then raises

@@ -3,12 +3,15 @@ package change
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/ops/change/handover"
+	"github.com/tidemark-io/tidemark/internal/ops/change/loop"
+	"github.com/tidemark-io/tidemark/internal/ops/change/moves"
 	"github.com/tidemark-io/tidemark/internal/ops/change/retention"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
@@ -20,35 +23,17 @@ import (
 
 // Tools are what a change needs to read and to change the cluster.
 type Tools struct {
-	Cluster *cluster.Reader
-	// Source is the other cluster of a change that hands topics over, and Moved names further groups that it leaves alone.
-	Source   *cluster.Reader
-	Moved    []string
+	loop.Tools
 	Surveyor *survey.Surveyor
 	Effects  *source.Effects // those of the surveyor, or nil
 	Lines    line.Options
-	Timeout  time.Duration
 	// ID finds the id of a record. If it is nil, the plan's place is looked at without decoding.
 	ID source.ID
 	// Outbox is that of the plan, if it names one.
 	Outbox Outbox
-	// Every is the time between two readings (1 s).
-	Every time.Duration
-	// Wait is how long Step waits for its condition, 0 for no limit. It never cuts a reading
-	// or the switch short.
-	Wait time.Duration
-	// WhileMoving lets Wait begin again whenever moves of replicas make progress.
-	WhileMoving bool
-	// Patience is how long Step waits for something that it does not see, such as a coordinator
-	// that is being elected. With 0, that is as long as Wait.
-	Patience time.Duration
-	// FromStart are the groups that begin a partition without a commit at its start.
-	FromStart []string
 	// SendersEnded means that the processes of all senders have ended. Otherwise one may only be
 	// paused, and a change of partitions lasts until it has learned of the new ones.
 	SendersEnded bool
-	// Say is called with each new decision.
-	Say func(staged.Name, staged.Decision)
 }
 
 // Outbox is an outbox whose publisher can be held. Both methods can be repeated.
@@ -64,27 +49,12 @@ func NewTools(r *cluster.Reader, timeout time.Duration, effects *source.Effects)
 	if effects != nil {
 		o.Effects = effects
 	}
-	return Tools{Cluster: r, Surveyor: survey.New(r.Client(), o), Effects: effects, Timeout: timeout}
+	return Tools{Tools: loop.Tools{Cluster: r, Timeout: timeout}, Surveyor: survey.New(r.Client(), o), Effects: effects}
 }
 
 func (t Tools) meter() retention.Meter {
 	return retention.Meter{Cluster: t.Cluster, Timeout: t.Timeout}
 }
-
-const defaultEvery = time.Second
-
-// pause waits for the next reading. It returns false if ctx ends first.
-func (t Tools) pause(ctx context.Context) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(cmp.Or(t.Every, defaultEvery)):
-		return true
-	}
-}
-
-// ErrOtherCluster means that the change was planned for another cluster.
-var ErrOtherCluster = errors.New("the change was planned for another cluster")
 
 // Take reads the part of the cluster that matters to a plan: its topics, and its groups. If
 // the plan names no group, all groups of the cluster are read.
@@ -110,7 +80,7 @@ func take(ctx context.Context, p *staged.Plan, t Tools, groups []string) (*evide
 	case err != nil:
 		return now, err
 	case p.Cluster != "" && now.Cluster.ID != p.Cluster:
-		return nil, ErrOtherCluster
+		return nil, loop.ErrOtherCluster
 	}
 	return now, nil
 }
@@ -141,7 +111,7 @@ func (c *Change) Begin(ctx context.Context, t Tools) error {
 		return err
 	}
 	if c.before.Cluster.ID != c.Plan.Cluster {
-		return ErrOtherCluster
+		return loop.ErrOtherCluster
 	}
 	return nil
 }
@@ -168,82 +138,65 @@ func (c *Change) Step(ctx context.Context, t Tools) (staged.Decision, error) {
 			return staged.Decision{}, fmt.Errorf("hold the outbox: %w", err)
 		}
 	}
-	if c.Plan.Kind.OfCluster() {
-		return c.move(ctx, t, step)
+	e := c.engine(t)
+	d, err := loop.Run(ctx, t.Tools, step, e)
+	if err != nil || !d.EndsStep() {
+		return d, err
 	}
-	if c.Plan.Handover != nil {
-		return c.handOver(ctx, t, step)
-	}
-	return c.await(ctx, t, step)
-}
-
-// await reads and judges until a step is over. In the step Switch, it changes the cluster as
-// soon as that is cleared.
-func (c *Change) await(ctx context.Context, t Tools, step staged.Name) (staged.Decision, error) {
-	w, m, waited := watcher{c: c, t: t}, &mover{c: c, t: t}, newWait(t, step)
-	mustAct := step == staged.Switch
-	for {
-		r, err := w.read(ctx, mustAct)
-		if ctx.Err() != nil && waited.last.Word != "" {
-			return waited.last, nil
-		}
+	if e.evidence != nil {
+		now, err := e.evidence(ctx)
 		if err != nil {
-			return waited.last, err
+			return d, err
 		}
-		judge := staged.Judge
-		if mustAct {
-			judge = staged.Ready
+		if err := save(ctx, c.evidenceDir(step), now); err != nil {
+			return d, err
 		}
-		d := judge(&c.Plan, &c.State, r)
-		if step == staged.Switch && !mustAct {
-			if d, err = m.beside(ctx, d); err != nil {
-				return d, fmt.Errorf("change %s: %w", c.Plan.Topic, err)
-			}
+	}
+	return d, c.conclude(ctx, t, d)
+}
+
+// engine is the loop.Engine of a kind of change, with what ends a step and what aborts the change.
+type engine struct {
+	loop.Engine
+	// evidence returns what is saved at the end of a step. It is nil for a kind that saves nothing.
+	evidence func(context.Context) (*evidence.Evidence, error)
+	// undo gets the brokers that are up, and returns the settings that it could not set back.
+	undo func(ctx context.Context, up []int32) (staged.Facts, error)
+}
+
+func (c *Change) engine(t Tools) engine {
+	m := moves.New(&c.Plan, &c.State, t.Tools, c.write)
+	switch c.Plan.Kind.Rules().Engine() {
+	case staged.MovesEngine:
+		return engine{Engine: m, undo: m.Undo}
+	case staged.HandoverEngine:
+		h := handover.New(&c.Plan, &c.State, t.Tools, c.write)
+		return engine{
+			Engine:   h,
+			evidence: func(ctx context.Context) (*evidence.Evidence, error) { return Take(ctx, &c.Plan, t) },
+			undo:     func(ctx context.Context, _ []int32) (staged.Facts, error) { return staged.Facts{}, h.Undo(ctx) },
 		}
-		switch {
-		case d.Cleared() != nil && mustAct:
-			if err := c.act(ctx, t, d.Cleared(), r.Now); err != nil {
-				return d, fmt.Errorf("change %s: %w", c.Plan.Topic, err)
-			}
-			mustAct = false
-			continue
-		case d.Cleared() != nil && !w.listed: // a group may have come since the first reading
-			w.groups = nil
-			continue
-		case d.Word == staged.Waits && step == staged.Switch && !mustAct && c.switcher().whileWaiting != nil:
-			if err := c.switcher().whileWaiting(c, ctx, t, r.Now); err != nil {
-				return d, err
-			}
-		}
-		if waited.tell(d); d.Cleared() != nil || d.Word == staged.Halt {
-			return d, c.end(ctx, t, step, d, r.Now)
-		}
-		if !waited.goesOn(ctx, m) {
-			return d, nil
-		}
+	}
+	e := &topicEngine{watcher: watcher{c: c, t: t}, moves: m, mustSwitch: c.State.Step == staged.Switch}
+	return engine{
+		Engine:   e,
+		evidence: func(context.Context) (*evidence.Evidence, error) { return e.reading.Now, nil },
+		undo:     e.undo,
 	}
 }
 
-// end saves the evidence of a step and writes its result into the journal.
-func (c *Change) end(ctx context.Context, t Tools, step staged.Name, d staged.Decision, now *evidence.Evidence) error {
-	if err := save(ctx, c.evidenceDir(step), now); err != nil {
-		return err
+// conclude writes into the journal that the present step is done, or has stopped.
+func (c *Change) conclude(ctx context.Context, t Tools, d staged.Decision) error {
+	step := c.State.Step
+	if d.Word == staged.Halt { // Handed has what --resume accepts
+		return c.write(staged.Entry{Step: step, Event: staged.Stopped, Note: d.Text, Facts: staged.Facts{Handed: d.Handed}})
 	}
-	if step == staged.Reconcile && d.Cleared() != nil { // after the last entry, no run could make up for it
+	if step == staged.Reconcile { // after the last entry, no run could make up for it
 		if err := c.withOutbox(ctx, t, Outbox.Release); err != nil {
 			return fmt.Errorf("release the outbox: %w", err)
 		}
 	}
-	return c.conclude(step, d)
-}
-
-// conclude writes into the journal that a step is done, or has stopped.
-func (c *Change) conclude(step staged.Name, d staged.Decision) error {
-	facts := d.Cleared()
-	if facts == nil {
-		return c.write(staged.Entry{Step: step, Event: staged.Stopped, Note: d.Text})
-	}
-	return c.write(staged.Entry{Step: step, Event: staged.Done, Note: d.Text, Facts: facts.Data()})
+	return c.write(staged.Entry{Step: step, Event: staged.Done, Note: d.Text, Facts: d.Cleared().Data()})
 }
 
 // Resume goes on after a stop condition.
@@ -263,4 +216,36 @@ func (c *Change) Abort(ctx context.Context, t Tools, why string) (err error) {
 		return fmt.Errorf("release the outbox: %w", err)
 	}
 	return c.write(staged.Entry{Step: c.State.Step, Event: staged.Aborted, Note: why, Facts: left})
+}
+
+// Leftovers names the settings that a change which is over could not set back, because their
+// brokers were down.
+func (c *Change) Leftovers() (all []string) {
+	left := c.State.Throttles
+	if c.State.Aborted {
+		left = slices.Concat(left, c.State.Replaced)
+	}
+	for _, s := range left {
+		all = append(all, fmt.Sprintf("%s of %v", s.Key, s.Of))
+	}
+	return all
+}
+
+// WayBack returns the handover that leads back from the finished switch of the change in a directory.
+func WayBack(dir string) (*staged.Handover, error) {
+	c, err := Open(dir, false)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	switch {
+	case c.Plan.Kind.Rules().Direction != staged.FromSource:
+		return nil, fmt.Errorf("%s has a change of the kind %s, and no cutover", dir, c.Plan.Kind)
+	case c.State.SwitchedAtMs == 0:
+		return nil, fmt.Errorf("the cutover in %s has not done its switch", dir)
+	}
+	was := c.Plan.Handover
+	return &staged.Handover{
+		Mirror: was.Mirror, SourceCluster: was.SourceCluster, Topics: handover.Promoted(&c.Plan, &c.State), Denials: c.State.Handed.Denials,
+	}, nil
 }

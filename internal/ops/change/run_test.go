@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/ops/change/loop"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
@@ -104,10 +105,10 @@ func TestAbortSetsBackOnlyItsOwnCluster(t *testing.T) {
 	must(t, tools.Cluster.Alter(t.Context(), cluster.OfTopic("orders"), cluster.Change{Set: map[string]string{"retention.bytes": "5000"}}, false))
 	dir := planned(t, staged.Plan{Kind: staged.Retention, Settings: map[string]string{"retention.ms": "-1", "retention.bytes": "-1"}})
 	c := runUntil(t, dir, tools, staged.Reconcile)
-	if _, err := c.Step(t.Context(), other); !errors.Is(err, ErrOtherCluster) {
+	if _, err := c.Step(t.Context(), other); !errors.Is(err, loop.ErrOtherCluster) {
 		t.Errorf("a step in another cluster: %v", err)
 	}
-	if err := c.Abort(t.Context(), other, "a test"); !errors.Is(err, ErrOtherCluster) {
+	if err := c.Abort(t.Context(), other, "a test"); !errors.Is(err, loop.ErrOtherCluster) {
 		t.Errorf("abort in another cluster: %v", err)
 	}
 	must(t, c.Abort(t.Context(), tools, "a test"))

@@ -18,6 +18,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/text/moment"
 	"github.com/tidemark-io/tidemark/internal/text/words"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // maxKeys bounds the keys that Verify remembers, at about 30 bytes each.
@@ -85,7 +86,7 @@ func (c *Change) Verify(ctx context.Context, t Tools, watch bool) (cover.Reading
 		if !began.Before(refreshed) {
 			return cover.Of(r.Routing, slices.Concat(gaps, r.missed)...), nil
 		}
-		if !watch || r.Faulty() || len(r.missed) > 0 || !t.pause(ctx) {
+		if !watch || r.Faulty() || len(r.missed) > 0 || wait.Sleep(ctx, t.Interval()) != nil {
 			return cover.Of(r.Routing, slices.Concat(gaps, r.missed)...).Lacking(cover.Gap{Cause: cover.NotRead, What: "what the senders will still write",
 				Why: "one that was not restarted may use the old partitions until " + moment.Describe(refreshed, began)}), nil
 		}

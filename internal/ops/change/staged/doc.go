@@ -14,8 +14,8 @@
 // them from a Survey of the cluster: it orders one wave of moves after the other, and what else
 // the removal of a node or the growth of a cluster needs.
 //
-// The changes that hand topics over between this cluster and the source of a mirror have a Handover. Cross steers
-// them from a reading of both Sides.
+// The changes that hand topics over between this cluster and the source of a mirror have a Handover. NextHandover
+// decides about them from a reading of both clusters.
 //
 // State is computed from a journal. So if the tool is killed, the next run continues at
 // the same step.

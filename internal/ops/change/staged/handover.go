@@ -26,11 +26,11 @@ const (
 
 // The actions of the changes that hand topics over.
 const (
-	Compare      Action = "compare"       // verify the copy, for Sides.Proof
+	Compare      Action = "compare"       // verify the copy, for HandoverReading.Proof
 	SetSwitching Action = "set-switching" // let producers wait, while the copy runs
 	SetStopped   Action = "set-stopped"   // end the copy
 	Promote      Action = "promote"       // make the mirrors ordinary topics
-	Fence        Action = "fence"         // add Sides.Unfenced to the ACLs of the source
+	Fence        Action = "fence"         // add HandoverReading.Unfenced to the ACLs of the source
 	LiftFence    Action = "lift-fence"    // remove Handover.Denials from them
 	CopyCommits  Action = "copy-commits"  // give Order.Groups their commits in the cluster that takes over
 	NoteBegins   Action = "note-begins"   // only write Handed.Begins into the journal
@@ -78,8 +78,8 @@ func (p *Plan) titleOfHandover() string {
 	return fmt.Sprintf("%s of %s, with %s", p.Kind, strings.Join(p.Handover.Names(), ", "), p.Handover.Mirror)
 }
 
-// Handed is what the journal has of a handover. An entry has only the fields that it changes.
-type Handed struct {
+// HandoverState is what the journal has of a handover. An entry has only the fields that it changes.
+type HandoverState struct {
 	// Ends are those of the cluster that is left, by topic and partition, and Commits those of its groups, by group
 	// and TOPIC/PARTITION. The other cluster has both.
 	Ends    map[string][]int64          `json:"ends,omitempty"`
@@ -88,7 +88,7 @@ type Handed struct {
 	Final bool `json:"final,omitempty"`
 	// Again is an upper bound of the records that each share group has finished, and gets again.
 	Again map[string]int64 `json:"again,omitempty"`
-	// Unread is the result of Sides.Unread at those ends.
+	// Unread is the result of HandoverReading.Unread at those ends.
 	Unread int64 `json:"unread,omitempty"`
 	// Moved, Denials and Gone add up. Gone counts the offsets that retention has taken before they went back.
 	Moved   []string    `json:"moved,omitempty"`
@@ -105,13 +105,13 @@ type Handed struct {
 	FromStart []string                    `json:"from_start,omitempty"`
 	// ToldToWipe is true once the change has stopped so that the state of Kafka Streams is wiped.
 	ToldToWipe bool `json:"told_to_wipe,omitempty"`
-	// AcceptedDifferences are those of Sides.Differences at which the change has stopped. They add up.
+	// AcceptedDifferences are those of HandoverReading.Differences at which the change has stopped. They add up.
 	AcceptedDifferences []string `json:"accepted_differences,omitempty"`
 	// Proofs say how far the way back was compared.
 	Proofs back.Proofs `json:"proofs,omitempty"`
 }
 
-func (h *Handed) replay(e *Handed) {
+func (h *HandoverState) replay(e *HandoverState) {
 	if e == nil {
 		return
 	}
@@ -151,12 +151,12 @@ func union[T comparable](all, more []T) []T {
 }
 
 // end returns where a partition of the cluster that is left has ended. One that was added since was empty.
-func (h *Handed) end(at cluster.TopicPartition) int64 {
+func (h *HandoverState) end(at cluster.TopicPartition) int64 {
 	return back.Topic{Ends: h.Ends[at.Topic]}.End(at.Partition)
 }
 
-// Sides is one reading of both clusters.
-type Sides struct {
+// HandoverReading is one reading of both clusters.
+type HandoverReading struct {
 	NowMs int64
 	// StillMs is how long the ends and the commits of the cluster that is left have not changed.
 	StillMs int64
@@ -212,11 +212,11 @@ type Proof struct {
 	Back        back.Proofs
 }
 
-// A crosser decides about a step that hands topics over, and orders what is due.
-type crosser func(*Plan, *State, *Sides) Order
+// A handoverStep decides about a step that hands topics over, and orders what is due.
+type handoverStep func(*Plan, *State, *HandoverReading) Order
 
-// Cross decides what a change that hands topics over does now. With a gap, it only stops.
-func Cross(p *Plan, s *State, r *Sides) Order {
+// NextHandover decides what a change that hands topics over does now. With a gap, it only stops.
+func NextHandover(p *Plan, s *State, r *HandoverReading) Order {
 	if r.Broken != "" {
 		return order(Halt, "%s", r.Broken)
 	}
@@ -226,20 +226,20 @@ func Cross(p *Plan, s *State, r *Sides) Order {
 	if len(r.Gaps) > 0 {
 		return Order{Decision: undecided(r.Gaps)}
 	}
-	o := p.Kind.Rules().step(s.Step).cross(p, s, r)
+	o := p.Kind.Rules().step(s.Step).handover(p, s, r)
 	if o.Word == Holds {
 		o.cleared, _ = cover.Of(o.Facts, r.Gaps...).Whole()
 	}
 	return o
 }
 
-func (o Order) noting(h Handed) Order {
+func (o Order) noting(h HandoverState) Order {
 	o.Handed = &h
 	return o
 }
 
 // Ends returns the ends of the logs, by topic and partition.
-func (r *Sides) Ends() map[string][]int64 {
+func (r *HandoverReading) Ends() map[string][]int64 {
 	ends := map[string][]int64{}
 	for _, l := range r.Logs {
 		ends[l.At.Topic] = append(ends[l.At.Topic], l.End)
@@ -248,7 +248,7 @@ func (r *Sides) Ends() map[string][]int64 {
 }
 
 // AddLate counts records that others have written to a partition of the source.
-func (r *Sides) AddLate(at cluster.TopicPartition, records int64) {
+func (r *HandoverReading) AddLate(at cluster.TopicPartition, records int64) {
 	if r.Late == 0 {
 		r.FirstLate = at
 	}
@@ -256,7 +256,7 @@ func (r *Sides) AddLate(at cluster.TopicPartition, records int64) {
 }
 
 // Grown counts the offsets by which the logs have changed since the journal has noted their ends.
-func (r *Sides) Grown(h *Handed) (offsets int64) {
+func (r *HandoverReading) Grown(h *HandoverState) (offsets int64) {
 	for _, l := range r.Logs {
 		offsets += max(l.End-h.end(l.At), h.end(l.At)-l.End)
 	}
@@ -265,7 +265,7 @@ func (r *Sides) Grown(h *Handed) (offsets int64) {
 
 // silentIn waits until nothing changes in the cluster that is left, which is called where. Once the journal has its
 // ends and commits, it is enough that they are the same.
-func (p *Plan) silentIn(where string, s *State, r *Sides) (Order, bool) {
+func (p *Plan) silentIn(where string, s *State, r *HandoverReading) (Order, bool) {
 	for _, l := range r.Logs {
 		if l.Open {
 			return order(Waits, "a transaction is open in %v %s: let its producer end it, or wait for its timeout", l.At, where), false
@@ -294,14 +294,14 @@ func (p *Plan) silentIn(where string, s *State, r *Sides) (Order, bool) {
 }
 
 // alike stops a change at the differences that nobody has accepted yet.
-func alike(s *State, r *Sides) (Order, bool) {
+func alike(s *State, r *HandoverReading) (Order, bool) {
 	fresh := slices.DeleteFunc(slices.Clone(r.Differences), func(sentence string) bool {
 		return slices.Contains(s.Handed.AcceptedDifferences, sentence)
 	})
 	if len(fresh) == 0 {
 		return Order{}, true
 	}
-	noted := Handed{AcceptedDifferences: fresh}
+	noted := HandoverState{AcceptedDifferences: fresh}
 	if r.Proof != nil {
 		noted.Proofs = r.Proof.Back // they have the details
 	}
@@ -309,11 +309,11 @@ func alike(s *State, r *Sides) (Order, bool) {
 }
 
 // fitToStop checks, before any client is stopped, what would stop the drain and does not pass by itself.
-func (p *Plan) fitToStop(s *State, r *Sides) (Order, bool) {
+func (p *Plan) fitToStop(s *State, r *HandoverReading) (Order, bool) {
 	if o, ok := alike(s, r); !ok {
 		return o, false
 	}
-	if o, ok := p.nothingUnread(s, &Sides{Logs: r.Logs, Late: r.Late}); !ok { // a group that lags may still read on
+	if o, ok := p.nothingUnread(s, &HandoverReading{Logs: r.Logs, Late: r.Late}); !ok { // a group that lags may still read on
 		return o, false
 	}
 	if o, ok := beginsKnown(s, r); !ok {
@@ -329,7 +329,7 @@ func (p *Plan) fitToStop(s *State, r *Sides) (Order, bool) {
 }
 
 // fitToTakeOver waits until applications would find in the target, which is called where, what they have left.
-func (p *Plan) fitToTakeOver(where string, s *State, r *Sides) (Order, bool) {
+func (p *Plan) fitToTakeOver(where string, s *State, r *HandoverReading) (Order, bool) {
 	if o, ok := alike(s, r); !ok {
 		return o, false
 	}
@@ -349,10 +349,10 @@ func (p *Plan) tolerated(s *State, n int64) bool {
 
 // watchedSides ends the last step with text, if no group has committed in the cluster that was left, and that was
 // watched long enough.
-func (p *Plan) watchedSides(where, text string, s *State, r *Sides) Order {
+func (p *Plan) watchedSides(where, text string, s *State, r *HandoverReading) Order {
 	if group := r.committedSince(&s.Handed); group != "" {
 		return order(Halt, "LATE: group %s has committed %s after the switch, so records may be processed in both "+
-			"clusters. Stop its members there", group, where).noting(Handed{Commits: r.Commits()})
+			"clusters. Stop its members there", group, where).noting(HandoverState{Commits: r.Commits()})
 	}
 	if leftMs := p.WatchMs - (r.NowMs - s.SinceMs); leftMs > 0 {
 		return order(Waits, "%s; writes %s are watched for %ds more", text, where, leftMs/1000)

@@ -18,8 +18,8 @@ const firstCommitMs = 12_000
 // The offset is the present end of the log. That is right for every consumer if the log is empty. Otherwise it is
 // wrong for one with auto.offset.reset=earliest, and no broker knows that setting, so a person must decide. The same
 // goes for a group without any commit: it may be one that never commits, and reads everything at each start.
-func beginsKnown(s *State, r *Sides) (Order, bool) {
-	var noted Handed
+func beginsKnown(s *State, r *HandoverReading) (Order, bool) {
+	var noted HandoverState
 	var doubts []string
 	for _, g := range r.Groups {
 		if len(g.Uncommitted) == 0 {
@@ -53,7 +53,7 @@ func beginsKnown(s *State, r *Sides) (Order, bool) {
 	return Order{}, true
 }
 
-func (h *Handed) addBegins(group string, offsets map[string]int64) {
+func (h *HandoverState) addBegins(group string, offsets map[string]int64) {
 	if h.Begins == nil {
 		h.Begins = map[string]map[string]int64{}
 	}

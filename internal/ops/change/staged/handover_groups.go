@@ -61,7 +61,7 @@ func (g *Group) offsets() map[string]int64 {
 }
 
 // Commits returns the commits of all groups, as Handed has them.
-func (r *Sides) Commits() map[string]map[string]int64 {
+func (r *HandoverReading) Commits() map[string]map[string]int64 {
 	all := map[string]map[string]int64{}
 	for i := range r.Groups {
 		all[r.Groups[i].Name] = r.Groups[i].offsets()
@@ -71,7 +71,7 @@ func (r *Sides) Commits() map[string]map[string]int64 {
 
 // committedSince returns a group with a commit that the journal does not have, or "". Commits may expire. And a share
 // group that had finished everything falls back to its true start when the log grows.
-func (r *Sides) committedSince(h *Handed) string {
+func (r *HandoverReading) committedSince(h *HandoverState) string {
 	for _, g := range r.Groups {
 		for _, c := range g.Commits {
 			was, noted := h.Commits[g.Name][c.At.String()]
@@ -84,7 +84,7 @@ func (r *Sides) committedSince(h *Handed) string {
 }
 
 // Again returns for each share group that gets finished records again how many that are at most.
-func (r *Sides) Again() map[string]int64 {
+func (r *HandoverReading) Again() map[string]int64 {
 	again := map[string]int64{}
 	for _, g := range r.Groups {
 		for _, c := range g.Commits {
@@ -96,7 +96,7 @@ func (r *Sides) Again() map[string]int64 {
 	return again
 }
 
-// SayAgain puts the result of Sides.Again into words, one sentence for each group.
+// SayAgain puts the result of HandoverReading.Again into words, one sentence for each group.
 func SayAgain(again map[string]int64) (sentences []string) {
 	for _, name := range slices.Sorted(maps.Keys(again)) {
 		sentences = append(sentences, fmt.Sprintf("share group %s gets up to %s again that it has finished",
@@ -108,7 +108,7 @@ func SayAgain(again map[string]int64) (sentences []string) {
 // Unread counts the offsets that the target has removed, and that the cluster that is left must still keep, or that a
 // group has yet to read there. Each cluster applies retention at its own time, so other offsets are no loss. The
 // sentence names the first such group or else the first such log, and is "" if there is none.
-func (r *Sides) Unread() (offsets int64, sentence string) {
+func (r *HandoverReading) Unread() (offsets int64, sentence string) {
 	logs := map[cluster.TopicPartition]Log{}
 	for _, l := range r.Logs {
 		logs[l.At] = l
@@ -146,21 +146,21 @@ func (r *Sides) Unread() (offsets int64, sentence string) {
 }
 
 // nothingUnread stops a change after which readers would miss records that they can still read.
-func (p *Plan) nothingUnread(s *State, r *Sides) (Order, bool) {
+func (p *Plan) nothingUnread(s *State, r *HandoverReading) (Order, bool) {
 	unread, sentence := r.Unread()
 	if unread <= max(p.Loss-s.Handed.Gone-r.Late, s.Handed.AcceptedUnread) {
 		return Order{}, true
 	}
 	remedy := "Let the group read them first, or name it with --moved"
-	if retained, _ := (&Sides{Logs: r.Logs}).Unread(); retained > 0 {
+	if retained, _ := (&HandoverReading{Logs: r.Logs}).Unread(); retained > 0 {
 		remedy = "Only a new copy of the topic brings them back; --resume goes on without them"
 	}
 	return order(Halt, "EXPIRED %d: %s; %s. %s", unread, sentence, p.Allowed(), remedy).
-		noting(Handed{AcceptedUnread: unread}), false
+		noting(HandoverState{AcceptedUnread: unread}), false
 }
 
 // commitsCopied waits until every group has its commits in the target, which is called where, and orders that.
-func commitsCopied(where string, s *State, r *Sides) (Order, bool) {
+func commitsCopied(where string, s *State, r *HandoverReading) (Order, bool) {
 	const keep = "If it has moved already, name it with --moved"
 	var due []Group
 	for _, g := range r.Groups {
@@ -195,7 +195,7 @@ func commitsCopied(where string, s *State, r *Sides) (Order, bool) {
 	o := order(Waits, "the commits of %s are copied", words.Of(len(due), "group")).by(CopyCommits)
 	o.Groups = due
 	if still, changed := s.Handed.commitsWithout(due); changed {
-		o = o.noting(Handed{Commits: still})
+		o = o.noting(HandoverState{Commits: still})
 	}
 	return o, false
 }
@@ -203,7 +203,7 @@ func commitsCopied(where string, s *State, r *Sides) (Order, bool) {
 // commitsWithout returns Commits without those that the copy of some groups is about to replace. Otherwise a group
 // that is reset to them would count as handed over, and keep the later commits in the target. Where a share group
 // has fallen back the note stays: until the copy succeeds, only that shows that it has not read further in the target.
-func (h *Handed) commitsWithout(due []Group) (still map[string]map[string]int64, changed bool) {
+func (h *HandoverState) commitsWithout(due []Group) (still map[string]map[string]int64, changed bool) {
 	still = maps.Clone(h.Commits)
 	for _, g := range due {
 		was, now := still[g.Name], g.offsets()
@@ -222,7 +222,7 @@ func (h *Handed) commitsWithout(due []Group) (still map[string]map[string]int64,
 }
 
 // handedOver is the decision that the target has all records and commits. It notes them.
-func handedOver(text string, r *Sides) Order {
+func handedOver(text string, r *HandoverReading) Order {
 	again := r.Again()
 	parts := append([]string{text + ", and the commits of " + words.Of(len(r.Groups), "group")}, SayAgain(again)...)
 	unread, _ := r.Unread()
@@ -230,5 +230,5 @@ func handedOver(text string, r *Sides) Order {
 		parts = append(parts, "but groups miss "+words.Of(unread, "offset")+" that retention has removed")
 	}
 	o := order(Holds, "%s", strings.Join(parts, "; "))
-	return o.noting(Handed{Ends: r.Ends(), Commits: r.Commits(), Again: again, Unread: unread})
+	return o.noting(HandoverState{Ends: r.Ends(), Commits: r.Commits(), Again: again, Unread: unread})
 }

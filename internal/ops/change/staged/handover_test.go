@@ -43,10 +43,10 @@ func newTwoClusters(kind Kind) *twoClusters {
 	return w
 }
 
-func (w *twoClusters) read() *Sides {
+func (w *twoClusters) read() *HandoverReading {
 	w.nowMs++
 	w.stillMs++
-	r := &Sides{NowMs: w.nowMs, StillMs: w.stillMs, Proof: w.proof}
+	r := &HandoverReading{NowMs: w.nowMs, StillMs: w.stillMs, Proof: w.proof}
 	for i, t := range w.topics {
 		at := cluster.TopicPartition{Topic: fmt.Sprint(i)}
 		report := &mirroring.Report{State: t.obeyed, Link: mirroring.LinkUp, Compared: true, End: t.copied, HighWatermark: t.copied}
@@ -70,7 +70,7 @@ func (w *twoClusters) journal(event Event, facts Facts) {
 
 // advance does what the engine does with one reading. It is killed after it has acted on some topics.
 func (w *twoClusters) advance(topics int) Order {
-	o := Cross(&w.plan, &w.state, w.read())
+	o := NextHandover(&w.plan, &w.state, w.read())
 	switch {
 	case o.Cleared() != nil:
 		w.journal(Done, o.Facts)
@@ -208,7 +208,7 @@ func TestTheCopyOfAShareGroupThatFellBackIsTriedAgain(t *testing.T) {
 		r := w.read()
 		r.Groups[0].Share = true
 		r.Groups[0].TargetUsed = true // as every share group that has a start
-		o := Cross(&w.plan, &w.state, r)
+		o := NextHandover(&w.plan, &w.state, r)
 		if o.Action != CopyCommits {
 			t.Fatalf("try %d: %s %q", try, o.Word, o.Text)
 		}
@@ -217,60 +217,60 @@ func TestTheCopyOfAShareGroupThatFellBackIsTriedAgain(t *testing.T) {
 }
 
 func TestWhatHoldsUpAHandover(t *testing.T) {
-	purgedBelow := func(start int64) func(*Sides) {
-		return func(r *Sides) {
+	purgedBelow := func(start int64) func(*HandoverReading) {
+		return func(r *HandoverReading) {
 			r.Logs[0].Repartition = true
 			r.Logs[0].Start = start
 			r.Logs[0].Back.Gone = start
 		}
 	}
-	further := func(r *Sides) { r.Groups[0].Commits[0].Has = boundary.At(8) }
+	further := func(r *HandoverReading) { r.Groups[0].Commits[0].Has = boundary.At(8) }
 	for _, c := range []struct {
 		kind Kind
 		step Name
-		edit func(*Sides)
+		edit func(*HandoverReading)
 		word Word
 		text string
 	}{
-		{Cutover, Stop, func(r *Sides) { r.Logs[1].Copy.State = mirroring.Starting }, Waits, "first copy"},
-		{Cutover, Stop, func(r *Sides) { r.Logs[1].Copy = nil }, Waits, "first copy"},
-		{Cutover, Stop, func(r *Sides) { r.Logs[0].Copy.BehindMs = closeMs + 1 }, Waits, "9 records behind"},
-		{Cutover, Stop, func(r *Sides) { r.Logs[1].Copy.Link = mirroring.LinkSilent }, Waits, "silent"},
-		{Cutover, Stop, func(r *Sides) { r.Proof.Fault = "a record" }, Halt, "differ"},
-		{Cutover, Drain, func(r *Sides) { r.Logs[1].Copy.Hold = mirroring.Diverged }, Halt, "DIVERGED"},
-		{Cutover, Drain, func(r *Sides) { r.Logs[1].Copy.State = "" }, Halt, "somebody else"},
-		{Cutover, Drain, func(r *Sides) { r.Gaps = cover.Gaps{{What: "a group"}} }, Open, "a group"},
-		{Cutover, Drain, func(r *Sides) { r.StillMs = 1 }, Waits, "stand still"},
-		{Cutover, Drain, func(r *Sides) { r.Groups[0].Pending = true }, Waits, "open transaction"},
-		{Cutover, Drain, func(r *Sides) { r.Groups[0].TargetMembers = 1 }, Waits, "--moved"},
+		{Cutover, Stop, func(r *HandoverReading) { r.Logs[1].Copy.State = mirroring.Starting }, Waits, "first copy"},
+		{Cutover, Stop, func(r *HandoverReading) { r.Logs[1].Copy = nil }, Waits, "first copy"},
+		{Cutover, Stop, func(r *HandoverReading) { r.Logs[0].Copy.BehindMs = closeMs + 1 }, Waits, "9 records behind"},
+		{Cutover, Stop, func(r *HandoverReading) { r.Logs[1].Copy.Link = mirroring.LinkSilent }, Waits, "silent"},
+		{Cutover, Stop, func(r *HandoverReading) { r.Proof.Fault = "a record" }, Halt, "differ"},
+		{Cutover, Drain, func(r *HandoverReading) { r.Logs[1].Copy.Hold = mirroring.Diverged }, Halt, "DIVERGED"},
+		{Cutover, Drain, func(r *HandoverReading) { r.Logs[1].Copy.State = "" }, Halt, "somebody else"},
+		{Cutover, Drain, func(r *HandoverReading) { r.Gaps = cover.Gaps{{What: "a group"}} }, Open, "a group"},
+		{Cutover, Drain, func(r *HandoverReading) { r.StillMs = 1 }, Waits, "stand still"},
+		{Cutover, Drain, func(r *HandoverReading) { r.Groups[0].Pending = true }, Waits, "open transaction"},
+		{Cutover, Drain, func(r *HandoverReading) { r.Groups[0].TargetMembers = 1 }, Waits, "--moved"},
 		{Cutover, Drain, further, Waits, "are copied"},
-		{Cutover, Drain, func(r *Sides) { further(r); r.Groups[0].TargetUsed = true }, Waits, "read further"},
-		{Cutover, Switch, func(r *Sides) { further(r); r.Groups[0].TargetMembers = 1 }, Waits, "the copy is ended"},
-		{Cutover, Switch, func(r *Sides) { r.Groups[0].Commits[0].Has = boundary.At(4) }, Waits, "are copied"},
-		{Cutover, Drain, func(r *Sides) { r.Logs[1].Unreplicated = 2 }, Waits, "2 offsets in old that too few replicas"},
-		{Cutover, Switch, func(r *Sides) { r.Logs[1].Unreplicated = 2 }, Waits, "too few replicas"},
-		{Rollback, Switch, func(r *Sides) { r.Logs[1].Unreplicated = 2 }, Waits, "too few replicas"},
-		{Cutover, Drain, func(r *Sides) { r.Logs[0].Kept = 8 }, Halt, "EXPIRED 3: group billing"},
-		{Rollback, Drain, func(r *Sides) { r.Logs[0].Kept = 8 }, Halt, "EXPIRED 3: group billing"},
-		{Cutover, Drain, func(r *Sides) { r.Groups[0].Uncommitted = r.Logs[1:] }, Waits, "a commit in empty partitions"},
-		{Cutover, Switch, func(r *Sides) { r.Groups[0].Uncommitted = r.Logs[:1] }, Halt, "NO COMMIT: group billing"},
-		{Rollback, Stop, func(r *Sides) { r.Groups[0].Uncommitted = r.Logs[:1] }, Halt, "NO COMMIT: group billing"},
-		{Rollback, Stop, func(r *Sides) { r.Groups[0] = Group{Uncommitted: r.Logs[1:]} }, Halt, "NO COMMIT"},
-		{Rollback, Stop, func(r *Sides) { r.Groups[0] = Group{Members: 1, Uncommitted: r.Logs} }, Waits, "1 further partition yet"},
-		{Cutover, Reconcile, func(r *Sides) { r.Groups[0].Commits[0].Offset++ }, Halt, "LATE: group billing"},
-		{Rollback, Stop, func(r *Sides) { r.Logs[0].Back.Gone = 3 }, Halt, "GONE 3"},
+		{Cutover, Drain, func(r *HandoverReading) { further(r); r.Groups[0].TargetUsed = true }, Waits, "read further"},
+		{Cutover, Switch, func(r *HandoverReading) { further(r); r.Groups[0].TargetMembers = 1 }, Waits, "the copy is ended"},
+		{Cutover, Switch, func(r *HandoverReading) { r.Groups[0].Commits[0].Has = boundary.At(4) }, Waits, "are copied"},
+		{Cutover, Drain, func(r *HandoverReading) { r.Logs[1].Unreplicated = 2 }, Waits, "2 offsets in old that too few replicas"},
+		{Cutover, Switch, func(r *HandoverReading) { r.Logs[1].Unreplicated = 2 }, Waits, "too few replicas"},
+		{Rollback, Switch, func(r *HandoverReading) { r.Logs[1].Unreplicated = 2 }, Waits, "too few replicas"},
+		{Cutover, Drain, func(r *HandoverReading) { r.Logs[0].Kept = 8 }, Halt, "EXPIRED 3: group billing"},
+		{Rollback, Drain, func(r *HandoverReading) { r.Logs[0].Kept = 8 }, Halt, "EXPIRED 3: group billing"},
+		{Cutover, Drain, func(r *HandoverReading) { r.Groups[0].Uncommitted = r.Logs[1:] }, Waits, "a commit in empty partitions"},
+		{Cutover, Switch, func(r *HandoverReading) { r.Groups[0].Uncommitted = r.Logs[:1] }, Halt, "NO COMMIT: group billing"},
+		{Rollback, Stop, func(r *HandoverReading) { r.Groups[0].Uncommitted = r.Logs[:1] }, Halt, "NO COMMIT: group billing"},
+		{Rollback, Stop, func(r *HandoverReading) { r.Groups[0] = Group{Uncommitted: r.Logs[1:]} }, Halt, "NO COMMIT"},
+		{Rollback, Stop, func(r *HandoverReading) { r.Groups[0] = Group{Members: 1, Uncommitted: r.Logs} }, Waits, "1 further partition yet"},
+		{Cutover, Reconcile, func(r *HandoverReading) { r.Groups[0].Commits[0].Offset++ }, Halt, "LATE: group billing"},
+		{Rollback, Stop, func(r *HandoverReading) { r.Logs[0].Back.Gone = 3 }, Halt, "GONE 3"},
 		{Rollback, Stop, purgedBelow(5), Waits, "need not go back"},
 		{Rollback, Stop, purgedBelow(6), Halt, "GONE 6"},
-		{Rollback, Stop, func(r *Sides) { purgedBelow(5)(r); r.Groups = nil }, Halt, "GONE 5"},
-		{Rollback, Drain, func(r *Sides) { r.Late = 2 }, Halt, "LATE 2"},
-		{Rollback, Drain, func(r *Sides) { r.Logs[0].Open = true }, Waits, "transaction"},
-		{Rollback, Switch, func(r *Sides) { r.Logs[1].End++ }, Waits, "must go back"},
-		{Rollback, Reconcile, func(r *Sides) { r.Logs[1].End++ }, Halt, "LATE 1"},
+		{Rollback, Stop, func(r *HandoverReading) { purgedBelow(5)(r); r.Groups = nil }, Halt, "GONE 5"},
+		{Rollback, Drain, func(r *HandoverReading) { r.Late = 2 }, Halt, "LATE 2"},
+		{Rollback, Drain, func(r *HandoverReading) { r.Logs[0].Open = true }, Waits, "transaction"},
+		{Rollback, Switch, func(r *HandoverReading) { r.Logs[1].End++ }, Waits, "must go back"},
+		{Rollback, Reconcile, func(r *HandoverReading) { r.Logs[1].End++ }, Halt, "LATE 1"},
 	} {
 		w := atStep(c.kind, c.step)
 		r := w.read()
 		c.edit(r)
-		if o := Cross(&w.plan, &w.state, r); o.Word != c.word || !strings.Contains(o.Text, c.text) || o.Cleared() != nil {
+		if o := NextHandover(&w.plan, &w.state, r); o.Word != c.word || !strings.Contains(o.Text, c.text) || o.Cleared() != nil {
 			t.Errorf("%s, %s: %s %q, want %s %q", c.kind, c.step, o.Word, o.Text, c.word, c.text)
 		}
 	}
@@ -285,7 +285,7 @@ func TestOnlyRecordsThatAGroupCanStillReadCountAsLostAndShareTheLimit(t *testing
 		r.Logs[0].Start = c.start
 		r.Logs[0].Kept = c.kept
 		r.Groups = append(r.Groups, r.Groups[0])
-		o := Cross(&w.plan, &w.state, r)
+		o := NextHandover(&w.plan, &w.state, r)
 		if o.Word != Holds || o.Handed.Unread != c.want {
 			t.Fatalf("%+v: %s %q", c, o.Word, o.Text)
 		}

@@ -66,7 +66,7 @@ type Facts struct {
 	Throttles []Setting `json:"throttles_were,omitempty"`
 	Replaced  []Setting `json:"settings_were,omitempty"`
 
-	Handed *Handed `json:"handed,omitempty"`
+	Handed *HandoverState `json:"handed,omitempty"`
 }
 
 // State says where a change is. Only Replay changes it.
@@ -87,7 +87,7 @@ type State struct {
 	SwitchedAtMs int64
 	Generation   *Generation
 	NewTopicID   types.UUID
-	Handed       Handed
+	Handed       HandoverState
 	Moving
 }
 
@@ -103,6 +103,8 @@ type Moving struct {
 	Finished []balance.Move
 	// Did are the actions that the cluster has taken in the present step.
 	Did []Action
+	// LastAction is the action of the newest entry, or "".
+	LastAction Action
 
 	MovedPartitions int
 	MovedBytes      int64
@@ -113,6 +115,7 @@ func (m *Moving) replay(e Entry) {
 		m.Up = e.Up
 	}
 	m.Replaced = append(m.Replaced, e.Replaced...)
+	m.LastAction = e.Action
 	switch {
 	case e.Event == Resumed: // the operator has accepted the cluster as it is
 		m.Up, m.Finished, m.Submitted = nil, nil, false

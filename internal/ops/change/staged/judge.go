@@ -36,6 +36,9 @@ type Decision struct {
 	cleared cover.Whole[Facts]
 }
 
+// EndsStep reports whether the step is done or must stop.
+func (d Decision) EndsStep() bool { return d.cleared != nil || d.Word == Halt }
+
 func is(w Word, format string, args ...any) Decision {
 	return Decision{Word: w, Text: fmt.Sprintf(format, args...)}
 }

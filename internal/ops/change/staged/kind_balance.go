@@ -18,9 +18,9 @@ func balanceRules() Rules {
 		Flags:     moveFlags("sample"),
 		PlanNeeds: NeedRates,
 		steps: []step{
-			{name: Check, steer: (*Plan).toMove},
-			{name: Move, steer: afterMoves((*Plan).balanced)},
-			{name: Leaders, steer: (*Plan).preferred},
+			{name: Check, move: (*Plan).toMove},
+			{name: Move, move: afterMoves((*Plan).balanced)},
+			{name: Leaders, move: (*Plan).preferred},
 		},
 		undo: undoMoves,
 		moves: &moveRules{

@@ -23,10 +23,10 @@ func cutoverRules() Rules {
 		Flags:     []string{"mirror", "fence", "moved"},
 		Direction: FromSource,
 		steps: []step{
-			{name: Stop, cross: (*Plan).closeBehind},
-			{name: Drain, cross: (*Plan).sourceDrained, hint: "restart the producers against this cluster, and stop the consumers"},
-			{name: Switch, cross: (*Plan).promoted},
-			{name: Reconcile, cross: (*Plan).sourceSilent, hint: "start the consumers against this cluster"},
+			{name: Stop, handover: (*Plan).closeBehind},
+			{name: Drain, handover: (*Plan).sourceDrained, hint: "restart the producers against this cluster, and stop the consumers"},
+			{name: Switch, handover: (*Plan).promoted},
+			{name: Reconcile, handover: (*Plan).sourceSilent, hint: "start the consumers against this cluster"},
 		},
 		undo: says("everything until the topics are promoted. After that, \"tidemark mirror back\" and the change rollback " +
 			"return to the source"),
@@ -44,12 +44,12 @@ func (p *Plan) adviseWayBack(s *State, dir string, _ time.Time) Advice {
 func (p *Plan) inSource() string { return "in " + p.Handover.Mirror }
 
 // copies reports whether some leader obeys one of the states.
-func (r *Sides) copies(states ...mirroring.State) bool {
+func (r *HandoverReading) copies(states ...mirroring.State) bool {
 	return slices.ContainsFunc(r.Logs, func(l Log) bool { return l.Copy != nil && slices.Contains(states, l.Copy.State) })
 }
 
 // mirrored checks that every partition is still a mirror that is not held.
-func (p *Plan) mirrored(r *Sides) (Order, bool) {
+func (p *Plan) mirrored(r *HandoverReading) (Order, bool) {
 	for _, l := range r.Logs {
 		switch {
 		case l.Copy == nil:
@@ -68,7 +68,7 @@ func (p *Plan) mirrored(r *Sides) (Order, bool) {
 }
 
 // linked waits until every leader copies.
-func linked(r *Sides) (Order, bool) {
+func linked(r *HandoverReading) (Order, bool) {
 	for _, l := range r.Logs {
 		switch {
 		case l.Copy.Link != mirroring.LinkUp:
@@ -81,7 +81,7 @@ func linked(r *Sides) (Order, bool) {
 }
 
 // closeBehind lets producers wait here, once the copy is verified and nearly complete.
-func (p *Plan) closeBehind(s *State, r *Sides) Order {
+func (p *Plan) closeBehind(s *State, r *HandoverReading) Order {
 	if o, ok := p.mirrored(r); !ok {
 		return o
 	}
@@ -109,12 +109,12 @@ func (p *Plan) closeBehind(s *State, r *Sides) Order {
 }
 
 // sourceDrained waits until the source is silent, and this cluster has all its records and commits.
-func (p *Plan) sourceDrained(s *State, r *Sides) Order {
+func (p *Plan) sourceDrained(s *State, r *HandoverReading) Order {
 	if o, ok := p.mirrored(r); !ok {
 		return o
 	}
 	if len(r.Unfenced) > 0 {
-		return order(Waits, "%s denies Write to its producers", p.Handover.Mirror).by(Fence).noting(Handed{Denials: r.Unfenced})
+		return order(Waits, "%s denies Write to its producers", p.Handover.Mirror).by(Fence).noting(HandoverState{Denials: r.Unfenced})
 	}
 	// The copy is stopped here only if the source has grown at the last moment.
 	if r.copies(mirroring.Following, mirroring.Stopped) {
@@ -130,7 +130,7 @@ func (p *Plan) sourceDrained(s *State, r *Sides) Order {
 }
 
 // copied waits until this cluster has the records and the commits of a source that is silent.
-func (p *Plan) copied(s *State, r *Sides) Order {
+func (p *Plan) copied(s *State, r *HandoverReading) Order {
 	for _, l := range r.Logs {
 		if l.Copy.HighWatermark != l.End || l.Copy.End != l.End {
 			return order(Waits, "%v ends at %d here, and at %d %s", l.At, l.Copy.HighWatermark, l.End, p.inSource())
@@ -143,7 +143,7 @@ func (p *Plan) copied(s *State, r *Sides) Order {
 }
 
 // promoted ends the copy, looks at the source for the last time, and promotes the topics.
-func (p *Plan) promoted(s *State, r *Sides) Order {
+func (p *Plan) promoted(s *State, r *HandoverReading) Order {
 	if s.Handed.Final { // a kill may have left some promoted, so nothing may hold up the others
 		if r.copies(mirroring.States()...) {
 			return order(Waits, "the topics are promoted").by(Promote)
@@ -175,12 +175,12 @@ func (p *Plan) promoted(s *State, r *Sides) Order {
 }
 
 // sourceSilent verifies the tail of the copy, and watches the source for records that were not copied.
-func (p *Plan) sourceSilent(s *State, r *Sides) Order {
+func (p *Plan) sourceSilent(s *State, r *HandoverReading) Order {
 	if !p.tolerated(s, r.Late) {
 		at := r.FirstLate
 		return order(Halt, "LATE %d: %s has got records after the switch, which this cluster lacks, first in %v from offset %d on. "+
 			"Stop their producer, and send them again here", r.Late, p.Handover.Mirror, at, s.Handed.end(at)).
-			noting(Handed{Accepted: r.Late})
+			noting(HandoverState{Accepted: r.Late})
 	}
 	if r.Proof == nil {
 		return order(Waits, "the last records are compared with %s", p.Handover.Mirror).by(Compare)

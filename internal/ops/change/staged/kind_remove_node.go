@@ -26,12 +26,12 @@ func removeNodeRules() Rules {
 		Flags:     moveFlags("fewer-racks", "fewer-voters"),
 		PlanNeeds: NeedCordon,
 		steps: []step{
-			{name: Check, steer: (*Plan).recheck},
-			{name: Cordon, steer: (*Plan).cordoned},
-			{name: Move, steer: afterMoves((*Plan).emptied)},
-			{name: Vote, steer: retire},
-			{name: Shutdown, steer: retire, hint: "stop the node"},
-			{name: Unregister, steer: retire},
+			{name: Check, move: (*Plan).recheck},
+			{name: Cordon, move: (*Plan).cordoned},
+			{name: Move, move: afterMoves((*Plan).emptied)},
+			{name: Vote, move: retire},
+			{name: Shutdown, move: retire, hint: "stop the node"},
+			{name: Unregister, move: retire},
 		},
 		needs: NeedQuorum,
 		undo: says("the cordon, and the moves that are still under way; " +

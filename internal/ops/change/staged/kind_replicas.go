@@ -23,7 +23,7 @@ func replicasRules() Rules {
 		Switch:  Reassign,
 		steps: []step{
 			{name: Check, judge: (*Plan).movable, cures: true},
-			{name: Switch, judge: (*Plan).moved, steer: afterMoves(moved), cures: true},
+			{name: Switch, judge: (*Plan).moved, move: afterMoves(moved), cures: true},
 			{name: Reconcile, judge: (*Plan).reconciled, needs: NeedLedgers},
 		},
 		undo: undoMoves,

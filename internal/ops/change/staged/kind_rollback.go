@@ -20,10 +20,10 @@ func rollbackRules() Rules {
 		Flags:     []string{"cutover", "mirror", "moved"},
 		Direction: ToSource,
 		steps: []step{
-			{name: Stop, cross: (*Plan).closeAhead},
-			{name: Drain, cross: (*Plan).drainedBack, hint: "stop the producers and the consumers"},
-			{name: Switch, cross: (*Plan).returned},
-			{name: Reconcile, cross: (*Plan).silentHere, hint: "start producers and consumers against the old cluster"},
+			{name: Stop, handover: (*Plan).closeAhead},
+			{name: Drain, handover: (*Plan).drainedBack, hint: "stop the producers and the consumers"},
+			{name: Switch, handover: (*Plan).returned},
+			{name: Reconcile, handover: (*Plan).silentHere, hint: "start producers and consumers against the old cluster"},
 		},
 		undo: says("until the switch, producers and consumers can go on here. After it, they come back by a new mirror and " +
 			"a new cutover"),
@@ -40,7 +40,7 @@ func (p *Plan) adviseReturned(s *State, _ string, _ time.Time) Advice {
 
 // whole checks what groups would miss in the old cluster: records that retention has taken here, and those of other
 // producers there, which a translated commit passes.
-func (p *Plan) whole(s *State, r *Sides) (Order, bool) {
+func (p *Plan) whole(s *State, r *HandoverReading) (Order, bool) {
 	var gone, purged int64
 	for _, l := range r.Logs {
 		if l.Repartition && r.passedByAll(l) {
@@ -58,10 +58,10 @@ func (p *Plan) whole(s *State, r *Sides) (Order, bool) {
 			"which groups would pass unread", r.Late, p.Handover.Mirror, r.FirstLate))
 	}
 	if lost := s.Handed.Gone + gone + r.Late; !p.tolerated(s, lost) {
-		return order(Halt, "%s; %s", strings.Join(losses, "; "), p.Allowed()).noting(Handed{Accepted: lost}), false
+		return order(Halt, "%s; %s", strings.Join(losses, "; "), p.Allowed()).noting(HandoverState{Accepted: lost}), false
 	}
 	if gone > 0 {
-		return order(Waits, "GONE %d is passed", gone).by(PassGone).noting(Handed{Gone: gone}), false
+		return order(Waits, "GONE %d is passed", gone).by(PassGone).noting(HandoverState{Gone: gone}), false
 	}
 	if purged > 0 {
 		return order(Waits, "Kafka Streams has finished and deleted %s, which need not go back", words.Of(purged, "offset")).by(PassGone), false
@@ -70,7 +70,7 @@ func (p *Plan) whole(s *State, r *Sides) (Order, bool) {
 }
 
 // passedByAll reports whether some group reads a log, and none has a commit below its start.
-func (r *Sides) passedByAll(l Log) (passed bool) {
+func (r *HandoverReading) passedByAll(l Log) (passed bool) {
 	for _, g := range r.Groups {
 		for _, c := range g.Commits {
 			if c.At == l.At && c.Offset < l.Start {
@@ -83,7 +83,7 @@ func (r *Sides) passedByAll(l Log) (passed bool) {
 }
 
 // wentBack waits until at most some offsets of each log have not gone back.
-func wentBack(r *Sides, most int64) (Order, bool) {
+func wentBack(r *HandoverReading, most int64) (Order, bool) {
 	for _, l := range r.Logs {
 		if left := l.End - l.Back.Next; left > most {
 			return order(Waits, "%v has %s that must go back", l.At, words.Of(left, "offset")), false
@@ -96,7 +96,7 @@ func wentBack(r *Sides, most int64) (Order, bool) {
 const closeOffsets = 10_000
 
 // closeAhead waits until most records have gone back and are compared, so that producers stand still only briefly.
-func (p *Plan) closeAhead(s *State, r *Sides) Order {
+func (p *Plan) closeAhead(s *State, r *HandoverReading) Order {
 	if o, ok := p.whole(s, r); !ok {
 		return o
 	}
@@ -106,11 +106,11 @@ func (p *Plan) closeAhead(s *State, r *Sides) Order {
 	if o, ok := p.fitToStop(s, r); !ok {
 		return o
 	}
-	return order(Holds, "%s", r.Proof.Text).noting(Handed{Proofs: r.Proof.Back})
+	return order(Holds, "%s", r.Proof.Text).noting(HandoverState{Proofs: r.Proof.Back})
 }
 
 // drainedBack waits until this cluster is silent, and the old one has all its records and commits.
-func (p *Plan) drainedBack(s *State, r *Sides) Order {
+func (p *Plan) drainedBack(s *State, r *HandoverReading) Order {
 	if o, ok := p.whole(s, r); !ok {
 		return o
 	}
@@ -133,18 +133,18 @@ func (p *Plan) drainedBack(s *State, r *Sides) Order {
 
 // stateWiped stops once, when all instances of Kafka Streams have ended, if offsets have shifted. Each instance keeps
 // on its disk up to which offset it has applied a changelog, and would skip the records that now lie below that.
-func (p *Plan) stateWiped(s *State, r *Sides) (Order, bool) {
+func (p *Plan) stateWiped(s *State, r *HandoverReading) (Order, bool) {
 	shifted := slices.IndexFunc(r.Logs, func(l Log) bool { return l.Back.Drifted })
 	if !p.Handover.Streams || shifted < 0 || s.Handed.ToldToWipe {
 		return Order{}, true
 	}
 	return order(Halt, "STREAMS STATE: %v has other offsets %s, so the local state of Kafka Streams is wrong there. Delete "+
 		"the application's directory in the state.dir of every instance, also of those that do not run now, and then go on "+
-		"with --resume", r.Logs[shifted].At, p.inSource()).noting(Handed{ToldToWipe: true}), false
+		"with --resume", r.Logs[shifted].At, p.inSource()).noting(HandoverState{ToldToWipe: true}), false
 }
 
 // returned looks at both clusters for the last time, and lifts the fence.
-func (p *Plan) returned(s *State, r *Sides) Order {
+func (p *Plan) returned(s *State, r *HandoverReading) Order {
 	lift := order(Waits, "%s is opened to its producers", p.Handover.Mirror).by(LiftFence)
 	switch {
 	case s.Handed.Final && r.Fenced:
@@ -161,11 +161,11 @@ func (p *Plan) returned(s *State, r *Sides) Order {
 }
 
 // silentHere watches this cluster for records that have come too late. They go back too, but not in their order.
-func (p *Plan) silentHere(s *State, r *Sides) Order {
+func (p *Plan) silentHere(s *State, r *HandoverReading) Order {
 	late := r.Grown(&s.Handed)
 	if late > max(p.Loss, s.Handed.AcceptedHere) {
 		return order(Halt, "LATE %d: this cluster has got records after the switch. They may follow newer ones in %s. "+
-			"Stop their producer; --resume writes the rest back", late, p.Handover.Mirror).noting(Handed{AcceptedHere: late})
+			"Stop their producer; --resume writes the rest back", late, p.Handover.Mirror).noting(HandoverState{AcceptedHere: late})
 	}
 	if o, ok := wentBack(r, 0); !ok {
 		return o

@@ -98,17 +98,17 @@ const (
 // A judge decides about a step of the change of a topic.
 type judge func(*Plan, *State, *Reading) Decision
 
-// A steer decides about a step that moves replicas, and orders what is due.
-type steer func(*Plan, *State, *Survey) Order
+// A moveStep decides about a step that moves replicas, and orders what is due.
+type moveStep func(*Plan, *State, *Survey) Order
 
-// step is one step of a kind. The step of a topic has judge, that of a node or a cluster has steer. One that moves the
-// replicas of a topic has both. One that hands topics over has only cross.
+// step is one step of a kind. The step of a topic has judge, and the step of a node or a cluster has move. A step that
+// moves the replicas of a topic has both. A step that hands topics over has only handover.
 type step struct {
-	name  Name
-	judge judge
-	steer steer
-	cross crosser
-	needs Needs
+	name     Name
+	judge    judge
+	move     moveStep
+	handover handoverStep
+	needs    Needs
 	// hint says what people have to do for it.
 	hint string
 	// cures is true if partitions that cannot take writes may be the reason for it, and so must not hold it up.
@@ -177,6 +177,27 @@ func Steps(k Kind) []Name {
 		names = append(names, s.name)
 	}
 	return names
+}
+
+// Engine names the code that reads and acts for a kind of change.
+type Engine int
+
+// The engines.
+const (
+	TopicEngine Engine = iota
+	MovesEngine
+	HandoverEngine
+)
+
+// Engine returns the engine of a kind.
+func (r *Rules) Engine() Engine {
+	switch {
+	case r.Subject != OfTopic:
+		return MovesEngine
+	case r.Direction != 0:
+		return HandoverEngine
+	}
+	return TopicEngine
 }
 
 // Moves reports whether the plans of a kind have a Placement.

@@ -36,8 +36,8 @@ func lacking(r Rules) (missing []string) {
 	for _, s := range r.steps {
 		need(s.name != "" && !names[s.name], "a name of its own for each step")
 		need((ofTopic && !crosses) == (s.judge != nil), "a judge for "+string(s.name)+", just if it is of a topic")
-		need(crosses == (s.cross != nil), "a crosser for "+string(s.name)+", just if it hands topics over")
-		need((!ofTopic || r.Moves() && s.name == Switch) == (s.steer != nil), "steering for "+string(s.name)+", just if it moves")
+		need(crosses == (s.handover != nil), "a handoverStep for "+string(s.name)+", just if it hands topics over")
+		need((!ofTopic || r.Moves() && s.name == Switch) == (s.move != nil), "steering for "+string(s.name)+", just if it moves")
 		names[s.name] = true
 	}
 	return missing

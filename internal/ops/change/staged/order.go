@@ -90,7 +90,7 @@ func (p *Plan) next(s *State, r *Survey) Order {
 	if len(s.Wave) > 0 {
 		return p.underWay(s, r)
 	}
-	return p.Kind.Rules().step(s.Step).steer(p, s, r)
+	return p.Kind.Rules().step(s.Step).move(p, s, r)
 }
 
 // recheck plans again, because the plan may be days old.

@@ -162,7 +162,7 @@ func (p *Plan) copying(r *Survey, running []cluster.Move) Order {
 
 // afterMoves returns a step that makes the moves which are due, and then goes on with then. The steps behind the step
 // Move do that too, because topics are created meanwhile.
-func afterMoves(then steer) steer {
+func afterMoves(then moveStep) moveStep {
 	return func(p *Plan, s *State, r *Survey) Order {
 		if o, due := p.nextWave(s, r); due {
 			return o

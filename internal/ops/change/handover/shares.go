@@ -1,4 +1,4 @@
-package change
+package handover
 
 import (
 	"context"
@@ -18,7 +18,7 @@ import (
 var shareSettings = []string{"errors.deadletterqueue.topic.name", "share.auto.offset.reset", "share.isolation.level"}
 
 // readShareSettings compares the settings of the share groups of a reading in both clusters.
-func (h *handover) readShareSettings(ctx context.Context, r *staged.Sides) {
+func (h *Engine) readShareSettings(ctx context.Context, r *staged.HandoverReading) {
 	for _, g := range r.Groups {
 		if !g.Share {
 			continue
@@ -34,7 +34,7 @@ func (h *handover) readShareSettings(ctx context.Context, r *staged.Sides) {
 	}
 }
 
-func (h *handover) shareDifferences(ctx context.Context, group string) (sentences []string, err error) {
+func (h *Engine) shareDifferences(ctx context.Context, group string) (sentences []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*h.t.Timeout)
 	defer cancel()
 	of := cluster.Resource{Type: kmsg.ConfigResourceTypeGroupConfig, Name: group}

@@ -1,4 +1,4 @@
-package change
+package handover
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/ops/access"
+	"github.com/tidemark-io/tidemark/internal/ops/change/loop"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
@@ -20,29 +21,10 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/mirror/back"
 )
 
-// WayBack returns the handover that leads back from the finished switch of the change in a directory.
-func WayBack(dir string) (*staged.Handover, error) {
-	c, err := Open(dir, false)
-	if err != nil {
-		return nil, err
-	}
-	defer c.Close()
-	switch {
-	case c.Plan.Kind.Rules().Direction != staged.FromSource:
-		return nil, fmt.Errorf("%s has a change of the kind %s, and no cutover", dir, c.Plan.Kind)
-	case c.State.SwitchedAtMs == 0:
-		return nil, fmt.Errorf("the cutover in %s has not done its switch", dir)
-	}
-	was := c.Plan.Handover
-	return &staged.Handover{
-		Mirror: was.Mirror, SourceCluster: was.SourceCluster, Topics: promoted(&c.Plan, &c.State), Denials: c.State.Handed.Denials,
-	}, nil
-}
-
-// PlanHandover completes a new plan that hands topics over, and finds out whether it can be made. The error tells why
+// Plan completes a new plan that hands topics over, and finds out whether it can be made. The error tells why
 // not, and the gaps what would have to be seen to be sure. The notes are about what does not stand in the way.
-func PlanHandover(ctx context.Context, p *staged.Plan, t Tools) (notes []string, gaps cover.Gaps, err error) {
-	h := newHandover(p, &staged.State{Step: staged.Drain}, t)
+func Plan(ctx context.Context, p *staged.Plan, t loop.Tools) (notes []string, gaps cover.Gaps, err error) {
+	h := New(p, &staged.State{Step: staged.Drain}, t, nil)
 	limited, cancel := context.WithTimeout(ctx, 10*t.Timeout)
 	defer cancel()
 	nodes, err := t.Cluster.Nodes(limited)
@@ -50,7 +32,7 @@ func PlanHandover(ctx context.Context, p *staged.Plan, t Tools) (notes []string,
 		return nil, nil, err
 	}
 	p.Cluster = nodes.ID
-	r := &staged.Sides{}
+	r := &staged.HandoverReading{}
 	if h.toSource() {
 		for _, progress := range h.round(ctx, r, p.Handover.Topics, back.Look) {
 			r.Logs = append(r.Logs, staged.Log{At: progress.Place(), End: progress.End})
@@ -92,12 +74,12 @@ func PlanHandover(ctx context.Context, p *staged.Plan, t Tools) (notes []string,
 }
 
 // usesStreams reports whether a group or the name of a topic shows a Kafka Streams application.
-func usesStreams(h *staged.Handover, r *staged.Sides) bool {
+func usesStreams(h *staged.Handover, r *staged.HandoverReading) bool {
 	return slices.ContainsFunc(h.Names(), dependents.IsChangelogTopic) ||
 		slices.ContainsFunc(r.Groups, func(g staged.Group) bool { return g.Streams })
 }
 
-func (h *handover) mayWrite(ctx context.Context) (cover.Gaps, error) {
+func (h *Engine) mayWrite(ctx context.Context) (cover.Gaps, error) {
 	rights, err := h.t.Source.RightsOn(ctx, h.plan.Handover.Names()...)
 	for _, r := range rights {
 		if r.Lacks(kmsg.ACLOperationWrite) {
@@ -109,7 +91,7 @@ func (h *handover) mayWrite(ctx context.Context) (cover.Gaps, error) {
 
 // mayCommit finds out whether the drain may write the commits of the groups. It commits in a partition that does not
 // exist, which changes nothing, and a broker checks the right on the group first. Other errors tell nothing of that.
-func (h *handover) mayCommit(ctx context.Context, r *staged.Sides) error {
+func (h *Engine) mayCommit(ctx context.Context, r *staged.HandoverReading) error {
 	for _, g := range r.Groups {
 		nowhere := cluster.TopicPartition{Topic: h.plan.Handover.Topics[0].Name, Partition: math.MaxInt32}
 		err := mirror.WriteCommits(ctx, h.sides().Here, g.Name, cluster.Classic, []cluster.Commit{{TopicPartition: nowhere}})
@@ -122,7 +104,7 @@ func (h *handover) mayCommit(ctx context.Context, r *staged.Sides) error {
 }
 
 // findUnit puts the topics that the plan names into it, with the mirrors that must move together with them.
-func (h *handover) findUnit(ctx context.Context) (notes []string, gaps cover.Gaps, err error) {
+func (h *Engine) findUnit(ctx context.Context) (notes []string, gaps cover.Gaps, err error) {
 	plan := h.plan.Handover
 	named := strings.Split(h.plan.Topic, ",")
 	reading, err := mirror.Read(ctx, h.t.Cluster, plan.Mirror)
@@ -172,7 +154,7 @@ func (h *handover) findUnit(ctx context.Context) (notes []string, gaps cover.Gap
 }
 
 // tryFence finds out whether the source can be fenced, and whom that would stop.
-func (h *handover) tryFence(ctx context.Context) (notes []string, err error) {
+func (h *Engine) tryFence(ctx context.Context) (notes []string, err error) {
 	rules, err := access.ReadRules(ctx, h.t.Source)
 	if err != nil {
 		return nil, fmt.Errorf("--fence needs the ACLs of %s: %w", h.pair.Name, err)

@@ -1,4 +1,4 @@
-package change
+package moves
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/ops/balance"
+	"github.com/tidemark-io/tidemark/internal/ops/change/loop"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 )
@@ -78,7 +79,7 @@ func byResource(settings []staged.Setting) (groups [][]staged.Setting) {
 
 // present reads the values that settings are about to replace. It leaves out those that are saved
 // already: they may have the tool's own values by now.
-func present(ctx context.Context, t Tools, settings, saved []staged.Setting) (old []staged.Setting, err error) {
+func present(ctx context.Context, t loop.Tools, settings, saved []staged.Setting) (old []staged.Setting, err error) {
 	settings = slices.DeleteFunc(slices.Clone(settings), func(s staged.Setting) bool {
 		return slices.ContainsFunc(saved, func(was staged.Setting) bool { return was.Of == s.Of && was.Key == s.Key })
 	})
@@ -99,9 +100,9 @@ func present(ctx context.Context, t Tools, settings, saved []staged.Setting) (ol
 	return old, nil
 }
 
-// configure makes settings. Only a broker itself takes its own, so those of brokers that are down
+// Configure makes settings. Only a broker itself takes its own, so those of brokers that are down
 // are returned. A topic that has been deleted needs none.
-func configure(ctx context.Context, t Tools, settings []staged.Setting, up []int32) (left []staged.Setting, err error) {
+func Configure(ctx context.Context, t loop.Tools, settings []staged.Setting, up []int32) (left []staged.Setting, err error) {
 	for _, group := range byResource(settings) {
 		of := group[0].Of
 		if of.Type == kmsg.ConfigResourceTypeBroker && of.Name != "" && !slices.ContainsFunc(up, func(id int32) bool { return staged.OfBroker(id) == of }) {

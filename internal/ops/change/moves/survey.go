@@ -1,4 +1,4 @@
-package change
+package moves
 
 import (
 	"context"
@@ -11,10 +11,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/tidemark-io/tidemark/internal/ops/change/loop"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // Settings that a plan looks at.
@@ -28,9 +30,9 @@ const (
 // DefaultBytesPerSecond is how fast a broker copies in a cluster that has no rate of its own.
 const DefaultBytesPerSecond = 64 << 20
 
-// look reads what the present step of a change needs to move replicas. The only error is
-// ErrOtherCluster: a change of hours must outlast a moment in which no broker answers.
-func look(ctx context.Context, p *staged.Plan, step staged.Name, t Tools) (*staged.Survey, error) {
+// readCluster reads what the present step of a change needs to move replicas. The only error is
+// loop.ErrOtherCluster: a change of hours must outlast a moment in which no broker answers.
+func readCluster(ctx context.Context, p *staged.Plan, step staged.Name, t loop.Tools) (*staged.Survey, error) {
 	ctx, cancel := context.WithTimeout(ctx, 3*t.Timeout)
 	defer cancel()
 	r := &staged.Survey{}
@@ -48,7 +50,7 @@ func look(ctx context.Context, p *staged.Plan, step staged.Name, t Tools) (*stag
 	}
 	layout, hidden := reading.Seen()
 	if r.Layout = layout; p.Cluster != "" && layout.ID != p.Cluster {
-		return nil, ErrOtherCluster
+		return nil, loop.ErrOtherCluster
 	}
 	if p.Kind.OfCluster() { // the others go by the sizes of the logs that they can see
 		r.Gaps = append(r.Gaps, hidden...)
@@ -80,7 +82,7 @@ func unexplained(dirs []cluster.Dir) (gaps cover.Gaps) {
 	return gaps
 }
 
-func readMinISR(ctx context.Context, t Tools, r *staged.Survey) cover.Gaps {
+func readMinISR(ctx context.Context, t loop.Tools, r *staged.Survey) cover.Gaps {
 	var names []string
 	for _, topic := range r.Layout.Topics {
 		names = append(names, topic.Name)
@@ -104,7 +106,7 @@ func readMinISR(ctx context.Context, t Tools, r *staged.Survey) cover.Gaps {
 
 // lowestOf returns the lowest value above 0 that brokers have for a setting, or else 0. found is
 // false if one does not know the setting.
-func lowestOf(ctx context.Context, t Tools, brokers []int32, key string) (lowest int64, found bool, err error) {
+func lowestOf(ctx context.Context, t loop.Tools, brokers []int32, key string) (lowest int64, found bool, err error) {
 	type answer struct {
 		all []cluster.Setting
 		err error
@@ -131,17 +133,17 @@ func lowestOf(ctx context.Context, t Tools, brokers []int32, key string) (lowest
 
 // Survey reads the cluster for a plan that moves replicas, and notes in the plan what the cluster
 // can do. If the kind needs that, it measures for the time sample how fast the partitions grow.
-func Survey(ctx context.Context, p *staged.Plan, t Tools, sample time.Duration) (*staged.Survey, error) {
-	r, err := look(ctx, p, staged.Check, t)
+func Survey(ctx context.Context, p *staged.Plan, t loop.Tools, sample time.Duration) (*staged.Survey, error) {
+	r, err := readCluster(ctx, p, staged.Check, t)
 	if err != nil || len(r.Gaps) > 0 {
 		return r, err
 	}
 	if sample > 0 && p.Kind.Rules().PlanNeeds.Has(staged.NeedRates) {
 		earlier := r
-		if !(Tools{Every: sample}).pause(ctx) {
-			return nil, ctx.Err()
+		if err := wait.Sleep(ctx, sample); err != nil {
+			return nil, err
 		}
-		if r, err = look(ctx, p, staged.Check, t); err != nil || len(r.Gaps) > 0 {
+		if r, err = readCluster(ctx, p, staged.Check, t); err != nil || len(r.Gaps) > 0 {
 			return r, err
 		}
 		r.Rates = growth(earlier, r)
@@ -164,7 +166,7 @@ func growth(earlier, now *staged.Survey) map[cluster.TopicPartition]int64 {
 }
 
 // inquire finds out how moves are slowed down, and what else a plan depends on.
-func inquire(ctx context.Context, p *staged.Plan, t Tools, layout *cluster.Layout) (err error) {
+func inquire(ctx context.Context, p *staged.Plan, t loop.Tools, layout *cluster.Layout) (err error) {
 	pl, brokers := p.Placement, layout.IDs()
 	if pl.Throttle = pl.BytesPerSecond > 0; !pl.Throttle {
 		rate, found, err := lowestOf(ctx, t, brokers, moveRateKey)
@@ -194,7 +196,7 @@ func inquire(ctx context.Context, p *staged.Plan, t Tools, layout *cluster.Layou
 }
 
 // noteFewer notes a setting by which topics that are created later get too few replicas.
-func noteFewer(ctx context.Context, pl *staged.Placement, t Tools, brokers []int32, key, topics string) error {
+func noteFewer(ctx context.Context, pl *staged.Placement, t loop.Tools, brokers []int32, key, topics string) error {
 	replicas, _, err := lowestOf(ctx, t, brokers, key)
 	if replicas > 0 && replicas < int64(pl.Replicas) {
 		pl.Notes = append(pl.Notes, fmt.Sprintf("a node has %s=%d, so %s may get fewer than %d replicas: raise it in the files of all nodes", key, replicas, topics, pl.Replicas))
@@ -203,7 +205,7 @@ func noteFewer(ctx context.Context, pl *staged.Placement, t Tools, brokers []int
 }
 
 // canCordon is false before Kafka 4.3, which would store the setting and ignore it.
-func canCordon(ctx context.Context, t Tools, node int32) (bool, error) {
+func canCordon(ctx context.Context, t loop.Tools, node int32) (bool, error) {
 	cordon := staged.CordonOf(node)
 	all, err := t.Cluster.Settings(ctx, cordon.Of, cordon.Key)
 	if err != nil || !slices.ContainsFunc(all, func(s cluster.Setting) bool { return s.Name == cordon.Key && !s.Sensitive }) {

@@ -1,4 +1,4 @@
-package change
+package handover
 
 import (
 	"cmp"
@@ -24,10 +24,10 @@ import (
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
-// read takes one reading of both clusters. On the way back it also writes the records back that it finds.
-func (h *handover) read(ctx context.Context) (*staged.Sides, error) {
+// readClusters takes one reading of both clusters. On the way back it also writes the records back that it finds.
+func (h *Engine) readClusters(ctx context.Context) (*staged.HandoverReading, error) {
 	began := time.Now()
-	r := &staged.Sides{}
+	r := &staged.HandoverReading{}
 	step := h.state.Step
 	// From its last action on, a switch must end even if the cluster that is left is gone.
 	ending := step == staged.Switch && h.state.Handed.Final
@@ -63,7 +63,7 @@ func (h *handover) read(ctx context.Context) (*staged.Sides, error) {
 }
 
 // markStuck marks the logs whose last stable offset has not moved since they were first read with an open transaction.
-func (h *handover) markStuck(r *staged.Sides) {
+func (h *Engine) markStuck(r *staged.HandoverReading) {
 	for i, l := range r.Logs {
 		if _, seen := h.firstRead[l.At]; !seen {
 			h.firstRead[l.At] = l
@@ -74,7 +74,7 @@ func (h *handover) markStuck(r *staged.Sides) {
 }
 
 // readUnreplicated asks the leaders of the cluster that is left what they have beyond their high watermarks.
-func (h *handover) readUnreplicated(ctx context.Context, r *staged.Sides) {
+func (h *Engine) readUnreplicated(ctx context.Context, r *staged.HandoverReading) {
 	ctx, cancel := context.WithTimeout(ctx, 2*h.t.Timeout)
 	defer cancel()
 	ends, gaps := leaderEnds(ctx, h.sides().Source, h.plan.Handover.Names(), r.Logs)
@@ -115,7 +115,7 @@ func leaderEnds(
 
 // readCopy reads the mirrors, and then the source. So a copy that is reported as stopped has ended before the source
 // showed its ends.
-func (h *handover) readCopy(ctx context.Context, r *staged.Sides, onlyHere bool) {
+func (h *Engine) readCopy(ctx context.Context, r *staged.HandoverReading, onlyHere bool) {
 	limited, cancel := context.WithTimeout(ctx, 4*h.t.Timeout)
 	defer cancel()
 	reading, err := mirror.ReadTopics(limited, h.t.Cluster, h.plan.Handover.Names())
@@ -184,7 +184,7 @@ func logsOf(m mirror.Topic, source *logbounds.Bounds) (logs []staged.Log) {
 }
 
 // round lets the way back have a round. It counts the records of other producers in the old cluster.
-func (h *handover) round(ctx context.Context, r *staged.Sides, topics []back.Topic, mode back.Mode) []back.Progress {
+func (h *Engine) round(ctx context.Context, r *staged.HandoverReading, topics []back.Topic, mode back.Mode) []back.Progress {
 	if h.way == nil {
 		h.way = back.New(h.t.Cluster, h.t.Source, h.pair.Name, topics, h.t.Timeout)
 	}
@@ -202,11 +202,11 @@ func (h *handover) round(ctx context.Context, r *staged.Sides, topics []back.Top
 }
 
 // readLate counts what the source has got since the promotion, apart from markers and from what has gone back.
-func (h *handover) readLate(ctx context.Context, r *staged.Sides) {
+func (h *Engine) readLate(ctx context.Context, r *staged.HandoverReading) {
 	if r.Grown(&h.state.Handed) == 0 {
 		return
 	}
-	h.round(ctx, r, promoted(h.plan, h.state), back.Look)
+	h.round(ctx, r, Promoted(h.plan, h.state), back.Look)
 	for _, l := range r.Logs {
 		if l.Copy == nil { // it was added there
 			r.AddLate(l.At, l.End)
@@ -214,8 +214,8 @@ func (h *handover) readLate(ctx context.Context, r *staged.Sides) {
 	}
 }
 
-// promoted returns the topics of a change with their ends at the switch.
-func promoted(p *staged.Plan, s *staged.State) []back.Topic {
+// Promoted returns the topics of a change with their ends at the switch.
+func Promoted(p *staged.Plan, s *staged.State) []back.Topic {
 	topics := slices.Clone(p.Handover.Topics)
 	for i := range topics {
 		topics[i].Ends = s.Handed.Ends[topics[i].Name]
@@ -224,7 +224,7 @@ func promoted(p *staged.Plan, s *staged.State) []back.Topic {
 }
 
 // readWayBack writes back what is new, and compares it with what the old cluster has got.
-func (h *handover) readWayBack(ctx context.Context, r *staged.Sides) {
+func (h *Engine) readWayBack(ctx context.Context, r *staged.HandoverReading) {
 	mode := back.Write
 	if h.passGone {
 		mode = back.PastGone
@@ -274,7 +274,7 @@ func deletesMissing(at cluster.TopicPartition, keys *back.Keys, old string) stri
 }
 
 // readFence reads the ACLs of the source, if the change has to add or remove some.
-func (h *handover) readFence(ctx context.Context, r *staged.Sides) {
+func (h *Engine) readFence(ctx context.Context, r *staged.HandoverReading) {
 	plan := h.plan.Handover
 	if !(plan.Fence && !h.state.Handed.Final) && len(plan.Denials) == 0 {
 		return

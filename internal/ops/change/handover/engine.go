@@ -1,4 +1,4 @@
-package change
+package handover
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/ops/access"
+	"github.com/tidemark-io/tidemark/internal/ops/change/loop"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
@@ -18,12 +19,17 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/mirror/back"
 )
 
-// handover does what staged.Cross orders, for one step.
-type handover struct {
-	plan  *staged.Plan
-	state *staged.State
-	t     Tools
-	pair  *mirror.Pair
+// Engine works on one step of a change between two clusters.
+type Engine struct {
+	plan    *staged.Plan
+	state   *staged.State
+	t       loop.Tools
+	write   func(staged.Entry) error
+	reading *staged.HandoverReading
+	// lastAction is the last action that was tried, and actedAt is when it was first tried.
+	lastAction staged.Action
+	actedAt    time.Time
+	pair       *mirror.Pair
 	// way is nil until the ends of the switch are known.
 	way      *back.Way
 	passGone bool
@@ -41,61 +47,51 @@ type handover struct {
 	stillSince time.Time
 }
 
-func newHandover(p *staged.Plan, s *staged.State, t Tools) *handover {
-	return &handover{
-		plan: p, state: s, t: t, proofs: s.Handed.Proofs, translated: map[commitAt]int64{},
+// New returns the engine for the present step. write adds an entry to the journal, and replays it into s.
+func New(p *staged.Plan, s *staged.State, t loop.Tools, write func(staged.Entry) error) *Engine {
+	return &Engine{
+		plan: p, state: s, t: t, write: write, proofs: s.Handed.Proofs, translated: map[commitAt]int64{},
 		firstRead: map[cluster.TopicPartition]staged.Log{},
 		pair:      &mirror.Pair{Name: p.Handover.Mirror, Source: t.Source, Here: t.Cluster, Timeout: t.Timeout},
 	}
 }
 
-// afterAction is the first pause after an action. Producers may be waiting.
-const afterAction = 50 * time.Millisecond
-
-// handOver works on a step of a change between two clusters, until it is done, must stop, or has waited too long.
-func (c *Change) handOver(ctx context.Context, t Tools, step staged.Name) (staged.Decision, error) {
-	named := staged.Handed{Moved: unnoted(t.Moved, c.State.Handed.Moved), FromStart: unnoted(t.FromStart, c.State.Handed.FromStart)}
+// Read reads both clusters. First it notes the groups that this run names with --moved or --from-start.
+func (h *Engine) Read(ctx context.Context) (err error) {
+	named := staged.HandoverState{
+		Moved:     unnoted(h.t.Moved, h.state.Handed.Moved),
+		FromStart: unnoted(h.t.FromStart, h.state.Handed.FromStart),
+	}
 	if len(named.Moved)+len(named.FromStart) > 0 {
-		if err := c.write(staged.Entry{Step: step, Event: staged.Begun, Facts: staged.Facts{Handed: &named}}); err != nil {
-			return staged.Decision{}, err
+		if err := h.write(staged.Entry{Step: h.state.Step, Event: staged.Begun, Facts: staged.Facts{Handed: &named}}); err != nil {
+			return err
 		}
 	}
-	h := newHandover(&c.Plan, &c.State, t)
-	w := newWait(t, step)
-	pace := &mover{t: t}
-	var last staged.Action
-	for {
-		r, err := h.read(ctx)
-		if ctx.Err() != nil && w.last.Word != "" {
-			return w.last, nil
-		}
-		if err != nil {
-			return w.last, err
-		}
-		o := staged.Cross(&c.Plan, &c.State, r)
-		w.tell(o.Decision)
-		if o.Cleared() != nil || o.Word == staged.Halt {
-			return o.Decision, c.endHandover(ctx, t, step, o.Decision)
-		}
-		fresh := o.Action != "" && o.Action != last
-		if o.Action != "" {
-			if err := c.carryOut(ctx, h, o, fresh); err != nil && !passes(err) {
-				return o.Decision, err
-			} else if err != nil {
-				w.tell(staged.Decision{Word: staged.Waits, Text: err.Error() + "; it is tried again"})
+	h.reading, err = h.readClusters(ctx)
+	return err
+}
+
+// Decide returns what the last reading calls for.
+func (h *Engine) Decide() staged.Order { return staged.NextHandover(h.plan, h.state, h.reading) }
+
+// Do carries out an order. A reading follows each new action, so --wait never cuts short what has just begun.
+func (h *Engine) Do(ctx context.Context, o staged.Order) (loop.Outcome, error) {
+	out := loop.Outcome{Decision: o.Decision}
+	if o.Action != "" && !o.EndsStep() {
+		out.ReadAgain = o.Action != h.lastAction
+		if err := h.carryOut(ctx, o, out.ReadAgain); err != nil {
+			if !isRetriable(err) {
+				return out, err
 			}
-			last = o.Action
-		}
-		if fresh { // --wait never cuts short what the tool has just begun
-			pace.actedAt = time.Now()
-			if (Tools{Every: afterAction}).pause(ctx) {
-				continue
-			}
-		}
-		if !w.goesOn(ctx, pace) {
-			return w.last, nil
+			out.Decision = loop.Retry(err)
 		}
 	}
+	if out.ReadAgain {
+		h.lastAction = o.Action
+		h.actedAt = time.Now()
+	}
+	out.ActedAt = h.actedAt
+	return out, nil
 }
 
 // unnoted returns those of some groups that the journal does not have yet.
@@ -103,36 +99,21 @@ func unnoted(groups, noted []string) []string {
 	return slices.DeleteFunc(slices.Clone(groups), func(g string) bool { return slices.Contains(noted, g) })
 }
 
-// passes reports whether an action may succeed later. The next reading also shows a member that has just joined, or
-// a topic that somebody else has promoted.
-func passes(err error) bool {
+// isRetriable reports whether an action may succeed later. The next reading also shows a member that has just joined,
+// or a topic that somebody else has promoted.
+func isRetriable(err error) bool {
 	return kerr.IsRetriable(err) || cluster.GapOf("", err).Cause == cover.Silent || errors.Is(err, kerr.UnknownMemberID) ||
 		errors.Is(err, kerr.NonEmptyGroup) || errors.Is(err, kerr.InvalidConfig)
 }
 
-// endHandover is Change.end for a step whose readings are no evidences.
-func (c *Change) endHandover(ctx context.Context, t Tools, step staged.Name, d staged.Decision) error {
-	now, err := Take(ctx, &c.Plan, t)
-	if err != nil {
-		return err
-	}
-	if err := save(ctx, c.evidenceDir(step), now); err != nil {
-		return err
-	}
-	if d.Word == staged.Halt { // its facts are what --resume accepts
-		return c.write(staged.Entry{Step: step, Event: staged.Stopped, Note: d.Text, Facts: d.Facts})
-	}
-	return c.conclude(step, d)
-}
-
 // carryOut does an action. The journal has it before a cluster does, unless it only repeats the last one.
-func (c *Change) carryOut(ctx context.Context, h *handover, o staged.Order, fresh bool) error {
+func (h *Engine) carryOut(ctx context.Context, o staged.Order, fresh bool) error {
 	if o.Action == staged.Compare {
 		return h.compare(ctx)
 	}
 	if fresh || o.Handed != nil {
-		entry := staged.Entry{Step: c.State.Step, Event: staged.Acting, Action: o.Action, Note: o.Text, Facts: o.Facts}
-		if err := c.write(entry); err != nil {
+		entry := staged.Entry{Step: h.state.Step, Event: staged.Acting, Action: o.Action, Note: o.Text, Facts: o.Facts}
+		if err := h.write(entry); err != nil {
 			return err
 		}
 	}
@@ -146,7 +127,7 @@ func (c *Change) carryOut(ctx context.Context, h *handover, o staged.Order, fres
 	case staged.Fence:
 		return h.changeACLs(ctx, access.Change{Add: o.Handed.Denials})
 	case staged.LiftFence:
-		return h.changeACLs(ctx, access.Change{Remove: c.Plan.Handover.Denials})
+		return h.changeACLs(ctx, access.Change{Remove: h.plan.Handover.Denials})
 	case staged.CopyCommits:
 		return h.copyCommits(ctx, o.Groups)
 	case staged.NoteBegins:
@@ -159,7 +140,7 @@ func (c *Change) carryOut(ctx context.Context, h *handover, o staged.Order, fres
 }
 
 // eachMirror calls do for those topics of the plan that are still its mirrors.
-func (h *handover) eachMirror(ctx context.Context, do func(context.Context, string) error) error {
+func (h *Engine) eachMirror(ctx context.Context, do func(context.Context, string) error) error {
 	for _, topic := range h.plan.Handover.Topics {
 		limited, cancel := context.WithTimeout(ctx, 2*h.t.Timeout)
 		found, err := h.t.Cluster.Settings(limited, cluster.OfTopic(topic.Name), mirroring.SourceIDSetting)
@@ -175,17 +156,17 @@ func (h *handover) eachMirror(ctx context.Context, do func(context.Context, stri
 	return nil
 }
 
-func (h *handover) sourceID(t back.Topic) mirroring.SourceID {
+func (h *Engine) sourceID(t back.Topic) mirroring.SourceID {
 	return mirroring.SourceID{ClusterID: h.plan.Handover.SourceCluster, TopicID: t.OldID}
 }
 
-func (h *handover) setState(ctx context.Context, state mirroring.State) error {
+func (h *Engine) setState(ctx context.Context, state mirroring.State) error {
 	return h.eachMirror(ctx, func(ctx context.Context, topic string) error {
 		return mirror.SetState(ctx, h.t.Cluster, topic, state)
 	})
 }
 
-func (h *handover) promote(ctx context.Context) error {
+func (h *Engine) promote(ctx context.Context) error {
 	ends := mirror.Positions{}
 	for _, t := range h.plan.Handover.Topics {
 		for number, end := range h.state.Handed.Ends[t.Name] {
@@ -200,7 +181,7 @@ func (h *handover) promote(ctx context.Context) error {
 	return h.eachMirror(ctx, func(ctx context.Context, topic string) error { return mirror.Promote(ctx, h.t.Cluster, topic) })
 }
 
-func (h *handover) changeACLs(ctx context.Context, change access.Change) error {
+func (h *Engine) changeACLs(ctx context.Context, change access.Change) error {
 	if len(change.Add)+len(change.Remove) == 0 {
 		return nil
 	}
@@ -211,7 +192,7 @@ func (h *handover) changeACLs(ctx context.Context, change access.Change) error {
 }
 
 // compare verifies the copy: all of it that no earlier run has verified.
-func (h *handover) compare(ctx context.Context) error {
+func (h *Engine) compare(ctx context.Context) error {
 	reading, err := h.pair.Verify(ctx, mirror.VerifyOptions{
 		Topics: h.plan.Handover.Names(), WithoutCommits: true, UpToPromotion: true, Wait: h.t.Timeout,
 	})
@@ -236,20 +217,19 @@ func (h *handover) compare(ctx context.Context) error {
 // ErrHalfSwitched means that a change cannot be aborted, because some topics may take writes already.
 var ErrHalfSwitched = errors.New("its switch has begun, and cannot be taken back: run that step to its end")
 
-// takeBack lets the mirrors follow again and lifts the fence, unless the topics have been handed over.
-func (c *Change) takeBack(ctx context.Context, t Tools) error {
+// Undo lets the mirrors follow again and lifts the fence, unless the topics have been handed over.
+func (h *Engine) Undo(ctx context.Context) error {
 	switch {
-	case c.State.Handed.Final && c.State.Step == staged.Switch && c.State.Stopped == "":
+	case h.state.Handed.Final && h.state.Step == staged.Switch && h.state.Stopped == "":
 		return ErrHalfSwitched
-	case c.State.Handed.Final, c.Plan.Kind.Rules().Direction == staged.ToSource:
+	case h.state.Handed.Final, h.plan.Kind.Rules().Direction == staged.ToSource:
 		return nil
 	}
-	h := newHandover(&c.Plan, &c.State, t)
 	if err := h.setState(ctx, mirroring.Following); err != nil {
 		return err
 	}
-	if len(c.State.Handed.Denials) > 0 && t.Source == nil {
+	if len(h.state.Handed.Denials) > 0 && h.t.Source == nil {
 		return fmt.Errorf("the mirrors follow again, but the fence stands, because %s cannot be reached", h.pair.Name)
 	}
-	return h.changeACLs(ctx, access.Change{Remove: c.State.Handed.Denials})
+	return h.changeACLs(ctx, access.Change{Remove: h.state.Handed.Denials})
 }

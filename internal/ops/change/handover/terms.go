@@ -1,4 +1,4 @@
-package change
+package handover
 
 import (
 	"context"
@@ -18,7 +18,7 @@ import (
 )
 
 // names returns what messages call the cluster that is left, and the one that takes over.
-func (h *handover) names() (left, target string) {
+func (h *Engine) names() (left, target string) {
 	if h.toSource() {
 		return "this cluster", h.pair.Name
 	}
@@ -26,7 +26,7 @@ func (h *handover) names() (left, target string) {
 }
 
 // readTerms compares the settings and the log starts of both clusters, in a reading that has all its logs.
-func (h *handover) readTerms(ctx context.Context, r *staged.Sides) {
+func (h *Engine) readTerms(ctx context.Context, r *staged.HandoverReading) {
 	ctx, cancel := context.WithTimeout(ctx, 4*h.t.Timeout)
 	defer cancel()
 	topics := h.plan.Handover.Names()
@@ -59,7 +59,7 @@ func (h *handover) readTerms(ctx context.Context, r *staged.Sides) {
 }
 
 // readRetained sets Retained in those logs of a topic that begin later in the cluster that takes over.
-func (h *handover) readRetained(ctx context.Context, r *staged.Sides, topic string, sinceMs int64) error {
+func (h *Engine) readRetained(ctx context.Context, r *staged.HandoverReading, topic string, sinceMs int64) error {
 	firstSince := firstOffsets(ctx, h.sides().Source, topic, sinceMs)
 	for i, l := range r.Logs {
 		if l.At.Topic != topic || l.Kept <= l.Start {
@@ -76,7 +76,7 @@ func (h *handover) readRetained(ctx context.Context, r *staged.Sides, topic stri
 
 // readErased finds records in the cluster that takes over that somebody has deleted from the other before their time.
 // Those of a repartition topic do no harm: their group has passed them, and deletes them again.
-func (h *handover) readErased(ctx context.Context, r *staged.Sides, topic string, sinceMs int64) error {
+func (h *Engine) readErased(ctx context.Context, r *staged.HandoverReading, topic string, sinceMs int64) error {
 	if dependents.IsRepartitionTopic(topic) {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package change
+package handover
 
 import (
 	"cmp"
@@ -24,10 +24,10 @@ type commitAt struct {
 	offset int64
 }
 
-func (h *handover) toSource() bool { return h.plan.Kind.Rules().Direction == staged.ToSource }
+func (h *Engine) toSource() bool { return h.plan.Kind.Rules().Direction == staged.ToSource }
 
 // sides returns the pair whose source is the cluster that is left.
-func (h *handover) sides() *mirror.Pair {
+func (h *Engine) sides() *mirror.Pair {
 	if !h.toSource() {
 		return h.pair
 	}
@@ -35,7 +35,7 @@ func (h *handover) sides() *mirror.Pair {
 }
 
 // readGroups adds the groups to a reading that has all its logs.
-func (h *handover) readGroups(ctx context.Context, r *staged.Sides) {
+func (h *Engine) readGroups(ctx context.Context, r *staged.HandoverReading) {
 	limited, cancel := context.WithTimeout(ctx, 3*h.t.Timeout)
 	defer cancel()
 	noted := slices.Sorted(maps.Keys(h.state.Handed.Begins))
@@ -123,7 +123,7 @@ func addUncommitted(g *staged.Group, found *mirror.Group, logs []staged.Log, beg
 }
 
 // complete adds what only the handover of a group without members needs.
-func (h *handover) complete(
+func (h *Engine) complete(
 	ctx context.Context, g *staged.Group, coordinator int32, logs map[cluster.TopicPartition]staged.Log,
 ) (err error) {
 	for i := range g.Commits {
@@ -140,7 +140,7 @@ func (h *handover) complete(
 }
 
 // translate returns the offset in the cluster that takes over for a commit in a log.
-func (h *handover) translate(ctx context.Context, l staged.Log, committed int64) (staged.Offset, error) {
+func (h *Engine) translate(ctx context.Context, l staged.Log, committed int64) (staged.Offset, error) {
 	if !h.toSource() {
 		return boundary.At(min(committed, l.End)), nil // a commit beyond the end would pass the first new records
 	}
@@ -160,7 +160,7 @@ func (h *handover) translate(ctx context.Context, l staged.Log, committed int64)
 
 // pending reports whether an open transaction has commits for a group. It may write to other topics only, so the logs
 // do not show it (KIP-447).
-func (h *handover) pending(
+func (h *Engine) pending(
 	ctx context.Context, group string, coordinator int32, logs map[cluster.TopicPartition]staged.Log,
 ) (bool, error) {
 	asked := kmsg.NewOffsetFetchRequestGroup()
@@ -215,7 +215,7 @@ func firstCode(resp *kmsg.OffsetFetchResponse) int16 {
 }
 
 // copyCommits writes the commits of groups into the cluster that takes over.
-func (h *handover) copyCommits(ctx context.Context, groups []staged.Group) error {
+func (h *Engine) copyCommits(ctx context.Context, groups []staged.Group) error {
 	for _, g := range groups {
 		var commits []cluster.Commit
 		for _, c := range g.Commits {
