@@ -58,7 +58,8 @@ a formula; such rows cannot be written back.
 A condition is NAME=VALUE, or has one of != ~ (contains) < <= > >= in place of =,
 or is only a NAME that must be there. The name of a field is its path, as in
 customer.city or items.0.name; with key: before it, the field is in the key. In an
-array, and among headers of one name, any one counts. " && " joins up to 32 conditions.
+array, and among headers of one name, any one counts. " && " (and) and " || " (or) join
+up to 32 conditions, and && binds tighter. Put a value in quotes if it contains either.
 
 A schema is named at the start of the data, or in the header __key_schema_id or
 __value_schema_id. An id is looked up in the context of the subject TOPIC-key or

@@ -98,7 +98,15 @@ func TestConditions(t *testing.T) {
 	check(fields, false, "city=zürich", "city>5", "total<100", "total>9 && city=Bern", "zip=7", "items.0.n=2", "items.2", "n", "nope!=1", "id=7", "city.x", "card=4111", "card>1", "card~41")
 	check(headers, true, "via", "via=till", "via=shop && via=till", "try>9")
 	check(headers, false, "Via", "via=sho", "try<9")
-	for _, text := range []string{"=x", "a!b", "a=>1", "a<>1"} {
+	check(fields, true, "city=Bern || city=Zürich", "total=100 || nope", "nope && zip || key:id=7", "city || nope && nope", `city="a || b" || total=100`, "", " && city")
+	check(fields, false, "city=Bern || total<100", "nope || city && nope", `city="x || city"`, `city='x || city' && city`, "card=4111 || card>1")
+	check(headers, true, "via=post || via=till")
+	check(headers, false, "via=post || try<9")
+	// Each flag is a condition of its own, so an alternative does not reach into the next one.
+	if both, err := ParseConditions("city || nope", "nope"); err != nil || (&Filter{Fields: both}).Match(m) {
+		t.Errorf("a record passes that meets only the first of two conditions: %v", err)
+	}
+	for _, text := range []string{"=x", "a!b", "a=>1", "a<>1", "a || ", " || a", "a ||  || b", strings.Repeat("a || ", maxComparisons) + "a"} {
 		if _, err := ParseConditions(text); err == nil {
 			t.Errorf("%q is taken", text)
 		}

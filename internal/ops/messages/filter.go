@@ -30,50 +30,112 @@ func (f *Filter) Empty() bool {
 
 // Match reports whether a message passes.
 func (f *Filter) Match(m *Message) bool {
+	inHeaders := func(c comparison) bool { return c.inHeaders(m.Headers) }
+	inFields := func(c comparison) bool { return c.inFields(m) }
 	return payload.Contains(m.Key, f.KeyHas) && payload.Contains(m.Value, f.ValueHas) && payload.HeadersContain(m.Headers, f.HeaderHas) &&
 		(payload.Contains(m.Value, f.Text) || payload.HeadersContain(m.Headers, f.Text)) &&
-		!slices.ContainsFunc(f.Headers, func(c Condition) bool { return !c.inHeaders(m.Headers) }) &&
-		!slices.ContainsFunc(f.Fields, func(c Condition) bool { return !c.inFields(m) })
+		!slices.ContainsFunc(f.Headers, func(c Condition) bool { return !c.met(inHeaders) }) &&
+		!slices.ContainsFunc(f.Fields, func(c Condition) bool { return !c.met(inFields) })
 }
 
-// Condition compares a header or a field of JSON with a text. Without an operator, it only has to be there.
-type Condition struct{ name, operator, want string }
+// Condition is one or more comparisons, joined by " && " and " || ". As in most languages, && binds tighter.
+type Condition struct {
+	// alternatives are the parts between the ||. One of them must hold, with all of its comparisons.
+	alternatives [][]comparison
+}
 
-const maxConditions = 32
+// met reports whether all comparisons of some alternative hold.
+func (c Condition) met(holds func(comparison) bool) bool {
+	fails := func(one comparison) bool { return !holds(one) }
+	return slices.ContainsFunc(c.alternatives, func(all []comparison) bool { return !slices.ContainsFunc(all, fails) })
+}
+
+// comparison compares a header or a field of JSON with a text. Without an operator, it only has to be there.
+type comparison struct{ name, operator, want string }
+
+const (
+	maxComparisons = 32
+
+	and = " && "
+	or  = " || "
+)
 
 var (
-	conditionForm = pattern.Lazy(`(?s)^([^=!<>~]+?)\s*(?:(==|!=|<=|>=|[=<>~])\s*(.*))?$`)
+	comparisonForm = pattern.Lazy(`(?s)^([^=!<>~]+?)\s*(?:(==|!=|<=|>=|[=<>~])\s*(.*))?$`)
+	// quotedForm matches a comparison with a value in quotes at the start of a condition, and the joiner after it.
+	quotedForm = pattern.Lazy(`^([^=!<>~&|]+[=!<>~]+\s*(?:"[^"]*"|'[^']*'))\s*?( && | \|\| |$)`)
+	joinerForm = pattern.Lazy(` && | \|\| `)
 	// A longer number is compared as text.
 	numberForm = pattern.Lazy(`^-?\d{1,40}(\.\d{1,40})?([eE][+-]?\d{1,3})?$`)
 )
 
-// ParseConditions reads conditions such as total>=100. Each text may have several, with " && " between them.
+// ParseConditions reads conditions such as "total>=100 && city=Bern || urgent", one from each text that is not empty.
 func ParseConditions(texts ...string) ([]Condition, error) {
 	var out []Condition
-	for text := range strings.SplitSeq(strings.Join(texts, " && "), " && ") {
-		if text = strings.TrimSpace(text); text == "" {
-			continue
+	count := 0
+	for _, text := range texts {
+		var condition Condition
+		var all []comparison
+		for joiner, rest := and, text; joiner != ""; {
+			var part string
+			part, joiner, rest = cutComparison(rest)
+			if part != "" {
+				one, err := parseComparison(part)
+				if err != nil {
+					return nil, err
+				}
+				all = append(all, one)
+				count++
+			}
+			if count > maxComparisons {
+				return nil, fmt.Errorf("there are more than %d conditions", maxComparisons)
+			}
+			if joiner == and {
+				continue
+			}
+			// An alternative without a comparison would let every record pass.
+			if len(all) == 0 && (joiner == or || len(condition.alternatives) > 0) {
+				return nil, fmt.Errorf("%q needs a condition on both sides of ||", text)
+			}
+			condition.alternatives = append(condition.alternatives, all)
+			all = nil
 		}
-		m := conditionForm().FindStringSubmatch(text)
-		if m == nil || m[3] != "" && strings.ContainsAny(m[3][:1], "=<>~") {
-			return nil, fmt.Errorf("%q is no condition; write NAME, NAME=VALUE, or one of != ~ < <= > >= in place of =", text)
-		}
-		c := Condition{m[1], m[2], m[3]}
-		if n := len(c.want); n >= 2 && c.want[0] == c.want[n-1] && (c.want[0] == '"' || c.want[0] == '\'') {
-			c.want = c.want[1 : n-1]
-		}
-		if out = append(out, c); len(out) > maxConditions {
-			return nil, fmt.Errorf("there are more than %d conditions", maxConditions)
+		if len(condition.alternatives[0]) > 0 {
+			out = append(out, condition)
 		}
 	}
 	return out, nil
 }
 
-func (c Condition) inHeaders(headers []kgo.RecordHeader) bool {
+// cutComparison cuts a text at its first joiner, which is "" if there is none. A value in quotes may contain joiners.
+func cutComparison(text string) (first, joiner, rest string) {
+	if m := quotedForm().FindStringSubmatch(text); m != nil {
+		return strings.TrimSpace(m[1]), m[2], text[len(m[0]):]
+	}
+	at := joinerForm().FindStringIndex(text)
+	if at == nil {
+		return strings.TrimSpace(text), "", ""
+	}
+	return strings.TrimSpace(text[:at[0]]), text[at[0]:at[1]], text[at[1]:]
+}
+
+func parseComparison(text string) (comparison, error) {
+	m := comparisonForm().FindStringSubmatch(text)
+	if m == nil || m[3] != "" && strings.ContainsAny(m[3][:1], "=<>~") {
+		return comparison{}, fmt.Errorf("%q is no condition; write NAME, NAME=VALUE, or one of != ~ < <= > >= in place of =", text)
+	}
+	c := comparison{m[1], m[2], m[3]}
+	if n := len(c.want); n >= 2 && c.want[0] == c.want[n-1] && (c.want[0] == '"' || c.want[0] == '\'') {
+		c.want = c.want[1 : n-1]
+	}
+	return c, nil
+}
+
+func (c comparison) inHeaders(headers []kgo.RecordHeader) bool {
 	return slices.ContainsFunc(headers, func(h kgo.RecordHeader) bool { return h.Key == c.name && c.holds(string(h.Value), false) })
 }
 
-func (c Condition) inFields(m *Message) bool {
+func (c comparison) inFields(m *Message) bool {
 	data := m.Value
 	name, ofKey := strings.CutPrefix(c.name, "key:")
 	if ofKey {
@@ -88,7 +150,7 @@ func (c Condition) inFields(m *Message) bool {
 }
 
 // below follows a path. In an array, any element counts, unless the path has an index.
-func (c Condition) below(tree any, path string) bool {
+func (c comparison) below(tree any, path string) bool {
 	switch node := tree.(type) {
 	case []any:
 		first, rest, _ := strings.Cut(path, ".")
@@ -112,7 +174,7 @@ func (c Condition) below(tree any, path string) bool {
 
 // holds compares. A text of digits has an order like a number, because Protobuf writes its long
 // numbers so. But it equals only the same text: 007 is not 7.
-func (c Condition) holds(have string, isNumber bool) bool {
+func (c comparison) holds(have string, isNumber bool) bool {
 	switch c.operator {
 	case "":
 		return true
