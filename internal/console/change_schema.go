@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"math"
 	"net/http"
 	"net/url"
 	"strings"
@@ -14,7 +15,9 @@ import (
 )
 
 var (
-	errNoRegistry     = &problem{http.StatusNotFound, "This console knows no schema registry.", "The list of schemas tells how to name one."}
+	errNoRegistry = &problem{http.StatusNotFound, "This console knows no schema registry.", "The list of schemas tells how to name one."}
+	// errNoSubject keeps a form without a subject from changing the whole registry.
+	errNoSubject      = &problem{http.StatusBadRequest, "The form names no subject.", "Open the subject from the list of schemas, and use the form there."}
 	errSchemaTooLarge = &problem{http.StatusRequestEntityTooLarge, "The schema is too large for a form.", `Use "tidemark schema register".`}
 )
 
@@ -23,7 +26,7 @@ func (v *viewer) schemaForm(r *http.Request) (page, error) {
 	if !v.decoder.HasRegistry() {
 		return page{}, errNoRegistry
 	}
-	p := page{Template: "newschema", Title: "Register a schema", Nav: "topics", Data: payload.Subject{}}
+	p := page{Template: "newschema", Title: "Register a schema", Nav: "schemas", Data: payload.Subject{}}
 	if r.FormValue("name") == "" {
 		return p, nil
 	}
@@ -43,15 +46,21 @@ func subjectOfForm(r *http.Request) string {
 	return strings.TrimSpace(r.PostFormValue("subject"))
 }
 
-func (c *Console) registerSchema(v *viewer, r *http.Request, apply bool) (preview, error) {
+// mayChangeRegistry refuses a visitor who may not change the schema registry. Unless the registry gets the visitor's
+// own credentials, it cannot tell who that is, so the visitor needs Alter on the cluster.
+func (c *Console) mayChangeRegistry(ctx context.Context, v *viewer) error {
 	if !v.decoder.HasRegistry() {
-		return preview{}, errNoRegistry
+		return errNoRegistry
 	}
-	// Unless the registry gets the visitor's own credentials, it cannot tell who may register.
 	if c.o.Login != nil && c.o.Login.Registry != RegistryAsUser {
-		if err := v.need(r.Context(), kmsg.ACLOperationAlter); err != nil {
-			return preview{}, err
-		}
+		return v.need(ctx, kmsg.ACLOperationAlter)
+	}
+	return nil
+}
+
+func (c *Console) registerSchema(v *viewer, r *http.Request, apply bool) (preview, error) {
+	if err := c.mayChangeRegistry(r.Context(), v); err != nil {
+		return preview{}, err
 	}
 	s := admin.Subject{Registry: v.decoder.Client(), Name: subjectOfForm(r)}
 	draft := subjects.Draft{Type: r.PostFormValue("type"), Text: r.PostFormValue("schema")}
@@ -65,6 +74,59 @@ func (c *Console) registerSchema(v *viewer, r *http.Request, apply bool) (previe
 		fields: []string{"subject", "encoded_subject", "type", "schema", "references"},
 		plan: func(ctx context.Context) (*admin.Plan, error) {
 			return admin.PlanRegister(ctx, v.reader, s, draft, v.masks)
+		},
+	}.run(r, apply)
+}
+
+// deleteSchema deletes one version of a subject, or all of them.
+func (c *Console) deleteSchema(v *viewer, r *http.Request, apply bool) (preview, error) {
+	if err := c.mayChangeRegistry(r.Context(), v); err != nil {
+		return preview{}, err
+	}
+	subject := subjectOfForm(r)
+	if subject == "" {
+		return preview{}, errNoSubject
+	}
+	version, err := number(r, "version", math.MaxInt32)
+	if err != nil {
+		return preview{}, err
+	}
+	deletion := admin.SchemaDeletion{
+		Subject:   admin.Subject{Registry: v.decoder.Client(), Name: subject},
+		Version:   max(int(version), 0),
+		Permanent: r.PostFormValue("permanent") != "",
+	}
+	return planned{
+		button: "Delete", back: link("/schema", "name", subject), next: "/schemas",
+		fields: []string{"subject", "encoded_subject", "version", "permanent"},
+		plan: func(ctx context.Context) (*admin.Plan, error) {
+			return admin.PlanDeleteSchemas(ctx, v.reader, deletion)
+		},
+	}.run(r, apply)
+}
+
+// changeCompatibility sets the compatibility level of a subject, or lets the subject inherit its settings again.
+func (c *Console) changeCompatibility(v *viewer, r *http.Request, apply bool) (preview, error) {
+	if err := c.mayChangeRegistry(r.Context(), v); err != nil {
+		return preview{}, err
+	}
+	subject := subjectOfForm(r)
+	level := r.PostFormValue("compatibility")
+	reset := r.PostFormValue("reset") != ""
+	switch {
+	case subject == subjects.ContextOf(subject):
+		return preview{}, errNoSubject
+	case level == "" && !reset:
+		return preview{}, wrong("The form names no compatibility level.", "Go back, and choose one.")
+	}
+	return planned{
+		button: "Change it", back: link("/schema", "name", subject),
+		fields: []string{"subject", "encoded_subject", "compatibility", "reset"},
+		plan: func(ctx context.Context) (*admin.Plan, error) {
+			if reset {
+				return admin.PlanResetSchemaSettings(ctx, v.decoder.Client(), subject)
+			}
+			return admin.PlanSchemaSettings(ctx, v.decoder.Client(), subject, admin.SchemaSettings{Compatibility: level})
 		},
 	}.run(r, apply)
 }

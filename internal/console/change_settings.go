@@ -23,8 +23,6 @@ type settingsTable struct {
 	Notes    []string
 	All      bool
 	Running  bool
-
-	all []cluster.Setting // with the defaults
 }
 
 // OfTopic reports whether the settings are those of a topic, and not of brokers.
@@ -48,7 +46,6 @@ func (v *viewer) settings(of cluster.Resource) ([]cluster.Setting, bool, error) 
 func (v *viewer) settingsTable(r *http.Request, of cluster.Resource) (settingsTable, error) {
 	all, running, err := v.settings(of)
 	t := settingsTable{Of: of, All: r.URL.Query().Get("show") == "all", Running: running, Names: changeable(all), Notes: cluster.Notes(all)}
-	t.all = all
 	for _, s := range all {
 		if text := s.Text(); s.Value != nil && strings.Contains(text, "://") {
 			s.Value = new(admin.WithoutSecrets(map[string]string{s.Name: text}, nil)[s.Name])

@@ -215,7 +215,7 @@ var probes = map[string][]probe{
 	"GET /topics": {{"/topics", "@-topic"}, {"/topics?search=-topic", "@-topic"}},
 	"GET /topic": {
 		{"/topic?name=@-topic", "@-record"}, {"/topic?name=@-topic&text=record", "@-record"}, {"/topic?name=@-topic&tab=groups", "@-group"},
-		{"/topic?name=@-topic&tab=settings&show=all", "604800000"}, {"/topic?name=@-topic&tab=partitions", "0 to 1"},
+		{"/topic?name=@-topic&tab=settings&show=all", "604800000"}, {"/topic?name=@-topic&tab=partitions", "Partitions of @-topic"},
 	},
 	"GET /messages":           {{"/messages?name=@-topic", "@-record"}},
 	"GET /groups":             {{"/groups", "@-group"}},
@@ -259,6 +259,7 @@ var probes = map[string][]probe{
 	"POST /change/schema":      {{`/change/schema?subject=ann-topic-value&type=avro&schema="int"#root`, "ann-topic/0:0"}},
 	"GET /transactions":        {{"/transactions", "Logged in as @"}},
 	"GET /mirrors":             {{"/mirrors", "Logged in as @"}},
+	"GET /mirror":              {{"/mirror?name=@-topic", "is not a mirror"}},
 	"GET /changes":             {{"/changes#root", "no change of this cluster"}},
 	"GET /connectors":          {{"/connectors#root", "stock/feed"}},
 	"GET /connector":           {{"/connector?name=archive#root", "JdbcSinkConnector"}},
@@ -267,6 +268,9 @@ var probes = map[string][]probe{
 	"POST /change/import":      {{"/change/import?name=@-topic", "Logged in as @"}}, // files: TestRecordsComeBackUnchanged
 	"POST /change/transaction": {{"/change/transaction?name=@-topic&partition=0&offset=0", "has ended meanwhile"}},
 	"POST /change/connector":   {{"/change/connector?name=archive#root", "task 1"}},
+
+	"POST /change/schema/delete":        {{"/change/schema/delete?subject=till#root", "Soft-delete 1 version"}},
+	"POST /change/schema/compatibility": {{"/change/schema/compatibility?subject=till&compatibility=FULL#root", "BACKWARD"}},
 }
 
 // try sends a probe for what belongs to owner. A form's fields are in its query.

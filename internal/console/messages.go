@@ -127,10 +127,12 @@ func (v *viewer) lens() messages.Lens { return messages.Lens{Decoder: v.decoder,
 type message struct {
 	*messages.Message
 	KeyView, ValueView payload.View
-	Line               string // the value in one line
-	Size               int    // 0 if the value is masked
-	HeaderViews        []header
-	Cut                bool // the value is too long for the page
+	// KeySchema and ValueSchema are nil unless the record names a schema that the registry can be asked for.
+	KeySchema, ValueSchema *schemaLink
+	Line                   string // the value in one line
+	Size                   int    // 0 if the value is masked
+	HeaderViews            []header
+	Cut                    bool // the value is too long for the page
 }
 
 type header struct{ Key, Value string }
@@ -206,6 +208,11 @@ func (v *viewer) message(ctx context.Context, r *kgo.Record) message {
 		value, m.Size = payload.Part{Data: m.Value}, 0
 	}
 	m.KeyView, m.ValueView = v.decoder.Decode(ctx, key), v.decoder.Decode(ctx, value)
+	if v.decoder.HasRegistry() {
+		visible := &kgo.Record{Topic: r.Topic, Key: key.Data, Value: value.Data, Headers: m.Headers} // a header may name the schema
+		m.KeySchema = schemaLinkOf(payload.KeyOf(visible), r.Topic)
+		m.ValueSchema = schemaLinkOf(payload.ValueOf(visible), r.Topic)
+	}
 	if m.Line = m.ValueView.Line(300); len(m.ValueView.Text) > maxText {
 		m.ValueView.Text, m.Cut = m.ValueView.Text[:maxText], true
 	}
@@ -252,7 +259,7 @@ func place(partition, offset string) (recordPlace, error) {
 	p, err := strconv.ParseInt(partition, 10, 32)
 	o, err2 := strconv.ParseInt(offset, 10, 64)
 	if err != nil || err2 != nil || p < 0 || o < 0 {
-		return recordPlace{}, wrong("This is not a place of a record: "+partition+":"+offset, "Follow a link instead.")
+		return recordPlace{}, wrong("This is not a partition and an offset: "+partition+":"+offset, "Follow a link instead.")
 	}
 	return recordPlace{int32(p), o}, nil
 }

@@ -13,18 +13,29 @@ import (
 const maxTroubles = 20
 
 type mirrorsPage struct {
-	List     list[mirror.Status]
-	Troubles []mirror.SharedTrouble
-	// More counts the troubles beyond maxTroubles.
-	More    int
+	List    list[mirror.Status]
+	Advice  troubleList
 	Unseen  cover.Gaps
 	Running bool
+}
+
+// troubleList is the data of the template "troubles".
+type troubleList struct {
+	Troubles []mirror.SharedTrouble
+	// More counts the troubles beyond maxTroubles.
+	More int
+}
+
+func troubleListOf(troubles []mirror.Trouble) troubleList {
+	shared := mirror.Alike(troubles)
+	shown := min(len(shared), maxTroubles)
+	return troubleList{Troubles: shared[:shown], More: len(shared) - shown}
 }
 
 // mirrors lists the mirrors of all sources, first those in trouble.
 func (v *viewer) mirrors(r *http.Request) (page, error) {
 	type reading = cover.Reading[[]mirror.Status]
-	p := page{Template: "mirrors", Title: "Mirrors", Nav: "cluster", Refresh: refreshNormally}
+	p := page{Template: "mirrors", Title: "Mirrors", Nav: "mirrors", Refresh: refreshNormally}
 	read, running, err := later(v.jobs, "mirrors", func(ctx context.Context, _ func(*reading)) (*reading, error) {
 		read, err := mirror.ReadStatus(ctx, v.reader, "")
 		return &read, err
@@ -43,11 +54,9 @@ func (v *viewer) mirrors(r *http.Request) (page, error) {
 	for _, s := range rows {
 		troubles = append(troubles, s.Troubles...)
 	}
-	shared := mirror.Alike(troubles)
-	shown := min(len(shared), maxTroubles)
 	p.Data = mirrorsPage{
-		List:     newList(r, rows, func(s *mirror.Status) string { return s.Topic + " " + s.Source }, "trouble", nil),
-		Troubles: shared[:shown], More: len(shared) - shown, Unseen: gaps,
+		List:   newList(r, rows, func(s *mirror.Status) string { return s.Topic + " " + s.Source }, "trouble", nil),
+		Advice: troubleListOf(troubles), Unseen: gaps,
 	}
 	return p, nil
 }

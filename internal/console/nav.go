@@ -1,22 +1,35 @@
 package console
 
-// tab is a page within a part of the console.
+// tab is a link to a part of the console, or to a page within a part.
 type tab struct{ Nav, Path, Title string }
+
+// Parts returns the links at the top of every page.
+func (f frame) Parts() []tab {
+	parts := []tab{
+		{"overview", "/", "Overview"},
+		{"topics", "/topics", "Topics"},
+		{"groups", "/groups", "Groups"},
+		{"schemas", "/schemas", "Schemas"},
+		{"mirrors", "/mirrors", "Mirrors"},
+		{"connectors", "/connectors", "Connectors"},
+		{"quarantine", "/quarantine", "Quarantine"},
+		{"cluster", "/cluster", "Cluster"},
+	}
+	if f.Access {
+		parts = append(parts, tab{"access", "/acls", "Access"})
+	}
+	return parts
+}
 
 // tabs lists the pages of the parts that have several, in the order in which they are shown. A page
 // names its part in page.Nav, and calls the template "tabs" below its heading.
 var tabs = []tab{
-	{"topics", "/topics", "Topics"},
-	{"topics", "/schemas", "Schemas"},
-
 	{"cluster", "/cluster", "Nodes"},
 	{"cluster", "/settings", "Settings"},
 	{"cluster", "/quotas", "Quotas"},
 	{"cluster", "/clients", "Clients"},
 	{"cluster", "/changes", "Changes"},
 	{"cluster", "/transactions", "Transactions"},
-	{"cluster", "/mirrors", "Mirrors"},
-	{"cluster", "/connectors", "Connectors"},
 }
 
 // Tabs returns the pages of the part that is shown, or nil if it has only one.

@@ -99,6 +99,7 @@ func verb(n int, one, many string) string {
 
 type topicRow struct {
 	*watch.Topic
+	topicFacts
 	Summary line.Summary
 }
 
@@ -113,16 +114,21 @@ func (v *viewer) topics(r *http.Request) (page, error) {
 			hidden++
 			continue
 		}
-		rows = append(rows, topicRow{t, t.Summary()})
+		rows = append(rows, topicRow{Topic: t, Summary: t.Summary()})
 	}
 	l := newList(r, rows, func(t *topicRow) string { return t.Name }, "name", map[string]order[topicRow]{
-		"name":    nil,
-		"rate":    func(a, b *topicRow) int { return cmp.Compare(b.Rate, a.Rate) },
-		"records": func(a, b *topicRow) int { return cmp.Compare(b.Records, a.Records) },
-		"size":    func(a, b *topicRow) int { return cmp.Compare(b.Size, a.Size) },
-		"health":  func(a, b *topicRow) int { return cmp.Compare(b.Summary.Level, a.Summary.Level) },
+		"name":       nil,
+		"rate":       func(a, b *topicRow) int { return cmp.Compare(b.Rate, a.Rate) },
+		"records":    func(a, b *topicRow) int { return cmp.Compare(b.Records, a.Records) },
+		"size":       func(a, b *topicRow) int { return cmp.Compare(b.Size, a.Size) },
+		"partitions": func(a, b *topicRow) int { return cmp.Compare(len(b.Partitions), len(a.Partitions)) },
+		"health":     func(a, b *topicRow) int { return cmp.Compare(b.Summary.Level, a.Summary.Level) },
 	})
-	return page{Template: "topics", Title: "Topics", Nav: "topics", Refresh: refreshNormally, Data: struct {
+	refresh := refreshNormally
+	if v.addFacts(l.Rows) {
+		refresh = refreshSoon
+	}
+	return page{Template: "topics", Title: "Topics", Nav: "topics", Refresh: refresh, Data: struct {
 		List     list[topicRow]
 		Internal bool
 		Hidden   int

@@ -88,9 +88,12 @@ var functions = template.FuncMap{
 		}
 		return fmt.Sprint(n)
 	},
-	"rights": rights,
-	"part":   part,
-	"plural": func(n int, noun string) string { return words.Of(n, noun) },
+	"rights":   rights,
+	"colour":   colourAs,
+	"shell":    words.Shell,
+	"part":     part,
+	"plural":   func(n int, noun string) string { return words.Of(n, noun) },
+	"plural64": func(n int64, noun string) string { return words.Of(n, noun) },
 	"bytes": func(n int64) string {
 		if n < 0 {
 			return "?"
@@ -217,7 +220,7 @@ func (c *Console) show(w http.ResponseWriter, r *http.Request, who visitor, p pa
 	case forbidden(err):
 		known = &problem{http.StatusForbidden, "Your user may not do this.", "The cluster says: " + err.Error()}
 	default:
-		known = &problem{http.StatusBadGateway, "The cluster did not do it: " + err.Error(), "Try again. If it stays, look at the log of the broker."}
+		known = &problem{http.StatusBadGateway, "The cluster did not do it: " + err.Error(), "Try again. If the error persists, look at the log of the broker."}
 	}
 	c.write(w, r, who, known.status, page{Template: "problem", Title: "Problem", Nav: p.Nav, Data: map[string]string{"Text": known.text, "Fix": known.fix}})
 }

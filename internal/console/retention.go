@@ -10,13 +10,8 @@ import (
 
 // retentionOf tells from the settings of a topic how long it keeps its records. It returns "" if they lack that.
 func retentionOf(settings []cluster.Setting) string {
-	values := map[string]string{}
-	for _, s := range settings {
-		if s.Value != nil {
-			values[s.Name] = *s.Value
-		}
-	}
-	policy, known := values["cleanup.policy"]
+	values := valuesOf(settings)
+	policy, known := values[cleanupPolicySetting]
 	if !known || values["retention.ms"] == "" {
 		return ""
 	}

@@ -26,6 +26,7 @@ func (c *Console) routes() []route {
 		{pattern: "GET /cluster", handle: c.page((*viewer).cluster)},
 		{pattern: "GET /clients", handle: c.page((*viewer).clients)},
 		{pattern: "GET /mirrors", handle: c.page((*viewer).mirrors)},
+		{pattern: "GET /mirror", handle: c.page((*viewer).mirror)},
 		{pattern: "GET /quarantine", handle: c.page((*viewer).quarantine)},
 		{pattern: "GET /compare", handle: c.page((*viewer).compare)},
 		{pattern: "GET /", handle: c.page(func(*viewer, *http.Request) (page, error) { return page{}, errNotFound })},

@@ -16,10 +16,12 @@ func (c *Console) messageRoutes() []route {
 		{pattern: "GET /connectors", handle: c.page((*viewer).connectors)},
 		{pattern: "GET /connector", handle: c.page((*viewer).connector)},
 		{pattern: "POST /change/message", handle: c.checkDraft(c.change("topics", (*viewer).writeMessage))},
-		{pattern: "POST /change/schema", handle: c.receive(errSchemaTooLarge, c.change("topics", c.registerSchema))},
+		{pattern: "POST /change/schema", handle: c.receive(errSchemaTooLarge, c.change("schemas", c.registerSchema))},
+		{pattern: "POST /change/schema/delete", handle: c.change("schemas", c.deleteSchema)},
+		{pattern: "POST /change/schema/compatibility", handle: c.change("schemas", c.changeCompatibility)},
 		{pattern: "POST /change/again", handle: c.change("topics", (*viewer).sendAgain)},
 		{pattern: "POST " + importPath, handle: t.limited(c, c.receive(tooLarge(importElsewhere), c.change("topics", t.importFile)))},
 		{pattern: "POST /change/transaction", handle: c.change("cluster", (*viewer).abortTransaction)},
-		{pattern: "POST /change/connector", handle: c.change("cluster", (*viewer).restartConnector)},
+		{pattern: "POST /change/connector", handle: c.change("connectors", (*viewer).restartConnector)},
 	}
 }

@@ -11,16 +11,19 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
+	"github.com/tidemark-io/tidemark/internal/ops/subjects"
 )
 
 type schemasPage struct {
 	List              list[payload.Subject]
 	Registry, Running bool
+	// Topics has the topic of each subject on the page, or "".
+	Topics map[string]string
 }
 
 // schemas lists the subjects of the registry. It asks for the versions only of those on the page.
 func (v *viewer) schemas(r *http.Request) (page, error) {
-	p := page{Template: "schemas", Title: "Schemas", Nav: "topics", Data: schemasPage{}}
+	p := page{Template: "schemas", Title: "Schemas", Nav: "schemas", Data: schemasPage{}}
 	if !v.decoder.HasRegistry() {
 		return p, nil
 	}
@@ -31,7 +34,9 @@ func (v *viewer) schemas(r *http.Request) (page, error) {
 	}
 	d := schemasPage{List: newList(r, rows, func(s *payload.Subject) string { return s.Name }, "name", nil), Registry: true, Running: running && names == nil}
 	var shown []string
+	d.Topics = map[string]string{}
 	for _, s := range d.List.Rows {
+		d.Topics[s.Name] = v.topicOf(s.Name)
 		shown = append(shown, s.Name)
 	}
 	if err == nil && len(shown) > 0 {
@@ -47,25 +52,81 @@ func (v *viewer) schemas(r *http.Request) (page, error) {
 	return p, registryProblem(err)
 }
 
+// schemaLink leads from a record to its schema.
+type schemaLink struct{ Text, Address string }
+
+func schemaLinkOf(part payload.Part, topic string) *schemaLink {
+	if !part.NamesSchema() {
+		return nil
+	}
+	ref, _, err := part.Split()
+	if err != nil {
+		return nil
+	}
+	if ref.GUID != "" {
+		return &schemaLink{ref.String(), link("/schema", "guid", ref.GUID, "topic", topic)}
+	}
+	return &schemaLink{ref.String(), link("/schema", "id", ref.ID, "subject", ref.Subject, "topic", topic)}
+}
+
+// compatibilityLevels are the choices in the form of a subject.
+var compatibilityLevels = []string{"BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE", "NONE"}
+
 type schemaPage struct {
+	// Subject has no name if the schema of a record was found in no subject. Reference then names it.
 	payload.Subject
+	Reference string
+	// Topic is "" unless the user can see a topic that belongs to the schema.
+	Topic string
 	// Against is the version that it is compared with, or 0.
 	Against    int
 	Difference []diffLine
 }
 
-// schema shows one version of a subject, or how it differs from another.
+// Levels returns the compatibility levels that a subject can have.
+func (schemaPage) Levels() []string { return compatibilityLevels }
+
+// schema shows one version of a subject, how it differs from another, or the schema that a record names.
 func (v *viewer) schema(r *http.Request) (page, error) {
+	p := page{Template: "schema", Nav: "schemas"}
+	if !v.decoder.HasRegistry() {
+		return p, errNoRegistry
+	}
 	ctx, cancel := context.WithTimeout(r.Context(), changeTimeout)
 	defer cancel()
-	s, err := v.decoder.Describe(ctx, r.FormValue("name"), cmp.Or(versionIn(r, "version"), payload.Latest))
-	d := schemaPage{Subject: s, Against: versionIn(r, "against")}
+	d := schemaPage{Against: versionIn(r, "against")}
+	var err error
+	if name := r.FormValue("name"); name != "" {
+		d.Subject, err = v.decoder.Describe(ctx, name, cmp.Or(versionIn(r, "version"), payload.Latest))
+	} else {
+		ref := payload.Reference{GUID: r.FormValue("guid"), ID: versionIn(r, "id"), Subject: r.FormValue("subject")}
+		if ref.ID == 0 && ref.GUID == "" || strings.Trim(ref.GUID, "0123456789abcdef-") != "" {
+			return p, errNotFound
+		}
+		d.Reference = ref.String()
+		d.Subject, err = v.decoder.DescribeReference(ctx, ref)
+	}
 	if err == nil && d.Against > 0 {
 		var other payload.Subject
-		other, err = v.decoder.Describe(ctx, s.Name, d.Against)
-		d.Difference = schemaDifference(other, s)
+		other, err = v.decoder.Describe(ctx, d.Name, d.Against)
+		d.Difference = schemaDifference(other, d.Subject)
 	}
-	return page{Template: "schema", Title: s.Name, Nav: "topics", Data: d}, registryProblem(err)
+	d.Topic = v.topicOf(d.Name)
+	if named := r.FormValue("topic"); v.watcher.Latest().Topic(named) != nil {
+		d.Topic = named
+	}
+	p.Title = cmp.Or(d.Name, capital(d.Reference))
+	p.Data = d
+	return p, registryProblem(err)
+}
+
+// topicOf returns the topic that a subject is named after, or "" if the user sees no such topic.
+func (v *viewer) topicOf(subject string) string {
+	topic, _, ok := subjects.TopicOf(subject)
+	if !ok || v.watcher.Latest().Topic(topic) == nil {
+		return ""
+	}
+	return topic
 }
 
 // versionIn returns 0 if a field has no version.
@@ -76,7 +137,7 @@ func versionIn(r *http.Request, field string) int {
 
 func registryProblem(err error) error {
 	if refused, ok := errors.AsType[*sr.ResponseError](err); ok && refused.StatusCode == http.StatusNotFound {
-		return &problem{http.StatusNotFound, "The registry has no such subject or version.", "The list of schemas has those that exist."}
+		return &problem{http.StatusNotFound, "The registry has no such schema, subject or version.", "The list of schemas has those that exist."}
 	}
 	if err != nil {
 		return &problem{http.StatusBadGateway, "The schema registry could not be read.", err.Error()}

@@ -14,6 +14,7 @@ import (
 // topicPage is the data of all tabs of a topic.
 type topicPage struct {
 	watch.Topic
+	topicFacts
 	Summary line.Summary // hides that of the topic
 	Tab     string
 
@@ -59,8 +60,12 @@ func (v *viewer) topic(r *http.Request) (page, error) {
 		t = &watch.Topic{Name: name, Size: -1}
 	}
 	d.Topic, d.Summary = *t, t.Summary()
+	settings, running, _ := v.settings(cluster.OfTopic(name)) // a user may read records, and yet no settings
+	subjectsOf, awaited := v.subjectsByTopic()
+	awaited = awaited || running && settings == nil
+	d.topicFacts = factsOf(settings, subjectsOf[name])
+	d.Keeps = retentionOf(settings)
 	var err error
-	var awaited bool
 	switch d.Tab {
 	case "partitions":
 		d.partitions(r)
@@ -70,15 +75,11 @@ func (v *viewer) topic(r *http.Request) (page, error) {
 		p.Refresh = 0 // somebody may be typing
 		d.Settings, err = v.settingsTable(r, cluster.OfTopic(name))
 		d.Running = d.Settings.Running
-		d.Keeps = retentionOf(d.Settings.all)
 	case "change":
 		p.Refresh = 0
 	default:
 		p.Refresh = 0
 		d.Found, d.Running, err = v.find(d.Finder)
-		settings, running, _ := v.settings(cluster.OfTopic(name)) // a user may read records, and yet no settings
-		d.Keeps = retentionOf(settings)
-		awaited = running && settings == nil
 	}
 	if d.Running || awaited {
 		p.Refresh = refreshSoon

@@ -103,13 +103,13 @@ func pages(t *testing.T, _ *scene, tab *tab) {
 		path string
 		text []string
 	}{
-		{"/", []string{"records a second", "Busiest topics"}},
-		{"/topics", []string{"orders", "payments", "Records a second"}},
+		{"/", []string{"records produced per second", "Busiest topics"}},
+		{"/topics", []string{"orders", "payments", "Records/s"}},
 		{"/topic?name=orders", []string{"customer", "Find"}},
 		{"/topic?name=orders&tab=partitions", []string{"Leader", "In sync"}},
 		{"/topic?name=orders&tab=groups", []string{"shipping"}},
 		{"/topic?name=orders&tab=settings", []string{"retention.ms", "24 h"}},
-		{"/groups", []string{"search", "shipping", "300 behind"}},
+		{"/groups", []string{"search", "shipping", "Lag", "300"}},
 		{"/group?name=shipping", []string{"shipping-1", "Partitions", "cooperative-sticky"}},
 		{"/why?group=shipping&topic=orders&partition=0", []string{"What would move it", "Would more members help?", "Sample: "}},
 		{"/cluster", []string{"Broker 1", "Metadata quorum", "leader"}},
@@ -139,7 +139,7 @@ func messages(_ *testing.T, s *scene, tab *tab) {
 	tab.visit("/topic?name=orders", "customer")
 	tab.fill("#search", `"ORDER":1042,`)
 	tab.click("form.finder button:not([type=button])")
-	tab.shows("300 records looked at, 1 found")
+	tab.shows("300 records scanned, 1 found")
 	tab.click("#messages summary")
 	tab.shows("source", "shop", "bytes")
 
@@ -157,7 +157,7 @@ func messages(_ *testing.T, s *scene, tab *tab) {
 func keyboard(t *testing.T, _ *scene, tab *tab) {
 	tab.visit("/", "Busiest topics")
 	tab.press("t")
-	tab.shows("payments", "Records a second")
+	tab.shows("payments", "Records/s")
 	tab.press("/")
 	for _, key := range []string{"p", "a", "y"} {
 		tab.press(key)
@@ -177,7 +177,7 @@ func keyboard(t *testing.T, _ *scene, tab *tab) {
 		t.Errorf("the colours stay %q", after)
 	}
 	tab.press("?")
-	tab.shows("hold the page still")
+	tab.shows("pause or resume")
 }
 
 // changes makes every change that the console offers: each is previewed first.
@@ -193,7 +193,7 @@ func changes(_ *testing.T, s *scene, tab *tab) {
 	tab.awaits("/topic?name=orders&tab=settings", "7200000")
 
 	s.commit("idle", 20)
-	tab.awaits("/group?name=idle", "Move the offsets")
+	tab.awaits("/group?name=idle", "Reset the offsets")
 	tab.fill("#to", "start")
 	tab.click("form.change button")
 	tab.shows("Move the offsets of idle", "20 records read again")

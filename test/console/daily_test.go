@@ -94,7 +94,7 @@ func twoTabs(prod, test *scene, tab, second *tab) {
 	second.click(`.switch a[href="/c/test/"]`)
 	second.shows("1 broker")
 	second.press("t")
-	second.shows("stock", "Records a second")
+	second.shows("stock", "Records/s")
 	var seen string
 	if second.eval(`document.title + getComputedStyle(document.querySelector("#cluster")).backgroundColor`, &seen); seen != "test: Topics · Tidemarkrgb(23, 112, 63)" {
 		tab.t.Errorf("the second tab is %q", seen)
@@ -102,7 +102,7 @@ func twoTabs(prod, test *scene, tab, second *tab) {
 
 	tab.call("Page.bringToFront", nil, nil)
 	tab.fill("#typed", "stock")
-	tab.confirm("Records a second")
+	tab.confirm("Records/s")
 	testkit.Until(tab.t, "the end of the topic in prod", func() bool {
 		return !prod.hasTopic("stock")
 	})
@@ -124,12 +124,12 @@ func lifeOfATopic(s *scene, tab *tab) {
 	tab.everywhere()
 	tab.confirm("invoices")
 
-	tab.visit("/topic?name=invoices&tab=change", "it has 3")
+	tab.visit("/topic?name=invoices&tab=change", "(now 3)")
 	tab.everywhere()
 	tab.fill("#count", "6")
 	tab.preview("grow", "About 50 % of all keys")
 	tab.confirm("Leader")
-	tab.awaits("/topic?name=invoices&tab=change", "it has 6")
+	tab.awaits("/topic?name=invoices&tab=change", "(now 6)")
 
 	s.commit("idle", 0)
 	for _, typed := range []string{"payments", "orders"} {

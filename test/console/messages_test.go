@@ -92,7 +92,7 @@ func (d desk) exportAndImport() {
 	d.fill("#field", "total>=35 && items.count>1")
 	d.fill("#header", "source=shop")
 	d.click("form.finder button:not([type=button])")
-	d.check("filter", "40 records looked at, 8 found")
+	d.check("filter", "40 records scanned, 8 found")
 
 	dir := d.t.TempDir()
 	d.must(d.b.call("", "Browser.setDownloadBehavior", map[string]any{"behavior": "allow", "downloadPath": dir}, nil))
@@ -118,7 +118,7 @@ func (d desk) exportAndImport() {
 	d.check("import", "Import orders.jsonl into orders-copy", "8 records", "No group reads this topic")
 	d.click("form.decide button")
 	d.check("written", "8 records written")
-	d.awaits("/topic?name=orders-copy&field=order=1039", "8 records looked at, 1 found")
+	d.awaits("/topic?name=orders-copy&field=order=1039", "8 records scanned, 1 found")
 }
 
 func (d desk) writeAndSendAgain() {
@@ -182,7 +182,7 @@ func (d desk) transactions() {
 	producer := testkit.ClientOf(d.t, d.bootstrap, kgo.TransactionalID("ledger-1"), kgo.TransactionTimeout(10*time.Minute))
 	d.must(producer.BeginTransaction())
 	d.must(producer.ProduceSync(d.t.Context(), &kgo.Record{Topic: "audit-log"}, &kgo.Record{Topic: "audit-log"}).FirstErr())
-	d.check("transactions", "ledger-1 in audit-log/0, from offset 0", "holds back 2")
+	d.check("transactions", "ledger-1 in audit-log/0, from offset 0", "blocks 2")
 	d.click(".people button")
 	d.check("abort", "Abort the transaction of ledger-1", "fenced", "audit-log/0")
 	d.fill("#typed", "audit-log")
@@ -216,7 +216,7 @@ func (d desk) connectors() {
 // changesAndMoves moves a partition to a broker that is down, so that the move stays under way.
 func (d desk) changesAndMoves() {
 	d.write(&kgo.Record{Topic: "audit-log", Value: []byte("something to copy")})
-	d.visit("/changes", "No partition moves", "no change of this cluster")
+	d.visit("/changes", "No partition is being reassigned", "no change of this cluster")
 	dir := filepath.Join(d.changes, "keep-longer")
 	for _, args := range [][]string{
 		{"plan", "retention", "payments", "--set", "retention.ms=172800000", "--why", "the audit needs two days", "--loss", "none", "--watch", "0", "--dir", dir}, {"run", dir},

@@ -54,7 +54,7 @@ func openPictures(t *testing.T) {
 	}
 	b := startBrowser(t)
 	tab := b.open(startNamed(t, server.Bootstrap(), server.Bootstrap()) + "/c/prod")
-	tab.visit("/", "records a second")
+	tab.visit("/", "records produced per second")
 	time.Sleep(*settle)
 	for _, p := range []struct {
 		name, path, text string
@@ -78,7 +78,7 @@ func openPictures(t *testing.T) {
 		{"why", "/why?group=shipping&topic=orders&partition=0", "What would", 1280, 700, "light"},
 		{"quarantine", "/quarantine?name=orders.quarantine", "503", 1280, 620, "light"},
 		{"compare", "/quarantine?name=orders.quarantine", "503", 1280, 760, "dark"},
-		{"preview", "/group?name=reports", "Move the offsets", 1280, 680, "light"},
+		{"preview", "/group?name=reports", "Reset the offsets", 1280, 680, "light"},
 		{"delete", "/topic?name=orders&tab=change", "Delete the topic", 1280, 620, "light"},
 		{"cluster", "/cluster", "quorum", 1280, 900, "light"},
 		{"cluster-wide", "/cluster", "quorum", 1920, 1000, "dark"},

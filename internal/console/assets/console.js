@@ -163,7 +163,7 @@ theme.addEventListener("click", () => {
 // --- keys -------------------------------------------------------------------------------
 
 const keys = $("#keys");
-const places = { o: "/", t: "/topics", g: "/groups", c: "/cluster", q: "/quarantine" };
+const places = { o: "/", t: "/topics", g: "/groups", c: "/cluster", q: "/quarantine", s: "/schemas", m: "/mirrors", k: "/connectors" };
 const buttons = { p: "#pause", d: "#theme", l: "#live", a: '.top a[href$="/acls"]' };
 $("#help").hidden = false;
 $("#help").addEventListener("click", () => keys.showModal());

@@ -1,0 +1,29 @@
+package mirror
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+)
+
+// ReadTopicStatus is ReadStatus for one topic, and asks only the leaders of that topic. The status is nil if the topic
+// is no mirror, or if its settings could not be read, which is a gap. A topic that does not exist is an error.
+func ReadTopicStatus(ctx context.Context, here *cluster.Reader, topic string) (cover.Reading[*Status], error) {
+	reading, err := ReadTopics(ctx, here, []string{topic})
+	if err != nil {
+		return cover.Reading[*Status]{}, err
+	}
+	topics, gaps := reading.Seen()
+	if len(topics) == 0 {
+		return cover.Of[*Status](nil, gaps...), nil
+	}
+	if !topics[0].Mirror.IsMirror() {
+		return cover.Of[*Status](nil), nil
+	}
+	notes, unread := ReadNotes(ctx, here, topics[0].Mirror.Source).Seen()
+	status := statusOf(topics[0], notes, time.Now().UnixMilli())
+	return cover.Of(&status, slices.Concat(gaps, unread, statusGaps([]Status{status}))...), nil
+}
