@@ -48,6 +48,9 @@ func (s state) brokers(ctx context.Context) cluster.Nodes {
 	ctx, cancel := s.a.Request(ctx)
 	defer cancel()
 	nodes, err := s.from.Nodes(ctx)
+	if err != nil {
+		s.b.lacks(notRead("the settings, disks, metrics and profiles of all brokers", "the list of brokers was not read; name a node with --admin"))
+	}
 	addJSON(s.b, "cluster/brokers.json", struct {
 		ClusterID string           `json:"cluster_id"`
 		Brokers   []cluster.Broker `json:"brokers"`

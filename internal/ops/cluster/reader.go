@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"reflect"
 	"slices"
 	"sync"
@@ -26,6 +27,8 @@ const (
 	hesitation = 250 * time.Millisecond
 	// maxAsked bounds how many brokers get one request that any can answer.
 	maxAsked = 8
+	// maxDraws bounds how often the client may choose a broker that is down, for one request.
+	maxDraws = 16
 	// maxAtOnce bounds how many brokers are asked for their own parts at the same time.
 	maxAtOnce = 64
 	// backoff is the pause before a leader or a coordinator that has moved is looked up again.
@@ -179,7 +182,7 @@ func (r *Reader) metadata(ctx context.Context, req *kmsg.MetadataRequest) (*kmsg
 	defer cancel()
 	tries := min(maxAsked, len(r.cl.DiscoveredBrokers())+len(r.cl.SeedBrokers()))
 	answer, _, err := first(ctx, tries, true, func(ctx context.Context, _ int) (kmsg.Response, error) {
-		return r.cl.Request(ctx, clone(req))
+		return r.pastDeadBrokers(ctx, req)
 	})
 	if err != nil {
 		return nil, err
@@ -187,6 +190,21 @@ func (r *Reader) metadata(ctx context.Context, req *kmsg.MetadataRequest) (*kmsg
 	resp := answer.(*kmsg.MetadataResponse)
 	r.remember(req, resp)
 	return resp, nil
+}
+
+// pastDeadBrokers lets the client choose a broker, and repeats the request while it chooses one that is down. By itself
+// the client gives up when it draws the same broker twice in a row, which happens when requests run side by side.
+func (r *Reader) pastDeadBrokers(ctx context.Context, req kmsg.Request) (resp kmsg.Response, err error) {
+	for range maxDraws {
+		resp, err = r.cl.Request(ctx, clone(req))
+		if op, ok := errors.AsType[*net.OpError](err); !ok || op.Op != "dial" || ctx.Err() != nil {
+			break
+		}
+		if len(r.cl.DiscoveredBrokers()) < 2 && len(r.cl.SeedBrokers()) < 2 { // there is no other broker
+			break
+		}
+	}
+	return resp, err
 }
 
 // anybody returns the first answer, and the broker that gave it.
