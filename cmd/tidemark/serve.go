@@ -28,6 +28,10 @@ func (node) Format(cfg config.ServerConfig, f config.Format) (string, error) {
 	return server.Format(cfg, f)
 }
 
+func (node) Check(ctx context.Context, cfg config.ServerConfig) (config.Checked, error) {
+	return server.Check(ctx, cfg)
+}
+
 func (node) Join(ctx context.Context, cfg config.ServerConfig, j config.Join) (string, config.JoinOutcome, error) {
 	return server.Join(ctx, cfg, j)
 }

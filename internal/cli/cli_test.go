@@ -38,6 +38,14 @@ func (fakeServer) Format(_ config.ServerConfig, f config.Format) (string, error)
 	return cmp.Or(f.ClusterID, "a-new-id"), nil
 }
 
+// Check is the real one if the script asks for it. The others name ports that may be in use on this machine.
+func (fakeServer) Check(ctx context.Context, c config.ServerConfig) (config.Checked, error) {
+	if os.Getenv("REAL_CHECK") == "" {
+		return config.Checked{}, nil
+	}
+	return server.Check(ctx, c)
+}
+
 func (fakeServer) Run(_ context.Context, c config.ServerConfig, _ bool) error {
 	if !c.Alone {
 		return config.ErrNeedsFormat

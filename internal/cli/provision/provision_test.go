@@ -38,6 +38,10 @@ func (f *formats) Join(_ context.Context, _ config.ServerConfig, j config.Join) 
 	return j.Format.ClusterID, config.JoinFounded, nil
 }
 
+func (f *formats) Check(context.Context, config.ServerConfig) (config.Checked, error) {
+	return config.Checked{}, nil
+}
+
 func (f *formats) Run(context.Context, config.ServerConfig, bool) error {
 	f.runs++
 	return nil

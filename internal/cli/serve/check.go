@@ -1,6 +1,9 @@
 package serve
 
 import (
+	"context"
+	"errors"
+	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
@@ -26,6 +29,7 @@ type understood struct {
 	Controllers []string    `json:"controllers"` // empty if the settings name none
 	Admin       string      `json:"admin,omitempty"`
 	Registry    string      `json:"schema_registry,omitempty"`
+	Bucket      string      `json:"remote_storage,omitempty"`
 	Notes       []string    `json:"notes"`
 }
 
@@ -49,26 +53,36 @@ var stateWords = map[string]string{
 	"unreadable":   "cannot be read by this user",
 }
 
-// report prints what a server would do with a configuration.
-func report(a *app.App, src config.ServerSources, cfg *config.ServerConfig) error {
+// report prints what a server would do with a configuration, or returns the error with which it would not start.
+func report(ctx context.Context, a *app.App, node Node, src config.ServerSources, cfg *config.ServerConfig) error {
 	if _, err := mask.Parse(cfg.Admin.Masks...); err != nil {
 		return app.Failed("admin.console.mask: %w", err).Fix("change it: with a wrong rule the console serves no page")
 	}
-	notes, err := checkStores(cfg)
-	if err != nil {
-		return err
-	}
 	u := understand(cfg)
-	u.Notes = append(u.Notes, notes...)
-	if mustJoinFirst(src, cfg) {
+	checked, err := node.Check(ctx, *cfg)
+	// Settings are checked before a new node is formatted, so that is no failure. On a node with data it is one.
+	isNew := err == nil && mustJoinFirst(src, cfg) || errors.Is(err, config.ErrNeedsFormat) && !hasFormattedDirectory(cfg)
+	switch {
+	case isNew:
 		u.formatsNothing()
+	case errors.Is(err, fs.ErrPermission):
+		return app.Failed("%w", err).Fix("run the check as the user that runs the server; if you have, give that user the permission")
+	case err != nil:
+		return explainStart(err, src, cfg)
 	}
+	for _, warning := range checked.Warnings {
+		u.Notes = append(u.Notes, "the start would warn: "+warning)
+	}
+	u.Notes = append(u.Notes, checked.Untried...)
 	if a.JSON() {
 		return a.Emit(u)
 	}
-	if len(u.Notes) == 0 {
+	switch {
+	case isNew:
+		a.Printf("the configuration is good, but the node does not start until its directories are formatted\n")
+	case len(u.Notes) == 0:
 		a.Printf("the configuration is good\n")
-	} else {
+	default:
 		a.Printf("the configuration is good enough to start with; see the notes\n")
 	}
 	u.print(a)
@@ -83,6 +97,7 @@ func understand(cfg *config.ServerConfig) understood {
 	}
 	if cfg.IsBroker {
 		u.Roles = append(u.Roles, "broker")
+		u.Bucket = cfg.Remote.URL // the check refuses a URL with keys
 	}
 	if cfg.IsController {
 		u.Roles = append(u.Roles, "controller")
@@ -127,18 +142,21 @@ func lookAt(cfg *config.ServerConfig, path string) directory {
 		path = abs
 	}
 	err := statMetaProperties(path)
-	hasRun := slices.ContainsFunc(append([]string{cfg.MetadataDir}, cfg.DataDirs...), func(other string) bool {
-		return statMetaProperties(other) == nil
-	})
 	switch {
 	case err == nil:
 		return directory{path, "formatted"}
 	case !os.IsNotExist(err):
 		return directory{path, "unreadable"}
-	case (cfg.Alone || cfg.FirstStart != nil) && !hasRun:
+	case (cfg.Alone || cfg.FirstStart != nil) && !hasFormattedDirectory(cfg):
 		return directory{path, "new"}
 	}
 	return directory{path, "needs_format"}
+}
+
+func hasFormattedDirectory(cfg *config.ServerConfig) bool {
+	return slices.ContainsFunc(append([]string{cfg.MetadataDir}, cfg.DataDirs...), func(dir string) bool {
+		return statMetaProperties(dir) == nil
+	})
 }
 
 // metaPropertiesFile is in every directory that is formatted.
@@ -177,6 +195,9 @@ func (u *understood) print(a *app.App) {
 	}
 	if u.Registry != "" {
 		line("registry", u.Registry)
+	}
+	if u.Bucket != "" {
+		line("bucket", u.Bucket)
 	}
 	for _, note := range u.Notes {
 		a.Printf("note: %s\n", note)

@@ -7,19 +7,15 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"maps"
 	"net"
 	"os"
-	"slices"
 	"syscall"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/cli/with"
 	"github.com/tidemark-io/tidemark/internal/node/config"
-	"github.com/tidemark-io/tidemark/internal/security/tlsconf"
 )
 
 // Node is what the commands of this package need of the server.
@@ -28,6 +24,8 @@ type Node interface {
 	// Run starts a server and returns when it has stopped. It stops when ctx ends and then
 	// returns nil. With logJSON, it writes only lines of JSON.
 	Run(ctx context.Context, cfg config.ServerConfig, logJSON bool) error
+	// Check returns the error with which a start would end, and changes nothing.
+	Check(ctx context.Context, cfg config.ServerConfig) (config.Checked, error)
 	// Format prepares the data directories for a cluster.
 	Format(cfg config.ServerConfig, f config.Format) (clusterID string, err error)
 	Adopter
@@ -50,7 +48,11 @@ func Command(a *app.App, node Node) *cobra.Command {
 			"(KAFKA_NUM_PARTITIONS as in Kafka's images, then TIDEMARK_NUM_PARTITIONS), then --set, then the other\n" +
 			"flags; later ones win.\n\n" +
 			"The log goes to standard error, with --format json as one object in each line. It starts at log.level;\n" +
-			"\"tidemark config set --broker-logger ID root=DEBUG\" changes that while the server runs.",
+			"\"tidemark config set --broker-logger ID root=DEBUG\" changes that while the server runs.\n\n" +
+			"--check is a dry run of the start. It reads the settings, certificates, keytabs and data directories, tries\n" +
+			"the ports, and recovers the logs in memory. If the start would be refused, it prints the same error, with\n" +
+			"exit code 1. It changes no file, and connects to no other node, bucket or OAuth provider. While the node\n" +
+			"runs, it leaves out the logs and the ports in use. Run it with the user and the environment of the server.",
 		Example: `  tidemark server
   tidemark server --data-dir /var/lib/tidemark --listen 0.0.0.0:9092 --set advertised.listeners=PLAINTEXT://kafka.example:9092
   tidemark server --config server.properties --check`,
@@ -61,7 +63,7 @@ func Command(a *app.App, node Node) *cobra.Command {
 				return err
 			}
 			if check {
-				if err = report(a, src, &cfg); err != nil {
+				if err = report(cmd.Context(), a, node, src, &cfg); err != nil {
 					noteWarnings(a.Err, cfg.Warnings)
 				}
 				return err
@@ -76,7 +78,7 @@ func Command(a *app.App, node Node) *cobra.Command {
 	f.StringVar(&src.Flags.Listen, "listen", "", "`HOST:PORT` for clients, who are told the same address; port 0 picks a free one, without HOST it is every interface and clients are told this machine's name (default 127.0.0.1:9092)")
 	f.StringVar(&src.Flags.Admin, "admin", "", "`HOST:PORT` for the console, /metrics, /healthz, /readyz and pprof, or none (default 127.0.0.1:9644)")
 	f.StringVar(&src.Flags.NodeID, "node-id", "", "`NUMBER` of this node in the cluster (default 1)")
-	f.BoolVar(&check, "check", false, "check the configuration, print its directories and listeners, and stop")
+	f.BoolVar(&check, "check", false, "try the start without changing anything, print the directories and listeners, and exit")
 	f.BoolVar(&kafkaReadyLines, "kafka-ready-lines", false, "once the node serves, print the lines of Kafka's log for which Testcontainers and scripts wait")
 	_ = cmd.MarkFlagDirname("data-dir")
 	return cmd
@@ -88,14 +90,18 @@ func runServer(ctx context.Context, a *app.App, node Node, src config.ServerSour
 		return app.Failed("%s is not formatted; %w", cfg.MetadataDir, config.ErrNeedsFormat).
 			Fix("if a disk is not mounted, mount it and start again; %s", joinHint(src))
 	}
-	err := node.Run(ctx, cfg, a.JSON())
-	if errors.Is(err, config.ErrNeedsFormat) {
-		return app.Failed("%w", err).Fix("%s", formatHint(src, &cfg))
-	}
-	if err != nil {
-		return explain(err)
+	if err := node.Run(ctx, cfg, a.JSON()); err != nil {
+		return explainStart(err, src, &cfg)
 	}
 	return nil
+}
+
+// explainStart adds a hint to the error of a start, or of its check.
+func explainStart(err error, src config.ServerSources, cfg *config.ServerConfig) error {
+	if errors.Is(err, config.ErrNeedsFormat) {
+		return app.Failed("%w", err).Fix("%s", formatHint(src, cfg))
+	}
+	return explain(err)
 }
 
 // settingsFlags adds the flags of every command that reads a node's settings.
@@ -147,26 +153,6 @@ func explain(err error) error {
 		return e.Fix("name a directory that this user may write to with --data-dir DIR; in a container, run as the user that owns the volume")
 	}
 	return e
-}
-
-// checkStores reads the key and trust stores, as the server does when it starts, and returns
-// what it would warn about.
-func checkStores(cfg *config.ServerConfig) (warnings []string, err error) {
-	var all []tlsconf.Settings
-	for _, name := range slices.Sorted(maps.Keys(cfg.TLS)) {
-		all = append(all, cfg.TLS[name])
-	}
-	if cfg.AdminTLS.Own != nil {
-		all = append(all, *cfg.AdminTLS.Own)
-	}
-	for _, settings := range all {
-		m, err := tlsconf.Load(settings, os.ReadFile, time.Now())
-		if err != nil {
-			return nil, explain(config.TLSError(err))
-		}
-		warnings = append(warnings, m.Warnings...)
-	}
-	return warnings, nil
 }
 
 func refusedBy(err error) error {

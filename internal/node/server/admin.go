@@ -21,9 +21,6 @@ func (s *Server) serveHTTP() (err error) {
 	if s.cfg.AdminListener == "" && s.cfg.RegistryListener == "" {
 		return nil
 	}
-	if s.httpKeys, err = s.adminKeys(); err != nil {
-		return err
-	}
 	if s.cfg.AdminListener == "" {
 		_, err = s.startServices(nil)
 		return err

@@ -19,7 +19,11 @@ const auditTimeout = 2 * time.Second
 // openAuditor opens the audit log, and lets the node remember what it denies.
 func (s *base) openAuditor(context.Context) (err error) {
 	var log *audit.Log
-	if c := s.cfg.Audit; c.File != "" {
+	if c := s.cfg.Audit; c.File != "" && s.dryRun != nil {
+		if err := audit.CheckPath(c.File); err != nil {
+			return fmt.Errorf("audit.log.file: %w", err)
+		}
+	} else if c.File != "" {
 		o := audit.Options{Path: c.File, MaxBytes: c.MaxBytes, MaxFiles: c.MaxFiles, Node: s.cfg.NodeID, Logger: s.log}
 		for _, kind := range c.Events {
 			o.Kinds = append(o.Kinds, audit.Kind(kind))

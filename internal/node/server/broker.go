@@ -25,6 +25,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/flusher"
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
+	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
 	"github.com/tidemark-io/tidemark/internal/node/storage/remote"
 	"github.com/tidemark-io/tidemark/internal/node/telemetry"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
@@ -43,6 +44,7 @@ type brokerRole struct {
 	logs         *log.Manager
 	replicas     *replica.Manager
 	mirrors      *mirrorfetch.Service
+	store        objstore.Store
 	remote       *remote.Service
 	remover      *remote.Remover // nil without remote.log.storage.url
 	brokers      *peer.Peers
@@ -62,9 +64,7 @@ type brokerRole struct {
 // openLogs opens the partitions' logs and recovers them after a crash.
 func (b *brokerRole) openLogs(context.Context) error {
 	b.openLifecycle() // first, because a data directory may fail during recovery
-	if err := b.openRemote(); err != nil {
-		return err
-	}
+	b.openRemote()
 	b.replicas = replica.New(replica.Options{
 		NodeID: b.cfg.NodeID, Dirs: b.dataDirs(), FailedDirs: slices.Sorted(maps.Keys(b.dirs.Failed)), TopicConfig: b.topicConfig,
 		Config: b.cfg.Replica, Moves: b.cfg.Moves, Remote: b.remote, Logger: b.log, OnPanic: b.contained("purgatory"),

@@ -17,7 +17,7 @@ import (
 // openListeners binds every port. If one is taken, the start fails before a data
 // directory is touched. If a port is 0, the real one is known before this node
 // registers its address.
-func (s *Server) openListeners(context.Context) error {
+func (s *Server) openListeners(ctx context.Context) error {
 	s.metrics = telemetry.New(s.opts.Version)
 	var err error
 	if s.clients, err = s.newNetwork(s.cfg.Listeners, &s.brokerAPIs, false); err != nil {
@@ -35,6 +35,14 @@ func (s *Server) openListeners(context.Context) error {
 		m.CollectSockets("broker", s.clients.Stats)
 		m.CollectSockets("controller", s.controllers.Stats)
 	})
+	if s.cfg.AdminListener != "" || s.cfg.RegistryListener != "" {
+		if s.httpKeys, err = s.adminKeys(); err != nil {
+			return err
+		}
+	}
+	if s.dryRun != nil {
+		return s.tryPorts(ctx)
+	}
 	if err := s.clients.Listen(); err != nil {
 		return err
 	}

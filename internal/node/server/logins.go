@@ -20,7 +20,10 @@ import (
 
 // openLogins reads the keytabs and key sets of the listeners with SASL.
 func (s *base) openLogins(context.Context) (err error) {
-	s.logins, err = authn.New(authn.Options{Listeners: s.cfg.SASL, TokenSecret: s.cfg.Controller.TokenSecret, OnChange: s.revoke, Logger: s.log})
+	s.logins, err = authn.New(authn.Options{
+		Listeners: s.cfg.SASL, TokenSecret: s.cfg.Controller.TokenSecret, OnChange: s.revoke, Logger: s.log,
+		NoDownloads: s.dryRun != nil,
+	})
 	if err != nil {
 		return err
 	}

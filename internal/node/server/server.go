@@ -82,6 +82,9 @@ type base struct {
 	tls                        map[string]*keywatch.Keys // by listener name
 	logins                     *authn.Service
 
+	// dryRun is nil except in Check.
+	dryRun *dryRun
+
 	// A Guest sets these two. connect opens a socket to another node, and nil means net.Dialer.
 	isGuest bool
 	connect func(ctx context.Context, addr string) (net.Conn, error)
@@ -221,13 +224,19 @@ func (s *Server) start(ctx context.Context) error {
 	return nil
 }
 
-func (s *Server) steps() []step {
+func (s *Server) steps() []step { return slices.Concat(s.localSteps(), s.clusterSteps()) }
+
+// localSteps need only the settings and this machine. Check runs them too, so whatever can refuse a start for such a
+// reason belongs here. They write only through s.fs. A step that writes elsewhere, serves or connects must leave that
+// out if s.dryRun is set.
+func (s *Server) localSteps() []step {
 	b, c := s.broker, s.controller
-	return slices.DeleteFunc([]step{
+	return neededSteps([]step{
 		{"open the keys of the listeners", s.openTLS, true},
 		{"prepare the connections to other nodes", s.openDialers, true},
 		{"prepare the logins", s.openLogins, true},
 		{"open the audit log", s.openAuditor, true},
+		{"prepare the tiered storage", b.openStore, b != nil},
 		{"open the listeners", s.openListeners, true},
 		{"open the data directories", s.openDirectories, true},
 		{"look for the end of the transition", s.openTransition, true},
@@ -235,6 +244,13 @@ func (s *Server) steps() []step {
 		{"prepare the controller", c.open, c != nil},
 		{"open the logs", b.openLogs, b != nil},
 		{"prepare the coordinators", b.openCoordinators, b != nil},
+	})
+}
+
+// clusterSteps make the node a member of its cluster.
+func (s *Server) clusterSteps() []step {
+	b, c := s.broker, s.controller
+	return neededSteps([]step{
 		{"follow the metadata", s.followMetadata, true},
 		{"keep the node's record", s.keepRecord, true},
 		{"collect the metrics of the quorum", s.collectQuorumMetrics, true},
@@ -243,7 +259,11 @@ func (s *Server) steps() []step {
 		{"serve clients", b.serveClients, b != nil},
 		{"collect the metrics", s.collectMetrics, true},
 		{"join the voters", c.joinVoters, c != nil},
-	}, func(st step) bool { return !st.needed })
+	})
+}
+
+func neededSteps(all []step) []step {
+	return slices.DeleteFunc(all, func(st step) bool { return !st.needed })
 }
 
 // collect notes how a part registers the metrics that are read only when somebody scrapes them. They

@@ -16,19 +16,29 @@ import (
 // tieredClusterTimeout bounds the wait for the newest metadata. The caller tries again.
 const tieredClusterTimeout = 30 * time.Second
 
-// openRemote prepares tiered storage. It makes no request, so a store that is down does not hold up the start.
-func (b *brokerRole) openRemote() (err error) {
+// openStore checks the bucket's URL and keys. It makes no request, so a store that is down does not hold up the start.
+func (b *brokerRole) openStore(context.Context) (err error) {
 	cfg := b.cfg.Remote
-	store := objstore.Failing(remote.ErrNoStore)
-	if cfg.URL != "" {
-		store, err = objstore.Open(objstore.Options{URL: cfg.URL, AccessKey: cfg.AccessKey, SecretKey: cfg.SecretKey, Role: cfg.Role})
-		if err != nil {
-			return fmt.Errorf("remote.log.storage.url: %w", err)
-		}
+	if cfg.URL == "" {
+		b.store = objstore.Failing(remote.ErrNoStore)
+		return nil
 	}
-	b.remote = remote.New(remote.Options{Store: store, ClusterID: b.dirs.ClusterID, Config: cfg, Metadata: tieredMetadata{b}, Logger: b.log})
+	b.store, err = objstore.Open(objstore.Options{URL: cfg.URL, AccessKey: cfg.AccessKey, SecretKey: cfg.SecretKey, Role: cfg.Role})
+	if err != nil {
+		return fmt.Errorf("remote.log.storage.url: %w", err)
+	}
+	if b.dryRun != nil {
+		b.store = objstore.Failing(remote.ErrNoStore)
+	}
+	return nil
+}
+
+// openRemote prepares tiered storage.
+func (b *brokerRole) openRemote() {
+	cfg := b.cfg.Remote
+	b.remote = remote.New(remote.Options{Store: b.store, ClusterID: b.dirs.ClusterID, Config: cfg, Metadata: tieredMetadata{b}, Logger: b.log})
 	b.onRelease(stopBackgroundWork, infallible(b.remote.Cancel))
-	if cfg.URL != "" {
+	if cfg.URL != "" && b.dryRun == nil {
 		b.remover = b.remote.StartRemover(b.tieredCluster)
 		b.remote.WatchBucket()
 	}
@@ -38,7 +48,6 @@ func (b *brokerRole) openRemote() (err error) {
 			m.CollectTieredStore(func() telemetry.TieredStoreSample { return telemetry.TieredStoreSample(b.remote.Stats()) })
 		}
 	})
-	return nil
 }
 
 // markDeletedFolders follows the metadata from the start, because only then does it see the records that are replayed.

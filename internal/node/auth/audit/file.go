@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 )
 
@@ -32,6 +34,29 @@ func openFile(o Options) (*file, error) {
 		return nil, err
 	}
 	return f, nil
+}
+
+// CheckPath returns the reason why Open could not write to path. It creates nothing, and does not open a pipe, whose
+// reader would take the close for the end.
+func CheckPath(path string) error {
+	existing := path
+	info, err := os.Stat(existing)
+	for errors.Is(err, fs.ErrNotExist) && existing != filepath.Dir(existing) {
+		existing = filepath.Dir(existing)
+		info, err = os.Stat(existing)
+	}
+	if err != nil {
+		return err
+	}
+	if existing == path && info.IsDir() {
+		err = syscall.EISDIR
+	} else {
+		err = unix.Access(existing, unix.W_OK)
+	}
+	if err != nil {
+		return &fs.PathError{Op: "open", Path: path, Err: err}
+	}
+	return nil
 }
 
 func (f *file) open() error {

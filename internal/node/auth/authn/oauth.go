@@ -42,7 +42,9 @@ func (s *Service) newTokenCheck(ctx context.Context, listener string, c config.O
 	if err != nil {
 		return nil, err
 	}
-	s.running.Go(func() { keys.run(ctx) })
+	if !s.opts.NoDownloads {
+		s.running.Go(func() { keys.run(ctx) })
+	}
 	return &tokenCheck{cfg: c, keys: keys}, nil
 }
 

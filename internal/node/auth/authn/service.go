@@ -45,6 +45,8 @@ type Options struct {
 	// returns an error.
 	OnChange func()
 	Logger   *slog.Logger
+	// NoDownloads keeps the service from fetching key sets. It is for a check of the settings, which accepts no login.
+	NoDownloads bool
 }
 
 // Service checks the credentials of one node.
