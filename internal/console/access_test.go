@@ -46,7 +46,7 @@ func TestACLsAreAddedAndRemovedAfterTheirConsequenceIsShown(t *testing.T) {
 	if _, err := co.root.CreateACLs(t.Context(), kadm.NewACLs().Allow("User:guest").Topics("ann-").ResourcePatternType(kadm.ACLPatternPrefixed).Operations(kadm.OpWrite)); err != nil {
 		t.Fatal(err)
 	}
-	has(t, root.confirm(preview), 409, "the ACLs are not as they were at the preview")
+	has(t, root.confirm(preview), 409, "the cluster is not as it was in the preview")
 	has(t, root.confirm(root.post("/change/acls", chosen)), 303)
 	has(t, root.get("/acls?search=guest"), 200, "No ACL has “guest”")
 	has(t, root.get("/acls"), 200, "User:ann", "User:bob")

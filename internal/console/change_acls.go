@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/ops/access"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/security/acl"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
@@ -22,60 +23,56 @@ const maxEffects = 30
 
 // changeACLs adds or removes ACLs. Its preview says who gains and who loses what.
 func (v *viewer) changeACLs(r *http.Request, apply bool) (preview, error) {
-	ctx, cancel := context.WithTimeout(r.Context(), jobTimeout)
-	defer cancel()
+	form := planned{button: "Add", back: "/acls", fields: aclFields}
+	if r.PostForm.Has("remove") {
+		form.button = "Remove"
+	} else if r.PostForm.Has("command") {
+		form.back = "/denials"
+	}
+	form.plan = func(ctx context.Context) (*admin.Plan, error) { return v.planACLs(ctx, r, form.button) }
+	return form.run(r, apply)
+}
+
+func (v *viewer) planACLs(ctx context.Context, r *http.Request, verb string) (*admin.Plan, error) {
 	rules, err := access.ReadRules(ctx, v.reader)
 	if err != nil {
-		return preview{}, err
+		return nil, err
 	}
 	change, err := aclChange(r, rules.Entries)
 	if err != nil {
-		return preview{}, err
+		return nil, err
 	}
-	p := preview{Title: "Add " + words.Of(len(change.Add), "ACL"), Back: "/acls", Action: "/change/acls", Button: "Add", Head: []string{"Who", "Rule"}}
-	if r.PostForm.Has("remove") {
-		p.Title, p.Button = "Remove "+words.Of(len(change.Remove), "ACL"), "Remove"
-	} else if r.PostForm.Has("command") {
-		p.Back = "/denials"
-	}
+	entries := slices.Concat(change.Add, change.Remove)
+	p := &admin.Plan{Title: verb + " " + words.Of(len(entries), "ACL"), Head: []string{"Who", "Rule"}, Timeout: jobTimeout}
 	if change.Empty() {
-		p.Title, p.Blocked = "Nothing to change", "The ACLs are like that already."
+		p.Title, p.Needless = "Nothing to change", "The ACLs are like that already."
 	}
-	for _, row := range aclRows(slices.Concat(change.Add, change.Remove)) {
+	for _, row := range aclRows(entries) {
 		p.Rows = append(p.Rows, []string{words.Name(row.Principal), row.Rule()})
 	}
-	seen := p.effects(rules, change, v.user)
+	addEffects(p, rules, change, v.user)
 	if len(change.Add) > 0 {
 		doubts, err := access.ReadKnown(ctx, v.reader, rules).CheckNew(change.Add)
 		if err != nil {
-			return preview{}, wrong("This makes no ACL.", err.Error())
+			return nil, wrong("This makes no ACL.", err.Error())
 		}
 		for _, doubt := range doubts {
 			p.Warnings = append(p.Warnings, "Check the name: "+doubt)
 		}
 	}
-	for _, field := range aclFields {
-		for _, value := range r.PostForm[field] {
-			p.Fields = append(p.Fields, [2]string{field, value})
+	return p.OnApply(func(ctx context.Context) error {
+		done, err := access.Apply(ctx, v.reader, change)
+		if n := len(done.Add) + len(done.Remove); err != nil && (n > 0 || !forbidden(err)) {
+			v.jobs.forget()
+			return &problem{http.StatusBadGateway, "The change is not complete: " + err.Error(), "At least " + words.Of(n, "ACL") + " changed. The list shows what there is now."}
 		}
-	}
-	if p.Fields = append(p.Fields, [2]string{"seen", seen}); !apply {
-		return p, nil
-	}
-	if r.PostFormValue("seen") != seen {
-		return p, &problem{http.StatusConflict, "Nothing was changed: the ACLs are not as they were at the preview.", "Go back and look at a new preview."}
-	}
-	done, err := access.Apply(ctx, v.reader, change)
-	if n := len(done.Add) + len(done.Remove); err != nil && (n > 0 || !forbidden(err)) {
-		v.jobs.forget()
-		err = &problem{http.StatusBadGateway, "The change is not complete: " + err.Error(), "At least " + words.Of(n, "ACL") + " changed. The list shows what there is now."}
-	}
-	return p, err
+		return err
+	}), nil
 }
 
-// effects adds the consequences of a change. It returns their digest, so that the change can be
+// addEffects adds the consequences of a change. Their digest is the basis of the plan, so that the change is
 // refused if it would have others by the time it is made.
-func (p *preview) effects(rules access.Rules, change access.Change, user string) string {
+func addEffects(p *admin.Plan, rules access.Rules, change access.Change, user string) {
 	losses, gains := rules.Effects(change)
 	say := func(effects []access.Effect, verb string) (said []string) {
 		for _, e := range effects[:min(len(effects), maxEffects)] {
@@ -86,7 +83,7 @@ func (p *preview) effects(rules access.Rules, change access.Change, user string)
 		}
 		return said
 	}
-	p.Notes, p.Warnings, p.Danger = say(gains, "gains"), say(losses, "loses"), len(losses) > 0
+	p.Notes, p.Warnings = say(gains, "gains"), say(losses, "loses")
 	if slices.ContainsFunc(losses, func(e access.Effect) bool {
 		return (e.Principal == principalOf(user) || e.Principal == acl.Everybody || user == "") && e.Scope.Type == acl.Cluster && slices.Contains(e.Operations, acl.Alter)
 	}) {
@@ -104,7 +101,7 @@ func (p *preview) effects(rules access.Rules, change access.Change, user string)
 	if rules.Observing {
 		p.Notes = append(p.Notes, "The cluster only observes: until it enforces, it serves what the ACLs deny.")
 	}
-	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q %q %q", change, losses, gains)))
+	p.Basis = fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q %q %q", change, losses, gains)))
 }
 
 // aclChange returns what a form asks for, without what is so already.

@@ -26,6 +26,8 @@ type planned struct {
 	// fields are the names of the values that the plan is made from.
 	fields []string
 	plan   func(context.Context) (*admin.Plan, error)
+	// complete adds to the preview what only this form has. It may be nil.
+	complete func(*preview)
 }
 
 // run makes the plan and returns its preview. With apply it makes the change too, unless the plan
@@ -47,7 +49,12 @@ func (f planned) run(r *http.Request, apply bool) (preview, error) {
 		p.Warnings = append(p.Warnings, "Not seen, and so not counted: "+gap.String()+".")
 	}
 	for _, name := range f.fields {
-		p.Fields = append(p.Fields, [2]string{name, r.PostFormValue(name)})
+		for _, value := range r.PostForm[name] {
+			p.Fields = append(p.Fields, [2]string{name, value})
+		}
+	}
+	if f.complete != nil {
+		f.complete(&p)
 	}
 	switch {
 	case !apply:
@@ -62,7 +69,8 @@ func (f planned) run(r *http.Request, apply bool) (preview, error) {
 		}
 	}
 	p.Back = cmp.Or(f.next, f.back)
-	ctx, cancel = context.WithTimeout(context.WithoutCancel(r.Context()), changeTimeout) // a browser that leaves must not stop it halfway
+	// A browser that leaves must not stop the change halfway.
+	ctx, cancel = context.WithTimeout(context.WithoutCancel(r.Context()), cmp.Or(plan.Timeout, changeTimeout))
 	defer cancel()
 	return p, plan.Apply(ctx)
 }

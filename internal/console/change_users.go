@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -9,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/tidemark-io/tidemark/internal/ops/access"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/security/acl"
 	"github.com/tidemark-io/tidemark/internal/security/weblogin"
 	"github.com/tidemark-io/tidemark/internal/text/words"
@@ -20,41 +22,46 @@ func (v *viewer) changeUser(r *http.Request, apply bool) (preview, error) {
 	if err := access.CheckName(name); err != nil && (what == "add" || name == "") {
 		return preview{}, wrong("This cannot be the name of a user.", err.Error())
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), jobTimeout)
-	defer cancel()
-	user, err := access.FindUser(ctx, v.reader, name)
-	if err != nil {
-		return preview{}, err
+	buttons := map[string]string{"add": "Add", "password": "Change the password", "delete": "Delete"}
+	if buttons[what] == "" {
+		return preview{}, wrong("The form does not say what to do.", "Use a button on the page of the users.")
 	}
-	p, err := v.previewUser(user, what)
-	if err != nil {
-		return p, err
-	}
-	if p.AskPassword && !weblogin.Private(r) {
-		p.Blocked = "A password needs HTTPS, and this page came without it."
-	}
-	switch {
-	case !apply:
-		v.rightsOf(ctx, &p, name, what)
-		return p, nil
-	case p.Blocked != "":
-		return p, &problem{http.StatusConflict, "Nothing was changed.", p.Blocked}
-	case !p.AskPassword:
-		return p, perhapsInPart(access.DeleteUser(ctx, v.reader, user))
-	}
-	password := r.PostFormValue("password")
-	if password == "" {
-		password = access.NewPassword()
-		p.Done = &page{Template: "password", Title: "The password of " + name, Nav: "access", Data: struct{ User, Password string }{name, password}}
-	}
+	typedPassword := r.PostFormValue("password")
+	password := cmp.Or(typedPassword, access.NewPassword())
+	return planned{
+		button: buttons[what], back: "/users", fields: []string{"user", "what"},
+		plan: func(ctx context.Context) (*admin.Plan, error) {
+			user, err := access.FindUser(ctx, v.reader, name)
+			if err != nil {
+				return nil, err
+			}
+			p := v.planUser(user, what, password)
+			if what != "delete" && !weblogin.Private(r) {
+				p.Blocked = "A password needs HTTPS, and this page came without it."
+			}
+			if !apply {
+				v.rightsOf(ctx, p, name, what)
+			}
+			return p, nil
+		},
+		complete: func(p *preview) {
+			p.AskPassword = what != "delete"
+			if apply && p.AskPassword && typedPassword == "" {
+				p.Done = &page{Template: "password", Title: "The password of " + name, Nav: "access", Data: struct{ User, Password string }{name, password}}
+			}
+		},
+	}.run(r, apply)
+}
+
+func (v *viewer) setPassword(ctx context.Context, user access.User, password string) error {
 	if err := access.CheckPassword(password); err != nil {
-		return p, wrong("Clients could not log in with this password.", err.Error())
+		return wrong("Clients could not log in with this password.", err.Error())
 	}
 	want := user.Credentials
 	if len(want) == 0 {
 		want = access.DefaultCredentials()
 	}
-	return p, perhapsInPart(access.SetPassword(ctx, v.reader, user, password, want))
+	return perhapsInPart(access.SetPassword(ctx, v.reader, user, password, want))
 }
 
 // perhapsInPart is for a change that takes several requests, of which the first may have been done.
@@ -65,22 +72,22 @@ func perhapsInPart(err error) error {
 	return &problem{http.StatusBadGateway, "The change is not complete: " + err.Error(), "Look at the list of the users, and repeat it."}
 }
 
-func (v *viewer) previewUser(user access.User, what string) (preview, error) {
+func (v *viewer) planUser(user access.User, what, password string) *admin.Plan {
 	name, exists := words.Name(user.Name), len(user.Credentials) > 0
-	p := preview{Back: "/users", Action: "/change/user", Fields: [][2]string{{"user", user.Name}, {"what", what}}}
+	p := &admin.Plan{Timeout: jobTimeout}
+	p.OnApply(func(ctx context.Context) error { return v.setPassword(ctx, user, password) })
 	const stops = "Tidemark closes the user's connections. Apache Kafka keeps those that are open."
 	switch what {
 	case "add":
-		p.Title, p.Button, p.AskPassword = "Add the user "+name, "Add", true
+		p.Title = "Add the user " + name
 	case "password":
-		p.Title, p.Button, p.AskPassword, p.Danger = "Give "+name+" a new password", "Change the password", true, true
+		p.Title = "Give " + name + " a new password"
 		p.Warnings = []string{"Clients that have the old password cannot log in until they get the new one."}
 	case "delete":
-		p.Title, p.Button, p.Danger = "Delete the user "+name, "Delete", true
+		p.Title = "Delete the user " + name
+		p.OnApply(func(ctx context.Context) error { return perhapsInPart(access.DeleteUser(ctx, v.reader, user)) })
 		p.Warnings = []string{"Nobody can log in with this password any more. " + stops}
 		p.Notes = []string{"On Tidemark, the delegation tokens of this user end too. On Apache Kafka they stay until they expire."}
-	default:
-		return p, wrong("The form does not say what to do.", "Use a button on the page of the users.")
 	}
 	switch {
 	case what == "add" && exists:
@@ -90,11 +97,11 @@ func (v *viewer) previewUser(user access.User, what string) (preview, error) {
 	case user.Name == v.user:
 		p.Warnings = append(p.Warnings, "This is your own user. Your session will end.")
 	}
-	return p, nil
+	return p
 }
 
 // rightsOf adds the rights that go with a name. They are the name's, whoever has the password.
-func (v *viewer) rightsOf(ctx context.Context, p *preview, name, what string) {
+func (v *viewer) rightsOf(ctx context.Context, p *admin.Plan, name, what string) {
 	rules, err := access.ReadRules(ctx, v.reader)
 	switch {
 	case errors.Is(err, kerr.SecurityDisabled):
@@ -112,7 +119,7 @@ func (v *viewer) rightsOf(ctx context.Context, p *preview, name, what string) {
 	}
 	switch {
 	case slices.Contains(rules.SuperUsers, principalOf(name)):
-		p.Danger, p.Warnings = true, append(p.Warnings, "This is the name of a super user, who may do everything. Nodes may log in with it.")
+		p.Warnings = append(p.Warnings, "This is the name of a super user, who may do everything. Nodes may log in with it.")
 	case len(own) > 0 && what == "delete":
 		p.Notes = append(p.Notes, "The name keeps its "+words.Of(len(own), "ACL")+", so a later user of this name has those rights.")
 	case len(own) > 0:

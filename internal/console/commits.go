@@ -91,13 +91,13 @@ func (v *viewer) restoreCommits(r *http.Request, apply bool) (preview, error) {
 	if err != nil || len(url.QueryEscape(string(saved))) > maxBody-maxBody/6 {
 		return preview{}, errTooManyCommits
 	}
-	p := preview{
-		Title: "Set the offsets of " + group, Back: "/groups", Action: "/change/commits", Button: "Set them",
-		Fields: [][2]string{{"group", group}, {"from", s.Group}, {"anytopic", anyTopic}, {"saved", string(saved)}},
-	}
-	return v.moveCommits(ctx, r, p, group, apply, func(view groups.View) ([]groups.Move, []string, error) {
+	form := planned{button: "Set them", back: "/groups", fields: []string{"group", "anytopic"}}
+	p, err := v.moveCommits(r, apply, form, group, func(ctx context.Context, view groups.View) ([]groups.Move, []string, error) {
 		return groups.PlanRestore(ctx, v.reader, view, s, anyTopic != "")
 	})
+	p.Title = "Set the offsets of " + group
+	p.Fields = append(p.Fields, [2]string{"from", s.Group}, [2]string{"saved", string(saved)})
+	return p, err
 }
 
 func (v *viewer) deleteGroup(r *http.Request, apply bool) (preview, error) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/connect"
 )
 
@@ -52,7 +53,7 @@ type connectorsPage struct {
 
 // connectors lists the connectors, those that have failed first.
 func (v *viewer) connectors(r *http.Request) (page, error) {
-	p := page{Template: "connectors", Title: "Connectors", Nav: "cluster", Data: connectorsPage{}}
+	p := page{Template: "connectors", Title: "Connectors", Nav: "connectors", Data: connectorsPage{}}
 	if v.connect == nil {
 		return p, nil
 	}
@@ -78,13 +79,11 @@ func (v *viewer) connector(r *http.Request) (page, error) {
 	if !v.masks.Empty() {
 		c.HideMessages()
 	}
-	return page{Template: "connector", Title: c.Name, Nav: "cluster", Refresh: refreshNormally, Data: c}, err
+	return page{Template: "connector", Title: c.Name, Nav: "connectors", Refresh: refreshNormally, Data: c}, err
 }
 
 // restartConnector restarts what has failed, all, or one task.
 func (v *viewer) restartConnector(r *http.Request, apply bool) (preview, error) {
-	ctx, cancel := context.WithTimeout(r.Context(), jobTimeout)
-	defer cancel()
 	name, what := r.PostFormValue("name"), r.PostFormValue("what")
 	scope := connect.WhatFailed
 	if task, err := strconv.ParseUint(what, 10, 16); err == nil {
@@ -92,28 +91,22 @@ func (v *viewer) restartConnector(r *http.Request, apply bool) (preview, error) 
 	} else if what == "all" {
 		scope = connect.Everything
 	}
-	p := preview{
-		Title: "Restart " + name, Back: link("/connector", "name", name), Action: "/change/connector", Button: "Restart",
-		Fields: [][2]string{{"name", name}, {"what", what}}, Head: []string{"Restart", "State", "Worker"},
-	}
-	err := v.askConnect(ctx, kmsg.ACLOperationAlter, func() error {
-		c, err := v.connect.Describe(ctx, name)
-		if err != nil {
-			return err
-		}
-		plan, err := c.PlanRestart(scope)
-		if errors.Is(err, connect.ErrNothingFailed) {
-			p.Blocked = "There is nothing to restart: " + err.Error() + "."
-			return nil
-		}
-		p.Notes, p.Danger = plan.Consequences, plan.Interrupts
-		for _, part := range plan.Parts {
-			p.Rows = append(p.Rows, []string{part.Name, part.State, part.Worker})
-		}
-		if err != nil || !apply {
-			return err
-		}
-		return v.connect.Restart(ctx, plan)
-	})
-	return p, err
+	var restart connect.Restart
+	return planned{
+		button: "Restart", back: link("/connector", "name", name), fields: []string{"name", "what"},
+		plan: func(ctx context.Context) (p *admin.Plan, err error) {
+			err = v.askConnect(ctx, kmsg.ACLOperationAlter, func() (err error) {
+				p, restart, err = v.connect.Plan(ctx, name, scope)
+				return err
+			})
+			if err != nil {
+				return nil, err
+			}
+			p.Timeout = jobTimeout
+			return p.OnApply(func(ctx context.Context) error {
+				return v.askConnect(ctx, kmsg.ACLOperationAlter, func() error { return v.connect.Restart(ctx, restart) })
+			}), nil
+		},
+		complete: func(p *preview) { p.Danger = restart.Interrupts },
+	}.run(r, apply)
 }

@@ -11,11 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/messages"
 	"github.com/tidemark-io/tidemark/internal/ops/quarantine"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
-	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // quarantined is a record that waits in a quarantine topic.
@@ -192,26 +192,35 @@ func (v *viewer) keepMasked(ctx context.Context, steps []quarantine.Step, record
 // sendBack redrives or drops the chosen records of a quarantine topic.
 func (v *viewer) sendBack(r *http.Request, apply bool) (preview, error) {
 	topic, redrive := r.PostFormValue("topic"), r.PostFormValue("what") != "drop"
-	back := link("/quarantine", "name", topic)
-	ctx, cancel := context.WithTimeout(r.Context(), jobTimeout)
-	defer cancel()
+	form := planned{
+		button: "Send back", back: link("/quarantine", "name", topic), fields: []string{"topic", "what", "record"},
+		plan:     func(ctx context.Context) (*admin.Plan, error) { return v.planSendBack(ctx, r, topic, redrive) },
+		complete: func(p *preview) { p.Danger = !redrive },
+	}
+	if !redrive {
+		form.button = "Give up"
+	}
+	return form.run(r, apply)
+}
+
+func (v *viewer) planSendBack(ctx context.Context, r *http.Request, topic string, redrive bool) (*admin.Plan, error) {
 	contents, err := quarantine.Load(ctx, v.client, topic)
 	if err != nil {
-		return preview{}, err
+		return nil, err
 	}
 	var records []*kgo.Record
 	for _, chosen := range r.PostForm["record"] {
 		partition, offset, _ := strings.Cut(chosen, ":")
 		at, err := place(partition, offset)
 		if err != nil {
-			return preview{}, err
+			return nil, err
 		}
 		if record := contents.Find(at.partition, at.offset); record != nil {
 			records = append(records, record)
 		}
 	}
 	if len(records) == 0 {
-		return preview{}, wrong("No record is chosen.", "Mark those that should go.")
+		return nil, wrong("No record is chosen.", "Mark those that should go.")
 	}
 	todo := quarantine.Change{Redrive: redrive, MaxRedrives: 3, Rate: 100, Timeout: changeTimeout}
 	if redrive {
@@ -220,37 +229,16 @@ func (v *viewer) sendBack(r *http.Request, apply bool) (preview, error) {
 	}
 	steps := contents.Plan(records, todo)
 	v.keepMasked(ctx, steps, records)
-	p := preview{
-		Title: "Send " + words.Of(len(records), "record") + " back", Back: back, Action: "/change/quarantine", Button: "Send back",
-		Fields: [][2]string{{"topic", topic}}, Head: []string{"Record", "What happens", "Where to"},
-		Notes: []string{"Each goes to the end of the partition that it came from. Its consumer sees it as a new record with the same event id."},
-	}
-	if !redrive {
-		p.Title, p.Button, p.Danger = "Give "+words.Of(len(records), "record")+" up", "Give up", true
-		p.Fields = append(p.Fields, [2]string{"what", "drop"})
-		p.Notes = []string{"They count as handled. Retention deletes them later."}
-	}
-	p.Notes = append(p.Notes, quarantine.ReaderNotes(quarantine.OtherReaders(ctx, v.reader, steps))...)
-	refused := 0
-	for _, s := range steps {
-		if s.Refused() {
-			refused++
+	p := admin.PlanQuarantine(steps, redrive, func(ctx context.Context) error {
+		cl, err := kgo.NewClient(append(v.client.Opts(), quarantine.ClientOptions()...)...)
+		if err != nil {
+			return err
 		}
-		at := fmt.Sprintf("%d:%d", s.Partition, s.Offset)
-		p.Fields = append(p.Fields, [2]string{"record", at})
-		p.Rows = append(p.Rows, []string{at, s.Action, s.To})
-	}
-	if refused == len(steps) {
-		p.Blocked = "None of them can go."
-	}
-	if !apply || p.Blocked != "" {
-		return p, nil
-	}
-	cl, err := kgo.NewClient(append(v.client.Opts(), quarantine.ClientOptions()...)...)
-	if err != nil {
-		return p, err
-	}
-	defer cl.Close()
-	_, err = contents.Apply(ctx, cl, steps, todo)
-	return p, err
+		defer cl.Close()
+		_, err = contents.Apply(ctx, cl, steps, todo)
+		return err
+	})
+	p.Notes = append(p.Notes, quarantine.ReaderNotes(quarantine.OtherReaders(ctx, v.reader, steps))...)
+	p.Timeout = jobTimeout
+	return p, nil
 }

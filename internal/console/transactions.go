@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/txns"
@@ -73,39 +74,24 @@ func (v *viewer) transactions(r *http.Request) (page, error) {
 
 // abortTransaction aborts the transaction that begins at an offset. A transactional id would also name the next one.
 func (v *viewer) abortTransaction(r *http.Request, apply bool) (preview, error) {
-	ctx, cancel := context.WithTimeout(r.Context(), jobTimeout)
-	defer cancel()
-	t, err := v.transactionAt(ctx, r)
-	if err != nil {
-		return preview{}, err
-	}
-	p := preview{
-		Title: fmt.Sprint("Abort the transaction of ", cmp.Or(t.ID, fmt.Sprint("producer ", t.ProducerID))), Back: "/transactions", Action: "/change/transaction", Button: "Abort",
-		Danger: true, Typed: t.Topic, Head: []string{"Partition", "Offsets that consumers wait for"},
-		Fields: [][2]string{{"name", t.Topic}, {"partition", fmt.Sprint(t.Partition)}, {"offset", fmt.Sprint(t.FirstOffset)}},
-		Notes:  []string{"Consumers with read_committed will go on, and will never get the records of this transaction."},
-	}
-	partitions := kadm.TopicsSet{t.Topic: {t.Partition: {}}}
-	abort := func() error { return txns.Abort(ctx, v.reader, &t, false) }
-	if t.Verdict == txns.Running {
-		partitions, abort = t.Coordinator().Topics, func() error { return txns.Fence(ctx, v.client, t.Coordinator()) }
-	} else if err := t.Objection(false); err != nil {
-		p.Notes, p.Blocked = []string{"\"tidemark txn abort\" tells what else can be done."}, "It is not aborted: "+err.Error()+"."
-	}
-	if t.Verdict == txns.Running || t.MustFence() {
-		p.Warnings = []string{"Its producer will be fenced. If it still runs, it loses its open transaction and has to start again."}
-	}
-	if !apply {
-		p.Rows = v.heldBack(ctx, partitions)
-		return p, nil
-	}
-	if p.Blocked != "" {
-		return p, wrong(p.Blocked, "Nothing was changed.")
-	}
-	if err := typed(r, p.Typed); err != nil {
-		return p, err
-	}
-	return p, abort()
+	return planned{
+		button: "Abort", back: "/transactions", fields: []string{"name", "partition", "offset"},
+		plan: func(ctx context.Context) (*admin.Plan, error) {
+			t, err := v.transactionAt(ctx, r)
+			if err != nil {
+				return nil, err
+			}
+			p, partitions := admin.PlanAbortHanging(v.reader, &t, false), kadm.TopicsSet{t.Topic: {t.Partition: {}}}
+			if t.Verdict == txns.Running {
+				p, partitions = admin.PlanAbortRunning(v.reader, t.Coordinator()), t.Coordinator().Topics
+			}
+			p.Typed, p.Timeout = t.Topic, jobTimeout
+			if !apply {
+				p.Head, p.Rows = []string{"Partition", "Offsets that consumers wait for"}, v.heldBack(ctx, partitions)
+			}
+			return p, nil
+		},
+	}.run(r, apply)
 }
 
 func (v *viewer) transactionAt(ctx context.Context, r *http.Request) (txns.Open, error) {

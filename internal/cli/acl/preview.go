@@ -2,34 +2,38 @@ package acl
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
 	"github.com/tidemark-io/tidemark/internal/ops/access"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/security/acl"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // changer shows a change of ACLs, asks if it must, and makes it.
-type changer struct{ yes, dryRun bool }
+type changer struct{ preview.Flags }
 
 func (c *changer) bind(cmd *cobra.Command) {
-	app.BindYes(cmd, &c.yes, "do not ask before a DENY, a removal, or anything else by which somebody loses a right")
-	cmd.Flags().BoolVar(&c.dryRun, "dry-run", false, "only show the ACLs, and who would lose and gain what")
+	app.BindYes(cmd, &c.Yes, "do not ask before a DENY, a removal, or anything else by which somebody loses a right")
+	cmd.Flags().BoolVar(&c.DryRun, "dry-run", false, "only show the ACLs, and who would lose and gain what")
 }
 
-// preview is a change with what follows from it.
-type preview struct {
+// consequences is a change with what follows from it.
+type consequences struct {
 	access.Change
 	losses, gains []access.Effect
 	notes         []string
 }
 
-func previewOf(rules access.Rules, c access.Change) preview {
-	p := preview{Change: c}
+func consequencesOf(rules access.Rules, c access.Change) consequences {
+	p := consequences{Change: c}
 	if c.Empty() {
 		return p
 	}
@@ -47,66 +51,81 @@ func previewOf(rules access.Rules, c access.Change) preview {
 }
 
 // needsYes does not depend on the losses alone, so that a script behaves the same on every cluster.
-func (p preview) needsYes() bool {
+func (p consequences) needsYes() bool {
 	return len(p.losses)+len(p.Remove) > 0 || slices.ContainsFunc(p.Add, func(e acl.Entry) bool { return e.Permission == acl.Deny })
 }
 
-func (c *changer) run(ctx context.Context, a *app.App, plan func(access.Rules) (access.Change, error)) error {
-	r, err := a.Reader(ctx)
-	if err != nil {
+func (c *changer) run(ctx context.Context, a *app.App, changeOf func(access.Rules) (access.Change, error)) error {
+	if a.JSON() { // it shows nothing that could be confirmed
+		a.Interactive = false
+	}
+	var p *consequences
+	var done access.Change
+	executed, err := preview.Change{
+		Flags: c.Flags, What: "this change",
+		Show: func() error { p.print(a, c.DryRun); return nil },
+		Plan: func(ctx context.Context, r *cluster.Reader) (_ *admin.Plan, err error) {
+			if p, err = readConsequences(ctx, r, changeOf); err != nil {
+				return nil, err
+			}
+			return p.plan(a, r, &done), nil
+		},
+	}.RunOnCluster(ctx, a)
+	if p == nil {
 		return err
 	}
-	defer r.Close()
-	reading, cancel := a.Request(ctx)
-	defer cancel()
-	rules, err := access.ReadRules(reading, r)
+	return p.end(a, done, executed && err == nil, err)
+}
+
+func readConsequences(ctx context.Context, r *cluster.Reader, changeOf func(access.Rules) (access.Change, error)) (*consequences, error) {
+	rules, err := access.ReadRules(ctx, r)
 	if err != nil {
-		return app.From(err)
+		return nil, err
 	}
-	change, err := plan(rules)
+	change, err := changeOf(rules)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if err := access.CheckNetworks(reading, r, change.Add); err != nil {
-		return app.From(err)
+	if err := access.CheckNetworks(ctx, r, change.Add); err != nil {
+		return nil, err
 	}
-	p := previewOf(rules, change)
+	p := consequencesOf(rules, change)
 	if len(change.Add) > 0 {
-		doubts, err := access.ReadKnown(reading, r, rules).CheckNew(change.Add)
+		doubts, err := access.ReadKnown(ctx, r, rules).CheckNew(change.Add)
 		if err != nil {
-			return app.Usage("%w", err)
+			return nil, app.Usage("%w", err)
 		}
 		p.notes = append(doubts, p.notes...)
 	}
-	p.print(a, c.dryRun)
-	switch {
-	case c.dryRun || p.Empty():
-		return p.end(a, access.Change{}, false, nil)
-	case p.needsYes() && !c.yes:
-		if a.JSON() { // nothing was shown that could be confirmed
-			a.Interactive = false
-		}
-		if err := a.Confirm("Make this change?", "this change"); err != nil {
-			return p.end(a, access.Change{}, false, err)
-		}
+	return &p, nil
+}
+
+// plan returns the plan of the change. Its Apply puts what it has changed into done.
+func (p consequences) plan(a *app.App, r *cluster.Reader, done *access.Change) *admin.Plan {
+	plan := &admin.Plan{
+		Title: "Change " + words.Of(len(p.Add)+len(p.Remove), "ACL"), Harmless: !p.needsYes(),
+		Basis:   fmt.Sprintf("%q %q %q", p.Change, p.losses, p.gains),
+		Timeout: a.Timeout * time.Duration(access.Requests(p.Change)),
 	}
-	changing, cancelChange := context.WithTimeout(ctx, a.Timeout*time.Duration(access.Requests(change)))
-	defer cancelChange()
-	done, err := access.Apply(changing, r, change)
-	if err != nil {
+	if p.Empty() {
+		plan.Needless = "The ACLs are like that already."
+	}
+	return plan.OnApply(func(ctx context.Context) (err error) {
+		if *done, err = access.Apply(ctx, r, p.Change); err == nil {
+			return nil
+		}
 		e := app.From(err)
 		if !done.Empty() {
-			e.Message += app.Sprintf("\nonly a part is done: %s; running the command again does the rest", counts(done))
+			e.Message += app.Sprintf("\nonly a part is done: %s; running the command again does the rest", counts(*done))
 		}
-		return p.end(a, done, false, e)
-	}
-	return p.end(a, done, true, nil)
+		return e
+	})
 }
 
 // maxShown keeps each part of a preview readable. JSON has all.
 const maxShown = 200
 
-func (p preview) print(a *app.App, dryRun bool) {
+func (p consequences) print(a *app.App, dryRun bool) {
 	if !a.JSON() {
 		some(a, p.Add, func(e acl.Entry) { a.Printf("+ %s\n", access.Sentence(e)) })
 		some(a, p.Remove, func(e acl.Entry) { a.Printf("- %s\n", access.Sentence(e)) })
@@ -181,7 +200,7 @@ func effectsOf(effects []access.Effect) []effect {
 }
 
 // end prints the result, and returns failure.
-func (p preview) end(a *app.App, done access.Change, applied bool, failure error) error {
+func (p consequences) end(a *app.App, done access.Change, applied bool, failure error) error {
 	switch {
 	case a.JSON():
 		if err := a.Emit(changeResult{

@@ -1,9 +1,7 @@
 package app
 
 import (
-	"bufio"
 	"context"
-	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 )
@@ -27,17 +25,4 @@ func (a *App) WithReader(ctx context.Context, do func(context.Context, *cluster.
 	ctx, cancel := a.Request(ctx)
 	defer cancel()
 	return do(ctx, from)
-}
-
-// Confirm asks a question at a terminal, and returns an error unless the answer is yes. Without a
-// terminal it says that what, such as "deleting x", needs --yes.
-func (a *App) Confirm(question, what string) error {
-	if !a.Interactive {
-		return Refused("%s needs a yes", what).Fix("add --yes")
-	}
-	a.Note("%s Type yes to go on%s.", question, a.Where())
-	if line, _ := bufio.NewReader(a.In).ReadString('\n'); strings.TrimSpace(line) != "yes" {
-		return Refused("nothing was changed")
-	}
-	return nil
 }

@@ -104,48 +104,38 @@ func cancelCommand(a *app.App) *cobra.Command {
 
 func cancelMoves(ctx context.Context, a *app.App, names []string, yes bool) error {
 	var moves []cluster.Move
-	err := preview.Confirm(a, yes, func() (preview.Question, error) {
-		err := a.WithReader(ctx, func(ctx context.Context, from *cluster.Reader) (err error) {
+	_, err := preview.Change{
+		Flags: preview.Flags{Yes: yes}, What: "cancelling moves",
+		Plan: func(ctx context.Context, from *cluster.Reader) (_ *admin.Plan, err error) {
 			moves, err = choose(ctx, from, names)
-			return err
-		})
-		return cancelQuestion(moves), err
-	})
+			return planCancel(from, moves), err
+		},
+	}.RunOnCluster(ctx, a)
 	if err != nil {
 		return err
 	}
+	cancelled := []string{}
+	for _, m := range moves {
+		cancelled = append(cancelled, m.Place().String())
+	}
+	if a.JSON() {
+		return a.Emit(map[string][]string{"cancelled": cancelled})
+	}
+	a.Printf("cancelled %s\n", words.Of(len(moves), "move"))
+	return nil
+}
+
+func planCancel(from *cluster.Reader, moves []cluster.Move) *admin.Plan {
+	if len(moves) == 0 {
+		return &admin.Plan{Needless: "No such partition moves."}
+	}
+	p := &admin.Plan{Title: fmt.Sprintf("Cancel %s, first that of %v", words.Of(len(moves), "move"), moves[0].Place()), Stakes: admin.Stakes{}}
 	var chosen []cluster.TopicPartition
 	for _, m := range moves {
 		chosen = append(chosen, m.Place())
+		p.Stakes[fmt.Sprint(m.Place(), m.To)] = 1
 	}
-	return a.WithReader(ctx, func(ctx context.Context, from *cluster.Reader) error {
-		if err := from.Cancel(ctx, chosen); err != nil {
-			return app.From(err)
-		}
-		cancelled := []string{}
-		for _, at := range chosen {
-			cancelled = append(cancelled, at.String())
-		}
-		if a.JSON() {
-			return a.Emit(map[string][]string{"cancelled": cancelled})
-		}
-		a.Printf("cancelled %s\n", words.Of(len(chosen), "move"))
-		return nil
-	})
-}
-
-func cancelQuestion(moves []cluster.Move) preview.Question {
-	if len(moves) == 0 {
-		return preview.Question{}
-	}
-	count := words.Of(len(moves), "move")
-	q := preview.Question{
-		Text: fmt.Sprintf("Cancel %s, first that of %v?", count, moves[0].Place()), What: "cancelling " + count, Stakes: admin.Stakes{},
-	}
-	for _, m := range moves {
-		q.Stakes[fmt.Sprint(m.Place(), m.To)] = 1
-	}
-	return q
+	return p.OnApply(func(ctx context.Context) error { return from.Cancel(ctx, chosen) })
 }
 
 // choose returns the moves that some names stand for. No names stand for all. A name

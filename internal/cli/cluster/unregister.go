@@ -9,6 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
@@ -44,39 +46,28 @@ func unregisterCommand(a *app.App) *cobra.Command {
 }
 
 func unregister(ctx context.Context, a *app.App, id int32, yes, force bool) error {
-	registered := false
-	check := func(ctx context.Context, from *cluster.Reader) (err error) {
-		registered, err = mayUnregister(ctx, from, id, force)
+	executed, err := preview.Change{
+		Flags: preview.Flags{Yes: yes}, What: fmt.Sprintf("unregistering broker %d", id),
+		Plan: func(ctx context.Context, from *cluster.Reader) (*admin.Plan, error) {
+			p := &admin.Plan{Title: fmt.Sprintf("Unregister broker %d", id)}
+			registered, err := mayUnregister(ctx, from, id, force)
+			if !registered {
+				p.Needless = "It is not registered."
+			}
+			return p.OnApply(func(ctx context.Context) error { return from.Unregister(ctx, id) }), err
+		},
+	}.RunOnCluster(ctx, a)
+	switch {
+	case err != nil:
 		return err
+	case a.JSON():
+		return a.Emit(map[string]any{"broker": id, "unregistered": executed})
+	case executed:
+		a.Printf("unregistered broker %d\n", id)
+	default:
+		a.Printf("broker %d is not registered\n", id)
 	}
-	if !yes {
-		if err := a.WithReader(ctx, check); err != nil {
-			return err
-		}
-		if registered {
-			if err := a.Confirm(fmt.Sprintf("Unregister broker %d?", id), fmt.Sprintf("unregistering broker %d", id)); err != nil {
-				return err
-			}
-			yes = true
-		}
-	}
-	return a.WithReader(ctx, func(ctx context.Context, from *cluster.Reader) error {
-		if err := check(ctx, from); err != nil { // the answer may have taken a while
-			return err
-		}
-		text := "broker %d is not registered\n"
-		if registered = registered && yes; registered {
-			if err := from.Unregister(ctx, id); err != nil {
-				return app.From(err)
-			}
-			text = "unregistered broker %d\n"
-		}
-		if a.JSON() {
-			return a.Emit(map[string]any{"broker": id, "unregistered": registered})
-		}
-		a.Printf(text, id)
-		return nil
-	})
+	return nil
 }
 
 // mayUnregister returns an error if a broker must stay, and whether it is registered.
@@ -116,41 +107,35 @@ func mayUnregister(ctx context.Context, from *cluster.Reader, id int32, force bo
 }
 
 func unregisterController(ctx context.Context, a *app.App, id int32, yes bool) error {
-	hasNoVote := func(ctx context.Context, from *cluster.Reader) error {
-		q, err := from.Quorum(ctx)
-		if err != nil {
-			return app.Explain(err, "", "describe the quorum")
-		}
-		if q.Voter(id) != nil {
-			return app.Refused("controller %d is a voter", id).Fix("take its vote first, with \"tidemark cluster voters remove %d\"", id)
-		}
-		return nil
+	was := false
+	_, err := preview.Change{
+		Flags: preview.Flags{Yes: yes}, What: fmt.Sprintf("unregistering controller %d", id),
+		Plan: func(ctx context.Context, from *cluster.Reader) (*admin.Plan, error) {
+			q, err := from.Quorum(ctx)
+			if err != nil {
+				return nil, app.Explain(err, "", "describe the quorum")
+			}
+			if q.Voter(id) != nil {
+				return nil, app.Refused("controller %d is a voter", id).Fix("take its vote first, with \"tidemark cluster voters remove %d\"", id)
+			}
+			p := &admin.Plan{Title: fmt.Sprintf("Unregister controller %d", id)}
+			return p.OnApply(func(ctx context.Context) (err error) {
+				if was, err = from.UnregisterController(ctx, id); cluster.Unsupported(err) {
+					return app.Refused("%v", err).Fix("a controller can be unregistered from metadata.version 33 (Kafka 4.4) on")
+				}
+				return err
+			}), nil
+		},
+	}.RunOnCluster(ctx, a)
+	switch {
+	case err != nil:
+		return err
+	case a.JSON():
+		return a.Emit(map[string]any{"controller": id, "unregistered": was})
+	case was:
+		a.Printf("unregistered controller %d; if it still runs, it registers again\n", id)
+	default:
+		a.Printf("controller %d is not registered\n", id)
 	}
-	if !yes {
-		if err := a.WithReader(ctx, hasNoVote); err != nil {
-			return err
-		}
-		if err := a.Confirm(fmt.Sprintf("Unregister controller %d?", id), fmt.Sprintf("unregistering controller %d", id)); err != nil {
-			return err
-		}
-	}
-	return a.WithReader(ctx, func(ctx context.Context, from *cluster.Reader) error {
-		if err := hasNoVote(ctx, from); err != nil {
-			return err
-		}
-		was, err := from.UnregisterController(ctx, id)
-		switch {
-		case cluster.Unsupported(err):
-			return app.Refused("%v", err).Fix("a controller can be unregistered from metadata.version 33 (Kafka 4.4) on")
-		case err != nil:
-			return app.From(err)
-		case a.JSON():
-			return a.Emit(map[string]any{"controller": id, "unregistered": was})
-		case was:
-			a.Printf("unregistered controller %d; if it still runs, it registers again\n", id)
-		default:
-			a.Printf("controller %d is not registered\n", id)
-		}
-		return nil
-	})
+	return nil
 }

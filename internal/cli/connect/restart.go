@@ -2,11 +2,13 @@ package connect
 
 import (
 	"context"
-	"errors"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/connect"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
@@ -16,7 +18,7 @@ func (w *workers) restartCommand() *cobra.Command {
 	var task uint16
 	cmd := &cobra.Command{
 		Use:     "restart NAME",
-		Short:   "Restart what has failed of a connector; shows the plan unless --yes is given",
+		Short:   "Restart what has failed of a connector; shows the plan, and asks",
 		Example: "  tidemark connect restart orders-to-s3 --yes\n  tidemark connect restart orders-to-s3 --task 2\n  tidemark connect restart orders-to-s3 --all",
 		Args:    cobra.ExactArgs(1),
 	}
@@ -37,36 +39,32 @@ func (w *workers) restartCommand() *cobra.Command {
 }
 
 func restart(ctx context.Context, a *app.App, cl *connect.Client, name string, scope connect.Scope, yes bool) error {
-	c, err := cl.Describe(ctx, name)
-	if err != nil {
-		return err
-	}
-	plan, err := c.PlanRestart(scope)
-	needless := errors.Is(err, connect.ErrNothingFailed)
-	if yes = yes && !needless; err == nil && yes {
-		err = cl.Restart(ctx, plan)
-	}
+	var plan *admin.Plan
+	var details connect.Restart
+	executed, err := preview.Change{
+		Flags: preview.Flags{Yes: yes, DryRunInScripts: true}, What: "the restart",
+		Plan: func(context.Context, *cluster.Reader) (_ *admin.Plan, err error) {
+			plan, details, err = cl.Plan(ctx, name, scope)
+			return plan, err
+		},
+	}.Run(ctx, a, nil)
 	switch {
-	case err != nil && !needless:
+	case err != nil:
 		return err
 	case a.JSON():
 		return a.Emit(struct {
 			connect.Restart
 			Executed bool `json:"executed"`
-		}{plan, yes})
-	case needless:
-		a.Note("nothing to restart: %v; --all restarts what runs too", err)
+		}{details, executed})
+	case plan.Needless != "":
+		a.Note("nothing to restart: %v; --all restarts what runs too", connect.ErrNothingFailed)
 		return nil
 	}
-	table := app.NewTable("RESTART", "STATE", "WORKER")
-	for _, p := range plan.Parts {
-		table.Row(p.Name, p.State, p.Worker)
-	}
-	a.Print(table)
-	for _, sentence := range plan.Consequences {
+	preview.PrintTable(a, plan)
+	for _, sentence := range plan.Notes {
 		a.Printf("%s\n", sentence)
 	}
-	if yes {
+	if executed {
 		a.Note("the workers have taken the restart on; see how it went with \"tidemark connect describe %s\"", words.Shell(name))
 	} else {
 		a.Note("nothing was changed: add --yes to restart")

@@ -79,26 +79,17 @@ func showOffsets(parent context.Context, a *app.App, group string) error {
 
 // deleteOffsets deletes the commits of topics that no member reads. The coordinator
 // refuses to delete others (KIP-496).
-func deleteOffsets(parent context.Context, a *app.App, group string, specs []string, yes bool) error {
-	from, err := a.Reader(parent)
-	if err != nil {
-		return err
-	}
-	defer from.Close()
+func deleteOffsets(ctx context.Context, a *app.App, group string, specs []string, yes bool) error {
 	var chosen, committed []groups.Position
-	err = preview.Confirm(a, yes, func() (q preview.Question, err error) {
-		ctx, cancel := a.Request(parent)
-		defer cancel()
-		chosen, committed, err = deletableCommits(ctx, from, group, specs)
-		return commitsQuestion(group, committed), err
-	})
+	_, err := preview.Change{
+		Flags: preview.Flags{Yes: yes}, What: "deleting offsets",
+		Plan: func(ctx context.Context, r *cluster.Reader) (_ *admin.Plan, err error) {
+			chosen, committed, err = deletableCommits(ctx, r, group, specs)
+			return planDeleteCommits(r, group, committed), err
+		},
+	}.RunOnCluster(ctx, a)
 	if err != nil {
 		return err
-	}
-	ctx, cancel := a.Request(parent)
-	defer cancel()
-	if err := groups.DeleteCommits(ctx, from, group, committed); err != nil {
-		return refused(err)
 	}
 	if a.JSON() {
 		return a.Emit(map[string]any{"group": group, "deleted": chosen})
@@ -141,24 +132,27 @@ func deletableCommits(ctx context.Context, from *cluster.Reader, group string, s
 	return chosen, committed, nil
 }
 
-func commitsQuestion(group string, committed []groups.Position) preview.Question {
+func planDeleteCommits(from *cluster.Reader, group string, committed []groups.Position) *admin.Plan {
 	const maxNamed = 20
-	q := preview.Question{What: "deleting offsets", Stakes: admin.Stakes{}}
+	p := &admin.Plan{Stakes: admin.Stakes{}}
 	var named []string
 	for _, r := range committed {
 		commit := fmt.Sprintf("%d in %s/%d", *r.Committed, r.Topic, r.Partition)
 		named = append(named, commit)
-		q.Stakes[commit+" "+r.TopicID] = 1
+		p.Stakes[commit+" "+r.TopicID] = 1
 	}
 	if more := len(named) - maxNamed; more > 0 {
 		named = append(named[:maxNamed], words.Count(more)+" more")
 	}
-	q.Text = fmt.Sprintf("Delete the offsets of group %s: %s?", group, strings.Join(named, ", "))
-	return q
+	p.Title = fmt.Sprintf("Delete the offsets of group %s: %s", group, strings.Join(named, ", "))
+	return p.OnApply(func(ctx context.Context) error { return refused(groups.DeleteCommits(ctx, from, group, committed)) })
 }
 
-// refused explains an error. If the group has members, the exit code is that of a refusal.
+// refused explains an error, if there is one. If the group has members, the exit code is that of a refusal.
 func refused(err error) error {
+	if err == nil {
+		return nil
+	}
 	e := app.From(err)
 	for _, busy := range []*kerr.Error{kerr.NonEmptyGroup, kerr.GroupSubscribedToTopic, kerr.UnknownMemberID, kerr.RebalanceInProgress} {
 		if errors.Is(err, busy) {

@@ -1,11 +1,14 @@
 package group
 
 import (
+	"context"
 	"io"
 	"testing"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/cli/preview"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/groups"
 )
 
@@ -32,7 +35,7 @@ func TestACommitThatCameDuringTheQuestionIsShownBeforeItIsDeleted(t *testing.T) 
 		commit("3")
 		person := &agreeing{meanwhile: func(int) { commit(to) }}
 		b.person = person
-		b.want(0, []string{"offsets", "g", "--delete", "orders"}, to+" in orders/1?", "deleted 2 offsets")
+		b.want(0, []string{"offsets", "g", "--delete", "orders"}, to+" in orders/1\n", "deleted 2 offsets")
 		if person.answers != questions {
 			t.Errorf("with the commit at %s there were %d questions", to, person.answers)
 		}
@@ -52,11 +55,27 @@ func TestTheDeletionOfAShareGroupAsksOnceMoreIfItHasChanged(t *testing.T) {
 		person := &agreeing{meanwhile: func(answers int) { c.meanwhile(&partition, min(answers, 5)) }}
 		a := &app.App{In: person, Err: io.Discard, Interactive: true}
 		var deletion queueDeletion
-		err := preview.Confirm(a, false, func() (preview.Question, error) {
-			return deletion.question(a, &groups.Queue{Group: "workers", Partitions: []groups.QueuePartition{partition}}), nil
+		_, err := preview.Review(t.Context(), a, nil, preview.Flags{}, "it", func(context.Context, *cluster.Reader) (*admin.Plan, error) {
+			return deletion.plan(&groups.Queue{Group: "workers", Partitions: []groups.QueuePartition{partition}}), nil
 		})
 		if err != nil || person.answers != c.questions {
 			t.Errorf("%s: %d questions, %v", name, person.answers, err)
+		}
+	}
+}
+
+func TestAResetAsksAtATerminalAndAgainIfTheCommitHasMoved(t *testing.T) {
+	b := newBench(t)
+	script := *b
+	commit := func(to string) { script.want(0, []string{"reset", "g", "--topic", "orders", "--to", to, "--yes"}) }
+	for to, questions := range map[string]int{"3": 1, "7": 2} {
+		commit("3")
+		person := &agreeing{meanwhile: func(int) { commit(to) }}
+		b.person = person
+		b.want(0, []string{"reset", "g", "--topic", "orders", "--to", "start", "--dry-run"}, "nothing was changed")
+		b.want(0, []string{"reset", "g", "--topic", "orders", "--to", "start"}, "moved 2 offsets")
+		if person.answers != questions {
+			t.Errorf("with the commit at %s there were %d questions", to, person.answers)
 		}
 	}
 }

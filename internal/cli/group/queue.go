@@ -59,7 +59,7 @@ func queueResetCommand(a *app.App) *cobra.Command {
 	var o resetOptions
 	cmd := &cobra.Command{
 		Use:   "reset NAME --to WHERE (--topic TOPIC[:PARTITIONS] | --all-topics)",
-		Short: "Move the start of a share group without workers; shows the plan unless --yes is given",
+		Short: "Move the start of a share group without workers; shows the plan, and asks",
 		Long:  "All records from the new start on are delivered, also those that were finished.",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -67,9 +67,7 @@ func queueResetCommand(a *app.App) *cobra.Command {
 			if err != nil {
 				return app.Usage("--to is %q: %v", o.to, err)
 			}
-			return a.WithReader(cmd.Context(), func(ctx context.Context, r *cluster.Reader) error {
-				return resetQueue(ctx, a, r, args[0], to, o)
-			})
+			return resetQueue(cmd.Context(), a, args[0], to, o)
 		},
 	}
 	f := cmd.Flags()
@@ -83,19 +81,22 @@ func queueResetCommand(a *app.App) *cobra.Command {
 	return cmd
 }
 
-func resetQueue(ctx context.Context, a *app.App, r *cluster.Reader, name string, to groups.Target, o resetOptions) error {
-	q, err := idleQueue(ctx, r, name, true)
+func resetQueue(ctx context.Context, a *app.App, name string, to groups.Target, o resetOptions) error {
+	var moves []groups.Move
+	executed, err := preview.Change{Flags: o.execute, What: "moving the start", Plan: func(ctx context.Context, r *cluster.Reader) (*admin.Plan, error) {
+		q, err := idleQueue(ctx, r, name, true)
+		if err != nil {
+			return nil, err
+		}
+		planned, err := q.Plan(ctx, r, o.topics, to)
+		moves = keepShown(planned, moves)
+		v := groups.View{Group: name, Type: groups.Share}
+		return planMoves(v, moves, func(ctx context.Context) error { return q.Reset(ctx, r, moves) }), refused(err)
+	}}.RunOnCluster(ctx, a)
 	if err != nil {
 		return err
 	}
-	moves, err := q.Plan(ctx, r, o.topics, to)
-	if err == nil && o.execute {
-		err = q.Reset(ctx, r, moves)
-	}
-	if err != nil {
-		return refused(err)
-	}
-	if err := showMoves(a, name, to.String(), moves, o.execute); err != nil || o.execute || a.JSON() {
+	if err := showMoves(a, name, to.String(), moves, executed); err != nil || executed || a.JSON() {
 		return err
 	}
 	a.Note("nothing was changed: add --yes to move to %s. %s", to, deliveredAgain)
@@ -109,34 +110,12 @@ func queueDeleteCommand(a *app.App) *cobra.Command {
 		Use: "delete NAME", Short: "Delete a share group without workers, or its offsets in some topics", Args: cobra.ExactArgs(1),
 		Long: "A worker that comes back under this name starts where share.auto.offset.reset says.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if !yes {
-				if err := confirmQueueDeletion(cmd.Context(), a, args[0], topics); err != nil {
-					return err
-				}
-			}
-			return a.WithReader(cmd.Context(), func(ctx context.Context, r *cluster.Reader) error {
-				return deleteQueue(ctx, a, r, args[0], topics)
-			})
+			return deleteQueue(cmd.Context(), a, args[0], topics, yes)
 		},
 	}
 	cmd.Flags().StringArrayVar(&topics, "topic", nil, "delete only the offsets in this `TOPIC`; may be repeated")
 	app.BindYes(cmd, &yes, "do not ask")
 	return cmd
-}
-
-func confirmQueueDeletion(ctx context.Context, a *app.App, name string, topics []string) error {
-	var deletion queueDeletion
-	return preview.Confirm(a, false, func() (preview.Question, error) {
-		var q groups.Queue
-		err := a.WithReader(ctx, func(ctx context.Context, r *cluster.Reader) (err error) {
-			q, err = idleQueue(ctx, r, name, false)
-			return err
-		})
-		q.Partitions = slices.DeleteFunc(q.Partitions, func(p groups.QueuePartition) bool {
-			return topics != nil && !slices.Contains(topics, p.Topic)
-		})
-		return deletion.question(a, &q), err
-	})
 }
 
 // queueDeletion remembers between two looks at a share group whether its unfinished records become more. Once the
@@ -146,17 +125,11 @@ type queueDeletion struct {
 	unfinished      int64
 }
 
-func (d *queueDeletion) question(a *app.App, q *groups.Queue) preview.Question {
-	asked := preview.Question{
-		Text:   "By default, a worker that comes back skips all that is unfinished.",
-		What:   "deleting the offsets of " + q.Group,
-		Stakes: admin.Stakes{"gaps": min(1, int64(len(q.Gaps)))},
-	}
-	asked.Show = func() error {
-		if len(q.Gaps) > 0 {
-			a.Note("not seen, and so not shown: %s", q.Gaps)
-		}
-		return showQueue(&app.App{Out: a.Err}, q) // beside the question, wherever the result goes
+func (d *queueDeletion) plan(q *groups.Queue) *admin.Plan {
+	asked := &admin.Plan{
+		Title: "Delete the offsets of share group " + q.Group, Gaps: q.Gaps,
+		Warnings: []string{"By default, a worker that comes back skips all that is unfinished."},
+		Stakes:   admin.Stakes{"gaps": min(1, int64(len(q.Gaps)))},
 	}
 	var unfinished int64
 	for _, p := range q.Partitions {
@@ -171,28 +144,41 @@ func (d *queueDeletion) question(a *app.App, q *groups.Queue) preview.Question {
 	d.looked = true
 	d.unfinished = unfinished
 	if d.growing {
-		asked.Text += " That includes the records that keep arriving."
+		asked.Warnings[0] += " That includes the records that keep arriving."
 		asked.Stakes["records that keep arriving"] = 1
 	}
 	return asked
 }
 
-func deleteQueue(ctx context.Context, a *app.App, r *cluster.Reader, name string, topics []string) error {
-	q, err := idleQueue(ctx, r, name, false) // the same request would delete a consumer group
-	if err != nil {
+func deleteQueue(ctx context.Context, a *app.App, name string, topics []string, yes bool) error {
+	var deletion queueDeletion
+	var chosen groups.Queue
+	c := preview.Change{Flags: preview.Flags{Yes: yes}, What: "deleting the offsets of " + name}
+	c.Plan = func(ctx context.Context, r *cluster.Reader) (*admin.Plan, error) {
+		q, err := idleQueue(ctx, r, name, false) // the same request would delete a consumer group
+		chosen = q
+		chosen.Partitions = slices.DeleteFunc(slices.Clone(q.Partitions), func(p groups.QueuePartition) bool {
+			return topics != nil && !slices.Contains(topics, p.Topic)
+		})
+		return deletion.plan(&chosen).OnApply(func(ctx context.Context) error {
+			if topics == nil {
+				return refused(admin.DeleteGroup(ctx, r, name))
+			}
+			return refused(q.Forget(ctx, r, topics))
+		}), err
+	}
+	if !yes {
+		c.Show = func() error { return showQueue(&app.App{Out: a.Err}, &chosen) } // beside the question
+	}
+	if _, err := c.RunOnCluster(ctx, a); err != nil {
 		return err
 	}
-	deleted := []string{name}
 	if topics == nil {
-		err = admin.DeleteGroup(ctx, r, name)
-	} else {
-		deleted, err = nil, q.Forget(ctx, r, topics)
-		for _, topic := range topics {
-			deleted = append(deleted, "the offsets of "+name+" in "+topic)
-		}
+		return a.Deleted([]string{name})
 	}
-	if err != nil {
-		return refused(err)
+	var deleted []string
+	for _, topic := range topics {
+		deleted = append(deleted, "the offsets of "+name+" in "+topic)
 	}
 	return a.Deleted(deleted)
 }

@@ -7,6 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/groups"
 	"github.com/tidemark-io/tidemark/internal/text/moment"
@@ -17,14 +19,14 @@ type resetOptions struct {
 	topics    []string
 	allTopics bool
 	to        string
-	execute   bool
+	execute   preview.Flags
 }
 
 func resetCommand(a *app.App) *cobra.Command {
 	var o resetOptions
 	cmd := &cobra.Command{
 		Use:   "reset NAME --to WHERE (--topic TOPIC[:PARTITIONS] | --all-topics)",
-		Short: "Move the offsets of a group without members; shows the plan unless --yes is given",
+		Short: "Move the offsets of a group without members; shows the plan, and asks",
 		Example: "  tidemark group reset billing --topic orders --to start\n" +
 			"  tidemark group reset billing --topic orders:0,3 --to 2026-11-30T12:00:00Z --yes\n" +
 			"  tidemark group reset billing --all-topics --to -100 --yes",
@@ -42,10 +44,11 @@ func resetCommand(a *app.App) *cobra.Command {
 	return cmd
 }
 
-// bindExecute adds --yes to a command that shows its plan by default.
-func bindExecute(cmd *cobra.Command, execute *bool) {
-	app.BindYes(cmd, execute, "do it")
-	cmd.Flags().Bool("dry-run", false, "only show what would be done (the default)")
+// bindExecute adds --yes and --dry-run to a command that only shows its plan to a script.
+func bindExecute(cmd *cobra.Command, f *preview.Flags) {
+	f.DryRunInScripts = true
+	app.BindYes(cmd, &f.Yes, "do it")
+	cmd.Flags().BoolVar(&f.DryRun, "dry-run", false, "only show what would be done (the default in a script)")
 	cmd.MarkFlagsMutuallyExclusive("yes", "execute", "apply", "dry-run")
 }
 
@@ -69,32 +72,35 @@ func reset(ctx context.Context, a *app.App, group string, o resetOptions) error 
 	})
 }
 
-// move shows the moves that plan returns, and makes them if execute is true. to names their target.
-func move(parent context.Context, a *app.App, group, to string, execute bool, plan func(context.Context, *cluster.Reader, groups.View) ([]groups.Move, error)) error {
-	from, err := a.Reader(parent)
-	if err != nil {
-		return err
-	}
-	defer from.Close()
-	ctx, cancel := a.Request(parent)
-	defer cancel()
-	v, err := load(ctx, from, group)
-	isNew := groups.StartsNew(err)
-	if err != nil && !isNew {
-		return err
-	}
-	v.Group = group
-	if v.Active() && execute {
-		return active(v)
-	}
-	moves, err := plan(ctx, from, v)
-	if err != nil {
-		return err
-	}
-	if execute {
-		if err := groups.Reset(ctx, from, v, moves); err != nil {
-			return refused(err)
+// move shows the moves that plan returns, and makes them if f or a person says so. to names their target.
+func move(
+	ctx context.Context, a *app.App, group, to string, f preview.Flags,
+	plan func(context.Context, *cluster.Reader, groups.View) ([]groups.Move, error),
+) error {
+	var v groups.View
+	var moves []groups.Move
+	isNew := false
+	execute, err := preview.Change{Flags: f, What: "moving the offsets", Plan: func(ctx context.Context, r *cluster.Reader) (_ *admin.Plan, err error) {
+		v, err = load(ctx, r, group)
+		if isNew = groups.StartsNew(err); err != nil && !isNew {
+			return nil, err
 		}
+		v.Group = group
+		if v.Active() && f.Yes {
+			return nil, active(v)
+		}
+		planned, err := plan(ctx, r, v)
+		if err != nil {
+			return nil, err
+		}
+		moves = keepShown(planned, moves)
+		if v.Active() { // the moves are shown all the same
+			return &admin.Plan{Needless: "The group has members."}, nil
+		}
+		return planMoves(v, moves, func(ctx context.Context) error { return groups.Reset(ctx, r, v, moves) }), nil
+	}}.RunOnCluster(ctx, a)
+	if err != nil {
+		return err
 	}
 	if err := showMoves(a, group, to, moves, execute); err != nil {
 		return err
@@ -113,6 +119,21 @@ func move(parent context.Context, a *app.App, group, to string, execute bool, pl
 		a.Note("nothing was changed: add --yes to move")
 	}
 	return nil
+}
+
+// keepShown gives the moves of a new plan the offsets that a person has seen, unless the commits have changed since.
+// Otherwise a target such as the log end would be another one after each question.
+func keepShown(planned, shown []groups.Move) []groups.Move {
+	if same, err := groups.AsShown(planned, groups.Shown(shown)); err == nil {
+		return same
+	}
+	return planned
+}
+
+func planMoves(v groups.View, moves []groups.Move, reset func(context.Context) error) *admin.Plan {
+	p := admin.PlanMoveOffsets(v, moves, func(ctx context.Context) error { return refused(reset(ctx)) })
+	p.Basis = groups.Shown(moves)
+	return p
 }
 
 func showMoves(a *app.App, group, to string, moves []groups.Move, done bool) error {

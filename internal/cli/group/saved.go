@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/durable"
 	"github.com/tidemark-io/tidemark/internal/ops/groups"
@@ -85,14 +86,14 @@ type restoreOptions struct {
 	topics    []string
 	fromGroup string
 	anyTopic  bool
-	execute   bool
+	execute   preview.Flags
 }
 
 func restoreCommand(a *app.App) *cobra.Command {
 	var o restoreOptions
 	cmd := &cobra.Command{
 		Use:   "restore NAME FILE",
-		Short: "Give a group without members the offsets of a file; shows the plan unless --yes is given",
+		Short: "Give a group without members the offsets of a file; shows the plan, and asks",
 		Long: "FILE is from \"group save\", or what Apache Kafka's tool for consumer groups has written: the CSV of --export,\n" +
 			"or the table of --describe. - is standard input. Offsets that the file lacks stay as they are.",
 		Example:           "  tidemark group restore billing billing.json\n  tidemark group restore billing-2 offsets.csv --from-group billing --yes",
@@ -116,7 +117,7 @@ func copyCommand(a *app.App) *cobra.Command {
 	var o restoreOptions
 	cmd := &cobra.Command{
 		Use:               "copy FROM TO",
-		Short:             "Give a group without members the offsets of another; shows the plan unless --yes is given",
+		Short:             "Give a group without members the offsets of another; shows the plan, and asks",
 		Example:           "  tidemark group copy billing billing-v2 --yes",
 		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: a.CompleteGroups,

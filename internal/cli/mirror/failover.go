@@ -9,6 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
@@ -21,10 +23,11 @@ func failoverCommand(a *app.App) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "failover SOURCE [TOPIC...]",
-		Short: "Let mirrors take writes when their source is lost; shows what that costs unless --yes is given",
+		Short: "Let mirrors take writes when their source is lost; shows what that costs, and asks",
 		Long: "Ends the copy, aborts the transactions that are open in it, and makes the mirrors ordinary topics. It does not ask\n" +
 			"the source. What was not copied is lost here; the last lag that was seen is the least that this is. While the\n" +
 			"source answers, \"tidemark change plan cutover\" loses nothing.\n\n" +
+			"At a terminal it asks you to type the name of the source. In a script it only shows the cost, unless --yes is given.\n" +
 			"It can be killed and run again. The exit code is 3 if a topic could not be seen, or takes no writes yet.",
 		Example:           "  tidemark mirror failover old\n  tidemark mirror failover old --yes",
 		Args:              cobra.MinimumNArgs(1),
@@ -53,16 +56,21 @@ func failover(ctx context.Context, a *app.App, f mirror.Failover, yes bool) (err
 	defer f.Here.Close()
 	f.Timeout = a.Timeout
 	f.Aborting = func(t mirror.Unfinished) { a.Note("aborting %s", describeUnfinished(t)) }
-	do := f.Preview
-	if yes {
-		do = f.Run
-	}
-	reading, err := do(ctx)
-	if errors.Is(err, mirror.ErrNoMirrors) {
-		return app.Failed("no topic here is a mirror of %s", f.Source).Fix("see \"tidemark mirror status\"")
+	var reading cover.Reading[mirror.Losses]
+	if yes { // in an outage, the readings of a preview may each take their whole timeout
+		reading, err = f.Run(ctx)
+		err = explainFailover(err, f.Source)
+	} else {
+		yes, err = preview.Change{
+			Flags: preview.Flags{DryRunInScripts: true}, What: "the failover",
+			Plan: func(context.Context, *cluster.Reader) (*admin.Plan, error) {
+				p, err := f.Plan(ctx, &reading) // it limits each of its requests
+				return p, explainFailover(err, f.Source)
+			},
+		}.Run(ctx, a, f.Here)
 	}
 	if err != nil {
-		return app.From(err)
+		return err
 	}
 	losses, gaps := reading.Seen()
 	if losses.Unnoted != "" {
@@ -86,6 +94,16 @@ func failover(ctx context.Context, a *app.App, f mirror.Failover, yes bool) (err
 			}
 		},
 	})
+}
+
+func explainFailover(err error, source string) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, mirror.ErrNoMirrors):
+		return app.Failed("no topic here is a mirror of %s", source).Fix("see \"tidemark mirror status\"")
+	}
+	return app.From(err)
 }
 
 func describeUnfinished(t mirror.Unfinished) string {

@@ -11,6 +11,8 @@ import (
 	"github.com/tidemark-io/tidemark/consumer/effect"
 	"github.com/tidemark-io/tidemark/consumer/outbox"
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
@@ -170,10 +172,9 @@ func (t *tool) skipCommand() *cobra.Command {
 			if why == "" {
 				return app.Usage("--why is missing").Fix("give the reason, which stays in the row")
 			}
-			if !yes {
-				if err := t.Confirm(args[1]+" will never be published.", "giving up "+args[1]); err != nil {
-					return err
-				}
+			plan := &admin.Plan{Title: "Give up " + args[1], Warnings: []string{"It will never be published."}}
+			if _, err := preview.Ask(t.App, preview.Flags{Yes: yes}, "giving up "+args[1], plan); err != nil {
+				return err
 			}
 			return t.with(cmd.Context(), args[0], func(ctx context.Context, box *outbox.Outbox) error {
 				if err := box.Skip(ctx, args[1], why); err != nil {

@@ -2,12 +2,15 @@ package outbox
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/consumer/effect"
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
@@ -55,11 +58,11 @@ func (t *tool) prune(ctx context.Context, spec, group string, keep time.Duration
 	if err != nil {
 		return err
 	}
-	if old > 0 && !yes {
-		question := app.Sprintf("The inbox will forget %s of the %s of %s.", words.Count(old), words.Of(all, "event"), group)
-		if err := t.Confirm(question, "deleting "+words.Of(old, "row")); err != nil {
-			return err
-		}
+	plan := &admin.Plan{
+		Title: fmt.Sprintf("Let the inbox forget %s of the %s of %s", words.Count(old), words.Of(all, "event"), group), Harmless: old == 0,
+	}
+	if _, err := preview.Ask(t.App, preview.Flags{Yes: yes}, "deleting "+words.Of(old, "row"), plan); err != nil {
+		return err
 	}
 	deleted := int64(0)
 	for n := int64(pruneRows); n == pruneRows; deleted += n {

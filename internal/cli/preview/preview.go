@@ -2,6 +2,7 @@ package preview
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"strings"
 
@@ -13,7 +14,12 @@ import (
 )
 
 // Flags say whether a plan is carried out. With neither, a person is asked.
-type Flags struct{ Yes, DryRun bool }
+type Flags struct {
+	Yes, DryRun bool
+	// DryRunInScripts is for a command that was released as "shows the plan unless --yes is given". Without a terminal,
+	// or with JSON, Change and Ask then change nothing and return no error, where others refuse with the exit code 4.
+	DryRunInScripts bool
+}
 
 // Bind adds --yes and --dry-run.
 func (f *Flags) Bind(cmd *cobra.Command) {
@@ -57,7 +63,8 @@ func RunOn(ctx context.Context, a *app.App, r *cluster.Reader, f Flags, what str
 		if err := Apply(ctx, a, p); err != nil {
 			return err
 		}
-		if executed = true; !a.JSON() {
+		executed = true
+		if !a.JSON() {
 			a.Printf("%s\n", p.Done)
 		}
 	}
@@ -75,26 +82,33 @@ type result struct {
 
 // Apply carries a plan out. It gets a whole timeout, however long the person has thought.
 func Apply(ctx context.Context, a *app.App, p *admin.Plan) error {
-	ctx, cancel := a.Request(ctx)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(p.Timeout, a.Timeout))
 	defer cancel()
 	if err := p.Apply(ctx); err != nil {
-		return app.From(err)
+		return explain(err)
 	}
 	return nil
 }
 
 // Review is Run up to the answer. It returns an error unless the plans may be applied, or have been
 // shown for --dry-run.
-//
-// The cluster goes on while a person thinks. So the plans are made again after the answer, and if
-// they would do more than was shown, the person is asked again.
 func Review(ctx context.Context, a *app.App, r *cluster.Reader, f Flags, what string, planners ...Planner) ([]*admin.Plan, error) {
+	return review(ctx, a, r, what, planners, func(plans []*admin.Plan) (bool, error) {
+		return !f.Yes && !f.DryRun, present(a, f, what, plans)
+	})
+}
+
+// review makes plans and presents them. The cluster goes on while a person thinks. So if present has asked, the plans
+// are made again, and if they would do more than was shown, they are presented again.
+func review(
+	ctx context.Context, a *app.App, r *cluster.Reader, what string, planners []Planner, present func([]*admin.Plan) (asked bool, err error),
+) ([]*admin.Plan, error) {
 	makePlan := func(planner Planner) (*admin.Plan, error) {
 		limited, cancel := context.WithTimeout(ctx, 3*a.Timeout) // a plan takes several readings
 		defer cancel()
 		p, err := planner(limited, r)
 		if err != nil {
-			return nil, app.From(err)
+			return nil, explain(err)
 		}
 		if p.Blocked != "" {
 			return nil, app.Refused("%s is refused. %s", what, p.Blocked)
@@ -110,7 +124,7 @@ func Review(ctx context.Context, a *app.App, r *cluster.Reader, f Flags, what st
 		plans = append(plans, p)
 	}
 	for {
-		if err := present(a, f, what, plans); err != nil || f.Yes || f.DryRun {
+		if asked, err := present(plans); err != nil || !asked {
 			return plans, err
 		}
 		moved := false
@@ -128,7 +142,7 @@ func Review(ctx context.Context, a *app.App, r *cluster.Reader, f Flags, what st
 		if !moved {
 			return plans, nil
 		}
-		a.Note(movedSince)
+		a.Note("Nothing was changed yet: the cluster is not as it was in that preview.")
 	}
 }
 
@@ -165,21 +179,25 @@ func show(a *app.App, where string, plans []*admin.Plan) {
 		for _, text := range p.Notes {
 			a.Printf("  %s\n", text)
 		}
-		if len(p.Rows) == 0 {
-			continue
+		if len(p.Rows) > 0 {
+			a.Printf("\n")
+			PrintTable(a, p)
+			a.Printf("\n")
 		}
-		t := app.NewTable(strings.Split(strings.ToUpper(strings.Join(p.Head, "\n")), "\n")...)
-		for _, row := range p.Rows {
-			cells := make([]any, len(row))
-			for i := range row {
-				cells[i] = row[i]
-			}
-			t.Row(cells...)
-		}
-		a.Printf("\n")
-		a.Print(t)
-		a.Printf("\n")
 	}
+}
+
+// PrintTable prints the rows of a plan.
+func PrintTable(a *app.App, p *admin.Plan) {
+	t := app.NewTable(strings.Split(strings.ToUpper(strings.Join(p.Head, "\n")), "\n")...)
+	for _, row := range p.Rows {
+		cells := make([]any, len(row))
+		for i := range row {
+			cells[i] = row[i]
+		}
+		t.Row(cells...)
+	}
+	a.Print(t)
 }
 
 // ask wants the name for each plan that may lose records, and else one yes.
@@ -187,20 +205,31 @@ func ask(a *app.App, what string, plans []*admin.Plan) error {
 	var names []string
 	needed := false
 	for _, p := range plans {
-		if needed = needed || p.Needless == ""; p.Typed != "" && p.Needless == "" {
+		needed = needed || p.Needless == ""
+		if p.Typed != "" && p.Needless == "" {
 			names = append(names, p.Typed)
 		}
 	}
 	switch {
 	case !needed:
 		return nil
-	case len(names) == 0 || !a.Interactive:
-		return a.Confirm("Make this change?", what)
+	case !a.Interactive:
+		return NeedsYes(what)
 	}
 	in := bufio.NewReader(a.In)
+	types := func(word string) bool {
+		line, _ := in.ReadString('\n')
+		return strings.TrimSpace(line) == word
+	}
+	if len(names) == 0 {
+		a.Note("Make this change? Type yes to go on%s.", a.Where())
+		if !types("yes") {
+			return app.Refused("nothing was changed")
+		}
+	}
 	for _, name := range names {
 		a.Note("This cannot be undone. Type %s to go on%s.", name, a.Where())
-		if line, _ := in.ReadString('\n'); strings.TrimSpace(line) != name {
+		if !types(name) {
 			return app.Refused("nothing was changed: that is not %s", name)
 		}
 	}

@@ -68,3 +68,35 @@ func TestAPlanWithoutStakesIsMadeAgainToo(t *testing.T) {
 		}
 	}
 }
+
+func TestWhenAChangeAsksAndWhenItIsMade(t *testing.T) {
+	released := Flags{DryRunInScripts: true}
+	for name, c := range map[string]struct {
+		flags          Flags
+		plan           admin.Plan
+		typed, format  string // nothing is typed in a script
+		code           int
+		asks, executes bool
+	}{
+		"a script":                      {code: app.ExitRefused},
+		"a script with --yes":           {flags: Flags{Yes: true}, executes: true},
+		"a script and a harmless plan":  {plan: admin.Plan{Harmless: true}, executes: true},
+		"--dry-run and a harmless plan": {flags: Flags{DryRun: true}, plan: admin.Plan{Harmless: true}},
+		"--yes and nothing to do":       {flags: Flags{Yes: true}, plan: admin.Plan{Needless: "It is so already."}},
+		"--yes and a blocked plan":      {flags: Flags{Yes: true}, plan: admin.Plan{Blocked: "It is in use."}, code: app.ExitRefused},
+		"a script that only previews":   {flags: released},
+		"JSON at a terminal":            {flags: released, typed: "yes\n", format: "json"},
+		"a yes":                         {flags: released, typed: "yes\n", asks: true, executes: true},
+		"a no":                          {flags: released, typed: "no\n", asks: true, code: app.ExitRefused},
+	} {
+		var said strings.Builder
+		a := &app.App{In: strings.NewReader(c.typed), Err: &said, Interactive: c.typed != "", Format: c.format}
+		applied := false
+		c.plan.OnApply(func(context.Context) error { applied = true; return nil })
+		change := Change{Flags: c.flags, Plan: func(context.Context, *cluster.Reader) (*admin.Plan, error) { return &c.plan, nil }}
+		executed, err := change.Run(t.Context(), a, nil)
+		if app.Code(err) != c.code || executed != c.executes || applied != c.executes || strings.Contains(said.String(), "Type yes") != c.asks {
+			t.Errorf("%s: executed %t, applied %t, error %v\n%s", name, executed, applied, err, &said)
+		}
+	}
+}

@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/messages"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
 	"github.com/tidemark-io/tidemark/internal/text/pattern"
@@ -72,10 +74,8 @@ func planCopies(ctx context.Context, a *app.App, c *copies, topic string, files 
 	for _, sentence := range warnings {
 		a.Note("warning: %s", sentence)
 	}
-	if len(warnings) > 0 && !c.o.yes {
-		err = a.Confirm("Write the records all the same?", "writing them all the same")
-	}
-	return err == nil, err
+	plan := &admin.Plan{Title: "Write the records all the same", Harmless: len(warnings) == 0}
+	return preview.Ask(a, preview.Flags{Yes: c.o.yes}, "writing them all the same", plan)
 }
 
 func (c *copies) show(a *app.App) error {

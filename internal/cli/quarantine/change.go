@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/quarantine"
@@ -32,13 +34,13 @@ func redriveCommand(a *app.App) *cobra.Command {
 		Long: "Appends a copy of each record to the partition it came from, with its key, value and own headers, and a count of how often\n" +
 			"it went back. Consumers tell it from a new event by its event id, which stays. Records that are handled already\n" +
 			"are left out, so the command can be run again after an interruption. What a dead letter lacks of its record is taken\n" +
-			"from the original.\n\nWithout --yes it prints what it would do, and which other groups get the records too.",
+			"from the original.\n\nWithout --yes it shows what it would do and which other groups get the records too, and asks at a terminal.",
 		Example: "  tidemark quarantine redrive orders.quarantine 0:17 --yes\n  tidemark quarantine redrive orders.quarantine --all --reason 503 --rate 20 --yes",
 		Args:    cobra.MinimumNArgs(1), ValidArgsFunction: a.CompleteTopics,
 		RunE: func(cmd *cobra.Command, args []string) error { return change(cmd.Context(), a, args[0], args[1:], o) },
 	}
 	o.bind(cmd, "every record that waits, in order")
-	app.BindYes(cmd, &o.apply, "do it; without this the command only says what it would do")
+	app.BindYes(cmd, &o.apply, "do not ask; without this a script only gets what the command would do")
 	cmd.Flags().Float64Var(&o.rate, "rate", 100, "records a second")
 	cmd.Flags().IntVar(&o.maxRedrives, "max-redrives", 3, "refuse a record that went back this often already: it goes round in a loop")
 	cmd.Flags().BoolVar(&o.toNewTopic, "to-new-topic", false, "also send records whose topic was deleted and created again since")
@@ -54,7 +56,7 @@ func dropCommand(a *app.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error { return change(cmd.Context(), a, args[0], args[1:], o) },
 	}
 	o.bind(cmd, "every record that waits")
-	app.BindYes(cmd, &o.apply, "do it; without this the command only says what it would do")
+	app.BindYes(cmd, &o.apply, "do not ask; without this a script only gets what the command would do")
 	return cmd
 }
 
@@ -72,53 +74,83 @@ func change(ctx context.Context, a *app.App, topic string, at []string, o change
 	if err != nil {
 		return err
 	}
-	reader, err := a.Reader(ctx)
-	if err != nil {
-		return err
+	var job *changeJob
+	o.apply, err = preview.Change{
+		Flags: preview.Flags{Yes: o.apply, DryRunInScripts: true}, What: "the change of " + topic,
+		Plan: func(_ context.Context, r *cluster.Reader) (_ *admin.Plan, err error) {
+			if job, err = o.prepare(ctx, a, r, topic, at); err != nil { // a large topic takes longer than a plan may
+				return nil, err
+			}
+			return job.plan(a, o.apply), nil
+		},
+	}.RunOnCluster(ctx, a)
+	switch {
+	case err == nil:
+		return cmp.Or(report(a, topic, maskedSteps(masks, job.records, job.steps), o, job.verdict), end(job.verdict))
+	case job != nil && job.failure != nil && (job.done > 0 || a.JSON()): // an empty table would say that no record matches
+		rest := cover.Of(job.contents, cluster.GapOf("what became of the other records", job.failure))
+		_ = report(a, topic, maskedSteps(masks, job.records, job.steps[:job.done]), o, cover.All(job.verdict, faultless(rest)))
 	}
-	defer reader.Close()
-	c, err := load(ctx, a, reader, topic)
+	return err
+}
+
+// changeJob is a redrive or a drop. After a failure, done counts the steps that were made.
+type changeJob struct {
+	contents *quarantine.Contents
+	records  []*kgo.Record
+	todo     quarantine.Change
+	steps    []quarantine.Step
+	verdict  cover.Verdict
+	done     int
+	failure  error
+}
+
+func (o *changeOptions) prepare(ctx context.Context, a *app.App, r *cluster.Reader, topic string, at []string) (*changeJob, error) {
+	c, err := load(ctx, a, r, topic)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	records, err := o.choose(c, at)
-	if err != nil {
-		return err
+	job := &changeJob{contents: c, verdict: verdictOfNamed(c)}
+	if job.records, err = o.choose(c, at); err != nil {
+		return nil, err
 	}
 	if o.apply && len(c.Unmarked) > 0 { // a record that was dropped could be sent
-		return app.Undecided(c.Unmarked)
+		return nil, app.Undecided(c.Unmarked)
 	}
-	verdict := verdictOfNamed(c)
 	if o.all {
-		verdict = o.verdict(a, c)
+		job.verdict = o.verdict(a, c)
 	}
-	todo := quarantine.Change{Redrive: o.redrive, MaxRedrives: o.maxRedrives, Rate: o.rate, Timeout: a.Timeout}
-	todo.ToNewTopic = o.toNewTopic
+	job.todo = quarantine.Change{Redrive: o.redrive, MaxRedrives: o.maxRedrives, Rate: o.rate, Timeout: a.Timeout, ToNewTopic: o.toNewTopic}
 	if o.redrive {
-		c.ReadOriginals(ctx, reader, a.Timeout, records)
-		c.ReadTopicIDs(ctx, reader)
+		c.ReadOriginals(ctx, r, a.Timeout, job.records)
+		c.ReadTopicIDs(ctx, r)
 	}
-	steps := c.Plan(records, todo)
-	o.readers = noteReaders(a, quarantine.OtherReaders(ctx, reader, steps))
-	if o.apply {
+	job.steps = c.Plan(job.records, job.todo)
+	o.readers = noteReaders(a, quarantine.OtherReaders(ctx, r, job.steps))
+	return job, nil
+}
+
+func (j *changeJob) plan(a *app.App, yes bool) *admin.Plan {
+	p := admin.PlanQuarantine(j.steps, j.todo.Redrive, func(ctx context.Context) error {
 		cl, err := a.Client(ctx, quarantine.ClientOptions()...)
 		if err != nil {
 			return err
 		}
 		defer cl.Close()
-		progress := a.Progress("records done", int64(len(steps)))
-		todo.Progress = func(done int) { progress.Done(int64(done)) }
-		done, err := c.Apply(ctx, cl, steps, todo)
-		progress.End()
-		if err != nil {
-			rest := cover.Of(c, cluster.GapOf("what became of the other records", err))
-			if done > 0 || a.JSON() { // an empty table would say that no record matches
-				_ = report(a, topic, maskedSteps(masks, records, steps[:done]), o, cover.All(verdict, faultless(rest)))
-			}
-			return explain(err)
+		progress := a.Progress("records done", int64(len(j.steps)))
+		defer progress.End()
+		j.todo.Progress = func(done int) { progress.Done(int64(done)) }
+		if j.done, j.failure = j.contents.Apply(ctx, cl, j.steps, j.todo); j.failure != nil {
+			return explain(j.failure)
 		}
+		return nil
+	})
+	if !yes && (p.Blocked != "" || len(j.contents.Unmarked) > 0) {
+		p.Needless = "There is nothing to ask about."
 	}
-	return cmp.Or(report(a, topic, maskedSteps(masks, records, steps), o, verdict), end(verdict))
+	p.Blocked = "" // the report names each record that is refused
+	p.Timeout = admin.NoTimeout
+	return p
 }
 
 // noteReaders tells who else gets the redriven records, and returns them.

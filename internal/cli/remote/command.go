@@ -8,8 +8,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
-	"github.com/tidemark-io/tidemark/internal/cli/preview"
-	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/remote"
 	"github.com/tidemark-io/tidemark/internal/text/words"
@@ -124,17 +122,6 @@ func restorable(g remote.Grace) string {
 		return how
 	}
 	return how + ", and with the default grace the oldest stay until " + g.KeptUntil.Format(time.RFC3339)
-}
-
-// agreed reports whether to carry out a plan that has been printed. Without --yes it asks a person at a terminal. A
-// script gets only the plan and the exit code 0, as in the first release of these commands.
-func agreed(ctx context.Context, a *app.App, yes bool, what string, plan *admin.Plan) (bool, error) {
-	if yes || !a.Interactive || a.JSON() {
-		return yes, nil
-	}
-	// The command reads the bucket again as it acts, so the plan need not be made a second time.
-	_, err := preview.Review(ctx, a, nil, preview.Flags{}, what, func(context.Context, *cluster.Reader) (*admin.Plan, error) { return plan, nil })
-	return err == nil, err
 }
 
 func sum(ranges []remote.Range) (offsets, sizeBytes int64) {

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/remote"
 )
@@ -15,7 +16,7 @@ func deleteCommand(a *app.App) *cobra.Command {
 	var yes, clusterGone bool
 	cmd := &cobra.Command{
 		Use:   "delete URL CLUSTER/ID",
-		Short: "Remove a prefix that no topic has; shows the plan unless --yes is given",
+		Short: "Remove a prefix that no topic has; shows the plan, and asks",
 		Long: "Its records cannot be restored afterwards. The command asks the prefix's cluster, and refuses if a topic has it.\n" +
 			"It always refuses a prefix that a leader has written within two hours. It needs --cluster-gone without that\n" +
 			"cluster, and for the default cluster id of containers, which another cluster may have too.",
@@ -53,7 +54,8 @@ func remove(ctx context.Context, a *app.App, b *remote.Bucket, wanted string, cl
 		showHoldings(a, []remote.Holding{holding})
 	}
 	question := &admin.Plan{Title: "Delete " + prefix.String(), Warnings: []string{"Its records cannot be restored afterwards."}, Typed: prefix.ID}
-	if yes, err = agreed(ctx, a, yes, "deleting "+prefix.String(), question); err != nil {
+	// Delete decides again as it acts, so the plan need not be made a second time.
+	if yes, err = preview.Ask(a, preview.Flags{Yes: yes, DryRunInScripts: true}, "deleting "+prefix.String(), question); err != nil {
 		return err
 	}
 	if yes {

@@ -39,26 +39,20 @@ func repair(ctx context.Context, a *app.App, b *remote.Bucket, topic string, fla
 	}
 	defer here.Close()
 	var reading cover.Reading[*remote.Repair]
-	var stopped *app.Error // keeps its exit code, which Review would replace
 	plans, err := preview.Review(ctx, a, here, flags, "repairing "+topic, func(limited context.Context, r *cluster.Reader) (*admin.Plan, error) {
 		leaders, err := remote.ReadLeaders(limited, r, topic)
 		if err == nil && leaders.Topic == "" {
-			stopped = app.Undecided(leaders.Gaps)
-			return nil, stopped
+			return nil, app.Undecided(leaders.Gaps)
 		}
 		if err == nil {
 			reading, err = b.PlanRepair(ctx, leaders) // a large topic takes longer than the cluster may
 		}
 		if err != nil {
-			stopped = explain(err)
-			return nil, stopped
+			return nil, explain(err)
 		}
 		planned, gaps := reading.Seen()
 		return planned.Describe(leaders.Topic, gaps), nil
 	})
-	if stopped != nil {
-		return stopped
-	}
 	if err != nil || flags.DryRun {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
@@ -31,7 +32,7 @@ func restoreCommand(a *app.App) *cobra.Command {
 	var o restoreFlags
 	cmd := &cobra.Command{
 		Use:   "restore URL TOPIC",
-		Short: "Create a topic from what a bucket has of it, with the same offsets; shows the plan unless --yes is given",
+		Short: "Create a topic from what a bucket has of it, with the same offsets; shows the plan, and asks",
 		Long: "Copies the topic's objects to a new prefix in the same bucket, downloads them to compare their checksums, and\n" +
 			"creates the topic. The source stays as it is, and may still be in use. If the copy is interrupted, the same\n" +
 			"command goes on with it. It needs Create on the topic and Alter on the cluster.\n\n" +
@@ -114,7 +115,8 @@ func restore(ctx context.Context, a *app.App, b *remote.Bucket, topic string, f 
 	if !a.JSON() {
 		showPlan(a, plan)
 	}
-	yes, err := agreed(ctx, a, f.yes, "restoring "+plan.Topic, &admin.Plan{Title: "Restore " + source.String() + " as topic " + plan.Topic})
+	question := &admin.Plan{Title: "Restore " + source.String() + " as topic " + plan.Topic}
+	yes, err := preview.Ask(a, preview.Flags{Yes: f.yes, DryRunInScripts: true}, "restoring "+plan.Topic, question)
 	switch {
 	case err != nil:
 		return err

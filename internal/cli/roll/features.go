@@ -9,6 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/roll"
@@ -108,12 +110,12 @@ func setFeatures(ctx context.Context, a *app.App, levels *roll.Levels, changes [
 			needed, texts = append(needed, changes[i]), append(texts, app.Sprintf("%s from %d to %d", c.Feature, changes[i].From, c.To))
 		}
 	}
-	if what := "changing " + strings.Join(texts, " and "); len(needed) > 0 && !yes && !dry {
-		if err := a.Confirm("Perhaps there is no way back after "+what+".", what); err != nil {
+	if len(needed) > 0 {
+		change := strings.Join(texts, " and ")
+		plan := &admin.Plan{Title: "Change " + change, Warnings: []string{"Perhaps there is no way back."}}
+		if _, err := preview.Ask(a, preview.Flags{Yes: yes, DryRun: dry}, "changing "+change, plan); err != nil {
 			return err
 		}
-	}
-	if len(needed) > 0 {
 		if err := levels.Set(ctx, needed, dry); err != nil {
 			return err
 		}

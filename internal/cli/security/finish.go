@@ -10,8 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
 	"github.com/tidemark-io/tidemark/internal/extension/exposure"
 	"github.com/tidemark-io/tidemark/internal/ops/access"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/text/words"
@@ -140,7 +142,7 @@ func (f *finisher) users(ctx context.Context) ([]string, error) {
 
 func (f *finisher) end(ctx context.Context) error {
 	if !f.yes {
-		if err := f.a.Confirm("End the transition for good?", "ending the transition"); err != nil {
+		if _, err := preview.Ask(f.a, preview.Flags{}, "ending the transition", &admin.Plan{Title: "End the transition for good"}); err != nil {
 			return err
 		}
 		if _, err := f.check(ctx); err != nil { // the question may have stood for long

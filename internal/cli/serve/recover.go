@@ -8,7 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
 	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
 )
 
 // RecoverCommand returns the recover command of "tidemark cluster".
@@ -38,9 +40,8 @@ func RecoverCommand(a *app.App, node Member) *cobra.Command {
 				if !a.JSON() {
 					printRecovery(a, r)
 				}
-				if !yes {
-					declined = a.Confirm(fmt.Sprintf("Node %d becomes the only voter.", r.NodeID), "a recovery")
-				}
+				plan := &admin.Plan{Title: fmt.Sprintf("Make node %d the only voter", r.NodeID)}
+				_, declined = preview.Ask(a, preview.Flags{Yes: yes}, "a recovery", plan)
 				return declined
 			})
 			if err != nil && declined == nil {

@@ -67,7 +67,7 @@ func remove(ctx context.Context, a *app.App, names []string, o deleteOptions) er
 	if !o.Yes { // a script needs neither the time nor the rights for a preview
 		plans, err = o.review(ctx, a, r, names)
 		if !a.Interactive && !o.DryRun && app.Code(err) != app.ExitRefused {
-			err = a.Confirm("", "deleting "+strings.Join(names, ", ")) // a script without --yes is always refused
+			err = preview.NeedsYes("deleting " + strings.Join(names, ", ")) // a script without --yes is always refused
 		}
 		if err != nil || o.DryRun {
 			return err

@@ -6,9 +6,12 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
 	"github.com/tidemark-io/tidemark/internal/cli/why"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/txns"
 	"github.com/tidemark-io/tidemark/internal/text/words"
@@ -24,7 +27,7 @@ func abortCommand(a *app.App) *cobra.Command {
 	var o abortOptions
 	cmd := &cobra.Command{
 		Use:   "abort [ID]",
-		Short: "Abort an open or a hanging transaction; shows the plan unless --yes is given",
+		Short: "Abort an open or a hanging transaction; shows the plan, and asks",
 		Long: `With a transactional id, the coordinator aborts the open transaction in all its partitions,
 and fences its producer.
 
@@ -36,12 +39,10 @@ refused if the coordinator still owns the transaction, or has committed it.`,
 			if (len(args) == 0) == (o.partition == "") {
 				return app.Usage("name either a transactional id, or --partition and --offset").Fix("see \"tidemark txn list\"")
 			}
-			return a.WithReader(cmd.Context(), func(ctx context.Context, r *cluster.Reader) error {
-				if len(args) == 0 {
-					return o.abortHanging(ctx, a, r)
-				}
-				return o.abortOpen(ctx, a, r, args[0])
-			})
+			if len(args) == 0 {
+				return o.abortHanging(cmd.Context(), a)
+			}
+			return o.abortOpen(cmd.Context(), a, args[0])
 		},
 	}
 	cmd.Flags().StringVar(&o.partition, "partition", "", "TOPIC/PARTITION in which the transaction hangs")
@@ -52,46 +53,56 @@ refused if the coordinator still owns the transaction, or has committed it.`,
 	return cmd
 }
 
-func (o abortOptions) abortOpen(ctx context.Context, a *app.App, r *cluster.Reader, id string) error {
-	d, err := txns.Describe(ctx, r.Client(), id)
+// run sets o.yes to whether the transaction is aborted.
+func (o *abortOptions) run(ctx context.Context, a *app.App, plan preview.Planner) (err error) {
+	o.yes, err = preview.Change{Flags: preview.Flags{Yes: o.yes, DryRunInScripts: true}, What: "the abort", Plan: plan}.RunOnCluster(ctx, a)
+	return err
+}
+
+func (o abortOptions) abortOpen(ctx context.Context, a *app.App, id string) error {
+	var d kadm.DescribedTransaction
+	err := o.run(ctx, a, func(ctx context.Context, r *cluster.Reader) (_ *admin.Plan, err error) {
+		if d, err = txns.Describe(ctx, r.Client(), id); err == nil && d.State != "Ongoing" {
+			err = app.Refused("%s has no undecided transaction: its state is %s", id, d.State).Fix("see \"tidemark txn list\" for those that hang")
+		}
+		return admin.PlanAbortRunning(r, d), err
+	})
 	if err != nil {
-		return app.From(err)
-	}
-	if d.State != "Ongoing" {
-		return app.Refused("%s has no undecided transaction: its state is %s", id, d.State).Fix("see \"tidemark txn list\" for those that hang")
+		return err
 	}
 	text := "its producer would be fenced, and the transaction aborted in all these partitions"
 	if o.yes {
-		if err := txns.Fence(ctx, r.Client(), d); err != nil {
-			return app.From(err)
-		}
 		text = "its producer is fenced, and what it had not committed is aborted"
 	}
 	return o.report(a, view(d), true, view(d).String()+text)
 }
 
-func (o abortOptions) abortHanging(ctx context.Context, a *app.App, r *cluster.Reader) error {
+func (o abortOptions) abortHanging(ctx context.Context, a *app.App) error {
 	topic, partition, err := why.ParsePartition(o.partition)
 	if err != nil {
 		return app.Usage("--partition: %v", err)
 	}
-	seen, gaps := txns.Read(ctx, r, []cluster.TopicPartition{{Topic: topic, Partition: partition}}).Whole()
-	if seen == nil {
-		return app.Undecided(gaps)
-	}
-	open := seen.Data()
-	i := slices.IndexFunc(open, func(t txns.Open) bool { return t.FirstOffset == o.offset })
-	if i < 0 {
-		return app.Failed("no open transaction begins at offset %d of %s", o.offset, o.partition).Fix("see \"tidemark txn list --topic %s\"", topic)
-	}
-	t, verb := &open[i], "would be"
-	if err := t.Objection(o.force); err != nil {
-		return refusal(t, err)
-	}
-	if o.yes {
-		if err := txns.Abort(ctx, r, t, o.force); err != nil {
-			return app.From(err)
+	var t *txns.Open
+	err = o.run(ctx, a, func(ctx context.Context, r *cluster.Reader) (*admin.Plan, error) {
+		seen, gaps := txns.Read(ctx, r, []cluster.TopicPartition{{Topic: topic, Partition: partition}}).Whole()
+		if seen == nil {
+			return nil, app.Undecided(gaps)
 		}
+		i := slices.IndexFunc(seen.Data(), func(t txns.Open) bool { return t.FirstOffset == o.offset })
+		if i < 0 {
+			return nil, app.Failed("no open transaction begins at offset %d of %s", o.offset, o.partition).Fix("see \"tidemark txn list --topic %s\"", topic)
+		}
+		t = &seen.Data()[i]
+		if err := t.Objection(o.force); err != nil {
+			return nil, refusal(t, err)
+		}
+		return admin.PlanAbortHanging(r, t, o.force), nil
+	})
+	if err != nil {
+		return err
+	}
+	verb := "would be"
+	if o.yes {
 		verb = "is"
 	}
 	text := app.Sprintf("the hanging transaction of producer %d in %s %s aborted, from offset %d on", t.ProducerID, o.partition, verb, t.FirstOffset)

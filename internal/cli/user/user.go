@@ -9,8 +9,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
 	"github.com/tidemark-io/tidemark/internal/client/clientfile"
 	"github.com/tidemark-io/tidemark/internal/ops/access"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
@@ -262,10 +264,9 @@ func deleteCommand(a *app.App) *cobra.Command {
 				return printDeleted(a, u.Name, false)
 			case strings.HasPrefix(a.File.Who, "user "+u.Name+" with "):
 				return app.Refused("you are logged in as %s, and would lock yourself out", u.Name).Fix("delete it as another user")
-			case !yes:
-				if err := a.Confirm("Delete user "+u.Name+"?", "deleting user "+u.Name); err != nil {
-					return err
-				}
+			}
+			if _, err := preview.Ask(a, preview.Flags{Yes: yes}, "deleting user "+u.Name, &admin.Plan{Title: "Delete user " + u.Name}); err != nil {
+				return err
 			}
 			return a.WithReader(cmd.Context(), func(ctx context.Context, r *cluster.Reader) error {
 				if err := access.DeleteUser(ctx, r, u); err != nil {

@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 )
 
@@ -143,7 +145,10 @@ func confirmUpgrade(ctx context.Context, a *app.App) error {
 			return nil
 		}
 		voters := app.Ints(slices.Sorted(slices.Values(q.Voters)))
-		return a.Confirm(app.Sprintf("The voters %s move from the settings to the metadata log. That cannot be undone.", voters), "the upgrade")
+		_, err = preview.Ask(a, preview.Flags{}, "the upgrade", &admin.Plan{
+			Title: "Move the voters " + voters + " from the settings to the metadata log", Warnings: []string{"That cannot be undone."},
+		})
+		return err
 	})
 }
 

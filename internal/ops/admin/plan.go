@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
@@ -41,8 +42,21 @@ type Plan struct {
 	Stakes Stakes `json:"-"`
 	// Done reports the change afterwards.
 	Done string `json:"-"`
+	// Harmless is true if nobody needs to be asked.
+	Harmless bool `json:"-"`
+	// Timeout is how long Apply may take. With 0 it gets the time of one request.
+	Timeout time.Duration `json:"-"`
 
 	apply func(context.Context) error
+}
+
+// NoTimeout is the Timeout of a plan that limits each of its requests itself.
+const NoTimeout time.Duration = math.MaxInt64
+
+// OnApply sets what Apply does, for a plan that another package makes. It returns p.
+func (p *Plan) OnApply(apply func(context.Context) error) *Plan {
+	p.apply = apply
+	return p
 }
 
 // Apply makes the change.

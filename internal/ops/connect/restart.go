@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
@@ -82,6 +83,28 @@ func (r *Restart) explain(c Connector, running int) {
 	say(c.Type != "sink", "A task goes on from its last stored offset, so its topics may get some records twice, unless it writes exactly once.")
 	say(slices.ContainsFunc(r.Parts, func(p Part) bool { return p.State == Failed }), "What has failed fails again unless its cause is gone.")
 	say(c.State == "PAUSED" || c.State == "STOPPED", "The connector is "+c.State+", and stays so.")
+}
+
+// Plan reads a connector and plans its restart. The plan is needless if nothing has failed.
+func (c *Client) Plan(ctx context.Context, name string, scope Scope) (*admin.Plan, Restart, error) {
+	connector, err := c.Describe(ctx, name)
+	if err != nil {
+		return nil, Restart{}, err
+	}
+	r, err := connector.PlanRestart(scope)
+	p := &admin.Plan{
+		Title: "Restart " + name, Notes: r.Consequences, Head: []string{"Restart", "State", "Worker"},
+		Stakes: admin.Stakes{}, Timeout: admin.NoTimeout,
+	}
+	if errors.Is(err, ErrNothingFailed) {
+		p.Needless = "There is nothing to restart: " + err.Error() + "."
+		return p, r, nil
+	}
+	for _, part := range r.Parts {
+		p.Rows = append(p.Rows, []string{part.Name, part.State, part.Worker})
+		p.Stakes[part.Name+" "+part.State] = 1
+	}
+	return p.OnApply(func(ctx context.Context) error { return c.Restart(ctx, r) }), r, err
 }
 
 // Restart asks the workers to carry out a plan. They do so a moment after it has returned.
