@@ -1,6 +1,7 @@
 package config
 
 import (
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -288,6 +289,10 @@ func canonical(k Key, v string) string {
 		if n, err := strconv.ParseInt(trim(v), 10, 64); err == nil {
 			return strconv.FormatInt(n, 10)
 		}
+	case TypeDouble:
+		if number, err := strconv.ParseFloat(trim(v), 64); err == nil && !math.IsInf(number, 0) && !math.IsNaN(number) {
+			return javaDouble(number)
+		}
 	case TypeList:
 		items := SplitList(v)
 		if k.distinct {
@@ -297,6 +302,24 @@ func canonical(k Key, v string) string {
 		return strings.Join(items, ",")
 	}
 	return trim(v)
+}
+
+// javaDouble prints a finite number as Double.toString does: always with a decimal point, and with an exponent below
+// 0.001 and from ten million on.
+func javaDouble(number float64) string {
+	format := byte('E')
+	if size := math.Abs(number); size == 0 || size >= 1e-3 && size < 1e7 {
+		format = 'f'
+	}
+	digits, exponent, hasExponent := strings.Cut(strconv.FormatFloat(number, format, -1, 64), "E")
+	if !strings.Contains(digits, ".") {
+		digits += ".0"
+	}
+	if !hasExponent {
+		return digits
+	}
+	power, _ := strconv.Atoi(exponent) // which drops the plus sign and leading zeros
+	return digits + "E" + strconv.Itoa(power)
 }
 
 // String returns the value in force, or "" if there is none.

@@ -289,3 +289,16 @@ func TestNearest(t *testing.T) {
 		}
 	}
 }
+
+func TestADoubleIsDescribedAsKafkaPrintsIt(t *testing.T) {
+	const name = "min.cleanable.dirty.ratio"
+	for written, want := range map[string]string{
+		"0.10": "0.1", "1": "1.0", " 0": "0.0", ".001": "0.001", "0.0001": "1.0E-4", "12500000": "1.25E7",
+		"1.7976931348623157E308": "1.7976931348623157E308",
+	} {
+		r := Effective(ScopeTopic, Layer{SourceTopic, values(name, written)})
+		if got := *r.Describe(name).Value; got != want {
+			t.Errorf("%q is described as %q, want %q", written, got, want)
+		}
+	}
+}
