@@ -155,7 +155,7 @@ func compareRemoved(reader, writer protoreflect.MessageDescriptor) *Refusal {
 		if read == nil && isRequired(written) {
 			return atField(written, "the writer requires this field, and the reader lacks it", "keep the field")
 		}
-		if oneof := oneofName(written); readerOneofs[oneof] && oneofName(read) == "" {
+		if read == nil && readerOneofs[oneofName(written)] {
 			return atField(written, "the reader's oneof lacks this field, and would seem not to be set", "keep the field")
 		}
 	}

@@ -30,6 +30,7 @@ func TestProtobufVerdicts(t *testing.T) {
 		{`optional int32 a = 1; optional int32 b = 2;`, `int32 a = 1; int32 b = 2;`, ""},
 		{`oneof o { int32 a = 1; }`, `oneof o { int32 a = 1; int32 b = 2; }`, "oneof lacks"},
 		{`oneof o { int32 a = 1; int32 b = 2; }`, `oneof o { int32 a = 1; }`, ""},
+		{`oneof o { int32 a = 1; } int32 b = 2;`, `oneof o { int32 a = 1; int32 b = 2; }`, ""},
 		{`oneof o { int32 a = 1; int32 b = 2; }`, `oneof o { int32 a = 1; } int32 b = 2;`, "together"},
 		{`oneof o { int32 a = 1; int32 b = 2; }`, `int32 a = 1;`, ""},
 		{`oneof o { int32 a = 1; int32 b = 2; }`, `int32 a = 1; int32 b = 2;`, "together"},
