@@ -13,7 +13,9 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/formats"
 	"github.com/tidemark-io/tidemark/internal/node/registry/rest"
 	"github.com/tidemark-io/tidemark/internal/node/wire"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
@@ -136,6 +138,7 @@ func TestRegistry(t *testing.T) {
 	t.Run("a reference lends the right to read, and needs it", s.references)
 	t.Run("a reference lends only the version that it names", s.onlyTheNamedVersion)
 	t.Run("configs and modes count for the share of a topic", s.settingsInMadeUpContexts)
+	t.Run("an alias lends no right", s.aliases)
 	t.Run("only an importer chooses ids", s.imports)
 	t.Run("the API of the brokers needs ClusterAction", s.schemaLog)
 	t.Run("observe mode lets a client use subjects, but not import", s.observed)
@@ -242,6 +245,29 @@ func (s *registryScene) settingsInMadeUpContexts(t *testing.T) {
 	s.want(t, "tenant", "PUT /config/:.more:mine-value", `{"compatibility":"NONE"}`, "403")
 	s.want(t, "tenant", "PUT /mode/:.more:mine-value", `{"mode":"READONLY"}`, "403")
 	s.furnish("PUT /config/:.more:mine-value", `{"compatibility":"NONE"}`)
+}
+
+func (s *registryScene) aliases(t *testing.T) {
+	upgrade := kmsg.NewPtrUpdateFeaturesRequest()
+	upgrade.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{
+		{Feature: formats.Feature, MaxVersionLevel: formats.LevelOf(formats.SchemaOptions), UpgradeType: 1},
+	}
+	s.ask(testkit.Superuser, forClients, upgrade)
+	s.Grant(entry("renamer", acl.Allow, acl.All, acl.Topic, "former"))
+	const alias = `{"alias":"secret-twin"}`
+	s.furnish("PUT /config/former-key", alias)
+	s.want(t, "renamer", "PUT /config/former-value", alias, "403")
+	s.want(t, "renamer", "GET /subjects/former-key/versions/1", "", "403")
+	s.want(t, "renamer", "GET /schemas/ids/1?subject=former-key", "", "403")
+	s.want(t, "renamer", "POST /subjects/former-key/versions", otherSchema, "403")
+	s.want(t, "renamer", "GET /schemas?aliases=true", "", "200 []")
+	if got := s.want(t, "writer", "GET /subjects/former-key/versions", "", "403"); strings.Contains(got, "secret") {
+		t.Errorf("a denial names the subject behind an alias: %s", got)
+	}
+	s.furnish("PUT /mode/:.frozen:secret-twin", `{"mode":"READONLY"}`)
+	s.Grant(entry("configurer", acl.Allow, acl.AlterConfigs, acl.Cluster, "kafka-cluster"))
+	s.want(t, "configurer", "DELETE /mode/:.frozen:", "", "200")
+	s.want(t, "configurer", "DELETE /mode/:.frozen:?recursive=true", "", "403")
 }
 
 func (s *registryScene) imports(t *testing.T) {

@@ -82,7 +82,7 @@ func TestRollingUpgradeFromLevel1AndBack(t *testing.T) {
 	c := startRolling(t, older)
 	c.expect(0, "tidemark.version", "upgrade")
 	c.roll(testkit.Binary(t))
-	c.expect(0, "from 1 to 2", "upgrade")
+	c.expect(0, "from 1 to 3", "upgrade")
 	_, err := c.admin.CreateTopic(patient(t), 1, 3, map[string]*string{
 		"mirror.source": new("old"), "mirror.source.id": new("old:AAAAAAAAAAAAAAAAAAAAAg"), "mirror.state": new("stopped"),
 	}, "mirrored")
@@ -114,7 +114,7 @@ func TestRollingUpgradeFromLevel0AndBack(t *testing.T) {
 	c.expect(4, " 3 does not support", "upgrade")
 	c.expect(4, " 3 only supports versions 30", "features", "set", "metadata.version=33", "--yes")
 	c.roll(today, "--nodes", "3", "--upgrade")
-	c.expect(0, "tidemark.version is 2 already", "upgrade")
+	c.expect(0, "tidemark.version is 3 already", "upgrade")
 	c.refusesToStart(c.nodes[0], older)
 	c.expect(3, "the snapshot of node 1", "downgrade", "--wait", "1s")
 	c.nodes[0].Program = today
@@ -157,7 +157,7 @@ func (c *rolling) refusesToStart(n *testkit.Server, program string) {
 	n.Stop()
 	n.Program = program
 	if err := n.TryStart(patience); err == nil || !strings.Contains(err.Error(), "tidemark.version") {
-		c.t.Fatalf("the older release at level 2: %v", err)
+		c.t.Fatalf("the older release at level 3: %v", err)
 	}
 }
 

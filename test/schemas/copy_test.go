@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/tidemark-io/tidemark/internal/testkit"
-	"github.com/tidemark-io/tidemark/internal/testkit/registrytest"
 )
 
 // schemaLog has every kind of record that other registries write to _schemas, also in their older spellings.
@@ -48,6 +47,12 @@ func schemaLog() (records []*kgo.Record) {
 	version(":.eu:money", 1, 10, `"boolean"`, "")
 	add(`{"keytype":"CONFIG","subject":null,"magic":0}`, `{"compatibilityLevel":"FULL"}`)
 	add(`{"keytype":"CONFIG","subject":"old","magic":0}`, `{"compatibilityLevel":"NONE","compatibilityPolicy":"LENIENT"}`)
+	version("orphan", 1, 32, `"Lost"`, `,"deleted":true,"references":[{"name":"Lost","subject":"gone","version":1}]`)
+	version("newest", 1, 33, `"null"`, `,"references":[{"name":"Order","subject":"a/order","version":-1}]`)
+	version("plug-in", 1, 34, "<xs:schema/>", `,"schemaType":"XSD"`)
+	version("renamed", 1, 35, `["int"]`, "")
+	add(`{"keytype":"CONFIG","subject":"renamed","magic":0}`, `{"alias":"money"}`)
+	add(`{"keytype":"CONFIG","subject":"cash","magic":0}`, `{"alias":"money","compatibilityGroup":"major"}`)
 	add(`{"keytype":"MODE","subject":"till","magic":0}`, `{"mode":"READONLY"}`)
 	return records
 }
@@ -69,7 +74,7 @@ func startOnSchemaLog(t *testing.T) string {
 func TestCopyReproducesARegistryAndOverwritesNothing(t *testing.T) {
 	t.Parallel()
 	sourceURL := startOnSchemaLog(t)
-	targetURL := registrytest.Start(t)
+	targetNode, targetURL := testkit.StartServerWithRegistry(t, "")
 	source := testkit.RegistryClient(t, sourceURL)
 	target := testkit.RegistryClient(t, targetURL)
 	copySays := func(code int, flag, want string) {
@@ -78,15 +83,21 @@ func TestCopyReproducesARegistryAndOverwritesNothing(t *testing.T) {
 			t.Fatalf("got %s\nwant %q", got, want)
 		}
 	}
-	copySays(0, "--dry-run", "Copy 10 versions")
+	copySays(0, "--dry-run", "Copy 14 versions")
 	copySays(4, "--yes=false", "--yes")
-	copySays(0, "--yes", "copied 10 versions\nPASS: the target has the 7 subjects")
+	copySays(1, "--yes", "tidemark cluster upgrade")
+	tidemark(t, 0, "-b", targetNode.Bootstrap(), "cluster", "upgrade")
+	copySays(0, "--yes", "PASS: the target has the 11 subjects")
+	if got := tidemark(t, 1, "schema", "list", "--schema-registry", targetURL); !strings.Contains(got, "till") {
+		t.Errorf("the list ends at the subject of an unknown type:\n%s", got)
+	}
 
 	// The command's own comparison is not the judge here.
 	for _, path := range []string{
 		"/schemas/ids/10/versions", "/schemas/ids/22", "/schemas/ids/23", "/schemas/ids/24", "/schemas/ids/31", "/schemas/ids/40",
 		"/subjects", "/subjects/a%2Forder/versions", "/subjects/money/versions/1/referencedby", "/contexts/.eu/schemas/ids/10",
-		"/config", "/config/old", "/mode",
+		"/config", "/config/old", "/mode", "/schemas/ids/32", "/schemas/ids/34", "/schemas/ids/35", "/config/cash",
+		"/subjects/cash/versions/1",
 	} {
 		if want, got := answerOf(t, source, path), answerOf(t, target, path); got != want {
 			t.Errorf("%s is %s, want %s", path, got, want)

@@ -11,6 +11,10 @@ const Mirrors Name = "Mirrors"
 // log start to the first segment.
 const Tiering Name = "Tiering"
 
+// SchemaOptions is the name of the aliases, compatibility groups, and default and overriding metadata and rules in the
+// configs of the schema registry. An older broker would register schemas as if they were not set.
+const SchemaOptions Name = "SchemaOptions"
+
 // table has one row for each of our own formats. After a change, run
 // "go test ./internal/extension/formats -update" to rewrite docs/formats/versions.md.
 var table = []Format{
@@ -35,6 +39,7 @@ var table = []Format{
 	{Name: "Forced", Where: "tag 10004 in `__transaction_state`", Constant: "apis.FlagForced"},
 	{Name: "Emptied", Where: "tag 10000 in `__consumer_offsets`", Constant: "consumer.emptiedTag"},
 	{Name: "QueueNotes", Where: "tag 10000 in `__share_group_state`", Constant: "recordschema.queueNotesTag"},
+	{Name: SchemaOptions, Level: 3, Where: "`alias`, `compatibilityGroup`, `default*` and `override*` in `_schemas`"},
 
 	// Files of a data directory.
 	{Name: "Journal", Where: "files `journal.0` and `journal.1`", Constant: "log.journalFiles"},

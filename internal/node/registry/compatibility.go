@@ -13,13 +13,8 @@ const ByLevel int32 = 0
 // Obstacle says why the schema of a draft does not get along with a version of a subject, or returns "". The
 // subject's level gives the direction. number may also be Latest or ByLevel, for which a new subject has no obstacle.
 func (s *State) Obstacle(subject string, number int32, d *Draft) (string, error) {
-	var against []*Version
-	switch v, err := s.Version(subject, number, Live); {
-	case number == ByLevel:
-		against = s.binding(subject)
-	case err == nil:
-		against = []*Version{v}
-	case number != Latest:
+	v, err := s.Version(subject, number, Live)
+	if err != nil && number != ByLevel && number != Latest {
 		return "", noVersion(number)
 	}
 	c, err := s.candidateFor(subject, d, Live)
@@ -29,16 +24,31 @@ func (s *State) Obstacle(subject string, number int32, d *Draft) (string, error)
 	if err := c.parse(); err != nil {
 		return "", err
 	}
-	return c.obstacle(against)
+	c.inheritContract()
+	switch {
+	case number == ByLevel:
+		return c.obstacle(c.binding())
+	case v == nil:
+		return "", nil
+	}
+	return c.obstacle(c.inGroup([]*Version{v}))
 }
 
-// binding returns the versions that a new one must get along with, the newest first.
-func (s *State) binding(subject string) []*Version {
-	live := slices.Collect(s.newestFirst(subject, Live))
-	if s.Config(subject).Level.transitive() {
+// binding returns the versions that the candidate must get along with, the newest first.
+func (c *candidate) binding() []*Version {
+	live := c.inGroup(slices.Collect(c.state.newestFirst(c.subject, Live)))
+	if c.state.Config(c.subject).Level.transitive() {
 		return live
 	}
 	return live[:min(1, len(live))]
+}
+
+// inGroup removes the versions of other compatibility groups than the candidate's from a list.
+func (c *candidate) inGroup(versions []*Version) []*Version {
+	group := c.state.Config(c.subject).Group
+	return slices.DeleteFunc(versions, func(v *Version) bool {
+		return group != "" && v.Metadata.property(group) != c.Metadata.property(group)
+	})
 }
 
 // obstacle returns the first reason why a parsed candidate does not get along with one of some versions, or "".

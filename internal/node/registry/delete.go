@@ -27,11 +27,7 @@ func (s *State) DeleteVersion(subject string, number int32, permanent bool) (*Ve
 	if err != nil || permanent {
 		return v, records, err
 	}
-	records = append(records, v.softDeleted().record())
-	if live, _ := s.Versions(subject, Live); len(live) == 1 {
-		records = append(records, s.dropSettings(subject)...)
-	}
-	return v, records, nil
+	return v, append(records, v.softDeleted().record()), nil
 }
 
 // DeleteSubject decides on the deletion of all versions of a subject, and returns them.
@@ -58,8 +54,7 @@ func (s *State) DeleteSubject(subject string, permanent bool) ([]*Version, []Rec
 	}
 	// Compaction replaces the subject's last deletion by this one, so it also covers what that one has deleted.
 	upTo := deletionValue{subject, all[len(all)-1].Number}
-	records = append(records, recordOf(key{Type: deleteSubjectRecord, Subject: subject}, upTo))
-	return live, append(records, s.dropSettings(subject)...), nil
+	return live, append(records, recordOf(key{Type: deleteSubjectRecord, Subject: subject}, upTo)), nil
 }
 
 // beginDeletion checks that some versions of one subject may go, which are in order. It returns all records of a
@@ -95,22 +90,19 @@ func (s *State) beginDeletion(versions []*Version, permanent bool) ([]Record, er
 	for _, v := range versions {
 		records = append(records, s.tombstones(versionKey(subject, v.Number))...)
 	}
+	if all, _ := s.Versions(subject, WithDeleted); len(all) == len(versions) {
+		records = append(records, s.dropSettings(subject)...)
+	}
 	return records, nil
 }
 
-// dropSettings returns the records that remove the config and the mode of a subject whose last live version goes,
-// as in Confluent's registry. An import stays open, because it makes a soft-deleted version by deleting a live one.
+// dropSettings returns the records that remove the config and the mode of a subject whose last version is deleted
+// permanently. As in Confluent's registry, a soft deletion keeps both.
 func (s *State) dropSettings(subject string) (records []Record) {
-	if s.Mode(subject) == Import {
-		return nil
-	}
 	if _, ok := s.configs.Get(subject); ok {
 		records = s.tombstones(key{Type: configRecord, Subject: subject})
 	}
-	if _, ok := s.modes.Get(subject); ok {
-		records = append(records, s.tombstones(key{Type: modeRecord, Subject: subject})...)
-	}
-	return records
+	return append(records, s.dropMode(subject)...)
 }
 
 // DeleteContext decides to take an empty context off the list. Its ids stay taken.

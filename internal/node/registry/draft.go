@@ -15,9 +15,16 @@ import (
 // Draft is the body of a request that registers a schema, looks one up or tests one.
 type Draft struct {
 	Schema
-	// ID and Version are 0 unless the client asks for particular ones.
+	// ID and Version are 0 unless the client asks for particular ones. Version may also be Latest: the client then
+	// wants the schema to be the newest version, even if an older version has it.
 	ID      int32 `json:"id"`
 	Version int32 `json:"version"`
+
+	// These fields ask Confluent's registry to write tags into the text of the schema. Rules encrypt fields by their
+	// tags, so such a request is refused and never passed over.
+	TagsToAdd     []json.RawMessage `json:"schemaTagsToAdd"`
+	TagsToRemove  []json.RawMessage `json:"schemaTagsToRemove"`
+	PropagateTags bool              `json:"propagateSchemaTags"`
 }
 
 // decodeBody reads the JSON of a request. It passes over unknown fields.
@@ -40,7 +47,11 @@ func decodeBody[V any](body []byte, into *V) error {
 	return nil
 }
 
-// ParseDraft reads the body of a request. It does not parse the schema in it.
+var errEditsTags = Refuse(InvalidSchema, "this registry does not edit tags; write them into the schema or its "+
+	"metadata, and leave out schemaTagsToAdd, schemaTagsToRemove and propagateSchemaTags")
+
+// ParseDraft reads the body of a request. It does not parse the schema in it. A draft with metadata or rules may lack
+// the text, and then gives them to the text of the newest version.
 func ParseDraft(body []byte) (*Draft, error) {
 	var d Draft
 	if err := decodeBody(body, &d); err != nil {
@@ -50,11 +61,13 @@ func ParseDraft(body []byte) (*Draft, error) {
 		d.Type = ""
 	}
 	d.ID = max(0, d.ID) // some clients send -1 for none
-	d.Version = max(0, d.Version)
+	d.Version = max(Latest, d.Version)
 	rest := d.Schema
 	rest.Text = ""
 	switch {
-	case d.Text == "":
+	case len(d.TagsToAdd)+len(d.TagsToRemove) > 0:
+		return nil, errEditsTags
+	case d.Text == "" && d.Metadata == nil && d.RuleSet == nil:
 		return nil, Refuse(InvalidSchema, `the body has no field "schema" with the schema as a string`)
 	case len(d.Text) > schemas.MaxBytes || len(encode(rest)) > schemas.MaxBytes:
 		return nil, Refuse(TooLarge, "a schema may have %d bytes, and so may its metadata and rules", schemas.MaxBytes)
@@ -79,7 +92,7 @@ type candidate struct {
 	subject string
 	Schema
 	parsed *schemas.Schema // nil before parse
-	// doesNotParse is set if parse has refused a text of a known type.
+	// doesNotParse is set if parse has refused the text.
 	doesNotParse bool
 }
 
@@ -112,7 +125,7 @@ func (c *candidate) parse() (err error) {
 		return err
 	}
 	c.parsed, err = c.state.Parse(ContextOf(c.subject), &c.Schema)
-	c.doesNotParse = err != nil && slices.Contains([]schemas.Type{"", schemas.Protobuf, schemas.JSON}, schemas.Type(c.Type))
+	c.doesNotParse = err != nil
 	switch {
 	case errors.Is(err, schemas.ErrTooLarge):
 		return Refuse(TooLarge, "%v", err)
@@ -136,6 +149,9 @@ func (s *State) Parse(context string, schema *Schema) (*schemas.Schema, error) {
 		}
 		seen[r] = true
 		v := s.version(r.Subject, r.Version)
+		if r.Version == Latest { // only other registries store such a reference
+			v = First(s.newestFirst(r.Subject, Live))
+		}
 		if v == nil {
 			return nil, Refuse(InvalidSchema, "it refers to a version that does not exist, by the name %.200q", r.Name)
 		}
@@ -147,27 +163,27 @@ func (s *State) Parse(context string, schema *Schema) (*schemas.Schema, error) {
 
 // Serialized returns the schema of a version as the parameter format=serialized asks for it.
 func (s *State) Serialized(v *Version) (string, error) {
-	return s.formatted(v, "serialized", (*schemas.Schema).Serialized)
+	return s.formatted(v, (*schemas.Schema).Serialized)
 }
 
 // Resolved returns the schema of a version as the parameter format=resolved asks for it.
 func (s *State) Resolved(v *Version) (string, error) {
-	return s.formatted(v, "resolved", func(parsed *schemas.Schema) (string, error) { return parsed.Resolved(), nil })
+	return s.formatted(v, func(parsed *schemas.Schema) (string, error) { return parsed.Resolved(), nil })
 }
 
-func (s *State) formatted(v *Version, name string, format func(*schemas.Schema) (string, error)) (text string, err error) {
+// formatted returns the stored text of a schema that does not parse, because the client's parser may take that text.
+func (s *State) formatted(v *Version, format func(*schemas.Schema) (string, error)) (string, error) {
 	if err := s.checkLimit(); err != nil {
 		return "", err
 	}
-	parsed, err := s.Parse(v.context, v.Schema)
-	if err == nil {
-		text, err = format(parsed)
+	if parsed, err := s.Parse(v.context, v.Schema); err == nil {
+		return format(parsed)
 	}
-	if err != nil {
-		return "", Refuse(InvalidSchema, "the schema with id %d cannot be %s: %v", v.ID, name, err)
-	}
-	return text, nil
+	return v.Text, nil
 }
+
+// QualifiedReferences returns the references of a version with the full names of their subjects.
+func (v *Version) QualifiedReferences() []Reference { return qualified(v.context, v.References) }
 
 // qualified returns references with the full names of their subjects.
 func qualified(context string, references []Reference) []Reference {
@@ -208,22 +224,16 @@ func (s *State) hasNormalForm(v *Version, wanted *schemas.Schema) bool {
 	return err == nil && parsed.Normal() == wanted.Normal()
 }
 
-// fits reports whether all but the text of a version is as the candidate asks. Metadata and rules count only if the
-// candidate has them.
+// fits reports whether the type and the references of a version are as the candidate asks.
 func (c *candidate) fits(v *Version) bool {
-	return sameReferences(v.context, v.Schema, &c.Schema) && c.fitsButForReferences(v)
-}
-
-func (c *candidate) fitsButForReferences(v *Version) bool {
-	return v.Type == c.Type &&
-		(c.Metadata == nil || bytes.Equal(encode(c.Metadata), encode(v.Metadata))) &&
-		(c.RuleSet == nil || bytes.Equal(encode(c.RuleSet), encode(v.RuleSet)))
+	return v.Type == c.Type && sameReferences(v.context, v.Schema, &c.Schema)
 }
 
 // find returns the version that is the candidate among some of its subject, or nil. An equal text wins over an
-// equal normal form, and then the first in the list. The text as it was sent finds even a schema that does not parse.
+// equal normal form, then the better match of metadata and rules, and then the first in the list. The text as it was
+// sent finds even a schema that does not parse.
 func (c *candidate) find(versions []*Version) (*Version, error) {
-	versions = slices.DeleteFunc(slices.Clone(versions), func(v *Version) bool { return !c.fits(v) })
+	versions = slices.DeleteFunc(c.byContract(versions), func(v *Version) bool { return !c.fits(v) })
 	sameText := func(v *Version) bool { return v.Text == c.Text }
 	if i := slices.IndexFunc(versions, sameText); i >= 0 {
 		return versions[i], nil
@@ -252,8 +262,8 @@ func (c *candidate) findAlsoResolved(versions []*Version) (*Version, error) {
 	if found != nil || err != nil || c.Type != "" || len(c.References) > 0 {
 		return found, err
 	}
-	for _, v := range versions {
-		if len(v.References) == 0 || !c.fitsButForReferences(v) {
+	for _, v := range c.byContract(versions) {
+		if len(v.References) == 0 || v.Type != c.Type {
 			continue
 		}
 		if err := c.state.checkLimit(); err != nil {
@@ -266,7 +276,7 @@ func (c *candidate) findAlsoResolved(versions []*Version) (*Version, error) {
 	return nil, nil
 }
 
-// Lookup returns the newest version of a subject that is the schema of a draft.
+// Lookup returns the version of a subject that is the schema of a draft.
 func (s *State) Lookup(subject string, d *Draft, f Filter) (*Version, error) {
 	versions := slices.Collect(s.newestFirst(subject, f))
 	if len(versions) == 0 {
@@ -277,6 +287,10 @@ func (s *State) Lookup(subject string, d *Draft, f Filter) (*Version, error) {
 		return nil, err
 	}
 	v, err := c.findAlsoResolved(versions)
+	if err == nil && v == nil && s.Config(subject).changesContracts() {
+		c.inheritContract() // as the registration of this draft has done
+		v, err = c.findAlsoResolved(versions)
+	}
 	if err == nil && v == nil {
 		return nil, ErrNoSchema
 	}

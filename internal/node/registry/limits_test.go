@@ -110,7 +110,7 @@ func TestConfigsAndModesCountForTheShareOfTheirTopic(t *testing.T) {
 	p := newTopic(t)
 	for n := range shareContexts {
 		subject := fmt.Sprintf(":.c%d:t-value", n)
-		if excess := p.SettingBeyondShare(subject); excess != "" {
+		if excess := p.SettingBeyondShare(subject, Options{}); excess != "" {
 			t.Fatal(excess)
 		}
 		if n%2 == 0 {
@@ -123,7 +123,7 @@ func TestConfigsAndModesCountForTheShareOfTheirTopic(t *testing.T) {
 		":.new:t-value": true, ":.new:t-key": true, ":.c0:t-value": false, ":.c0:t-key": false, "t-value": false,
 		":.new:other-value": false,
 	} {
-		if excess := p.SettingBeyondShare(scope); (excess != "") != refused {
+		if excess := p.SettingBeyondShare(scope, Options{}); (excess != "") != refused {
 			t.Errorf("a setting for %s: %q", scope, excess)
 		}
 	}

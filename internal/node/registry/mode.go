@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"encoding/json"
 	"strings"
 )
@@ -12,17 +13,25 @@ type Mode string
 const (
 	ReadWrite Mode = "READWRITE"
 	ReadOnly  Mode = "READONLY"
+	// ReadOnlyOverride is ReadOnly. Despite its name, Confluent's registry lets the mode of a subject win over it too.
+	ReadOnlyOverride Mode = "READONLY_OVERRIDE"
 	// Import takes schemas with the ids and versions that they have in another registry.
 	Import Mode = "IMPORT"
 )
 
-func (m Mode) known() bool { return m == ReadWrite || m == ReadOnly || m == Import }
+func (m Mode) known() bool {
+	return m == ReadWrite || m == ReadOnly || m == ReadOnlyOverride || m == Import
+}
 
-// ParseMode reads the body of a request that sets a mode.
+// ParseMode reads the body of a request that sets a mode. It returns "" for the mode null, which removes the mode.
 func ParseMode(body []byte) (Mode, error) {
 	var value modeValue
-	if err := decodeBody(body, &value); err != nil {
+	var fields map[string]json.RawMessage
+	if err := cmp.Or(decodeBody(body, &value), decodeBody(body, &fields)); err != nil {
 		return "", err
+	}
+	if string(fields["mode"]) == "null" {
+		return "", nil
 	}
 	mode := Mode(strings.ToUpper(string(value.Mode)))
 	if !mode.known() {
@@ -46,17 +55,20 @@ func (s *State) Mode(scope string) Mode {
 	return ReadWrite
 }
 
-// OwnMode returns the mode that is set for a subject itself. A context always has one.
+// alwaysHasSettings is true of the two scopes that answer with the defaults while nothing is set for them.
+func alwaysHasSettings(scope string) bool { return scope == "" || scope == globalScope }
+
+// OwnMode returns the mode that is set for a scope itself.
 func (s *State) OwnMode(scope string) (Mode, error) {
-	if _, ok := s.modes.Get(scope); !ok && !IsContext(scope) {
-		return "", Refuse(ModeNotSet, "subject %q has no mode of its own", scope)
+	if _, ok := s.modes.Get(scope); !ok && !alwaysHasSettings(scope) {
+		return "", Refuse(ModeNotSet, "%s has no mode of its own", describe(scope))
 	}
 	return s.Mode(scope), nil
 }
 
 func (s *State) checkWritable(scope string) error {
-	if s.Mode(scope) == ReadOnly {
-		return Refuse(NotPermitted, "%s is in mode READONLY; set its mode to READWRITE to change it", describe(scope))
+	if mode := s.Mode(scope); mode == ReadOnly || mode == ReadOnlyOverride {
+		return Refuse(NotPermitted, "%s is in mode %s; set its mode to READWRITE to change it", describe(scope), mode)
 	}
 	return nil
 }
@@ -71,8 +83,12 @@ func describe(scope string) string {
 	return "subject " + string(encode(scope))
 }
 
-// SetMode decides on a new mode. Without force, an import begins only in a scope that has no live version.
+// SetMode decides on a new mode. Without force, an import begins only in a scope that has no live version. The
+// mode "" lets the scope inherit its mode again.
 func (s *State) SetMode(scope string, mode Mode, force bool) ([]Record, error) {
+	if mode == "" {
+		return s.dropMode(scope), nil
+	}
 	if err := s.checkSetting(scope); err != nil {
 		return nil, err
 	}
@@ -89,12 +105,32 @@ func (s *State) SetMode(scope string, mode Mode, force bool) ([]Record, error) {
 // DeleteMode decides to let a scope inherit its mode again. It also returns the mode that the scope had.
 func (s *State) DeleteMode(scope string) (Mode, []Record, error) {
 	if _, ok := s.modes.Get(scope); ok {
-		return s.Mode(scope), s.tombstones(key{Type: modeRecord, Subject: scope}), nil
+		return s.Mode(scope), s.dropMode(scope), nil
 	}
 	if !IsContext(scope) {
 		return "", nil, noSubject(scope)
 	}
 	return s.Mode(scope), nil, nil
+}
+
+// dropMode returns the records that remove the mode of a scope, or nothing if the scope has none.
+func (s *State) dropMode(scope string) []Record {
+	if _, ok := s.modes.Get(scope); !ok {
+		return nil
+	}
+	return s.tombstones(key{Type: modeRecord, Subject: scope})
+}
+
+// DeleteModesWithin decides to remove the modes of all subjects of a whole context, and returns these subjects. For a
+// scope that is a subject, it returns nothing.
+func (s *State) DeleteModesWithin(scope string) (subjects []string, records []Record) {
+	for subject := range s.modes.Scan {
+		if !IsContext(subject) && Qualify(ContextOf(subject), "") == scope {
+			subjects = append(subjects, subject)
+			records = append(records, s.dropMode(subject)...)
+		}
+	}
+	return subjects, records
 }
 
 // checkSetting refuses a config or a mode that cannot be stored. A full registry still takes those of contexts and
@@ -128,6 +164,6 @@ func (s *State) replayMode(scope string, encoded []byte) (found *Trouble) {
 		value.Mode = ReadOnly
 	}
 	s.modes.Set(scope, value.Mode)
-	s.countSetting(modeRecord, scope)
+	s.countSetting(modeRecord, scope, 0)
 	return found
 }

@@ -12,6 +12,8 @@ import (
 type model struct {
 	*topic
 	given map[string]string // the schema by context and id
+	// dangling has the references to nothing that an import has stored.
+	dangling map[Reference]bool
 }
 
 var (
@@ -42,6 +44,11 @@ func (m *model) register(t *rapid.T) {
 	}
 	if err != nil {
 		return
+	}
+	for _, r := range v.QualifiedReferences() {
+		if imports && m.version(r.Subject, r.Version) == nil {
+			m.dangling[r] = true
+		}
 	}
 	id := fmt.Sprint(v.context, v.ID)
 	normal := v.Text
@@ -75,7 +82,7 @@ func (m *model) check(t *rapid.T) {
 	}
 	for v := range m.All() {
 		for _, r := range qualified(v.context, v.References) {
-			if m.version(r.Subject, r.Version) == nil {
+			if m.version(r.Subject, r.Version) == nil && !m.dangling[r] {
 				t.Fatalf("%+v has lost its reference %+v", v, r)
 			}
 		}
@@ -84,7 +91,7 @@ func (m *model) check(t *rapid.T) {
 
 func TestNoIDIsGivenTwiceAndCompactionChangesNothing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		m := &model{topic: newTopic(t), given: map[string]string{}}
+		m := &model{topic: newTopic(t), given: map[string]string{}, dangling: map[Reference]bool{}}
 		t.Repeat(map[string]func(*rapid.T){
 			"":               m.check,
 			"register":       m.register,
@@ -102,6 +109,10 @@ func TestNoIDIsGivenTwiceAndCompactionChangesNothing(t *testing.T) {
 			},
 			"set something": func(t *rapid.T) {
 				m.maybe(m.SetConfig(anyScope.Draw(t, "scope"), ConfigUpdate{Level: rapid.SampledFrom(levels).Draw(t, "level")}))
+				options := Options{DefaultMetadata: &Metadata{Sensitive: []string{"a"}}}
+				if rapid.Bool().Draw(t, "options") {
+					m.maybe(m.SetConfig(anyScope.Draw(t, "scope"), ConfigUpdate{Options: options}))
+				}
 				mode := rapid.SampledFrom([]Mode{ReadWrite, ReadWrite, Import, ReadOnly}).Draw(t, "mode")
 				m.maybe(m.SetMode(anyScope.Draw(t, "scope"), mode, true))
 				m.maybe(m.DeleteContext(".x"))
@@ -151,6 +162,7 @@ func FuzzBody(f *testing.F) {
 	f.Add(":.c:t", `{"schema":"\"R\"","references":[{"name":"R","subject":":.:s","version":-1}],"version":1}`)
 	f.Add("p", `{"schemaType":"PROTOBUF","schema":"message A {}","compatibility":"NONE","mode":"IMPORT"}`)
 	f.Add("", `{"compatibility":"FULL","normalize":true}`)
+	f.Add("s", `{"alias":"t","compatibility":null,"overrideMetadata":{"sensitive":["a"]},"mode":null}`)
 	f.Fuzz(func(t *testing.T, subject, body string) {
 		subject = Qualify(DefaultContext, subject)
 		p := newTopic(t)

@@ -115,17 +115,28 @@ func (s *State) InAnyContext(subject string) []string {
 	return subjects
 }
 
-// ContextOfID returns the context in which a subject has an id, by InAnyContext. If none has, it returns false and
-// the context that the subject names.
-func (s *State) ContextOfID(id int32, subject string) (context string, found bool) {
-	for _, candidate := range s.InAnyContext(subject) {
+// VersionWithID returns the newest version that has an id under a subject, by its alias and by InAnyContext, or nil.
+func (s *State) VersionWithID(id int32, subject string) (newest *Version) {
+	for _, candidate := range s.InAnyContext(s.Target(subject)) {
 		for v := range s.WithID(ContextOf(candidate), id) {
 			if v.Subject == candidate {
-				return v.context, true
+				newest = v
 			}
 		}
+		if newest != nil {
+			return newest
+		}
 	}
-	return ContextOf(subject), false
+	return nil
+}
+
+// ContextOfID returns the context in which a subject has an id. If VersionWithID finds none, it returns false and the
+// context that the subject names.
+func (s *State) ContextOfID(id int32, subject string) (context string, found bool) {
+	if v := s.VersionWithID(id, subject); v != nil {
+		return v.context, true
+	}
+	return ContextOf(s.Target(subject)), false
 }
 
 // inScope yields the versions of a subject or of a whole context, also soft-deleted ones.
@@ -163,11 +174,20 @@ func (s *State) Dependents(versions ...*Version) iter.Seq[*Version] {
 }
 
 // Has reports whether the schema that a record names is under a subject, also as a soft-deleted version. Unless whole
-// is set, every subject that begins with the given one counts. An id is one of the default context.
+// is set, every subject that begins with the given one counts. An id is one of the default context, unless the
+// subject is an alias of one in another context.
 func (s *State) Has(id record.SchemaID, subject string, whole bool) bool {
-	from := &Version{ID: id.ID, GUID: id.GUID, Subject: subject, context: DefaultContext}
+	if s.hasIn(DefaultContext, id, subject, whole) {
+		return true
+	}
+	target := s.Target(subject)
+	return whole && target != subject && s.hasIn(ContextOf(target), id, target, true)
+}
+
+func (s *State) hasIn(context string, id record.SchemaID, subject string, whole bool) bool {
+	from := &Version{ID: id.ID, GUID: id.GUID, Subject: subject, context: context}
 	index := s.byID
-	named := func(v *Version) bool { return v.ID == id.ID && v.context == DefaultContext }
+	named := func(v *Version) bool { return v.ID == id.ID && v.context == context }
 	if id.ByGUID {
 		index = s.byGUID
 		named = func(v *Version) bool { return v.GUID == id.GUID }

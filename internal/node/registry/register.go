@@ -5,20 +5,25 @@ import (
 	"encoding/json"
 	"math"
 	"slices"
+	"strings"
 )
 
 // Register decides on a draft for a subject. If the subject has that schema, Register returns its version and no
 // records. Otherwise it first calls mayAdd, and returns its error: that takes more rights than a look. affectsAll says
 // that the client chooses the id, or takes more than its topic's share of the registry.
 func (s *State) Register(subject string, d *Draft, mayAdd func(affectsAll bool) error) (*Version, []Record, error) {
-	c, err := s.candidateFor(subject, d, WithDeleted)
+	imports := s.Mode(subject) == Import
+	c, err := s.candidateToRegister(subject, d, imports)
 	if err != nil {
 		return nil, nil, err
 	}
-	asked := slices.DeleteFunc(slices.Collect(s.newestFirst(subject, Live)), func(v *Version) bool {
-		return d.ID != 0 && d.ID != v.ID || d.Version != 0 && d.Version != v.Number
+	asked := slices.Collect(s.newestFirst(subject, Live))
+	if d.Version == Latest && !imports {
+		asked = asked[:min(1, len(asked))]
+	}
+	asked = slices.DeleteFunc(asked, func(v *Version) bool {
+		return d.ID != 0 && d.ID != v.ID || d.Version > 0 && d.Version != v.Number
 	})
-	imports := s.Mode(subject) == Import
 	v, err := c.findAlsoResolved(asked)
 	// Records may name any id of the other registry, and one schema that only it can parse must not end the import.
 	storesUnparsed := imports && d.ID != 0 && c.doesNotParse
@@ -48,6 +53,32 @@ func (s *State) Register(subject string, d *Draft, mayAdd func(affectsAll bool) 
 	return v, records, nil
 }
 
+// candidateToRegister completes a draft with all that counts for the question whether the subject has it already.
+func (s *State) candidateToRegister(subject string, d *Draft, imports bool) (*candidate, error) {
+	c, err := s.candidateFor(subject, d, WithDeleted)
+	isVague := func(r Reference) bool { return r.Name == "" || r.Version < 1 }
+	if err != nil && imports && !slices.ContainsFunc(d.References, isVague) {
+		// Other registries have let a version be deleted although a soft-deleted one still refers to it.
+		return &candidate{state: s, subject: subject, Schema: d.Schema}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	if d.Text == "" {
+		latest := First(s.newestFirst(subject, Live))
+		if latest == nil || imports {
+			return nil, Refuse(InvalidSchema, `the body has no field "schema", and %s has no text to keep`, describe(subject))
+		}
+		c.Type = latest.Type
+		c.Text = latest.Text
+		c.References = latest.References
+	}
+	if !imports && s.Config(subject).changesContracts() {
+		c.inheritContract()
+	}
+	return c, nil
+}
+
 // next returns the candidate as the next version of its subject.
 func (c *candidate) next(d *Draft) (*Version, error) {
 	s := c.state
@@ -57,7 +88,7 @@ func (c *candidate) next(d *Draft) (*Version, error) {
 		return nil, err
 	case d.ID != 0:
 		return nil, Refuse(NotPermitted, "%s is not in mode IMPORT, so the registry chooses the id", describe(c.subject))
-	case d.Version != 0 && d.Version != number:
+	case d.Version > 0 && d.Version != number:
 		return nil, Refuse(InvalidSchema, "the next version of %s is %d, not %d", describe(c.subject), number, d.Version)
 	}
 	if _, err := s.candidateFor(c.subject, d, Live); err != nil {
@@ -66,16 +97,20 @@ func (c *candidate) next(d *Draft) (*Version, error) {
 	if err := c.parsed.CheckPortable(); err != nil {
 		return nil, Refuse(InvalidSchema, "Invalid schema: %v", err)
 	}
-	obstacle, err := c.obstacle(s.binding(c.subject))
+	latest := First(s.newestFirst(c.subject, Live))
+	if d.PropagateTags && latest != nil && strings.Contains(latest.Text, "tags") { // each language has this word for them
+		return nil, errEditsTags
+	}
+	c.inheritContract()
+	if d.Version != 0 || c.Metadata.property(versionProperty) != "" {
+		c.Metadata = c.Metadata.withVersion(number)
+	}
+	obstacle, err := c.obstacle(c.binding())
 	if err != nil {
 		return nil, err
 	}
 	if obstacle != "" {
 		return nil, Refuse(Incompatible, "the schema is incompatible with %s under %s", describe(c.subject), obstacle)
-	}
-	if latest := First(s.newestFirst(c.subject, Live)); latest != nil {
-		c.Metadata = cmp.Or(c.Metadata, latest.Metadata)
-		c.RuleSet = cmp.Or(c.RuleSet, latest.RuleSet)
 	}
 	schema := c.Schema
 	v := newVersion(c.subject, number, 0, &schema)
@@ -101,7 +136,7 @@ func (c *candidate) imported(d *Draft) (*Version, error) {
 		return nil, Refuse(NotPermitted, "%s is in mode IMPORT, which takes only schemas with an id", describe(c.subject))
 	}
 	number := d.Version
-	if number == 0 {
+	if number <= 0 {
 		var err error
 		if number, err = s.nextNumber(c.subject); err != nil {
 			return nil, err
@@ -119,7 +154,7 @@ func (c *candidate) imported(d *Draft) (*Version, error) {
 	switch {
 	case owner == nil:
 		s.chooseGUID(v)
-	case !c.fits(owner) || !s.meanTheSame(owner, v):
+	case !c.fits(owner) || c.matchContract(c.contract(), owner) == otherContract || !s.meanTheSame(owner, v):
 		return nil, Refuse(NotPermitted, "Overwrite new schema with id %d is not permitted: it has another", v.ID)
 	default:
 		v = owner.as(c.subject, number)

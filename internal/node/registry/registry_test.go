@@ -199,8 +199,8 @@ var otherRegistries = []string{
 	`{"keytype":"SCHEMA","subject":"thief","version":1,"magic":1}`, `{"id":1,"schema":"\"string\""}`,
 	`{"keytype":"SCHEMA","subject":"layout","version":1,"magic":1}`, `{"id":1,"schema":"{ \"type\": \"int\" }"}`,
 	`{"subject":null,"magic":0,"keytype":"CONFIG"}`, `{"compatibilityLevel":"NONE"}`,
-	`{"keytype":"CONFIG","subject":"old","magic":0}`, `{"compatibilityLevel":"FULL","alias":"other","validateFields":false}`,
-	`{"keytype":"MODE","subject":":.c:","magic":0}`, `{"mode":"READONLY_OVERRIDE"}`,
+	`{"keytype":"CONFIG","subject":"old","magic":0}`, `{"compatibilityLevel":"FULL","aliasForDeks":"other","validateFields":false}`,
+	`{"keytype":"MODE","subject":":.c:","magic":0}`, `{"mode":"FORWARD"}`,
 	`{"keytype":"CONTEXT","tenant":"default","context":".c","magic":0}`, `{"tenant":"default","context":".c"}`,
 	`{"keytype":"NOOP","magic":0}`, ``,
 	`{"keytype":"ASSOC","magic":0}`, `{}`,
@@ -227,7 +227,7 @@ func TestTheTopicOfAnotherRegistryIsServed(t *testing.T) {
 		t.Errorf("the next schema is %+v, want id 10", v)
 	}
 	records, _ := p.SetConfig("old", ConfigUpdate{Level: "NONE"})
-	if !strings.Contains(string(records[0].Value), `"alias":"other"`) {
+	if !strings.Contains(string(records[0].Value), `"aliasForDeks":"other"`) {
 		t.Errorf("a change drops the settings of the other registry: %s", records[0].Value)
 	}
 }
@@ -401,7 +401,7 @@ func TestBadNamesAndBodies(t *testing.T) {
 	}
 	for body, want := range map[string]Code{
 		`{"compatibility":"full","alias":null}`: 0, `{}`: InvalidConfig, `{"compatibility":"SOME"}`: InvalidConfig,
-		`{"compatibility":"NONE","alias":"x"}`: InvalidConfig, `{"compatibilityPolicy":"LOOSE"}`: InvalidConfig,
+		`{"compatibility":"NONE","aliasForDeks":"x"}`: InvalidConfig, `{"compatibilityPolicy":"LOOSE"}`: InvalidConfig,
 	} {
 		_, err := ParseConfigUpdate([]byte(body))
 		wantCode(t, body, err, want)

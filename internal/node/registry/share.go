@@ -19,6 +19,7 @@ type setting struct {
 	topic      string // of the scope, or "" for a whole context
 	scope      string
 	recordType string // configRecord or modeRecord
+	sizeBytes  int
 }
 
 func compareSettings(a, b setting) int {
@@ -28,25 +29,28 @@ func compareSettings(a, b setting) int {
 
 func settingBytes(scope string) int { return len(scope) + entryBytes }
 
-func (s *State) countSetting(recordType, scope string) {
-	s.settings.Set(setting{TopicOf(scope), scope, recordType})
-	s.sizeBytes += settingBytes(scope)
+func (s *State) countSetting(recordType, scope string, optionsBytes int) {
+	sizeBytes := settingBytes(scope) + optionsBytes
+	s.settings.Set(setting{TopicOf(scope), scope, recordType, sizeBytes})
+	s.sizeBytes += sizeBytes
 }
 
 func (s *State) uncountSetting(recordType, scope string) {
-	s.settings.Delete(setting{TopicOf(scope), scope, recordType})
-	s.sizeBytes -= settingBytes(scope)
+	counted, _ := s.settings.Delete(setting{topic: TopicOf(scope), scope: scope, recordType: recordType})
+	s.sizeBytes -= counted.sizeBytes
 }
 
 // SettingBeyondShare says how a config or a mode for a subject would exceed the share of its topic, or returns "".
 // A subject that has schemas or a setting may always get one, or a topic at its limit could not leave READONLY.
-func (s *State) SettingBeyondShare(scope string) string {
+// That exception is not for the options of a config, which may be large.
+func (s *State) SettingBeyondShare(scope string, options Options) string {
 	_, hasConfig := s.configs.Get(scope)
 	_, hasMode := s.modes.Get(scope)
-	if IsContext(scope) || hasConfig || hasMode || First(s.ofSubject(scope)) != nil {
+	exists := hasConfig || hasMode || First(s.ofSubject(scope)) != nil
+	if IsContext(scope) || exists && options.SizeBytes() == 0 {
 		return ""
 	}
-	return s.beyondShare(scope, settingBytes(scope))
+	return s.beyondShare(scope, settingBytes(scope)+options.SizeBytes())
 }
 
 // beyondShare says how some more bytes under a subject exceed the share of its topic, or returns "".
@@ -77,7 +81,7 @@ func (s *State) usageOf(topic string) (sizeBytes int, contexts map[string]bool) 
 		}
 	}
 	for set := range run(s.settings, setting{topic: topic}, func(set setting) bool { return set.topic == topic }) {
-		sizeBytes += settingBytes(set.scope)
+		sizeBytes += set.sizeBytes
 		contexts[ContextOf(set.scope)] = true
 	}
 	return sizeBytes, contexts

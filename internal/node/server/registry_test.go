@@ -163,7 +163,7 @@ func TestTheClientOfFranzGoCallsEveryRoute(t *testing.T) {
 	want(shown(cl.SchemaIDsByGUID(ctx, outer.GUID)), "[{. 2}]")
 	byGUID, err := cl.SchemaByGUID(ctx, outer.GUID)
 	want(shown(byGUID.References, err), "[{shop/money.proto shop/money.proto 1}]")
-	want(count(cl.AllSchemas(sr.WithParams(ctx, sr.Offset(1)))), "2")
+	want(count(cl.AllSchemas(sr.WithParams(ctx, sr.Offset(1)))), "1")
 	want(count(cl.Schemas(ctx, money)), "1")
 	want(count(cl.SchemaReferences(ctx, money, 1)), "1")
 	serialized, err := cl.SchemaByID(sr.WithParams(ctx, sr.Format("serialized")), 2)

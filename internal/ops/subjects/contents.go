@@ -29,6 +29,10 @@ type Place struct {
 // String names the place for people.
 func (p Place) String() string { return fmt.Sprintf("version %d of %s", p.Version, p.Subject) }
 
+func (p Place) path() string {
+	return fmt.Sprintf("/subjects/%s/versions/%d", url.PathEscape(p.Subject), p.Version)
+}
+
 func comparePlaces(a, b Place) int {
 	return cmp.Or(cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Version, b.Version))
 }
@@ -50,8 +54,10 @@ type Version struct {
 // Contents is all that a registry lists, soft-deleted versions too.
 type Contents struct {
 	Versions map[Place]Version
-	// Configs has what is set for the registry, each context and each subject.
+	// Configs has what applies to the registry and each context, and what is set for each subject and alias.
 	Configs map[string]Config
+	// Gone has the places to which a version refers, and of which the registry has said that they do not exist.
+	Gone map[Place]bool
 }
 
 // maxContentsBytes bounds the schemas of a registry in memory. It is four times what Tidemark's registry holds.
@@ -61,7 +67,7 @@ var errTooMuch = fmt.Errorf("the registry has more than %d bytes of schemas", ma
 
 // ReadContents stops at the first error, which is the one gap of the reading.
 func ReadContents(ctx context.Context, cl *sr.Client, name string) cover.Reading[*Contents] {
-	r := contentsReader{cl: cl, out: &Contents{Versions: map[Place]Version{}, Configs: map[string]Config{}}}
+	r := contentsReader{cl: cl, out: &Contents{Versions: map[Place]Version{}, Configs: map[string]Config{}, Gone: map[Place]bool{}}}
 	if err := r.read(ctx); err != nil {
 		return cover.Of(r.out, gapOf(name, err))
 	}
@@ -82,24 +88,56 @@ func (r *contentsReader) read(ctx context.Context) error {
 		return err
 	}
 	const atOnce = 8
-	reading, ctx := errgroup.WithContext(ctx)
+	reading, readingCtx := errgroup.WithContext(ctx)
 	reading.SetLimit(atOnce)
 	for _, scope := range scopes {
 		reading.Go(func() error {
-			if err := r.scope(ctx, scope); err != nil {
+			if err := r.scope(readingCtx, scope); err != nil {
 				return fmt.Errorf("%s: %w", ScopeName(scope), payload.Explain(err))
 			}
 			return nil
 		})
 	}
-	return reading.Wait()
+	if err := reading.Wait(); err != nil {
+		return err
+	}
+	return r.findReferred(ctx)
 }
 
-// scopes returns "" for the registry, and the contexts and the subjects. It asks for each context by name, because a
-// registry without contexts takes the wildcard for a prefix that nothing has.
+// findReferred gives each reference to the latest version its number, and asks for the versions that are referred to
+// and were not listed. Those are either deleted for good or hidden from this user.
+func (r *contentsReader) findReferred(ctx context.Context) error {
+	places := r.out.places()
+	latest := map[string]int{}
+	for _, at := range places {
+		if !r.out.Versions[at].Deleted {
+			latest[at.Subject] = at.Version
+		}
+	}
+	for _, at := range places {
+		for i, target := range r.out.referred(at) {
+			if number, has := latest[target.Subject]; has && target.Version == payload.Latest {
+				r.out.Versions[at].References[i].Version = number
+				continue
+			}
+			if _, listed := r.out.Versions[target]; listed || target.Version == payload.Latest {
+				continue
+			}
+			err := r.cl.Do(sr.WithParams(ctx, sr.ShowDeleted), http.MethodGet, target.path(), nil, new(Version))
+			if err != nil && !NotFound(err) && !hasStatus(err, http.StatusForbidden) {
+				return fmt.Errorf("%s: %w", target, payload.Explain(err))
+			}
+			r.out.Gone[target] = NotFound(err)
+		}
+	}
+	return nil
+}
+
+// scopes returns "" for the registry, and the contexts, the subjects and the aliases. It asks for each context by name,
+// because a registry without contexts takes the wildcard for a prefix that nothing has.
 func (r *contentsReader) scopes(ctx context.Context) ([]string, error) {
 	contexts, err := r.cl.Contexts(ctx)
-	if err != nil && !hasStatus(err, http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusNotImplemented) {
+	if err != nil && !lacksRoute(err) {
 		return nil, err
 	}
 	prefixes := []string{""}
@@ -110,26 +148,35 @@ func (r *contentsReader) scopes(ctx context.Context) ([]string, error) {
 	}
 	scopes := slices.Clone(prefixes)
 	for _, prefix := range prefixes {
-		names, err := r.cl.Subjects(sr.WithParams(ctx, sr.ShowDeleted, sr.SubjectPrefix(prefix)))
+		names, err := listSubjects(ctx, r.cl, prefix)
 		if err != nil {
 			return nil, err
 		}
-		scopes = append(scopes, names...)
+		aliases, err := listAliases(ctx, r.cl, prefix)
+		if err != nil {
+			return nil, err
+		}
+		scopes = slices.Concat(scopes, names, aliases)
 	}
 	slices.Sort(scopes)
 	return slices.Compact(scopes), nil
 }
 
 func (r *contentsReader) scope(ctx context.Context, scope string) error {
-	config, err := ReadConfig(ctx, r.cl, scope, false)
+	isContext := scope == ContextOf(scope)
+	// What a context inherits from the global context goes along, since that one is not listed.
+	config, err := ReadConfig(ctx, r.cl, scope, isContext)
 	if err != nil {
 		return err
 	}
 	r.mu.Lock()
 	r.out.Configs[scope] = config
 	r.mu.Unlock()
-	if scope == ContextOf(scope) {
+	if isContext {
 		return nil
+	}
+	if config.Text(Alias) != "" {
+		return r.behindAlias(ctx, scope)
 	}
 	// In this order, a version that is registered meanwhile is not taken for a deleted one.
 	all, err := Versions(ctx, r.cl, scope, true)
@@ -142,14 +189,43 @@ func (r *contentsReader) scope(ctx context.Context, scope string) error {
 	}
 	for _, number := range all {
 		v := Version{Deleted: !slices.Contains(live, number)}
-		path := fmt.Sprintf("/subjects/%s/versions/%d", url.PathEscape(scope), number)
-		if err := r.cl.Do(sr.WithParams(ctx, sr.ShowDeleted), http.MethodGet, path, nil, &v); err != nil {
+		if err := r.cl.Do(sr.WithParams(ctx, sr.ShowDeleted), http.MethodGet, Place{scope, number}.path(), nil, &v); err != nil {
 			return err
 		}
 		if v.Schema == "" || v.Version != number {
 			return errors.New("the answer is not the version that was asked for")
 		}
 		if err := r.add(Place{scope, number}, v); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// behindAlias reads the versions that a subject had before it became an alias. Records may still name their ids, and
+// the routes of the subject answer with the versions of another.
+func (r *contentsReader) behindAlias(ctx context.Context, subject string) error {
+	var own []listedVersion
+	err := listVersions(ctx, r.cl, url.Values{"subjectPrefix": {subject}, "deleted": {"true"}}, func(v listedVersion) error {
+		if v.Subject == subject {
+			own = append(own, v)
+		}
+		return nil
+	})
+	if err != nil || len(own) == 0 {
+		return err
+	}
+	live := map[Place]bool{}
+	err = listVersions(ctx, r.cl, url.Values{"subjectPrefix": {subject}}, func(v listedVersion) error {
+		live[v.place()] = true
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for _, v := range own {
+		v.Deleted = !live[v.place()]
+		if err := r.add(v.place(), v.Version); err != nil {
 			return err
 		}
 	}

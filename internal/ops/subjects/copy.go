@@ -2,7 +2,7 @@ package subjects
 
 import (
 	"context"
-	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -61,6 +61,8 @@ func Compare(wholeSource, wholeTarget cover.Whole[*Contents]) *Copy {
 		switch {
 		case present && there.Deleted && !v.Deleted:
 			c.conflict("%s is deleted in the target", at)
+		case (!present || v.Deleted != there.Deleted) && c.target.Configs[at.Subject].Text(Alias) != "":
+			c.conflict("%s cannot be copied while its subject is an alias in the target", at)
 		case present:
 			if what := differs(c.source, at, c.target, at); what != "" {
 				c.conflict("%s has %s", at, what)
@@ -105,7 +107,7 @@ func (c *Copy) inOrder() []Place {
 		for _, target := range c.source.referred(at) {
 			if _, listed := c.source.Versions[target]; listed {
 				visit(target)
-			} else {
+			} else if !c.source.Gone[target] {
 				c.conflict("%s refers to %s, which the source does not list", at, target)
 			}
 		}
@@ -192,7 +194,7 @@ func (c *Copy) Apply(ctx context.Context, to *sr.Client, progress func(done int6
 			return fmt.Errorf("soft-delete %s: %w", at, payload.Explain(err))
 		}
 	}
-	for _, scope := range c.Configs { // after the deletions, because a subject's config goes with its last version
+	for _, scope := range c.Configs { // last, because an alias hides its subject, and some registries drop a config with its versions
 		if err := copyConfig(ctx, to, scope, c.source.Configs[scope]); err != nil {
 			return fmt.Errorf("set the config of %s: %w", ScopeName(scope), err)
 		}
@@ -209,19 +211,22 @@ func (c *Copy) setModes(ctx context.Context, to *sr.Client, mode string) error {
 	return nil
 }
 
-// copyConfig sets at least the level if the target refuses a setting. The comparison afterwards names the rest.
+// copyConfig sets the other settings if the target does not know one. The comparison afterwards names that one.
 func copyConfig(ctx context.Context, to *sr.Client, scope string, config Config) error {
-	err := WriteConfig(ctx, to, scope, config)
-	for _, kept := range [][]string{{Compatibility, Policy, Normalize}, {Compatibility}} {
-		if !hasStatus(err, http.StatusBadRequest, http.StatusUnprocessableEntity) {
-			break
-		}
-		fewer := maps.Clone(config)
-		maps.DeleteFunc(fewer, func(name string, _ json.RawMessage) bool { return !slices.Contains(kept, name) })
-		if len(fewer) == 0 {
-			return nil
-		}
-		err = WriteConfig(ctx, to, scope, fewer)
+	if err := WriteConfig(ctx, to, scope, config); !refusesSetting(err) {
+		return err
 	}
-	return err
+	for _, name := range slices.Sorted(maps.Keys(config)) {
+		if err := WriteConfig(ctx, to, scope, Config{name: config[name]}); err != nil && !refusesSetting(err) {
+			return err
+		}
+	}
+	return nil
+}
+
+// refusesSetting is false for a refusal that the operator can lift, as by raising the cluster's tidemark.version.
+func refusesSetting(err error) bool {
+	const notPermitted = 42205
+	refused, ok := errors.AsType[*sr.ResponseError](err)
+	return ok && refused.ErrorCode != notPermitted && hasStatus(err, http.StatusBadRequest, http.StatusUnprocessableEntity)
 }

@@ -1,9 +1,13 @@
 package subjects
 
 import (
+	"encoding/json"
 	"fmt"
 	"maps"
+	"net/http"
+	"net/http/httptest"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -81,4 +85,36 @@ func TestACopyThatWasCutShortGoesOnInAnOrderThatARegistryTakes(t *testing.T) {
 			t.Fatalf("after the copy: %v", left)
 		}
 	})
+}
+
+func TestAListThatARegistryCutsOffIsReadToItsEnd(t *testing.T) {
+	all := []string{"a", "b", "c", "d", "e"}
+	for what, page := range map[string]func(offset int) []string{
+		"has a limit":        func(offset int) []string { return all[offset:min(offset+2, len(all))] },
+		"ignores the offset": func(int) []string { return all },
+	} {
+		registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			offset, _ := strconv.Atoi(r.URL.Query().Get("offset"))
+			_ = json.NewEncoder(w).Encode(page(offset))
+		}))
+		t.Cleanup(registry.Close)
+		cl, err := sr.NewClient(sr.URLs(registry.URL))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := listSubjects(t.Context(), cl, ""); err != nil || !slices.Equal(got, all) {
+			t.Errorf("a registry that %s lists %v: %v", what, got, err)
+		}
+	}
+}
+
+func TestOnlyAReferenceThatIsProvedGoneIsCopied(t *testing.T) {
+	versions := map[Place]Version{{"a", 1}: {ID: 1, Schema: `"B"`, References: []sr.SchemaReference{{Name: "B", Subject: "b", Version: 1}}}}
+	empty, _ := cover.Of(&Contents{}).Whole()
+	for _, gone := range []bool{false, true} {
+		source, _ := cover.Of(&Contents{Versions: versions, Gone: map[Place]bool{{"b", 1}: gone}}).Whole()
+		if conflicts := Compare(source, empty).Conflicts; (len(conflicts) == 0) != gone {
+			t.Errorf("with gone=%v the conflicts are %q", gone, conflicts)
+		}
+	}
 }

@@ -93,6 +93,9 @@ const (
 	Normalize     = "normalize"
 )
 
+// Alias is the setting that lets the name of a subject stand for another subject.
+const Alias = "alias"
+
 // Text returns a setting for people, or "" if it is not set.
 func (c Config) Text(name string) string { return strings.Trim(string(c[name]), `"`) }
 
@@ -145,6 +148,8 @@ func ReadMode(ctx context.Context, cl *sr.Client, scope string) (string, error) 
 	var body modeBody
 	err := cl.Do(sr.WithParams(ctx, sr.DefaultToGlobal), http.MethodGet, scopePath("/mode", scope), nil, &body)
 	switch {
+	case body.Mode == "READONLY_OVERRIDE": // which refuses the same
+		return ReadOnly, nil
 	case !hasStatus(err, http.StatusNotFound):
 		return body.Mode, payload.Explain(err)
 	case scope != "":

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/formats"
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/registry"
@@ -104,6 +105,15 @@ func (s *Service) Current(ctx context.Context) (*registry.State, error) {
 		return nil, err
 	}
 	return now.state, nil
+}
+
+// Allows reports whether the cluster's tidemark.version lets a format be written. It asks the controller.
+func (s *Service) Allows(ctx context.Context, name formats.Name) (bool, error) {
+	im, err := s.opts.NewestImage(ctx)
+	if err != nil {
+		return false, err
+	}
+	return im.Features.Allows(name), nil
 }
 
 // Rules implements replica.Schemas.

@@ -125,7 +125,7 @@ func (q *request) readerOf(state *registry.State, versions iter.Seq[*registry.Ve
 
 // readable catches up, and returns the state if the client may describe the subject in the path.
 func (q *request) readable() (*registry.State, error) {
-	state, err := q.Store.Current(q.ctx)
+	state, err := q.caughtUp()
 	if err != nil {
 		return nil, err
 	}
@@ -133,8 +133,8 @@ func (q *request) readable() (*registry.State, error) {
 }
 
 // needRoomForSetting refuses a config or a mode beyond the share of its topic, unless the client may alter the cluster.
-func (q *request) needRoomForSetting(state *registry.State) error {
-	excess := state.SettingBeyondShare(q.scope())
+func (q *request) needRoomForSetting(state *registry.State, options registry.Options) error {
+	excess := state.SettingBeyondShare(q.scope(), options)
 	if excess == "" {
 		return nil
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/protocol/schemas"
 )
 
-// schemaAnswer is a schema as the API sends it. An answer for an id or a GUID names no subject.
+// schemaAnswer is a schema as the API sends it. An answer for an id names a subject only if the request does.
 type schemaAnswer struct {
 	Subject string `json:"subject,omitempty"`
 	Version int32  `json:"version,omitempty"`
@@ -18,6 +18,8 @@ type schemaAnswer struct {
 	registry.Schema
 	Deleted bool  `json:"deleted,omitempty"`
 	MaxID   int32 `json:"maxId,omitempty"`
+	// Aliases are only in a list that asks for them.
+	Aliases []string `json:"aliases,omitempty"`
 }
 
 // reply sends the answer to a request that has succeeded.
@@ -29,6 +31,9 @@ func reply[T any](q *request, answer T) error {
 // schemaOf returns the schema of a version, in the format that the request asks for.
 func (q *request) schemaOf(state *registry.State, v *registry.Version) (schemaAnswer, error) {
 	answer := schemaAnswer{GUID: v.GUID.String(), Schema: *v.Schema}
+	if q.query.Get("referenceFormat") == "qualified" {
+		answer.References = v.QualifiedReferences()
+	}
 	var format func(*registry.State, *registry.Version) (string, error)
 	switch asked := strings.ToLower(q.query.Get("format")); {
 	case asked == "serialized" && schemas.Type(v.Type) == schemas.Protobuf:
@@ -71,8 +76,8 @@ func (q *request) replyText(state *registry.State, v *registry.Version) error {
 }
 
 // replyVersions sends a list one version after the other, so that it is never in memory as a whole. A schema that
-// cannot be serialized is sent as it is stored.
-func (q *request) replyVersions(state *registry.State, versions []*registry.Version) error {
+// cannot be serialized now is sent as it is stored. aliases has the aliases to name, by their subjects.
+func (q *request) replyVersions(state *registry.State, versions []*registry.Version, aliases map[string][]string) error {
 	separator := ""
 	_, _ = io.WriteString(q.out, "[")
 	for _, v := range versions {
@@ -80,6 +85,7 @@ func (q *request) replyVersions(state *registry.State, versions []*registry.Vers
 		if err != nil {
 			answer.Text = v.Text
 		}
+		answer.Aliases = aliases[v.Subject]
 		if _, gone := io.WriteString(q.out, separator); gone != nil || q.ctx.Err() != nil {
 			break
 		}

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/tidemark-io/tidemark/internal/extension/formats"
 	"github.com/tidemark-io/tidemark/internal/node/registry"
 	"github.com/tidemark-io/tidemark/internal/node/registry/registryservice"
 	"github.com/tidemark-io/tidemark/internal/security/httplimit"
@@ -36,6 +37,7 @@ type Store interface {
 	Known() *registry.State
 	Current(context.Context) (*registry.State, error)
 	Change(context.Context, registryservice.Change) error
+	Allows(context.Context, formats.Name) (bool, error)
 }
 
 // Backend is what the API needs of a broker that has started.
@@ -84,6 +86,28 @@ type request struct {
 	context string
 	// args are the parts of the path for which the route has a placeholder.
 	args []string
+	// state is nil until caughtUp has succeeded.
+	state *registry.State
+}
+
+// caughtUp returns a state that has all changes from before the request. It asks the leader only once.
+func (q *request) caughtUp() (*registry.State, error) {
+	if q.state != nil {
+		return q.state, nil
+	}
+	state, err := q.Store.Current(q.ctx)
+	if err != nil {
+		return nil, err
+	}
+	q.state = state
+	return state, nil
+}
+
+func (q *request) handle(r *route) error {
+	if err := q.followAlias(r); err != nil {
+		return err
+	}
+	return r.handle(q)
 }
 
 // ServeHTTP implements http.Handler.
@@ -128,7 +152,7 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request) (err error) {
 		return registry.Refuse(registry.Forbidden, "a web page may only read the registry")
 	}
 	if route.method != http.MethodPost && route.method != http.MethodPut {
-		return route.handle(q)
+		return q.handle(route)
 	}
 	if r.ContentLength < 0 || r.ContentLength > smallBodyBytes {
 		from := httplimit.Address(r)
@@ -140,7 +164,7 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request) (err error) {
 	if q.body, err = readBody(w, r); err != nil {
 		return err
 	}
-	return route.handle(q)
+	return q.handle(route)
 }
 
 func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {

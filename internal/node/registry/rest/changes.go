@@ -80,6 +80,11 @@ func (q *request) register() error {
 // needToPropose refuses a client that may not even find out whether a subject has a draft. One that cannot read the
 // subject is asked for Write, so that its denial names the right that producers need.
 func (q *request) needToPropose(state *registry.State, subject string, d *registry.Draft) error {
+	if d.Text == "" { // the answer has the text of the newest version
+		if err := q.needRead(subject); err != nil {
+			return err
+		}
+	}
 	if !q.readsAnyOf(state, subject) {
 		if err := q.needOnSubject(acl.Write); err != nil {
 			return err

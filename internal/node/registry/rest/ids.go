@@ -65,7 +65,7 @@ func (q *request) known(of holders) (*registry.State, *registry.Version, error) 
 
 // current catches up, and returns a version with the id or the GUID if the client may read its schema.
 func (q *request) current(of holders) (*registry.State, *registry.Version, error) {
-	state, err := q.Store.Current(q.ctx)
+	state, err := q.caughtUp()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -90,10 +90,14 @@ func (q *request) listed(of holders, f registry.Filter) ([]*registry.Version, er
 	}), nil
 }
 
-func (q *request) schemaByID() error   { return q.replySchema(q.withID()) }
-func (q *request) schemaByGUID() error { return q.replySchema(q.withGUID()) }
+func (q *request) schemaByID() error {
+	return q.replySchema(q.withID(), q.qualify(q.query.Get("subject")))
+}
 
-func (q *request) replySchema(of holders) error {
+func (q *request) schemaByGUID() error { return q.replySchema(q.withGUID(), "") }
+
+// replySchema also names the version that the schema has under a subject, if the client may read that subject.
+func (q *request) replySchema(of holders, subject string) error {
 	state, v, err := q.known(of)
 	if err != nil {
 		return err
@@ -101,6 +105,10 @@ func (q *request) replySchema(of holders) error {
 	answer, err := q.schemaOf(state, v)
 	if err != nil {
 		return err
+	}
+	if named := state.VersionWithID(v.ID, subject); named != nil && q.holds(subject) && q.holds(named.Subject) {
+		answer.Subject = named.Subject
+		answer.Version = named.Number
 	}
 	if q.flag("fetchMaxId") {
 		answer.MaxID = state.HighestID(v.Context())

@@ -47,11 +47,11 @@ func (q *request) filter() registry.Filter {
 	return registry.Live
 }
 
-// prefix returns what the subjects of a list must begin with. Without one, the list has all contexts.
-func (q *request) prefix() string {
-	prefix := q.query.Get("subjectPrefix")
-	if q.context == "" && !q.query.Has("subjectPrefix") {
-		return registry.AllContexts
+// prefix returns what the subjects of a list must begin with. usual is the prefix of a request that names none.
+func (q *request) prefix(usual string) string {
+	prefix := usual
+	if q.query.Has("subjectPrefix") {
+		prefix = q.query.Get("subjectPrefix")
 	}
 	if q.context == "" && strings.HasPrefix(prefix, registry.AllContexts) {
 		return prefix

@@ -2,6 +2,7 @@ package rest
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -36,16 +37,16 @@ func (q *request) visibleSubjects(state *registry.State, prefix string, f regist
 }
 
 func (q *request) subjects() error {
-	state, err := q.Store.Current(q.ctx)
+	state, err := q.caughtUp()
 	if err != nil {
 		return err
 	}
-	return reply(q, page(q, q.visibleSubjects(state, q.prefix(), q.filter())))
+	return reply(q, page(q, q.visibleSubjects(state, q.prefix(registry.AllContexts), q.filter())))
 }
 
 // contexts lists the contexts in which the client may read a subject, or all if it may describe the cluster.
 func (q *request) contexts() error {
-	state, err := q.Store.Current(q.ctx)
+	state, err := q.caughtUp()
 	if err != nil {
 		return err
 	}
@@ -59,41 +60,66 @@ func (q *request) contexts() error {
 	})))
 }
 
+// allSchemas lists versions. Unlike the list of subjects, it has only the default context unless the request says more.
 func (q *request) allSchemas() error {
-	state, err := q.Store.Current(q.ctx)
+	state, err := q.caughtUp()
 	if err != nil {
 		return err
 	}
+	aliases := q.visibleAliases(state, q.prefix(""))
+	subjects := slices.AppendSeq(q.visibleSubjects(state, q.prefix(""), registry.WithDeleted), maps.Keys(aliases))
+	slices.Sort(subjects)
 	var list []*registry.Version
-	for _, subject := range q.visibleSubjects(state, q.prefix(), registry.WithDeleted) {
+	for _, subject := range slices.Compact(subjects) {
 		versions, _ := state.Versions(subject, q.filter()) // a subject without any adds nothing
 		if q.flag("latestOnly") {
 			versions = versions[max(0, len(versions)-1):]
 		}
 		list = append(list, versions...)
 	}
-	return q.replyVersions(state, page(q, list))
+	if ruleType := q.query.Get("ruleType"); ruleType != "" {
+		list = slices.DeleteFunc(list, func(v *registry.Version) bool { return !v.HasRuleOfType(ruleType) })
+	}
+	return q.replyVersions(state, page(q, list), aliases)
 }
 
 // versions lists the versions of a subject. A client that may not describe the subject gets those that it needs.
 func (q *request) versions() error {
-	state, err := q.Store.Current(q.ctx)
+	state, err := q.caughtUp()
 	if err != nil {
 		return err
 	}
-	versions, err := state.Versions(q.scope(), q.filter())
+	filter := q.filter()
+	if q.flag("deletedAsNegative") {
+		filter = registry.WithDeleted
+	}
+	versions, err := state.Versions(q.scope(), filter)
+	if filter == registry.OnlyDeleted { // a subject without deleted versions exists all the same
+		_, err = state.Versions(q.scope(), registry.WithDeleted)
+	}
 	if !q.holds(q.scope()) {
 		needed := slices.DeleteFunc(slices.Clone(versions), func(v *registry.Version) bool {
 			return !q.readsByReference(state, v)
 		})
 		if len(needed) > 0 {
-			return reply(q, page(q, numbersOf(needed)))
+			return reply(q, page(q, q.listedNumbers(needed)))
 		}
 	}
 	if err := cmp.Or(q.needRead(q.scope()), err); err != nil {
 		return err
 	}
-	return reply(q, page(q, numbersOf(versions)))
+	return reply(q, page(q, q.listedNumbers(versions)))
+}
+
+// listedNumbers returns the numbers of versions. Those of soft-deleted ones are negative if the request asks for that.
+func (q *request) listedNumbers(versions []*registry.Version) []int32 {
+	numbers := numbersOf(versions)
+	for i, v := range versions {
+		if v.Deleted && q.flag("deletedAsNegative") {
+			numbers[i] = -v.Number
+		}
+	}
+	return numbers
 }
 
 // inAnyContext returns what find gives for the first of registry.InAnyContext that has it, or else its first error.
@@ -116,11 +142,14 @@ func (q *request) version(f registry.Filter) (*registry.State, *registry.Version
 	if err != nil {
 		return nil, nil, err
 	}
-	state, err := q.Store.Current(q.ctx)
+	state, err := q.caughtUp()
 	if err != nil {
 		return nil, nil, err
 	}
 	v, err := inAnyContext(state, q.scope(), func(subject string) (*registry.Version, error) {
+		if live, err := state.Version(subject, number, registry.Live); err == nil && f == registry.WithDeleted {
+			return live, nil // so "latest" is a soft-deleted version only in a subject that has no other
+		}
 		return state.Version(subject, number, f)
 	})
 	return state, v, cmp.Or(q.needVersion(state, q.scope(), v), err)
@@ -142,19 +171,15 @@ func (q *request) textByVersion() error {
 	return q.replyText(state, v)
 }
 
-// referrers lists the ids of the live versions that refer to one.
+// referrers lists the ids of the versions that refer to one.
 func (q *request) referrers() error {
-	filter := registry.WithDeleted
-	if number, _ := q.number(); number == registry.Latest {
-		filter = registry.Live
-	}
-	state, v, err := q.version(filter)
+	state, v, err := q.version(registry.WithDeleted)
 	if err != nil {
 		return err
 	}
 	var ids []int32
 	for from := range state.Referrers(v.Subject, v.Number) {
-		if !from.Deleted && q.sees(from.Subject) {
+		if q.filter().Takes(from) && q.sees(from.Subject) {
 			ids = append(ids, from.ID)
 		}
 	}
@@ -189,7 +214,7 @@ func (q *request) readableDraft() (*registry.State, *registry.Draft, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	state, err := q.Store.Current(q.ctx)
+	state, err := q.caughtUp()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -246,6 +271,8 @@ func (q *request) testCompatibility() (err error) {
 		return err
 	})
 	switch {
+	case err != nil && q.flag("verbose") && asRefusal(err).Code == registry.InvalidSchema:
+		return reply(q, verdict{false, []string{err.Error()}})
 	case err != nil:
 		return err
 	case !q.flag("verbose"):
