@@ -157,6 +157,9 @@ type Found struct {
 	Partitions int32
 	// Leaderless means that the partition has no leader at the source.
 	Leaderless bool
+	// NoBrokers means that the answer names no broker. A broker with ZooKeeper answers so after its start, until its
+	// controller has sent it the metadata, and calls every topic unknown meanwhile.
+	NoBrokers bool
 }
 
 // LookedUp reports whether the metadata shows the topic of mirror.source.id, with a leader for the partition.
@@ -164,6 +167,9 @@ func (c *Copy) LookedUp(nowMs int64, want mirroring.SourceID, partition int32, f
 	c.Interrupted()
 	var other string
 	switch {
+	case f.NoBrokers:
+		c.Failed(nowMs, mirroring.LinkUnavailable, "a broker of the source has answered before it has the cluster's metadata")
+		return false
 	case f.ID.ClusterID != want.ClusterID:
 		other = fmt.Sprintf("the client file leads to cluster %s, and the mirror is of %s", f.ID.ClusterID, want.ClusterID)
 	case f.Code == kerrors.UnknownTopicOrPartition:

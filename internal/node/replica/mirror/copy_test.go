@@ -238,6 +238,7 @@ func TestOnlyTheNamedTopicIsCopied(t *testing.T) {
 		{Found{ID: mirroring.SourceID{ClusterID: "old", TopicID: types.UUID{2}}, Partitions: 2}, mirroring.OtherTopic, mirroring.LinkUp},
 		{Found{ID: mirroring.SourceID{ClusterID: "old"}, Partitions: 2}, mirroring.OtherTopic, mirroring.LinkUp},
 		{Found{ID: want, Code: kerrors.UnknownTopicOrPartition}, mirroring.OtherTopic, mirroring.LinkUp},
+		{Found{ID: want, Code: kerrors.UnknownTopicOrPartition, NoBrokers: true}, "", mirroring.LinkUnavailable},
 		{Found{ID: want, Code: kerrors.TopicAuthorizationFailed}, "", mirroring.LinkDenied},
 		{Found{ID: want, Partitions: 2, Leaderless: true}, "", mirroring.LinkUnavailable},
 	} {

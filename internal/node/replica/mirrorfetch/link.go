@@ -150,6 +150,9 @@ func (l *link) lookUp(ctx context.Context, tasks []*task) (left []*task) {
 		left = append(left, t)
 		mayBeFile = mayBeFile || found.ID.ClusterID != t.ID.ClusterID || found.Code == kerrors.TopicAuthorizationFailed
 	}
+	if len(view.brokers) == 0 {
+		l.next++ // another broker may have the metadata
+	}
 	if mayBeFile || len(left) == 0 {
 		l.hangUp()
 	}
@@ -268,6 +271,7 @@ func viewOf(resp *kmsg.MetadataResponse) *metadataView {
 func (v *metadataView) find(t *task) (mirror.Found, sourceLeader) {
 	tp := t.TP()
 	found := mirror.Found{ID: mirroring.SourceID{ClusterID: v.clusterID}, Code: kerrors.UnknownTopicOrPartition}
+	found.NoBrokers = len(v.brokers) == 0
 	topic, ok := v.topics[tp.Topic]
 	if !ok {
 		return found, sourceLeader{}
