@@ -93,6 +93,17 @@ groups:
         annotations:
           summary: "{{ $value }} partitions cannot be copied from {{ $labels.source }}"
           description: "`tidemark mirror status {{ $labels.source }}` says whether the source is silent or refuses the login, or this cluster cannot append."
+      # It also fires if the age is absent, because "mirror run" has never worked or its notes have expired.
+      - alert: MirrorCommitsNotCopied
+        expr: >-
+          count by (cluster, source) (
+          count by (cluster, source, topic) (tidemark_mirror_state{state!="stopped"})
+          unless on (cluster, source, topic) tidemark_mirror_commits_age_seconds < 60)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the committed offsets of {{ $value }} mirrors of {{ $labels.source }} are no longer copied"
+          description: "After a failover, groups would read old records again. Start `tidemark mirror run {{ $labels.source }}`, or read its log."
       # A first copy is behind by all its history, and a stopped one does not try.
       - alert: MirrorBehindInTime
         expr: >-

@@ -74,3 +74,14 @@ func FuzzParseReport(f *testing.F) {
 		}
 	})
 }
+
+func FuzzCommitsCopiedAtMs(f *testing.F) {
+	for _, note := range []string{"", "{}", `{"at_ms":5}`, `{"at_ms":5,"failing_ms":2}`, `{"at_ms":5,"failing_ms":-2}`, `{"at_ms":"x"}`} {
+		f.Add(note)
+	}
+	f.Fuzz(func(t *testing.T, note string) {
+		if atMs, isNote := CommitsCopiedAtMs(note); isNote != (atMs > 0) {
+			t.Errorf("%q: %d, %v", note, atMs, isNote)
+		}
+	})
+}

@@ -1,16 +1,36 @@
 package mirroring
 
-import "strings"
+import (
+	"cmp"
+	"encoding/json"
+	"strings"
+)
 
 // notesGroupPrefix begins the name of every group of notes.
 const notesGroupPrefix = "tidemark.mirror."
 
 // NotesGroup returns the group in whose commits the tools keep their notes about the mirrors of a source. Brokers
-// treat it like any group.
+// treat it like any group, and make a metric of it (CommitsCopiedAtMs).
 func NotesGroup(source string) string { return notesGroupPrefix + source }
 
 // IsNotesGroup reports whether a group holds such notes. It consumes nothing, so the tools do not judge it.
 func IsNotesGroup(group string) bool { return strings.HasPrefix(group, notesGroupPrefix) }
+
+// CommitsCopiedAtMs reads a note of "mirror run", which is the metadata of a committed offset in a NotesGroup. It
+// returns the last time at which all committed offsets of the source's groups were copied, in Unix milliseconds.
+func CommitsCopiedAtMs(note string) (atMs int64, isNote bool) {
+	var times struct {
+		AtMs      int64 `json:"at_ms"`
+		FailingMs int64 `json:"failing_ms"`
+	}
+	if json.Unmarshal([]byte(note), &times) != nil || times.AtMs <= 0 || times.FailingMs < 0 {
+		return 0, false
+	}
+	return cmp.Or(times.FailingMs, times.AtMs), true
+}
+
+// MovedSetting is the setting of a group in which the tools note the SourceID of a topic that has moved here.
+const MovedSetting = "mirror.moved.from"
 
 // OffsetHeader is the header that a record gets on its way back to the old cluster, if it cannot have the same offset
 // there. Its value is the offset that the record has here, in decimal digits.

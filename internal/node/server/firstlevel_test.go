@@ -11,16 +11,24 @@ import (
 )
 
 // "tidemark cluster init" formats the nodes on loopback before anybody can add a setting to their files.
-func TestOnlyABucketAtTheFirstStartSetsTheLevelOfACluster(t *testing.T) {
-	for ranWithout, want := range map[bool]int16{false: formats.LevelOf(formats.Tiering), true: 0} {
+func TestOnlyABucketOrASourceAtTheFirstStartSetsTheLevelOfACluster(t *testing.T) {
+	for _, start := range []struct {
+		setting    string
+		ranWithout bool
+		want       int16
+	}{
+		{"remote.log.storage.url=file://", false, formats.LevelOf(formats.Tiering)},
+		{"remote.log.storage.url=file://", true, 0},
+		{"mirror.sources.dir=", false, formats.LevelOf(formats.Mirrors)},
+	} {
 		c := newCluster(t, "broker,controller")
 		c.set = []string{c.staticVoters(0)}
 		c.format(config.Format{}, 0)
-		if ranWithout {
+		if start.ranWithout {
 			c.start(0)
 			c.stop(0)
 		}
-		c.set = append(c.set, "remote.log.storage.url=file://"+t.TempDir())
+		c.set = append(c.set, start.setting+t.TempDir())
 		c.start(0)
 		req := kmsg.NewPtrApiVersionsRequest()
 		req.ClientSoftwareName = "test"
@@ -35,8 +43,8 @@ func TestOnlyABucketAtTheFirstStartSetsTheLevelOfACluster(t *testing.T) {
 				got = feature.MaxVersionLevel
 			}
 		}
-		if got != want {
-			t.Errorf("the level is %d, want %d; the cluster has run without the bucket: %v", got, want, ranWithout)
+		if got != start.want {
+			t.Errorf("%+v: the level is %d", start, got)
 		}
 		c.stop(0)
 	}

@@ -49,6 +49,7 @@ func (b *brokerRole) openGroups() {
 	})
 	b.onStop(stopServices, infallible(b.groups.Close))
 	b.collect(func(m *telemetry.Registry) { m.CollectGroups(b.groupSamples) })
+	b.collect(func(m *telemetry.Registry) { m.CollectMirrorCommits(b.mirrorCommitSamples) })
 }
 
 // consumerProtocolOff returns why consumer groups (KIP-848) are not served now, or ""

@@ -36,3 +36,18 @@ func (r *Registry) CollectMirrors(reports func() map[types.TopicPartition]mirror
 		}
 	})
 }
+
+// MirrorCommitsSample tells how old the committed offsets are that were copied for a mirror.
+type MirrorCommitsSample struct {
+	Source, Topic string
+	AgeSeconds    float64
+}
+
+// CollectMirrorCommits registers a collector for the mirrors whose notes this broker has as a group coordinator.
+func (r *Registry) CollectMirrorCommits(samples func() []MirrorCommitsSample) {
+	r.onScrape([]*metric{mirrorCommitsAge}, nil, func(emit func(*metric, float64, ...string)) {
+		for _, s := range samples() {
+			emit(mirrorCommitsAge, s.AgeSeconds, s.Source, s.Topic)
+		}
+	})
+}

@@ -112,6 +112,9 @@ var (
 	mirrorLinkDown = define("tidemark_mirror_link_down", gauge,
 		"1 while a partition cannot be copied: connecting, no client file, silent, login refused, denied, unavailable or blocked. Otherwise absent.",
 		"source", "topic", "partition", "link")
+	mirrorCommitsAge = define("tidemark_mirror_commits_age_seconds", gauge,
+		"Time since \"tidemark mirror run\" has last copied the committed offsets of all groups of a mirror. The coordinator of the group tidemark.mirror.SOURCE reports it. Absent until the first copy.",
+		"source", "topic")
 	mirrorBytes = define("tidemark_mirror_fetched_bytes_total", counter, "Bytes of record batches that a source has sent. mirror.rate limits their sum.", "source")
 )
 

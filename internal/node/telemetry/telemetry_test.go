@@ -107,6 +107,7 @@ func filled() *Registry {
 		},
 		func() map[string]int64 { return map[string]int64{"old": 100} },
 	)
+	r.CollectMirrorCommits(func() []MirrorCommitsSample { return []MirrorCommitsSample{{Source: "old", Topic: "orders"}} })
 	r.CollectDataDirectories(func() map[string]bool { return map[string]bool{"/data": false} })
 	r.CollectController(func() ControllerSample { return ControllerSample{Topics: 2, Partitions: 3, Offline: 1} })
 	fillTiered(r)

@@ -37,6 +37,8 @@ tests:
       - {series: 'tidemark_mirror_state{source="old",topic="history",partition="0",state="starting"}', values: 1x20}
       - {series: 'tidemark_mirror_behind_seconds{source="old",topic="history",partition="0"}', values: 90000x20}
       - {series: 'tidemark_mirror_behind_records{source="old",topic="history",partition="0"}', values: 90000000x20}
+      - {series: 'tidemark_mirror_commits_age_seconds{source="old",topic="orders"}', values: 3x17 63 123 3}
+      - {series: 'tidemark_mirror_commits_age_seconds{source="old",topic="history"}', values: 3x20}
     promql_expr_test:
       - expr: &firing count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 20m
@@ -234,12 +236,29 @@ tests:
     input_series:
       - {series: 'tidemark_mirror_state{source="old",topic="orders",partition="0",state="following"}', values: 1x20}
       - {series: 'tidemark_mirror_behind_seconds{source="old",topic="orders",partition="0"}', values: 0+60x20}
+      - {series: 'tidemark_mirror_commits_age_seconds{source="old",topic="orders"}', values: 3x20}
     promql_expr_test:
       - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="MirrorBehindInTime"}', value: 1}]}
+  - name: mirror run dies after ten minutes
+    interval: 1m
+    input_series:
+      - {series: 'tidemark_mirror_state{source="old",topic="orders",partition="0",state="following"}', values: 1x20}
+      - {series: 'tidemark_mirror_commits_age_seconds{source="old",topic="orders"}', values: 3x9 63+60x10}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 14m, exp_samples: []}
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="MirrorCommitsNotCopied"}', value: 1}]}
+  - name: mirror run has never worked, which matters only for a mirror that copies
+    interval: 1m
+    input_series:
+      - {series: 'tidemark_mirror_state{source="old",topic="orders",partition="0",state="following"}', values: 1x20}
+      - {series: 'tidemark_mirror_state{source="other",topic="views",partition="0",state="stopped"}', values: 1x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="MirrorCommitsNotCopied"}', value: 1}]}
   - interval: 1m
     input_series:
       - {series: 'tidemark_mirror_state{source="old",topic="orders",partition="0",state="following"}', values: 1x20}
       - {series: 'tidemark_mirror_behind_records{source="old",topic="orders",partition="0"}', values: 2000000x20}
+      - {series: 'tidemark_mirror_commits_age_seconds{source="old",topic="orders"}', values: 3x20}
     promql_expr_test:
       - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="MirrorBehindInRecords"}', value: 1}]}
   - name: the age of an upload outlasts a change of its cause, and the alert names the cause
