@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/tidemark-io/tidemark/internal/testkit"
 	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
@@ -86,18 +84,4 @@ func TestACutoverStopsAtAShareGroupThatWouldGetAbortedRecords(t *testing.T) {
 	s.tm("change run change-cutover-jobs --all").wants(2, `stop stopped: SETTINGS: share group workers has share.isolation.level="read_committed"`)
 	s.tm("config set --group workers share.isolation.level=read_committed").wants(0)
 	s.tm("change run change-cutover-jobs --all --resume copied").wants(0)
-}
-
-func TestThePlanNamesTheOtherTopicsOfAProducer(t *testing.T) {
-	t.Parallel()
-	s := newSite(t, rig.Spec{}, rig.Spec{})
-	s.old.CreateTopic("orders", 1)
-	s.old.CreateTopic("clicks", 1)
-	producer := s.old.Client(testkit.Superuser)
-	s.must(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}, &kgo.Record{Topic: "clicks"}).FirstErr())
-	s.tm("mirror check old --topics orders|clicks").wants(0, `^  orders \(a producer also writes to clicks\)`)
-	s.run("orders|clicks")
-	s.awaitFollowing("orders", "clicks")
-	s.untilCode(0, "change plan cutover orders --mirror old %s", briefly).wants(0, "also writes to clicks")
-	s.untilCode(0, "change plan cutover orders,clicks --mirror old --dir both %s", briefly).lacks("also writes")
 }

@@ -88,14 +88,21 @@ func TestWhatStreamsHasPurgedHoldsUpNeitherAMirrorNorARollback(t *testing.T) {
 	s.tm("consume %s --context old --group count --count 1", topic).wants(0, "^unread")
 }
 
-func TestTheWayBackNamesTheLimitThatItsHeaderExceeds(t *testing.T) {
+func TestTheWayBackMakesRoomForItsHeaderAndForNothingElse(t *testing.T) {
 	t.Parallel()
 	s := mirrorOf(t, "docs", "max.message.bytes=10000")
 	s.cutOver("docs")
 	s.sendInTransaction("docs", "shifts")
 	s.send(s.fresh, "docs", strings.Repeat("x", 4960)) // as key and as value
-	s.tm("mirror back change-cutover-docs").wants(1, `offset 12 takes 100\d\d bytes.* raise max.message.bytes of the old topic`)
-	s.tm("config set --topic docs max.message.bytes=10100 --context old").wants(0)
+	back := s.start("mirror back change-cutover-docs")
+	s.awaitEnd(s.old, "docs", 12)
+	testkit.Until(t, "the log line", func() bool { return strings.Contains(back.Log(), "max.message.bytes is 10064 in the old cluster") })
+	back.Kill()
+
+	s.tm("config set --topic docs max.message.bytes=20000").wants(0)
+	s.send(s.fresh, "docs", strings.Repeat("x", 6000))
+	s.tm("mirror back change-cutover-docs").wants(1, `offset 13 takes 12\d\d\d bytes.* raise max.message.bytes of the old topic`)
+	s.tm("config set --topic docs max.message.bytes=20000 --context old").wants(0)
 	s.tm("change plan rollback docs %s", briefly).wants(0)
-	s.tm("change run change-rollback-docs --all").wants(0, "the same 2 records")
+	s.tm("change run change-rollback-docs --all").wants(0, "the same 3 records")
 }

@@ -1,6 +1,9 @@
 package mirror
 
 import (
+	"context"
+	"fmt"
+	"strconv"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -55,7 +58,7 @@ func (s *site) checkProposesUnits() {
 		`^  billing-totals-changelog, orders, refunds \(read by billing\)`, `^  booked, paid \(1 transactional producer\)`,
 		`^  _schemas \(written by`, "not chosen: billing-totals-changelog, refunds")
 	s.tm("quota set --client-id batch producer_byte_rate=1000000 --yes --context old").wants(0)
-	s.until("lacks the source's quota of .*batch", "mirror check old --topics orders")
+	s.until("quota set --client-id batch producer_byte_rate=1000000", "mirror check old --topics orders")
 	s.tm("quota set --client-id batch producer_byte_rate=1000000 --yes").wants(0)
 	s.tm("mirror check old --topics orders").wants(0).lacks("quota")
 	s.tm("mirror check old --topics taken").wants(2, "taken: it is an ordinary topic here")
@@ -102,14 +105,85 @@ func TestATopicThatHasMovedAndIsDeletedDoesNotComeBack(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, rig.Spec{}, rig.Spec{})
 	s.old.CreateTopic("jobs", 1)
-	run := s.run("jobs")
-	says := func(pattern string) {
-		testkit.Until(t, pattern, func() bool { return answer{out: run.Log()}.matches(pattern) })
-	}
-	s.awaitFollowing("jobs")
+	s.old.CreateTopic("mails", 1)
+	run := s.run("jobs|mails")
+	s.awaitFollowing("jobs", "mails")
+	run.Kill()
 	s.cutOver("jobs")
-	says("jobs: it is an ordinary topic here")
+	s.tm("mirror failover old mails --yes").wants(0)
 	s.tm("topic delete jobs --yes").wants(0)
-	says("jobs: it has moved here and was deleted")
+	s.tm("topic delete mails --yes").wants(0)
+	s.fresh.Restart()
+
+	run = s.run("jobs|mails")
+	testkit.Until(t, "the remarks of run", func() bool {
+		said := answer{out: run.Log()}
+		return said.matches("jobs: it has moved here and was deleted") &&
+			said.matches("mails: it has moved .* config unset --group tidemark.mirror.old/moved/mails mirror.moved.from")
+	})
 	s.tm("topic create jobs").wants(0)
+	s.tm("config unset --group tidemark.mirror.old/moved/mails mirror.moved.from").wants(0)
+	s.awaitFollowing("mails")
+}
+
+// awaitStart waits until partition 0 of a topic here has a log start offset.
+func (s *site) awaitStart(topic string, start int64) {
+	s.t.Helper()
+	testkit.Await(s.t, fmt.Sprintf("the start of %s at %d", topic, start), func(ctx context.Context) error {
+		starts, err := s.fresh.Admin().ListStartOffsets(ctx, topic)
+		if got, found := starts.Lookup(topic, 0); err == nil && (!found || got.Offset != start) {
+			err = fmt.Errorf("it is %v", starts)
+		}
+		return err
+	})
+}
+
+func TestOnlyChosenMirrorsAndRepartitionTopicsFollowTheLogStart(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, rig.Spec{}, rig.Spec{})
+	topics := []string{"archive", "count-byuser-repartition", "people"}
+	for _, topic := range topics {
+		s.old.CreateTopic(topic, 1, "retention.ms=-1")
+		s.send(s.old, topic, numbered("k", 10)...)
+		s.commit(s.old, "count", topic, 8)
+	}
+	s.start("mirror run old --interval 300ms --topics .* --follow-log-start people")
+	s.awaitFollowing(topics...)
+	for _, topic := range topics {
+		s.tm("topic empty %s --partition 0 --before 6 --yes --context old", topic).wants(0)
+	}
+	s.awaitStart("people", 6)
+	s.awaitStart("count-byuser-repartition", 6)
+
+	s.fresh.Kill(1)
+	s.send(s.old, "people", numbered("missed", 5)...)
+	s.tm("topic empty people --yes --context old").wants(0)
+	s.send(s.old, "people", "later")
+	s.fresh.Up(1)
+	s.awaitEnd(s.fresh, "people", 16)
+	s.awaitStart("people", 15)
+	s.awaitStart("archive", 0)
+	s.untilCode(0, "mirror verify old")
+}
+
+func TestAMetricTellsWhenCommitsAreNoLongerCopied(t *testing.T) {
+	t.Parallel()
+	const series = `tidemark_mirror_commits_age_seconds{source="old",topic="orders"}`
+	s := newSite(t, rig.Spec{}, rig.Spec{})
+	s.old.CreateTopic("orders", 1)
+	awaitAge := func(what string, holds func(seconds float64) bool) {
+		testkit.Await(t, what, func(ctx context.Context) error {
+			text, err := testkit.Metric(ctx, s.fresh.Nodes[0].Admin, series)
+			if seconds, _ := strconv.ParseFloat(text, 64); err == nil && !holds(seconds) {
+				err = fmt.Errorf("it is %s", text)
+			}
+			return err
+		})
+	}
+	run := s.run("orders")
+	s.awaitFollowing("orders")
+	run.Kill()
+	awaitAge("an age that grows", func(seconds float64) bool { return seconds > 2 })
+	s.run("orders")
+	awaitAge("an age that falls", func(seconds float64) bool { return seconds < 2 })
 }

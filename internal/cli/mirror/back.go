@@ -25,7 +25,8 @@ func backCommand(a *app.App) *cobra.Command {
 		Long: "DIR is the directory of a cutover whose switch is done. Each record that is committed here goes to the old topic\n" +
 			"once and in order, also if this is killed or run twice. It keeps its offset if it can, and otherwise gets the\n" +
 			"header " + mirroring.OffsetHeader + ". \"tidemark change plan rollback\" then moves the clients back.\n\n" +
-			"It needs Read and Write on the old topics, and reads here as the group " + back.Group("SOURCE") + ".",
+			"It needs Read and Write on the old topics, and reads here as the group " + back.Group("SOURCE") + ". If the header\n" +
+			"makes a record too large, it raises max.message.bytes of the old topic, which needs AlterConfigs there.",
 		Example: "  tidemark mirror back change-cutover-orders",
 		Args:    cobra.ExactArgs(1),
 		RunE:    func(cmd *cobra.Command, args []string) error { return goBack(cmd.Context(), a, args[0]) },
@@ -95,6 +96,10 @@ func (l *backLog) write(reading cover.Reading[[]back.Progress]) (more bool) {
 		}
 		if p.Drifted {
 			once(slog.LevelInfo, "%v: offsets differ in the old cluster, so records get the header %s", p.Place(), mirroring.OffsetHeader)
+		}
+		if p.RaisedToBytes > 0 {
+			once(slog.LevelInfo, "%s: max.message.bytes is %d in the old cluster now, so that a record fits with that header",
+				p.Topic, p.RaisedToBytes)
 		}
 		more = more || p.Gone == 0 && p.Next < p.Stable
 	}

@@ -19,9 +19,10 @@ const (
 )
 
 type runOptions struct {
-	topics  []string
-	every   time.Duration
-	reverse bool
+	topics         []string
+	followLogStart []string
+	every          time.Duration
+	reverse        bool
 }
 
 func runCommand(a *app.App) *cobra.Command {
@@ -31,7 +32,9 @@ func runCommand(a *app.App) *cobra.Command {
 		Short: "Create mirrors, and copy their settings and commits until it is stopped",
 		Long: "Brokers copy the records, also while this does not run. It creates a mirror for each topic that matches, adds\n" +
 			"partitions, and copies settings and the commits of groups. Without --topics it keeps up the mirrors that exist.\n" +
-			"Without --reverse it never changes an ordinary topic. It follows no deletion and no shorter retention.\n\n" +
+			"Without --reverse it never changes an ordinary topic.\n\n" +
+			"A mirror keeps the records that the source deletes, until its own retention ends, unless --follow-log-start\n" +
+			"chooses it. Only the repartition topics of Kafka Streams always lose what every group has finished.\n\n" +
 			"It keeps no file, and may be killed or run twice. It logs what it changes, and each trouble once.",
 		Example:           "  tidemark mirror run old --topics 'orders.*' --topics _schemas",
 		Args:              cobra.ExactArgs(1),
@@ -39,6 +42,8 @@ func runCommand(a *app.App) *cobra.Command {
 		RunE:              func(cmd *cobra.Command, args []string) error { return o.run(cmd.Context(), a, args[0]) },
 	}
 	bindTopics(cmd, &o.topics)
+	cmd.Flags().StringArrayVar(&o.followLogStart, "follow-log-start", nil,
+		"`REGEX` for the mirrors that delete what the source has deleted, by retention or DeleteRecords; may be repeated")
 	cmd.Flags().DurationVar(&o.every, "interval", defaultEvery, "time between two rounds, at most 10s")
 	cmd.Flags().BoolVar(&o.reverse, "reverse", false,
 		"first turn the ordinary topics that match into mirrors, if each of their logs is a prefix of the source's")
@@ -56,6 +61,10 @@ func (o runOptions) run(ctx context.Context, a *app.App, source string) error {
 	if err != nil {
 		return err
 	}
+	following, err := mirror.Select(o.followLogStart)
+	if err != nil {
+		return app.Usage("--follow-log-start: %v", err).Fix("'.*' matches every topic, and 'orders|payments' two")
+	}
 	pair, err := Connect(ctx, a, source)
 	if err != nil {
 		return err
@@ -66,7 +75,7 @@ func (o runOptions) run(ctx context.Context, a *app.App, source string) error {
 			return err
 		}
 	}
-	runner := mirror.Runner{Pair: pair, Topics: chosen}
+	runner := mirror.Runner{Pair: pair, Topics: chosen, FollowLogStart: following}
 	log := roundLog{log: a.Logger(), source: source}
 	log.log.Info("running", "source", source)
 	for {

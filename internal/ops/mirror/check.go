@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -15,11 +14,11 @@ import (
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/ops/access"
-	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/security/acl"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // Readiness tells whether some topics can be mirrored, and what else a move takes.
@@ -93,6 +92,7 @@ func (p *Pair) Check(ctx context.Context, chosen Selection) (cover.Reading[Readi
 		c.obstacle("see \"tidemark topic list --context "+p.Name+"\"", "no topic of %s matches", p.Name)
 	}
 	c.checkTopics(ctx, names, here, c.checkRights(ctx, names))
+	c.checkFormats(ctx, names)
 	units, err := p.Units(ctx, names)
 	if err != nil {
 		return cover.Reading[Readiness]{}, err
@@ -100,6 +100,7 @@ func (p *Pair) Check(ctx context.Context, chosen Selection) (cover.Reading[Readi
 	c.checkUnits(units, names)
 	c.checkAccess(ctx, here)
 	c.checkQuotas(ctx)
+	c.checkGroupSettings(ctx, names)
 	return cover.Of(c.Readiness, distinct(c.gaps)...), nil
 }
 
@@ -261,11 +262,15 @@ func (c *checker) checkBrokers(ctx context.Context) {
 	}
 }
 
-func (c *checker) checkUnits(reading cover.Reading[[]Unit], chosen []string) {
+func (c *checker) checkUnits(reading cover.Reading[Units], chosen []string) {
 	units, gaps := reading.Seen()
-	c.Readiness.Units = units
+	c.Readiness.Units = units.List
+	if units.ProducersRefused {
+		c.remark("name all topics of a producer together in the plan of a cut-over",
+			"the source refuses DescribeProducers, so the units do not show which topics one producer writes")
+	}
 	c.gaps = append(c.gaps, gaps...)
-	for _, u := range units {
+	for _, u := range units.List {
 		outside := slices.DeleteFunc(slices.Clone(u.Topics), func(name string) bool { return slices.Contains(chosen, name) })
 		if len(outside) > 0 {
 			inside := slices.DeleteFunc(slices.Clone(u.Topics), func(name string) bool { return slices.Contains(outside, name) })
@@ -330,21 +335,26 @@ func isFence(e acl.Entry, here []Topic) bool {
 
 // checkQuotas adds a remark for each quota of the source that this cluster lacks, or has with other values.
 func (c *checker) checkQuotas(ctx context.Context) {
-	theirs, err := admin.Quotas(ctx, c.Source)
-	if !c.compared("quotas", err) || len(theirs) == 0 {
-		return
-	}
-	ours, err := admin.Quotas(ctx, c.Here)
+	missing, err := c.MissingQuotas(ctx)
 	if !c.compared("quotas", err) {
 		return
 	}
-	for _, q := range theirs {
-		same := func(own admin.Quota) bool {
-			return own.Entity.String() == q.Entity.String() && maps.Equal(own.Limits, q.Limits)
+	for _, args := range missing {
+		c.remark("copy it with \"tidemark quota set "+args+"\"", "this cluster lacks a quota of the source, or has other limits")
+	}
+}
+
+// checkGroupSettings adds a remark for each setting that a group of some topics has at the source, and not here.
+func (c *checker) checkGroupSettings(ctx context.Context, topics []string) {
+	groups, _ := c.Groups(ctx, topics).Seen() // the units have named what is missing
+	for _, g := range groups {
+		mismatches, err := c.GroupMismatches(ctx, g.Name, g.Source.Type)
+		if !c.compared("settings of group "+g.Name, err) {
+			continue
 		}
-		if !slices.ContainsFunc(ours, same) {
-			c.remark("see \"tidemark quota list --context "+c.Name+"\", and set it with \"tidemark quota set\"",
-				"this cluster lacks the source's quota of %s", q.Entity)
+		for _, m := range mismatches {
+			c.remark(fmt.Sprintf("copy it with \"tidemark config set --group %s %s=%s\"", words.Shell(g.Name), m.Name, words.Shell(m.Left)),
+				"group %s has %s=%q at the source, and %q here", g.Name, m.Name, m.Left, m.Target)
 		}
 	}
 }

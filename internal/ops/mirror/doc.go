@@ -6,12 +6,12 @@
 // of a Pair, which also has the source.
 //
 // The tools keep no file. What they must remember is in the commits of three groups here (notes.go). Each group has
-// one kind of writer, so "run", "verify" and a promotion do not overwrite each other.
+// one kind of writer, so "run", "verify" and a promotion do not overwrite each other. That a topic has moved
+// here must outlast the topic, and is noted in a setting (moved.go).
 //
 // Invariants:
 //   - Nothing here removes a record because the source has lost it, and nothing writes to the source. Only Skip, which
-//     a person starts, lets a partition begin again. The exception is a repartition topic of Kafka Streams: a Runner lets
-//     it pass records that every group has finished.
+//     a person starts, lets a partition begin again. logstart.go has the two cases in which a Runner deletes records.
 //   - A Runner never changes an ordinary topic or a stopped mirror, so a promotion lasts.
 //   - A copied commit has no leader epoch, is never beyond the high watermark here, and is never written into a group
 //     that has members here, or for a partition whose offsets may mean other records than at the source.

@@ -72,9 +72,22 @@ func positionsOf(g cluster.Group) Positions {
 }
 
 // NotePromotion notes where the copies of some partitions end, before they are promoted. Verify then tells the
-// records that were copied from those that were written here, and lists what the source has beyond as missing.
+// records that were copied from those that were written here, and lists what the source has beyond as missing. It
+// also notes that their topics have moved, so that no Runner copies them again.
 func NotePromotion(ctx context.Context, here *cluster.Reader, source string, ends Positions) error {
-	return ends.save(ctx, here, promotedGroup(source))
+	if err := ends.save(ctx, here, promotedGroup(source)); err != nil {
+		return err
+	}
+	ids := map[string]mirroring.SourceID{}
+	for at, end := range ends {
+		ids[at.Topic] = end.Of
+	}
+	for _, topic := range slices.Sorted(maps.Keys(ids)) {
+		if err := noteMoved(ctx, here, source, topic, ids[topic], false); err != nil && !refusesNote(err) {
+			return err
+		}
+	}
+	return nil
 }
 
 func (ps Positions) save(ctx context.Context, here *cluster.Reader, group string) error {

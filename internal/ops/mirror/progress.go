@@ -20,6 +20,9 @@ type Note struct {
 	// SuspectBelow is the offset below which the source may have removed tombstones and markers before they were
 	// copied.
 	SuspectBelow int64 `json:"suspect_below,omitempty"`
+	// SourceLostRecords is true from a hold as AHEAD or DIVERGED until the source continues the copy again. A new leader
+	// does not know of that hold, and calls it GONE once the source's retention has passed the copy.
+	SourceLostRecords bool `json:"source_lost_records,omitempty"`
 	// FailingMs is since when every round has left some commits or partitions uncopied, or 0.
 	FailingMs int64 `json:"failing_ms,omitempty"`
 }
@@ -58,11 +61,15 @@ func (n Note) next(r mirroring.Report, nowMs, keepsDeletesMs int64) Note {
 	if nowMs-max(n.AtEndMs, next.BeganMs) > keepsDeletesMs {
 		next.SuspectBelow = max(n.SuspectBelow, r.End)
 	}
+	if r.Hold == mirroring.Ahead || r.Hold == mirroring.Diverged {
+		next.SourceLostRecords = true
+	}
 	lag, known := r.Lag()
 	if !known || r.Hold != "" || !r.Compared || r.Link != mirroring.LinkUp {
 		next.Gain = 0
 		return next
 	}
+	next.SourceLostRecords = false
 	next.Lag = lag
 	if n.GoalMs > 0 && nowMs > n.AtMs {
 		next.Gain = smoothed(n.Gain, float64(n.Lag-lag)*1000/float64(nowMs-n.AtMs))

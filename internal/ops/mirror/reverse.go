@@ -105,5 +105,8 @@ func (p PartitionProof) FirstFault() string {
 // Reverse makes a topic of a plan without obstacles a mirror. If it has got records since, its leader finds that by
 // its last batch, and holds it.
 func (p *Pair) Reverse(ctx context.Context, plan cover.Whole[Reversal], topic string) error {
+	if err := ForgetMoved(ctx, p.Here, p.Name, topic); err != nil {
+		return err
+	}
 	return p.Here.Alter(ctx, cluster.OfTopic(topic), cluster.Change{Set: plan.Data().Topics[topic].Values()}, false)
 }

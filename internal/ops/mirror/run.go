@@ -23,9 +23,8 @@ type Runner struct {
 	// Topics are those of the source that get a mirror. The mirrors that exist are kept up, whether they are among
 	// them or not.
 	Topics Selection
-	// promoted has the topics of the source whose mirrors were seen promoted. The note of a promotion goes away with its
-	// topic, so only this keeps a topic that has moved and was deleted from being copied again.
-	promoted map[mirroring.SourceID]bool
+	// FollowLogStart are the topics whose mirrors keep no record below the log start offset of the source.
+	FollowLogStart Selection
 }
 
 // Round is what a Runner has done and seen in one round.
@@ -67,7 +66,6 @@ func (r *Runner) Round(ctx context.Context) (Round, error) {
 	c.source = layout
 	c.Gaps = append(gaps, AtSource(hidden)...).Failures() // neither login need see other topics
 	absent := c.absent(r.Topics, topics)
-	ordinary := slices.DeleteFunc(slices.Clone(topics), func(t Topic) bool { return t.Mirror.IsMirror() })
 	mirrors := slices.DeleteFunc(topics, func(t Topic) bool { return t.Mirror.Source != c.Name })
 	running := slices.DeleteFunc(slices.Clone(mirrors), func(t Topic) bool {
 		return !t.Mirror.State.Copies() || original(&c.source, t) == nil
@@ -80,15 +78,13 @@ func (r *Runner) Round(ctx context.Context) (Round, error) {
 	notes := c.note(ctx, running, failing)
 	for _, t := range running {
 		c.keepUp(ctx, t, notes)
-		if len(unread) == 0 && onlyPurged(t, groups) && c.changeState(ctx, t, mirroring.Starting) {
-			c.Done = append(c.Done, t.Name+": it goes on after the records that Kafka Streams has finished and deleted")
+		chosen := r.FollowLogStart.Has(c.source.Topic(t.Name))
+		if limit := startLimitOf(t, chosen, groups, len(unread) == 0); limit != nil {
+			c.followStart(ctx, t, limit, notes)
 		}
 	}
-	r.remember(ordinary, notes)
 	for _, name := range absent {
-		if t := c.source.Topic(name); r.promoted[sourceID(&c.source, t)] {
-			c.Remarks = append(c.Remarks, name+": it has moved here and was deleted; take it out of --topics, or the next start copies it again")
-		} else {
+		if t := c.source.Topic(name); c.mayCopy(ctx, t) {
 			c.create(ctx, t)
 		}
 	}
@@ -96,18 +92,6 @@ func (r *Runner) Round(ctx context.Context) (Round, error) {
 		c.Mirrors = append(c.Mirrors, statusOf(t, notes, time.Now().UnixMilli()))
 	}
 	return c.Round, nil
-}
-
-// remember notes those of some ordinary topics that were mirrors.
-func (r *Runner) remember(ordinary []Topic, notes Notes) {
-	if r.promoted == nil {
-		r.promoted = map[mirroring.SourceID]bool{}
-	}
-	for _, t := range ordinary {
-		if end, noted := notes.Promoted[cluster.TopicPartition{Topic: t.Name}]; noted {
-			r.promoted[end.Of] = true
-		}
-	}
 }
 
 // failed notes an error, and reports whether there is one.

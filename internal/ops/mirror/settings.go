@@ -23,6 +23,8 @@ const (
 	deleteRetentionMs = "delete.retention.ms"
 	retentionBytes    = "retention.bytes"
 	retentionMs       = "retention.ms"
+	// timestampDifferenceMs is the one limit for timestamps in both directions that Kafka had up to 3.9.
+	timestampDifferenceMs = "message.timestamp.difference.max.ms"
 )
 
 // limits are the settings that say how long records stay. A lower value would remove records here.
@@ -39,7 +41,7 @@ var copiedSettings = slices.Concat(limits, []string{
 })
 
 // comparedSettings are those that are read on both sides.
-var comparedSettings = append(slices.Clone(copiedSettings), tiering.EnableSetting)
+var comparedSettings = append(slices.Clone(copiedSettings), tiering.EnableSetting, timestampDifferenceMs)
 
 // untiered is the remark on a tiered topic whose mirror is not tiered.
 const untiered = "it is tiered at the source, and here the disks get all its records, also those from the source's bucket"
@@ -52,6 +54,14 @@ func valuesOf(settings []cluster.Setting) values {
 	for _, s := range settings {
 		if s.Value != nil {
 			found[s.Name] = *s.Value
+		}
+	}
+	// Kafka 3.6 has added the two limits that this cluster has. Where one of them is no limit, the older setting counts.
+	if difference, told := found[timestampDifferenceMs]; told {
+		for _, name := range []string{"message.timestamp.after.max.ms", "message.timestamp.before.max.ms"} {
+			if found.limit(name) == math.MaxInt64 {
+				found[name] = difference
+			}
 		}
 	}
 	return found
@@ -81,6 +91,16 @@ func decidesWhatStays(name string) bool {
 	return name == cleanupPolicy || slices.Contains(limits, name)
 }
 
+// sameValue reports whether two values of a setting mean the same. One release describes a ratio as 1, another as 1.0.
+func sameValue(a, b string) bool {
+	if a == b || !strings.Contains(a+b, ".") { // a float would round large integers
+		return a == b
+	}
+	x, errX := strconv.ParseFloat(a, 64)
+	y, errY := strconv.ParseFloat(b, 64)
+	return errX == nil && errY == nil && x == y
+}
+
 // follow returns the settings that a mirror takes over from its source, and sentences on those that it does not,
 // because they could remove records or belong to a cluster.
 func follow(source, here values) (set values, notFollowed []string) {
@@ -88,7 +108,7 @@ func follow(source, here values) (set values, notFollowed []string) {
 	for _, name := range copiedSettings {
 		value, told := source[name]
 		switch {
-		case !told, value == here[name]:
+		case !told, sameValue(value, here[name]):
 		case name == cleanupPolicy && slices.Equal(source.policy(), here.policy()):
 		case name == cleanupPolicy && source.compacted() && !source.deletes():
 			set[name] = value // otherwise retention would delete the keys that the source keeps for ever

@@ -8,7 +8,6 @@ import (
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
-	"github.com/tidemark-io/tidemark/internal/ops/dependents"
 )
 
 // Skipped is what a partition loses when it starts again at the source's log start.
@@ -31,32 +30,6 @@ func Skips(t Topic) []Skipped {
 		}
 	}
 	return all
-}
-
-// onlyPurged reports whether a mirror is held only because Kafka Streams has emptied its repartition topic: in each
-// partition that is GONE some group has a commit, and all groups have finished the records that a skip passes.
-func onlyPurged(t Topic, groups []Group) bool {
-	skips := Skips(t)
-	if !dependents.IsRepartitionTopic(t.Name) || t.Mirror.State != mirroring.Following || len(skips) == 0 || len(Unheard(t)) > 0 {
-		return false
-	}
-	if slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.Report == nil }) {
-		return false
-	}
-	for _, s := range skips {
-		var offsets []int64
-		for _, g := range groups {
-			for _, c := range g.Source.Commits {
-				if c.Topic == s.Topic && c.Partition == s.Partition {
-					offsets = append(offsets, c.Offset)
-				}
-			}
-		}
-		if len(offsets) == 0 || slices.Min(offsets) < s.SourceStart {
-			return false
-		}
-	}
-	return true
 }
 
 // Unheard returns a gap for each partition whose leader does not hear the source. Nobody knows whether it is GONE

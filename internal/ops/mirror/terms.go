@@ -14,7 +14,7 @@ type Terms struct{ values values }
 
 // ReadTerms reads the terms of some topics, by name. A topic whose settings were not read is a gap, and left out.
 func ReadTerms(ctx context.Context, from *cluster.Reader, topics []string) cover.Reading[map[string]Terms] {
-	return cover.Map(from.TopicSettings(ctx, topics, copiedSettings...), func(all map[string][]cluster.Setting) map[string]Terms {
+	return cover.Map(from.TopicSettings(ctx, topics, comparedSettings...), func(all map[string][]cluster.Setting) map[string]Terms {
 		terms := map[string]Terms{}
 		for name, settings := range all {
 			if len(settings) > 0 {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/protocol/record"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
@@ -67,8 +68,12 @@ func explainHold(topic string, r mirroring.Report) (why, fix string) {
 			fmt.Sprintf("\"tidemark mirror skip %s %s\" shows what it takes to go on without them", r.Source, topic)
 	case mirroring.OtherTopic:
 		return "the source is another cluster, or it no longer has this topic or partition",
-			"check " + mirroring.ClientFile(r.Source) + " on the brokers; if the topic was created again, " + anew
+			"check " + mirroring.ClientFile(r.Source) + " on the brokers; if the topic was created again, " + anew +
+				"; if this topic has more partitions than the source's, grow the source too"
 	case mirroring.Unreadable:
+		if strings.Contains(r.Detail, record.ErrMagic.Error()) {
+			return "the source has messages in a format from before Kafka 0.11", oldFormatFix
+		}
 		return "the source sends a damaged batch, or one in a format older than Kafka 0.11",
 			"make a replica with a sound copy the leader at the source; or delete its records up to there, and see \"tidemark mirror skip\""
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/dependents"
@@ -30,6 +31,13 @@ type Unit struct {
 	AlsoWritten []string `json:"also_written,omitempty"`
 }
 
+// Units is what is known of the topics that must move together.
+type Units struct {
+	List []Unit
+	// ProducersRefused is true if the source does not serve DescribeProducers, so that only groups tie topics.
+	ProducersRefused bool
+}
+
 // tie is a client of the source, with the topics that it uses.
 type tie struct {
 	group  string // "" for a transactional producer
@@ -41,29 +49,20 @@ type tie struct {
 //
 // Brokers do not tell which group a producer belongs to, so the input of an application is not tied to its output,
 // unless one transaction writes that and a changelog.
-func (p *Pair) Units(ctx context.Context, topics []string, apart ...string) (cover.Reading[[]Unit], error) {
+func (p *Pair) Units(ctx context.Context, topics []string, apart ...string) (cover.Reading[Units], error) {
 	reading, err := p.Source.Layout(ctx, nil)
 	if err != nil {
-		return cover.Reading[[]Unit]{}, cluster.Failed(err, "list the topics of %s", p.Name)
+		return cover.Reading[Units]{}, cluster.Failed(err, "list the topics of %s", p.Name)
 	}
 	layout, gaps := reading.Seen()
 	gaps = gaps.Failures() // a login for the mirror need not see other topics
 	var names []string
-	var wanted, others []cluster.TopicPartition
 	for i := range layout.Topics {
-		t := &layout.Topics[i]
-		if !isUsers(t) {
-			continue
-		}
-		names = append(names, t.Name)
-		list := &others
-		if slices.Contains(topics, t.Name) {
-			list = &wanted
-		}
-		for _, partition := range t.Partitions {
-			*list = append(*list, cluster.TopicPartition{Topic: t.Name, Partition: partition.ID})
+		if isUsers(&layout.Topics[i]) {
+			names = append(names, layout.Topics[i].Name)
 		}
 	}
+	wanted, others := partitionsOf(&layout, topics)
 	for _, name := range topics {
 		if layout.Topic(name) == nil { // the broker that has answered may be late with metadata
 			gaps = append(gaps, cluster.GapOf("the producers of topic "+name, kerr.UnknownTopicOrPartition))
@@ -83,8 +82,46 @@ func (p *Pair) Units(ctx context.Context, topics []string, apart ...string) (cov
 	producers = append(producers, elsewhere...)
 	units := unitsOf(topics, append(ties, transactionTies(producers)...))
 	addAlsoWritten(units, producers)
-	gaps = slices.Concat(gaps, unread, untold, unasked, unaskedElsewhere.Failures())
-	return cover.Of(units, AtSource(gaps)...), nil
+	unasked, refused := WithoutRefusals(append(unasked, unaskedElsewhere.Failures()...))
+	gaps = slices.Concat(gaps, unread, untold, unasked)
+	return cover.Of(Units{List: units, ProducersRefused: refused}, AtSource(gaps)...), nil
+}
+
+// OtherTopicsOfProducers returns the further topics to which the idempotent and transactional producers of some topics
+// have written in a cluster. Producers that a mirror has copied do not count, because they write elsewhere.
+func OtherTopicsOfProducers(ctx context.Context, from *cluster.Reader, topics []string) cover.Reading[[]string] {
+	reading, err := from.Layout(ctx, nil)
+	if err != nil {
+		return cover.Of[[]string](nil, cluster.GapOf("the topics", err))
+	}
+	layout, gaps := reading.Seen()
+	wanted, others := partitionsOf(&layout, topics)
+	producers, unasked := txns.Producers(ctx, from, wanted).Seen()
+	elsewhere, unaskedElsewhere := txns.Producers(ctx, from, others).Seen()
+	producers = slices.DeleteFunc(append(producers, elsewhere...), func(p txns.Producer) bool {
+		return mirroring.IsCopiedProducerID(p.ProducerID)
+	})
+	unit := []Unit{{Topics: topics}}
+	addAlsoWritten(unit, producers)
+	return cover.Of(unit[0].AlsoWritten, slices.Concat(gaps.Failures(), unasked, unaskedElsewhere.Failures())...)
+}
+
+// partitionsOf returns the partitions of some topics, and those of all other topics of users.
+func partitionsOf(layout *cluster.Layout, topics []string) (wanted, others []cluster.TopicPartition) {
+	for i := range layout.Topics {
+		t := &layout.Topics[i]
+		if !isUsers(t) {
+			continue
+		}
+		list := &others
+		if slices.Contains(topics, t.Name) {
+			list = &wanted
+		}
+		for _, partition := range t.Partitions {
+			*list = append(*list, cluster.TopicPartition{Topic: t.Name, Partition: partition.ID})
+		}
+	}
+	return wanted, others
 }
 
 // addAlsoWritten gives each unit the other topics of its producers.

@@ -42,6 +42,10 @@ type Engine struct {
 	translated map[commitAt]int64
 	// firstRead has each log as the step has first read it.
 	firstRead map[cluster.TopicPartition]staged.Log
+	// prerequisites has the differences that readPrerequisites has found, or is nil. uncompared has a sentence for each
+	// comparison that a cluster has refused to it.
+	prerequisites *staged.HandoverReading
+	uncompared    []string
 	// still is what the cluster that is left has shown since stillSince.
 	still      string
 	stillSince time.Time
@@ -127,6 +131,7 @@ func (h *Engine) carryOut(ctx context.Context, o staged.Order, fresh bool) error
 	case staged.Fence:
 		return h.changeACLs(ctx, access.Change{Add: o.Handed.Denials})
 	case staged.LiftFence:
+		defer h.forgetMoves(ctx)
 		return h.changeACLs(ctx, access.Change{Remove: h.plan.Handover.Denials})
 	case staged.CopyCommits:
 		return h.copyCommits(ctx, o.Groups)
@@ -179,6 +184,18 @@ func (h *Engine) promote(ctx context.Context) error {
 		return err
 	}
 	return h.eachMirror(ctx, func(ctx context.Context, topic string) error { return mirror.Promote(ctx, h.t.Cluster, topic) })
+}
+
+// forgetMoves lets "mirror run" copy the topics again once they are deleted here, because they have gone back. A switch
+// must end even if this cluster is gone, so a failure is passed over: "mirror run" then says how to remove the note.
+func (h *Engine) forgetMoves(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, h.t.Timeout)
+	defer cancel()
+	for _, topic := range h.plan.Handover.Names() {
+		if mirror.ForgetMoved(ctx, h.t.Cluster, h.pair.Name, topic) != nil {
+			return
+		}
+	}
 }
 
 func (h *Engine) changeACLs(ctx context.Context, change access.Change) error {

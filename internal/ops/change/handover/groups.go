@@ -68,7 +68,7 @@ func (h *Engine) readGroups(ctx context.Context, r *staged.HandoverReading) {
 
 func groupOf(found *mirror.Group, logs map[cluster.TopicPartition]staged.Log) staged.Group {
 	g := staged.Group{
-		Name: found.Name, Share: found.Source.Type == cluster.ShareGroup, Members: len(found.Source.Members),
+		Name: found.Name, Type: found.Source.Type, Share: found.Source.Type == cluster.ShareGroup, Members: len(found.Source.Members),
 		TargetMembers: len(found.Here.Members), TargetUsed: found.Here.ProtocolType != "",
 		Streams: dependents.RunsStreams(&found.Source),
 	}

@@ -58,7 +58,14 @@ func Plan(ctx context.Context, p *staged.Plan, t loop.Tools) (notes []string, ga
 			"until you have wiped the state.dir of every instance")
 	}
 	h.readTerms(ctx, r)
-	h.readShareSettings(ctx, r)
+	h.readGroupSettings(ctx, r)
+	h.readPrerequisites(ctx, r)
+	notes = append(notes, h.uncompared...)
+	if len(r.Groups) > 0 {
+		notes = append(notes, "the groups' generations do not move with them. If a database refuses writes with a lower "+
+			"kafkageneration or Record.GroupGeneration, reset its stored generations before the consumers start again")
+	}
+	notes = append(notes, h.mayNoteMove(limited)...)
 	for _, sentence := range r.Differences {
 		notes = append(notes, "the change will stop at "+sentence)
 	}
@@ -71,6 +78,19 @@ func Plan(ctx context.Context, p *staged.Plan, t loop.Tools) (notes []string, ga
 		return append(notes, more...), r.Gaps, err
 	}
 	return notes, r.Gaps, nil
+}
+
+// mayNoteMove returns a sentence if this cluster would refuse the note that keeps "mirror run" from copying a topic again.
+func (h *Engine) mayNoteMove(ctx context.Context) (notes []string) {
+	if h.toSource() || len(h.plan.Handover.Topics) == 0 {
+		return nil
+	}
+	first := h.plan.Handover.Topics[0]
+	if err := mirror.CheckNoteMoved(ctx, h.t.Cluster, h.pair.Name, first.Name, h.sourceID(first)); err != nil {
+		return []string{fmt.Sprintf("take these topics out of --topics of \"tidemark mirror run\" after the move, or it copies "+
+			"one again that is deleted here. The move cannot be noted: %v", err)}
+	}
+	return nil
 }
 
 // usesStreams reports whether a group or the name of a topic shows a Kafka Streams application.
@@ -126,16 +146,9 @@ func (h *Engine) findUnit(ctx context.Context) (notes []string, gaps cover.Gaps,
 		return nil, nil, err
 	}
 	units, unseen := found.Seen()
-	var tied, alsoWritten []string
-	for _, u := range units {
+	var tied []string
+	for _, u := range units.List {
 		tied = append(tied, u.Topics...)
-		alsoWritten = append(alsoWritten, u.AlsoWritten...)
-	}
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(alsoWritten))) {
-		if !slices.Contains(tied, name) {
-			notes = append(notes, fmt.Sprintf("a producer of these topics also writes to %s, which does not move. Once it is "+
-				"restarted here, a mirror refuses those records: name that topic too, or give it a producer of its own", name))
-		}
 	}
 	for _, name := range tied {
 		i := slices.IndexFunc(mirrors, func(m mirror.Topic) bool { return m.Name == name })

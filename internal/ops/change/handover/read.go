@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -41,7 +42,10 @@ func (h *Engine) readClusters(ctx context.Context) (*staged.HandoverReading, err
 	}
 	if step != staged.Reconcile && !ending && r.Broken == "" && len(r.Gaps) == 0 {
 		h.readTerms(ctx, r)
-		h.readShareSettings(ctx, r)
+		h.readGroupSettings(ctx, r)
+	}
+	if step == staged.Stop && r.Broken == "" && len(r.Gaps) == 0 {
+		h.readPrerequisites(ctx, r)
 	}
 	if step == staged.Drain || step == staged.Switch {
 		h.readFence(ctx, r)
@@ -78,10 +82,13 @@ func (h *Engine) readUnreplicated(ctx context.Context, r *staged.HandoverReading
 	ctx, cancel := context.WithTimeout(ctx, 2*h.t.Timeout)
 	defer cancel()
 	ends, gaps := leaderEnds(ctx, h.sides().Source, h.plan.Handover.Names(), r.Logs)
-	if !h.toSource() {
-		gaps = mirror.AtSource(gaps)
+	gaps, refused := mirror.WithoutRefusals(gaps)
+	r.Gaps = append(r.Gaps, h.ofLeft(gaps)...)
+	if refused {
+		left, _ := h.names()
+		r.Differences = append(r.Differences, fmt.Sprintf("UNCHECKED: %s refuses to tell the log end offsets of its leaders. Make "+
+			"sure yourself that its replicas stay in sync during the drain, or records written with acks=1 may stay behind", left))
 	}
-	r.Gaps = append(r.Gaps, gaps...)
 	for i, l := range r.Logs {
 		r.Logs[i].Unreplicated = max(0, ends[l.At]-l.End)
 	}
@@ -248,12 +255,16 @@ func (h *Engine) readWayBack(ctx context.Context, r *staged.HandoverReading) {
 	r.Gaps = gaps
 	r.Proof = &staged.Proof{Back: proofs}
 	var same, oneSided int64
+	var raised []string
 	for _, l := range r.Logs {
 		proof := proofs[l.At.String()]
 		same += proof.Same
 		oneSided += proof.OneSided
 		if proof.Keys != nil && proof.Keys.Undeleted > 0 {
 			r.Differences = append(r.Differences, deletesMissing(l.At, proof.Keys, h.pair.Name))
+		}
+		if l.Back.RaisedToBytes > 0 && !slices.Contains(raised, l.At.Topic) {
+			raised = append(raised, l.At.Topic)
 		}
 		if proof.Fault != "" && r.Proof.Fault == "" {
 			r.Proof.Fault = fmt.Sprintf("%v: %s", l.At, proof.Fault)
@@ -262,6 +273,10 @@ func (h *Engine) readWayBack(ctx context.Context, r *staged.HandoverReading) {
 	r.Proof.Text = fmt.Sprintf("both clusters have the same %s since the cut-over", words.Of(same, "record"))
 	if oneSided > 0 {
 		r.Proof.Text += fmt.Sprintf(", and retention or compaction has removed %d from one", oneSided)
+	}
+	if len(raised) > 0 {
+		r.Proof.Text += fmt.Sprintf("; max.message.bytes of %s was raised by %d in %s, so that a record fits with its header",
+			strings.Join(raised, ", "), back.HeaderBytes, h.pair.Name)
 	}
 }
 

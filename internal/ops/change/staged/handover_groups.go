@@ -13,6 +13,8 @@ import (
 
 // Group is a group of the cluster that is left. The target is the cluster that takes over.
 type Group struct {
+	// Type is the group's type in the cluster that is left, such as cluster.Classic.
+	Type    string
 	Name    string
 	Share   bool
 	Members int

@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
 )
 
@@ -100,8 +99,7 @@ func (p *partition) writeBatch(ctx context.Context, records []*kgo.Record) error
 		p.limitBytes /= 2
 		return nil
 	case tooLarge:
-		return fmt.Errorf("the record at offset %d takes %d bytes, which includes the header %s if its offset changes; raise "+
-			"max.message.bytes of the old topic to that, and run this again: %w", records[0].Offset, len(b), mirroring.OffsetHeader, refusal)
+		return &tooLargeError{offset: records[0].Offset, sizeBytes: len(b), refusal: refusal}
 	case refusal != nil && !overtaken:
 		return fmt.Errorf("the record at offset %d: %w", records[0].Offset, refusal)
 	}

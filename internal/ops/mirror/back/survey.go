@@ -159,6 +159,7 @@ func (w *Way) lane(s *sides, t Topic, id int32) (*lane, error) {
 	l.oldOpen = oldStable.Offset < top.Offset
 	l.compacted = strings.Contains(s.setting(t.Name, "cleanup.policy"), "compact")
 	l.keepsDeletesMs, _ = strconv.ParseInt(s.setting(t.Name, "delete.retention.ms"), 10, 64) // with 0, keys are always searched
+	l.maxBytes, _ = strconv.Atoi(s.setting(t.Name, maxMessageBytes))                         // with 0, the old limit is never raised
 	if l.next > l.end {
 		return nil, fmt.Errorf("the log here ends at %d, and what has gone back at %d", l.end, l.next)
 	}

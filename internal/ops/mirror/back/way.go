@@ -55,6 +55,8 @@ type Progress struct {
 	Drifted bool `json:"drifted"`
 	// Gone counts the offsets from Next on that retention has taken here. The partition waits for Mode PastGone.
 	Gone int64 `json:"gone"`
+	// RaisedToBytes is the max.message.bytes that this Way has given the old topic for a record of the partition, or 0.
+	RaisedToBytes int `json:"raised_to_bytes,omitempty"`
 }
 
 // Place returns the partition.
@@ -107,6 +109,11 @@ type lane struct {
 	// compacted and keepsDeletesMs are the cleanup.policy and the delete.retention.ms here.
 	compacted      bool
 	keepsDeletesMs int64
+	// maxBytes is the max.message.bytes here, and raisedToBytes the one that makeRoom has set in the old cluster. The old
+	// leader has refused the record at refusedOffset as too large since refusedSince.
+	maxBytes, raisedToBytes int
+	refusedOffset           int64
+	refusedSince            time.Time
 }
 
 // due reports whether the position must be committed, given the note that its commit has.
@@ -142,7 +149,7 @@ func (w *Way) Round(ctx context.Context, mode Mode) (cover.Reading[[]Progress], 
 		all = append(all, Progress{
 			Topic: l.at.Topic, Partition: l.at.Partition, Next: l.next, Start: l.start, End: l.end, Stable: l.stable,
 			Written: l.written, Late: l.late(l.position), Drifted: !l.keepsOffset(l.position, l.next),
-			Gone: max(0, l.start-l.next),
+			Gone: max(0, l.start-l.next), RaisedToBytes: l.raisedToBytes,
 		})
 	}
 	if mode != Look {
@@ -198,7 +205,11 @@ func (w *Way) advance(ctx context.Context, l *lane, mode Mode) error {
 		if left, more := log.Left[l.at.Topic][l.at.Partition]; more {
 			end = left.First
 		}
-		if err := l.write(ctx, records, end); err != nil {
+		err = l.write(ctx, records, end)
+		if refused, tooLarge := errors.AsType[*tooLargeError](err); tooLarge {
+			return w.makeRoom(ctx, l, refused)
+		}
+		if err != nil {
 			return err
 		}
 	}

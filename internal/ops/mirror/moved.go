@@ -1,0 +1,68 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+)
+
+// A topic that has moved here and is then deleted must not come back as a mirror with its old records. Its settings
+// and all committed offsets in it are deleted with it. The settings of a group are not, and need no group to exist. So
+// the promotion is noted in a setting of a group that is named after the source and the topic.
+
+// MovedGroup returns the name of the group whose setting says that a topic has moved here from a source.
+func MovedGroup(source, topic string) string { return mirroring.NotesGroup(source) + "/moved/" + topic }
+
+func movedResource(source, topic string) cluster.Resource {
+	return cluster.Resource{Type: kmsg.ConfigResourceTypeGroupConfig, Name: MovedGroup(source, topic)}
+}
+
+func noteMoved(ctx context.Context, here *cluster.Reader, source, topic string, id mirroring.SourceID, dry bool) error {
+	change := cluster.Change{Set: values{mirroring.MovedSetting: id.String()}}
+	return here.Alter(ctx, movedResource(source, topic), change, dry)
+}
+
+// CheckNoteMoved returns the error with which this cluster would refuse the note that a topic has moved.
+func CheckNoteMoved(ctx context.Context, here *cluster.Reader, source, topic string, id mirroring.SourceID) error {
+	return noteMoved(ctx, here, source, topic, id, true)
+}
+
+// ForgetMoved lets a Runner copy a topic again once it is deleted here.
+func ForgetMoved(ctx context.Context, here *cluster.Reader, source, topic string) error {
+	err := here.Alter(ctx, movedResource(source, topic), cluster.Change{Unset: []string{mirroring.MovedSetting}}, false)
+	if refusesNote(err) {
+		return nil
+	}
+	return err
+}
+
+// refusesNote reports whether the user lacks the right for the note, or the controller is of a release without the
+// setting. Neither may block a promotion, which has worked without the note.
+func refusesNote(err error) bool {
+	return errors.Is(err, kerr.GroupAuthorizationFailed) || errors.Is(err, kerr.InvalidConfig)
+}
+
+// mayCopy reports whether a topic of the source that this cluster lacks gets a mirror now.
+func (c *round) mayCopy(ctx context.Context, t *cluster.Topic) bool {
+	found, err := c.Here.Settings(ctx, movedResource(c.Name, t.Name), mirroring.MovedSetting)
+	if errors.Is(err, kerr.GroupAuthorizationFailed) {
+		c.Remarks = append(c.Remarks, "a topic that has moved here is copied again if it is deleted, because your user here lacks "+
+			"DescribeConfigs on the groups whose names begin with "+mirroring.NotesGroup(c.Name))
+		return true
+	}
+	if c.failed(err) {
+		return false
+	}
+	if valuesOf(found)[mirroring.MovedSetting] != sourceID(&c.source, t).String() {
+		return true
+	}
+	c.Remarks = append(c.Remarks, fmt.Sprintf("%s: it has moved here and was deleted, so it is not copied again; to copy it, run "+
+		"\"tidemark config unset --group %s %s\"", t.Name, MovedGroup(c.Name, t.Name), mirroring.MovedSetting))
+	return false
+}
