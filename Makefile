@@ -34,7 +34,7 @@ RACE = $(shell scripts/race.sh)
 UNWATCHED := -gcflags=modernc.org/sqlite/lib=-race=false
 
 # All packages with unit tests; tidy reads source only.
-UNIT = $(shell $(GO) list ./... | grep -v -e '/test/' -e '/internal/tidy$$')
+UNIT = $(shell $(GO) list ./... | grep -v -e '/test/' -e '/internal/tidy$$' -e '/internal/sim')
 # The packages in which nothing can race. The race detector would make their property tests several times slower.
 CORES = $(shell $(PLAIN) $(GO) run ./internal/tidy/cores)
 # Suites that start servers and peers as processes: every package right below test/.
@@ -46,7 +46,7 @@ SUITE_JOBS ?= 3
 # Modules of their own: clients that must not be in the broker's go.mod.
 NESTED := bench/natsclient bench/rabbitclient test/conformance/clients
 # What "make test" runs, and what "make test-all" adds, in this order.
-test: STAGES := lint tidy cores unit
+test: STAGES := lint tidy cores unit simulator
 test-all: STAGES := needs nested fuzz platforms suites
 
 .PHONY: help
@@ -135,6 +135,14 @@ unit: build ## unit, property and crash tests of all else, with the race detecto
 	@TESTKIT_BIN=$(CURDIR)/bin/tidemark $(GO) test $(TEST_FLAGS) $(RACE) $(UNWATCHED) -p $(UNIT_JOBS) -parallel 8 -timeout 30m \
 		$(filter-out $(shell $(GO) list $(CORES)),$(UNIT))
 	@$(PLAIN) $(GO) test $(TEST_FLAGS) -run '^TestProduceAllocations' ./internal/node/server
+
+.PHONY: simulator
+simulator: ## whole clusters of the real node under seeded faults, in virtual time
+	@$(PLAIN) $(GO) test $(TEST_FLAGS) -count=1 -timeout 20m ./internal/sim
+
+.PHONY: sim-power
+sim-power: ## how soon the simulator finds each fault that can be switched on (SIM_FLAGS=)
+	@$(GO) run ./internal/sim/cmd/sim power $(SIM_FLAGS)
 
 .PHONY: soak
 soak: build ## not in the gate: SOAK_CHECKS (20000) new cases of each property, SOAK_ROUNDS (5) of the faults suite

@@ -8,6 +8,7 @@
 #   SOAK_PARTS="faults tiered"        only these parts; the end of this file lists all
 #   SOAK_SEEDS=3                      runs of the cluster suite
 #   SOAK_FUZZ=2m                      how long each fuzz target runs
+#   SOAK_SIMULATOR=2h                 how long the simulator plays new seeds
 #   SOAK_OPERATOR=1h                  how long the random operator of test/cluster works
 #   SOAK_LIMIT=300                    seconds after which a dear property gets no more cases
 #   SOAK_FLAGS="-rapid.steps=100"     more flags for the test binaries
@@ -100,6 +101,11 @@ part_cluster() {
   done
 }
 
+part_simulator() {
+  step "the simulator" $GO run ./internal/sim/cmd/sim search -for "${SOAK_SIMULATOR:-2h}"
+  step "the simulator's replay" $GO run ./internal/sim/cmd/sim repeat -runs 200
+}
+
 part_operator() {
   step "the random operator" $GO test -count=1 -v -timeout 0 ./test/cluster -run '^TestRandomOperator$' -operator.for="${SOAK_OPERATOR:-1h}"
 }
@@ -151,7 +157,7 @@ if [ $# -gt 0 ]; then
   part_properties "$@"
   exit "$failed"
 fi
-all="properties logs fuzz faults cluster operator slips late frameworks long tools mirrors tiered clients"
+all="simulator properties logs fuzz faults cluster operator slips late frameworks long tools mirrors tiered clients"
 read -ra parts <<<"${SOAK_PARTS:-$all}"
 for part in "${parts[@]}"; do
   if ! declare -F "part_$part" >/dev/null; then

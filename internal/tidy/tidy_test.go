@@ -92,7 +92,7 @@ func TestOnlyWhatCannotRaceIsTestedWithoutTheDetector(t *testing.T) {
 	_, files := loadAll(t)
 	found := sequential(files)
 	for dir, want := range map[string]bool{
-		"internal/node/replica/partition": true, "internal/sim": true, "internal/ops/survey/line": true,
+		"internal/node/replica/partition": true, "internal/ops/survey/line": true,
 		"internal/node/replica": false, "internal/node/handlers": false, "internal/cli/topic": false, "consumer": false,
 	} {
 		if got := slices.Contains(found, dir); got != want {

@@ -24,37 +24,11 @@ type sabotage struct {
 // guard is a test in a package. The path starts at internal.
 type guard struct{ pkg, test string }
 
-var (
-	simulator    = guard{"sim", "TestSeeds"}
-	transactions = guard{"sim", "TestTxnTrap07.*"}
-	mirrors      = guard{"sim", "TestMirrorsKeepWhatTheyHaveCopied"}
-)
-
 var sabotages = []sabotage{
-	{
-		name: "acknowledge before the ISR has the record", file: "node/replica/partition/view.go",
-		right: "case log.HighWatermark < a.NextOffset:", wrong: "case log.Durable < a.NextOffset:",
-		by: simulator, complaint: `acknowledges offset \d+, which is not committed`,
-	},
 	{
 		name: "acknowledge acks=1 without a lease", file: "node/replica/partition/lease.go",
 		right: "return v.Solo || lease == brokerlease.Steady || lease == brokerlease.Shaky && !v.enoughISR", wrong: "return true",
 		by: guard{"node/replica/partition", "TestAcksOneNeedsALeaseOrTheHighWatermark"}, complaint: "acknowledged alone true",
-	},
-	{
-		name: "count the page cache as fsynced", file: "node/replica/partition/follower.go",
-		right: "Durable: min(c.durable, offset)", wrong: "Durable: offset",
-		by: simulator, complaint: "has not fsynced committed offset",
-	},
-	{
-		name: "serve above the high watermark", file: "node/replica/partition/view.go",
-		right: "return log.HighWatermark()", wrong: "return log.LogEndOffset()",
-		by: simulator, complaint: `serves offset \d+, which is not committed`,
-	},
-	{
-		name: "lead in an old epoch", file: "node/metadata/controller/brokers.go",
-		right: "c.planShutdown(p, in, stop)", wrong: "if !known || existing.Fenced { c.planShutdown(p, in, stop) }",
-		by: simulator, complaint: "has two leaders|lacks committed offset",
 	},
 	{
 		name: "switch CheckQuorum off", file: "node/metadata/quorum/node.go",
@@ -72,34 +46,9 @@ var sabotages = []sabotage{
 		by: guard{"node/server", "TestAnAppendAtAnOldOffsetIsRefused"}, complaint: "has not seen the last record gets NONE",
 	},
 	{
-		name: "forget a pending ISR change", file: "node/replica/partition/isr.go",
-		right: "c.maximal = isr", wrong: "",
-		by: simulator, complaint: "may be elected but",
-	},
-	{
-		name: "truncate to the high watermark", file: "node/replica/partition/follower.go",
-		right: "from: min(leader.EndOffset, end)", wrong: "from: min(leader.EndOffset, end, c.hw)",
-		by: simulator, complaint: "lacks committed offset",
-	},
-	{
-		name: "trust a crashed replica that has not fsynced", file: "node/metadata/controller/restarted.go",
-		right: "!b.elr || !b.fsynced ||", wrong: "!b.elr ||",
-		by: simulator, complaint: "lacks committed offset",
-	},
-	{
-		name: "elect a restarted replica on its own word", file: "node/metadata/controller/restarted.go",
-		right: "return leader, complete == 1 || len(ends) == complete || neverReports", wrong: "return leader, complete > 0 || neverReports",
-		by: guard{"sim", "TestOldCopyOfADiskLosesNothing"}, complaint: "without committed offset",
-	},
-	{
-		name: "continue a log that has missed tombstones", file: "node/replica/partition/follower.go",
-		right: "case a.Compacted && c.mayMissDeletions:", wrong: "case false:",
-		by: guard{"sim", "TestReplicaThatMissesItsRemovalMissesNoTombstone"}, complaint: "has missed tombstones",
-	},
-	{
 		name: "send markers for any Prepare record in the log", file: "node/coordinator/txn/markers.go",
 		right: "return s.prepare(now, id, st)", wrong: "return s.deliver(now, id, st)",
-		by: transactions, complaint: "that it has not committed",
+		by: guard{"node/coordinator/txn", "TestTxnTrap01_.*"}, complaint: "markers while the high watermark stands",
 	},
 	{
 		name: "roll at the first fetched offset", file: "node/storage/log/append.go",
@@ -109,27 +58,27 @@ var sabotages = []sabotage{
 	{
 		name: "write a late copy of a marker", file: "node/storage/producerstate/state.go",
 		right: "ok && e.hasCopyOf(b.Marker)", wrong: "ok && false",
-		by: transactions, complaint: "is torn|has the wrong result",
+		by: guard{"node/storage/producerstate", "TestRules"}, complaint: "FAIL: TestRules/kip890_markers",
 	},
 	{
 		name: "confirm an acknowledgement before it is written", file: "node/share/sharepartition/write.go",
 		right: "return t.write <= q.writes.done && ", wrong: "return ",
-		by: guard{"sim", "TestConfirmedAcceptSurvivesAPowerCutOfAllNodes"}, complaint: "after its end was confirmed",
+		by: guard{"node/share/sharepartition", "TestQueueTrap04_.*"}, complaint: "settled without a write",
 	},
 	{
 		name: "let a deposed leader write the state of a queue", file: "node/coordinator/sharestate/requests.go",
 		right: "case leaderEpoch < st.LeaderEpoch:", wrong: "case false:",
-		by: guard{"sim", "TestQueueTrap01.*"}, complaint: "the deposed leader of epoch|after its end was confirmed",
+		by: guard{"node/coordinator/sharestate", "TestQueueTrap01_.*"}, complaint: "the deposed leader writes",
 	},
 	{
 		name: "continue a mirror without the comparison", file: "node/replica/mirror/copy.go",
 		right: "if c.comparedEnd != l.End && !l.empty() {", wrong: "if false {",
-		by: mirrors, complaint: "with another history",
+		by: guard{"node/replica/mirror", "TestWhatTheLeaderFindsAtTheSource"}, complaint: "it has compacted another batch",
 	},
 	{
 		name: "append to a mirror in any state", file: "node/replica/mirror/answer.go",
 		right: "return l.State.Copies() && l.End == s.End", wrong: "return l.End == s.End",
-		by: mirrors, complaint: "after the mirror was stopped",
+		by: guard{"node/replica/mirror", "TestAStepThatWasDecidedBeforeTheStopDoesNotFit"}, complaint: "fits a mirror that is stopped",
 	},
 	{
 		name: "copy producer ids without bit 62", file: "node/replica/mirror/answer.go",

@@ -1,0 +1,155 @@
+package machine
+
+import (
+	"io"
+	"io/fs"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/errfs"
+)
+
+// Disk is the file system of a host, with the switches for its faults.
+type Disk struct {
+	Files *vfs.Mem
+	// Latency is the longest usual time of an fsync. Slowness is added to each.
+	Latency, Slowness time.Duration
+	// FullPercent is the chance that an operation which needs space fails. At 100, the disk also reports that it is full.
+	FullPercent int
+	// FailsNextSync lets the next fsync of a file fail, and drops the file's dirty pages as Linux does.
+	FailsNextSync bool
+	// OnChange is called before each change of the disk, and OnFailure for each one that fails. Both may be nil.
+	OnChange, OnFailure func(errfs.Op)
+
+	lab *Lab
+}
+
+func newDisk(l *Lab) *Disk {
+	d := &Disk{Files: vfs.NewMem(), lab: l}
+	d.Files.SetClock(time.Now)
+	return d
+}
+
+// AfterPowerCut returns a copy of the disk with survivingPercent of what was not fsynced.
+func (d *Disk) AfterPowerCut(survivingPercent int) *vfs.Mem {
+	return d.Files.CrashClone(vfs.CrashOptions{UnsyncedPercent: survivingPercent, Seed: d.lab.Random.Uint64()})
+}
+
+// FS returns the disk as the calling process sees it.
+func (l *Lab) FS() vfs.FS {
+	p := l.Current()
+	m := &mount{disk: p.Host.Disk, files: p.Host.Disk.Files, user: p}
+	m.FS = errfs.Wrap(m.files, errfs.Hooks{Before: m.before, After: m.after})
+	return m
+}
+
+// mount is a disk in the hands of one process.
+type mount struct {
+	vfs.FS
+	disk  *Disk
+	files *vfs.Mem
+	user  *Process
+}
+
+// Lock locks nothing, because a killed process would keep its lock.
+func (m *mount) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil }
+
+func (m *mount) Usage(dir string) (totalBytes, usableBytes int64, err error) {
+	totalBytes, usableBytes, err = m.FS.Usage(dir)
+	if m.disk.FullPercent == 100 {
+		usableBytes = 0
+	}
+	return totalBytes, usableBytes, err
+}
+
+func (m *mount) Create(name string) (vfs.File, error) { return m.opened(m.FS.Create(name)) }
+
+func (m *mount) OpenReadWrite(name string, create bool) (vfs.File, error) {
+	return m.opened(m.FS.OpenReadWrite(name, create))
+}
+
+func (m *mount) opened(f vfs.File, err error) (vfs.File, error) {
+	if err != nil {
+		return nil, err
+	}
+	return writableFile{f, m.disk}, nil
+}
+
+// writableFile gets no reservation on a full disk.
+type writableFile struct {
+	vfs.File
+	disk *Disk
+}
+
+func (f writableFile) Reserve(from, to int64) error {
+	if f.disk.FullPercent > 0 && f.disk.lab.Chance(f.disk.FullPercent) {
+		return &fs.PathError{Op: "fallocate", Path: f.Name(), Err: syscall.ENOSPC}
+	}
+	return f.File.Reserve(from, to)
+}
+
+var isSync = errfs.Kinds(errfs.Sync, errfs.SyncDir)
+
+func (m *mount) before(op errfs.Op) *errfs.Fault {
+	d := m.disk
+	switch {
+	case isSync(op):
+		time.Sleep(d.Slowness + d.lab.UpTo(d.Latency))
+	case d.lab.Chance(5):
+		time.Sleep(d.lab.UpTo(d.Latency))
+	}
+	m.user.stopIfDead()
+	if !op.Kind.Changes() {
+		return nil
+	}
+	d.lab.record(strconv.AppendInt(append([]byte(op.Path), byte(op.Kind)), op.Offset+int64(op.SizeBytes), 10))
+	if d.OnChange != nil {
+		d.OnChange(op)
+		m.user.stopIfDead()
+	}
+	fault := m.fault(op)
+	if fault != nil && d.OnFailure != nil {
+		d.OnFailure(op)
+		m.user.stopIfDead()
+	}
+	return fault
+}
+
+func (m *mount) fault(op errfs.Op) *errfs.Fault {
+	d := m.disk
+	if op.Kind == errfs.Sync && d.FailsNextSync {
+		d.FailsNextSync = false
+		m.files.DropDirty(op.Path)
+		d.lab.Tell("the fsync of " + op.Path + " fails")
+		return &errfs.Fault{Err: syscall.EIO}
+	}
+	if d.FullPercent == 0 || !m.needsSpace(op) || !d.lab.Chance(d.FullPercent) {
+		return nil
+	}
+	return &errfs.Fault{Err: syscall.ENOSPC, ShortBytes: d.lab.Random.IntN(max(1, op.SizeBytes))}
+}
+
+// needsSpace is true for a rename too, because some file systems need a new block of the directory for it.
+func (m *mount) needsSpace(op errfs.Op) bool {
+	switch op.Kind {
+	case errfs.Create, errfs.Rename:
+		return true
+	case errfs.Write: // as on ext4 and XFS, it needs none where the file has blocks already
+		info, err := m.files.Stat(op.Path)
+		return err != nil || op.Offset+int64(op.SizeBytes) > info.Size()+m.files.ReservedBytes(op.Path)
+	case errfs.OpenReadWrite, errfs.MkdirAll:
+		_, err := m.files.Stat(op.Path)
+		return err != nil && (op.MayCreate || op.Kind == errfs.MkdirAll)
+	}
+	return false
+}
+
+// after lets time pass once an fsync has taken its pages, so that it misses what is written meanwhile.
+func (m *mount) after(op errfs.Op, _ error) {
+	if isSync(op) {
+		time.Sleep(m.disk.lab.UpTo(m.disk.Latency))
+		m.user.stopIfDead()
+	}
+}

@@ -1,0 +1,145 @@
+package overlay
+
+import (
+	"embed"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+//go:embed added
+var added embed.FS
+
+// ErrOtherGo means that the changes to the standard library do not fit this installation of Go.
+var ErrOtherGo = errors.New("the simulator needs an installed " + goRelease)
+
+// edit replaces text that a file has exactly once. In the replacement, $0 stands for that text.
+type edit struct{ file, text, replacement string }
+
+// Toolchain is what "go env" says about the Go that will build the binary.
+type Toolchain struct{ GOROOT, GOVERSION, GOMODCACHE string }
+
+// sources has the new content of each file, by its absolute path. An empty content removes the file.
+type sources map[string]string
+
+// Write puts the changed files into dir, and returns the path of the file for -overlay.
+func Write(toolchain Toolchain, repository, dir string) (path string, err error) {
+	s := sources{}
+	if err := s.changeGoroot(toolchain); err != nil {
+		return "", fmt.Errorf("%w: %w", ErrOtherGo, err)
+	}
+	if err := s.changeProduct(filepath.Join(repository, "internal")); err != nil {
+		return "", err
+	}
+	replace := map[string]string{}
+	for original, content := range s {
+		if content == "" {
+			replace[original] = ""
+			continue
+		}
+		replace[original] = filepath.Join(dir, strings.ReplaceAll(original, string(filepath.Separator), "_")+".txt")
+		if err := os.WriteFile(replace[original], []byte(content), 0o600); err != nil {
+			return "", err
+		}
+	}
+	index, err := json.Marshal(map[string]map[string]string{"Replace": replace})
+	if err != nil {
+		return "", err
+	}
+	path = filepath.Join(dir, "overlay.json")
+	return path, os.WriteFile(path, index, 0o600)
+}
+
+func (s sources) changeGoroot(toolchain Toolchain) error {
+	if !strings.HasPrefix(toolchain.GOVERSION+".", goRelease+".") {
+		return fmt.Errorf("this is %s", toolchain.GOVERSION)
+	}
+	if toolchain.GOMODCACHE != "" && strings.HasPrefix(toolchain.GOROOT, toolchain.GOMODCACHE) {
+		return errors.New("go has downloaded this toolchain into its module cache, where -overlay may change nothing")
+	}
+	src := filepath.Join(toolchain.GOROOT, "src")
+	for _, name := range mapFiles {
+		path := filepath.Join(src, "internal/runtime/maps", name)
+		content, err := os.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		s[path] = strings.ReplaceAll(string(content), "typ.Hasher(", "SimHashKey(typ, ")
+	}
+	return errors.Join(s.apply(src, gorootEdits), s.add(src, gorootFiles))
+}
+
+func (s sources) changeProduct(internal string) error {
+	drivers, err := filepath.Glob(filepath.Join(internal, unusedPackage, "*.go"))
+	if err != nil {
+		return err
+	}
+	for _, path := range drivers {
+		if filepath.Base(path) != "doc.go" {
+			s[path] = ""
+		}
+	}
+	errs := []error{s.apply(internal, productEdits), s.add(internal, productFiles)}
+	for _, sabotage := range Sabotages {
+		errs = append(errs, s.addSwitch(filepath.Join(internal, "node"), sabotage))
+	}
+	return errors.Join(errs...)
+}
+
+func (s sources) apply(root string, edits []edit) error {
+	for _, e := range edits {
+		path := filepath.Join(root, e.file)
+		if s[path] == "" {
+			content, err := os.ReadFile(path)
+			if err != nil {
+				return err
+			}
+			s[path] = string(content)
+		}
+		if n := strings.Count(s[path], e.text); n != 1 {
+			return fmt.Errorf("%s has %q %d times instead of once: adapt internal/sim/overlay to the new code", path, e.text, n)
+		}
+		s[path] = strings.Replace(s[path], e.text, strings.ReplaceAll(e.replacement, "$0", e.text), 1)
+	}
+	return nil
+}
+
+func (s sources) add(root string, files map[string]string) error {
+	for path, name := range files {
+		content, err := added.ReadFile("added/" + name)
+		if err != nil {
+			return err
+		}
+		s[filepath.Join(root, path)] = string(content)
+	}
+	return nil
+}
+
+const switchFile = `package %s
+
+import "os"
+
+var sabotage = os.Getenv(%q)
+
+func either[T any](broken bool, wrong, right T) T {
+	if broken {
+		return wrong
+	}
+	return right
+}
+`
+
+func (s sources) addSwitch(root string, sabotage Sabotage) error {
+	for _, e := range sabotage.edits {
+		e.replacement = strings.ReplaceAll(e.replacement, "BROKEN", fmt.Sprintf("(sabotage == %q)", sabotage.Name))
+		if err := s.apply(root, []edit{e}); err != nil {
+			return err
+		}
+		dir := filepath.Dir(filepath.Join(root, e.file))
+		s[filepath.Join(dir, "sabotage.go")] = fmt.Sprintf(switchFile, filepath.Base(dir), SabotageVariable)
+	}
+	return nil
+}

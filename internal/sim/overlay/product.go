@@ -1,0 +1,25 @@
+package overlay
+
+// productEdits have paths below internal.
+var productEdits = []edit{
+	{"node/storage/vfs/os.go", "func OS() FS { return osFS{} }", "func OS() FS { return SimDisk() }\nvar SimDisk func() FS"},
+	{"node/storage/objstore/open.go", "return Directory(vfs.OS(), at.dir), nil", "_ = vfs.OS\nreturn SimBucket(at.dir), nil"},
+	{"node/storage/objstore/open.go", "\ntype location struct {\n", "\nvar SimBucket func(dir string) Store\n$0"},
+	{"node/server/server.go", "\ts.authorizer = handlers.NewAuthorizer(cfg.Authorizer)\n", "SimCreated(s)\n$0"},
+	{"node/metadata/loader/loader.go", "\nfunc (l *Loader) Image() ", "\nfunc (l *Loader) SimImage() *image.Image { return l.published }\n$0"},
+	{"node/metadata/quorum/fetch.go", "\nfunc (n *Node) Status() ", "\nfunc (n *Node) SimLeads() bool { return n.leading }\n$0"},
+	{"node/replica/partition/core.go", "\ntype Core struct {\n",
+		"\nfunc (c *Core) SimProposedISR() (isr []int32) { if c.pending != nil { for _, m := range c.pending.sent.ISR { isr = append(isr, m.ID) } }; return isr }\n$0"},
+	// A real yield of the processor would only make a busy machine slow.
+	{"node/storage/cleaner/yield_linux.go", "_, _, _ = unix.Syscall(unix.SYS_SCHED_YIELD, 0, 0, 0)", "_ = unix.SYS_SCHED_YIELD"},
+}
+
+// productFiles are added from the folder "added".
+var productFiles = map[string]string{
+	"node/server/sim.go":  "server.go.txt",
+	"node/replica/sim.go": "replica.go.txt",
+	"sim/hooks/sim.go":    "hooks.go.txt",
+}
+
+// unusedPackage has the SQL drivers of the command line. No run needs them, and they take a minute to compile.
+const unusedPackage = "ops/source/drivers"

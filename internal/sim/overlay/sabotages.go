@@ -1,0 +1,106 @@
+package overlay
+
+import "strings"
+
+// SabotageVariable is the environment variable that names the sabotage of a run.
+const SabotageVariable = "SIM_SABOTAGE"
+
+// Kind says what a sabotage shows about the simulator.
+type Kind string
+
+// The kinds of sabotage.
+const (
+	// Rule breaks a rule of replication.
+	Rule Kind = "broken rule"
+	// Historic takes back the fix of a fault that this project has had. The simulator was tuned with these.
+	Historic Kind = "historic fault"
+	// Untuned is like Historic, but was chosen after the tuning.
+	Untuned Kind = "historic fault, not used for tuning"
+)
+
+// Sabotage is a fault that can be switched on in the simulator's binary, to measure how soon the simulator finds it.
+type Sabotage struct {
+	Name string // of a historic fault, the commit that has fixed it
+	Kind Kind
+	What string
+	// edits have paths below internal/node. BROKEN is true while this sabotage is on, and either(BROKEN, wrong, right)
+	// chooses a value.
+	edits []edit
+}
+
+// Sabotages gets a row for each fix of a loss.
+var Sabotages = []Sabotage{
+	{"ack-early", Rule, "acknowledge before the ISR has the record", []edit{
+		{"replica/partition/view.go", "case log.HighWatermark < a.NextOffset:", "case either(BROKEN, log.Durable, log.HighWatermark) < a.NextOffset:"},
+	}},
+	{"page-cache", Rule, "count a follower's page cache as fsynced", []edit{
+		{"replica/partition/follower.go", "Durable: min(c.durable, offset)", "Durable: either(BROKEN, offset, min(c.durable, offset))"},
+	}},
+	{"serve-early", Rule, "serve records above the high watermark", []edit{
+		{"replica/partition/view.go", "return log.HighWatermark()", "return either(BROKEN, log.LogEndOffset(), log.HighWatermark())"},
+	}},
+	{"old-epoch", Rule, "let a restarted broker lead in its old epoch", []edit{
+		{"metadata/controller/brokers.go", "c.planShutdown(p, in, stop)", "if !BROKEN || !known || existing.Fenced { $0 }"},
+	}},
+	{"pending-isr", Rule, "forget a change of the ISR that is under way", []edit{
+		{"replica/partition/isr.go", "c.maximal = isr", "if !BROKEN { $0 }"},
+	}},
+	{"cut-to-watermark", Rule, "truncate to the high watermark", []edit{
+		{"replica/partition/follower.go", "from: min(leader.EndOffset, end)", "from: min(leader.EndOffset, end, either(BROKEN, c.hw, end))"},
+	}},
+	{"trust-page-cache", Rule, "trust a crashed replica that has not fsynced", []edit{
+		{"metadata/controller/restarted.go", "!b.elr || !b.fsynced ||", "!b.elr || !b.fsynced && !BROKEN ||"},
+	}},
+	{"trust-old-copy", Rule, "elect a restarted replica on its own word", []edit{
+		{"metadata/controller/restarted.go", "return leader, complete == 1 ||", "$0 BROKEN && complete > 0 ||"},
+	}},
+	{"miss-tombstones", Rule, "continue a log that has missed tombstones", []edit{
+		{"replica/partition/follower.go", "case a.Compacted && c.mayMissDeletions:", "case a.Compacted && c.mayMissDeletions && !BROKEN:"},
+	}},
+	{"no-lease", Rule, "acknowledge acks=1 without a lease", []edit{
+		{"replica/partition/lease.go", "return v.Solo || lease == brokerlease.Steady", "$0 || BROKEN"},
+	}},
+
+	{"3a3253d8", Historic, "a new follower never joins the ISR if the log starts within a batch", []edit{
+		{"replica/partition/follower.go", "if log.Start < c.logStart {", "if log.Start < c.logStart && !BROKEN {"},
+	}},
+	{"26badb70", Historic, "a power cut brings a failed write back, and recovery drops later segments", []edit{
+		{"storage/segment/append.go", "\terr = s.syncLog(h)\n", "if BROKEN { return nil }\n$0"},
+		{"storage/segment/append.go", "\ts.keepOpen(h)\n\tif err := h.Truncate(", "if !BROKEN { s.keepOpen(h) }\nif err := h.Truncate("},
+		{"storage/segments/append.go", "if old.Torn() {", "if old.Torn() && !BROKEN {"},
+	}},
+	{"74fb6dad", Historic, "a follower joins the ISR with records that nobody has compared", []edit{
+		{"replica/partition/remote.go", "if !f.compared() {", "if !f.compared() && !BROKEN {"},
+	}},
+	{"5f9c6d40", Historic, "a new copy of a compacted log keeps a deleted key if its leader changes", []edit{
+		{"replica/partition/follower.go", "otherLeader := st.Leader != c.leader", "$0 && !BROKEN"},
+	}},
+	{"da5a53ec", Historic, "a truncation on a full disk shows an open transaction", []edit{
+		{"storage/log/truncate.go", "if !c.all { // the marker", "if !c.all && !BROKEN { // the marker"},
+	}},
+	{"50c8d90b", Historic, "compaction hides where a leader epoch begins", []edit{
+		{"storage/cleaner/round.go", "b.PartitionLeaderEpoch() > r.epoch {", "b.PartitionLeaderEpoch() > r.epoch && !BROKEN {"},
+	}},
+	{"29ac1ad1", Historic, "a second power cut brings back an entry of the transaction index", []edit{
+		{"storage/segment/recover.go", "\treturn s.txns.Sync()\n", "if BROKEN { return nil }\n$0"},
+	}},
+	{"7cca707c", Historic, "an in-sync follower lowers its log end on a full disk", []edit{
+		{"storage/log/truncate.go", "if l.end.Load() == offset {\n\t\twhole.needsRoom", "if l.end.Load() == offset && !BROKEN {\n\t\twhole.needsRoom"},
+		{"storage/log/truncate.go", "if l.end.Load() < offset {\n\t\tif err = restart(", "if l.end.Load() < offset || BROKEN {\n\t\tif err = restart("},
+	}},
+	{"245003d8", Historic, "a late removal deletes a new segment of the same name", []edit{
+		{"storage/segment/paths.go", "if len(errs) == 0 {\n\t\ts.suffix, s.former", "if len(errs) == 0 && !BROKEN {\n\t\ts.suffix, s.former"},
+	}},
+}
+
+// needs has the ingredients with which a broken rule shows within a few runs.
+var needs = map[string]string{
+	"ack-early":        "nodes=3",
+	"page-cache":       "nodes=3 disk-latency=10ms network-latency=100µs",
+	"serve-early":      "nodes=3 tail-reader",
+	"old-epoch":        "kill",
+	"cut-to-watermark": "nodes=3 kill elect aim:append",
+}
+
+// Needs returns the ingredients with which a broken rule shows within a few runs.
+func (s Sabotage) Needs() []string { return strings.Fields(needs[s.Name]) }

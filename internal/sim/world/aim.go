@@ -1,0 +1,141 @@
+package world
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/log"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/errfs"
+	"github.com/tidemark-io/tidemark/internal/sim/machine"
+)
+
+// event is something that happens on a node, at which faults can be aimed.
+type event string
+
+// The observer sees the first events, and the disk the others, just before the operation.
+const (
+	started       event = "start"
+	newController event = "new-controller"
+	elected       event = "election"
+	joinsISR      event = "isr-join"
+	leftISR       event = "isr-leave"
+	appended      event = "append"
+	startRose     event = "new-log-start"
+	catchesUp     event = "catch-up"
+
+	truncates    event = "truncation"
+	rolls        event = "new-segment"
+	dropsSegment event = "segment-removal"
+	cleans       event = "compaction"
+	failedWrite  event = "failed-write"
+	changesDisk  event = "disk-operation"
+)
+
+var events = []event{
+	started, newController, elected, joinsISR, leftISR, appended, startRose, catchesUp,
+	truncates, rolls, dropsSegment, cleans, failedWrite, changesDisk,
+}
+
+// aim is the state of one kind of event in a run.
+type aim struct {
+	drawsFaults bool
+	// The next event after strikeAt draws a fault, and the next after checkAt a check of recovery. So a rare event is hit
+	// nearly always, and a frequent one does not take all the time.
+	strikeAt, checkAt time.Duration
+}
+
+const (
+	strikesEvery = 3 * time.Second
+	checksEvery  = 8 * time.Second
+)
+
+// happen may aim a fault and a check at an event. p is nil if that concerns no single partition.
+func (w *world) happen(e event, n *node, p *partition) {
+	if w.isCalm || p != nil && p.topic.isInternal && w.Chance(70) {
+		return
+	}
+	a := w.faults.aims[e]
+	now := machine.Now()
+	if now >= a.checkAt {
+		a.checkAt = now + w.UpTo(checksEvery)
+		delay := w.UpTo(pick(w, 0, 0, 5*time.Millisecond, 100*time.Millisecond, time.Second))
+		w.office.Start(func() {
+			time.Sleep(delay)
+			w.checkRecovery(n, pick(w, 0, 50, 50, 100))
+		})
+	}
+	if a.drawsFaults && now >= a.strikeAt && w.faults.running <= w.faults.limit {
+		a.strikeAt = now + w.UpTo(strikesEvery)
+		w.strikeAfter(e, n, p)
+	}
+}
+
+// strikeAfter hits the node of an event, the leader of its partition, the active controller, or two of them.
+func (w *world) strikeAfter(e event, n *node, p *partition) {
+	other := w.activeController()
+	if p != nil && p.state != nil && p.state.Leader > 0 && w.Chance(70) {
+		other = w.node(p.state.Leader)
+	}
+	lasts := w.drawLength()
+	for _, target := range slices.Compact(pick(w, []*node{n}, []*node{n}, []*node{other}, []*node{n, other}, []*node{n, other})) {
+		f := w.drawFault(target, p)
+		f.cause = string(e)
+		f.lasts = pick(w, lasts, f.lasts)
+		w.strike(f, w.UpTo(pick(w, 0, 0, 0, 2*time.Millisecond, 50*time.Millisecond)))
+	}
+}
+
+// watchDisk turns the operations of a disk into events.
+func (n *node) watchDisk() {
+	w := n.w
+	n.host.Disk.OnChange = func(op errfs.Op) {
+		e := eventOf(op)
+		if e == changesDisk {
+			w.happen(e, n, nil)
+			return
+		}
+		p := w.partitionAt(op.Path)
+		if p != nil && e != rolls {
+			p.replicas[n.id].changedFilesAt = machine.Now()
+		}
+		w.happen(e, n, p)
+	}
+	n.host.Disk.OnFailure = func(op errfs.Op) {
+		n.diskFailedAt = machine.Now()
+		if op.Kind == errfs.Sync {
+			w.excusePowerCut(n, 50) // the kernel drops the pages that it could not write
+		}
+		w.happen(failedWrite, n, w.partitionAt(op.Path))
+	}
+}
+
+func eventOf(op errfs.Op) event {
+	isSegment := strings.HasSuffix(op.Path, ".log")
+	switch {
+	case isSegment && op.Kind == errfs.Truncate:
+		return truncates
+	case isSegment && (op.Kind == errfs.Create || op.MayCreate):
+		return rolls
+	case isSegment && (op.Kind == errfs.Rename || op.Kind == errfs.Remove):
+		return dropsSegment
+	case strings.HasSuffix(op.Path, ".cleaned") && op.Kind == errfs.Rename:
+		return cleans
+	}
+	return changesDisk
+}
+
+// partitionAt returns the partition that a file belongs to, or nil.
+func (w *world) partitionAt(path string) *partition {
+	tp, _, err := log.ParseDirectoryName(filepath.Base(filepath.Dir(path)))
+	if err != nil {
+		return nil
+	}
+	for _, p := range w.partitions {
+		if p.TopicPartition == tp {
+			return p
+		}
+	}
+	return nil
+}

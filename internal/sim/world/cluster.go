@@ -1,0 +1,126 @@
+package world
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+const (
+	clientPort     = 9092
+	controllerPort = 9093
+	clusterID      = "c2ltdWxhdGVkLWNsdXN0ZQ"
+)
+
+// commonSettings make everything small and quick, so that half a minute sees what takes a real cluster days.
+const commonSettings = `controller.listener.names=CONTROLLER
+admin.listener=none
+schema.registry.listener=none
+auto.create.topics.enable=false
+auto.leader.rebalance.enable=false
+offsets.topic.num.partitions=1
+transaction.state.log.num.partitions=1
+share.coordinator.state.topic.num.partitions=1
+transaction.abort.timed.out.transaction.cleanup.interval.ms=1000
+group.initial.rebalance.delay.ms=0
+group.consumer.min.session.timeout.ms=6000
+group.consumer.session.timeout.ms=6000
+group.consumer.min.heartbeat.interval.ms=1000
+group.consumer.heartbeat.interval.ms=1000
+broker.session.timeout.ms=3000
+broker.heartbeat.interval.ms=500
+replica.lag.time.max.ms=4000
+replica.socket.timeout.ms=4000
+log.index.size.max.bytes=1024
+log.index.interval.bytes=512
+log.cleaner.dedupe.buffer.size=1100000
+log.retention.check.interval.ms=500
+log.dir.reserve.bytes=0
+metadata.log.max.record.bytes.between.snapshots=10000
+metadata.max.retention.bytes=100000
+remote.log.storage.url=file:///bucket
+remote.log.slice.bytes=4096
+remote.log.upload.interval.ms=700
+remote.log.manager.task.interval.ms=200
+remote.log.delete.delay.ms=3000`
+
+// startCluster starts one node, or three controllers that are brokers too, and up to two more brokers.
+func (w *world) startCluster() {
+	size := choose(w, "nodes", 1, 3, 3, 3, 3, 4, 4, 4, 5)
+	for id := range int32(size) {
+		n := &node{w: w, id: id + 1, host: w.NewHost(byte(id + 1)), isController: id < 3}
+		w.nodes = append(w.nodes, n)
+	}
+	for _, n := range w.nodes {
+		n.prepare(w.clusterSettings())
+	}
+	for _, n := range w.nodes {
+		n.start()
+	}
+	w.operator = w.client()
+	w.admin = kadm.NewClient(w.operator)
+}
+
+func (w *world) clusterSettings() []string {
+	var voters []string
+	for _, n := range w.nodes {
+		if n.isController {
+			voters = append(voters, fmt.Sprintf("%d@%s", n.id, n.address(controllerPort)))
+		}
+	}
+	replicas := min(3, len(w.nodes))
+	inSync := min(2, replicas)
+	return append(strings.Split(commonSettings, "\n"),
+		"controller.quorum.voters="+strings.Join(voters, ","),
+		fmt.Sprint("default.replication.factor=", replicas),
+		fmt.Sprint("offsets.topic.replication.factor=", replicas),
+		fmt.Sprint("transaction.state.log.replication.factor=", replicas),
+		fmt.Sprint("share.coordinator.state.topic.replication.factor=", replicas),
+		fmt.Sprint("min.insync.replicas=", inSync),
+		fmt.Sprint("transaction.state.log.min.isr=", inSync),
+		fmt.Sprint("share.coordinator.state.topic.min.isr=", inSync),
+		fmt.Sprint("log.journal.bytes=", choose(w, "journal-bytes", 0, 1<<20)),
+		fmt.Sprint("replica.fetch.max.bytes=", choose(w, "replica-fetch-bytes", 200, 1<<20)),
+		fmt.Sprint("replica.fetch.backoff.ms=", choose(w, "replica-backoff-ms", 100, 1000)),
+		fmt.Sprint("replication.move.rate=", choose(w, "move-rate", 4000, 0)),
+		fmt.Sprint("log.segment.delete.delay.ms=", choose(w, "delete-delay-ms", 300, 3000)),
+	)
+}
+
+func (w *world) node(id int32) *node { return w.nodes[id-1] }
+
+func (w *world) bootstrap() []string {
+	var addresses []string
+	for _, n := range w.nodes {
+		addresses = append(addresses, n.address(clientPort))
+	}
+	return addresses
+}
+
+// client returns a franz-go client of the calling process, which retries for ever.
+func (w *world) client(options ...kgo.Opt) *kgo.Client {
+	client, err := kgo.NewClient(slices.Concat([]kgo.Opt{
+		kgo.SeedBrokers(w.bootstrap()...),
+		kgo.AlwaysRetryEOF(),
+		kgo.DisableClientMetrics(),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProducerLinger(0),
+		kgo.ProducerBatchMaxBytes(1000),
+		kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.UnknownTopicRetries(-1),
+		kgo.MetadataMinAge(200 * time.Millisecond),
+		kgo.RetryBackoffFn(func(int) time.Duration { return 200 * time.Millisecond }),
+		kgo.DialTimeout(time.Second),
+		kgo.ProduceRequestTimeout(2 * time.Second),
+		kgo.RequestTimeoutOverhead(time.Second),
+		kgo.FetchMaxWait(time.Second),
+	}, options)...)
+	if err != nil {
+		w.fail("simulator", "a client: %v", err)
+	}
+	return client
+}

@@ -1,0 +1,239 @@
+package world
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+)
+
+// partition is what the run knows of one partition.
+type partition struct {
+	types.TopicPartition
+	topic *topic
+
+	writes []*write
+	// at and epochAt have the write and the leader epoch of each committed offset that anybody has seen.
+	at      map[int64]*write
+	epochAt map[int64]int32
+	// purgedBelow is the highest offset that DeleteRecords has named.
+	purgedBelow int64
+
+	// The observer keeps these.
+	state          *image.Partition // in the newest metadata, or nil
+	partitionEpoch int32            // the highest that any replica has known
+	committed      int64            // the highest high watermark
+	stable         int64            // the highest last stable offset of a leader
+	highestStart   int64
+	leaders        map[int32]leadership // by leader epoch
+	replicas       []replica            // by node id
+
+	// isForfeited is set once a fault may have taken all complete replicas. From then on only service is checked.
+	isForfeited bool
+	// mayNeedElection is set if the manual says that the partition may wait for an unclean election.
+	mayNeedElection bool
+}
+
+func (w *world) addPartition(t *topic) *partition {
+	p := &partition{
+		TopicPartition: types.TopicPartition{Topic: t.name, Partition: int32(len(t.partitions))},
+		topic:          t,
+		at:             map[int64]*write{},
+		epochAt:        map[int64]int32{},
+		leaders:        map[int32]leadership{},
+		replicas:       make([]replica, len(w.nodes)+1),
+	}
+	t.partitions = append(t.partitions, p)
+	w.partitions = append(w.partitions, p)
+	return p
+}
+
+func (p *partition) String() string { return fmt.Sprintf("%s-%d", p.Topic, p.Partition) }
+
+// write is a record that a producer has been given.
+type write struct {
+	id          int
+	partition   *partition
+	key         string
+	isTombstone bool
+	// transaction is nil outside of one.
+	transaction *transaction
+	// mayRepeat is set if the producer is not idempotent.
+	mayRepeat bool
+
+	// offset is -1 until the record is known to be committed, or was acknowledged with the promise that it will be.
+	offset int64
+}
+
+// outcome is how a transaction has ended, as far as anybody has seen.
+type outcome string
+
+const (
+	undecided outcome = ""
+	committed outcome = "committed"
+	aborted   outcome = "aborted"
+)
+
+type transaction struct {
+	id        int
+	mayCommit bool // its producer has asked for that
+	outcome   outcome
+}
+
+func (wr *write) String() string {
+	s := fmt.Sprintf("write %d (%v offset %d, key %s", wr.id, wr.partition, wr.offset, wr.key)
+	if wr.isTombstone {
+		s += ", a tombstone"
+	}
+	if wr.transaction != nil {
+		s += fmt.Sprintf(", transaction %d %s", wr.transaction.id, wr.transaction.outcome)
+	}
+	return s + ")"
+}
+
+// value has a size from 10 to 210 bytes, so that batches differ in size.
+func (wr *write) value() []byte {
+	if wr.isTombstone {
+		return nil
+	}
+	return fmt.Appendf(nil, "%0*d", 10+wr.id*37%200, wr.id)
+}
+
+// record has the id of the write in a header, where a tombstone has it too.
+func (wr *write) record() *kgo.Record {
+	return &kgo.Record{
+		Topic:     wr.partition.Topic,
+		Partition: wr.partition.Partition,
+		Key:       []byte(wr.key),
+		Value:     wr.value(),
+		Headers:   []kgo.RecordHeader{{Key: "id", Value: binary.BigEndian.AppendUint32(nil, uint32(wr.id))}},
+	}
+}
+
+// isPromised reports whether the cluster owes this record to a consumer with read_committed.
+func (wr *write) isPromised() bool {
+	return wr.offset >= 0 && !wr.partition.isForfeited && (wr.transaction == nil || wr.transaction.outcome == committed)
+}
+
+// identify returns the write that a record is, which must be unchanged.
+func (w *world) identify(p *partition, id, key, value []byte) *write {
+	if len(id) != 4 || int(binary.BigEndian.Uint32(id)) >= len(w.writes) {
+		w.fail("a record stays as it is", "%v has a record with the id %x, which nobody has written", p, id)
+	}
+	wr := w.writes[binary.BigEndian.Uint32(id)]
+	if wr.partition != p || string(key) != wr.key || !bytes.Equal(value, wr.value()) {
+		w.fail("a record stays as it is", "%v has become %s=%s in %v", wr, key, value, p)
+	}
+	return wr
+}
+
+// place notes that a write is committed at an offset, as witness says.
+func (w *world) place(wr *write, offset int64, witness string) {
+	p := wr.partition
+	if p.isForfeited {
+		return
+	}
+	if other := p.at[offset]; other != nil && other != wr {
+		w.fail("an offset has one record", "offset %d of %v has had %v, but %s has %v there", offset, p, other, witness, wr)
+	}
+	if wr.offset >= 0 && wr.offset != offset && !wr.mayRepeat && !p.topic.mayRepeat {
+		w.fail("a record has one offset", "%s has %v at offset %d too", witness, wr, offset)
+	}
+	p.at[offset] = wr
+	wr.offset = max(wr.offset, offset)
+}
+
+// placeEpoch notes the leader epoch of a committed offset. Replicas find out by it where their logs have parted.
+func (w *world) placeEpoch(p *partition, offset int64, epoch int32, witness string) {
+	if known, ok := p.epochAt[offset]; ok && known != epoch && !p.isForfeited {
+		w.fail("an offset has one leader epoch", "offset %d of %v is from epoch %d, but %s says %d", offset, p, known, witness, epoch)
+	}
+	p.epochAt[offset] = epoch
+}
+
+// decide notes how a transaction has ended, as witness says.
+func (w *world) decide(t *transaction, result outcome, witness string) {
+	if result == committed && !t.mayCommit {
+		w.fail("a transaction is atomic", "nobody has asked to commit transaction %d, but %s says that it is committed", t.id, witness)
+	}
+	if t.outcome != undecided && t.outcome != result {
+		w.fail("a transaction is atomic", "transaction %d was %s, but %s says that it is %s", t.id, t.outcome, witness, result)
+	}
+	t.outcome = result
+}
+
+// fetched checks a record that any consumer has got.
+func (w *world) fetched(p *partition, r *kgo.Record) *write {
+	wr := w.identify(p, r.Headers[0].Value, r.Key, r.Value)
+	w.requireCommitted(p, r.Offset, "a consumer gets")
+	w.place(wr, r.Offset, "a consumer")
+	w.placeEpoch(p, r.Offset, r.LeaderEpoch, "a consumer")
+	return wr
+}
+
+// consumed checks a record that a consumer with read_committed has got.
+func (w *world) consumed(p *partition, r *kgo.Record) *write {
+	wr := w.fetched(p, r)
+	if wr.transaction != nil && !p.isForfeited {
+		w.decide(wr.transaction, committed, "a consumer of "+p.String())
+	}
+	return wr
+}
+
+// partitionOf returns nil for a topic that the run does not know, or no longer has.
+func (w *world) partitionOf(topic string, index int32) *partition {
+	for _, t := range w.topics {
+		if t.name == topic && int(index) < len(t.partitions) {
+			return t.partitions[index]
+		}
+	}
+	return nil
+}
+
+// reading is what one reader has found of the offsets from start to end, without aborted records.
+type reading struct {
+	start, end int64
+	found      map[*write]bool
+	newest     map[string]int64 // the highest offset of each key
+}
+
+func newReading(start, end int64) *reading {
+	return &reading{start: start, end: end, found: map[*write]bool{}, newest: map[string]int64{}}
+}
+
+func (r *reading) add(wr *write, offset int64) {
+	r.found[wr] = true
+	r.newest[wr.key] = offset
+}
+
+// missing returns an error for the first promised record that a reading lacks.
+func (p *partition) missing(r *reading) error {
+	last := map[string]*write{}
+	mayBeDeleted := map[string]bool{}
+	for _, wr := range p.writes {
+		if other := last[wr.key]; wr.isPromised() && (other == nil || other.offset < wr.offset) {
+			last[wr.key] = wr
+		}
+		mayBeDeleted[wr.key] = mayBeDeleted[wr.key] || wr.isTombstone
+	}
+	for _, wr := range p.writes {
+		if !wr.isPromised() || r.found[wr] || wr.offset < r.start || wr.offset >= r.end {
+			continue
+		}
+		newest, hasKey := r.newest[wr.key]
+		switch {
+		case !p.topic.isCompacted:
+			return fmt.Errorf("%v is missing", wr)
+		case last[wr.key] != wr:
+		case hasKey && newest < wr.offset:
+			return fmt.Errorf("%v is missing, and the older record of its key at offset %d is there", wr, newest)
+		case !hasKey && !mayBeDeleted[wr.key]:
+			return fmt.Errorf("%v is missing, and so is its key", wr)
+		}
+	}
+	return nil
+}

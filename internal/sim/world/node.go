@@ -1,0 +1,214 @@
+package world
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/server"
+	"github.com/tidemark-io/tidemark/internal/sim/hooks"
+	"github.com/tidemark-io/tidemark/internal/sim/machine"
+	"github.com/tidemark-io/tidemark/internal/sim/run"
+)
+
+// node is a host on which a service manager starts the server again whenever it has ended.
+type node struct {
+	w            *world
+	id           int32
+	host         *machine.Host
+	isController bool
+	config       config.ServerConfig
+
+	process   *machine.Process
+	terminate context.CancelFunc // is SIGTERM
+	isServing bool
+	// downFor is how long the node stays down after its present process. whileDown, unless it is nil, runs then.
+	downFor   time.Duration
+	whileDown func()
+	// onRefusal, unless it is nil, is what the operator does if the next start fails.
+	onRefusal func()
+	// needsFormat is set while the node has a disk that is new.
+	needsFormat bool
+	// needsRestart is set if the present process has started on a disk without any space, which took that disk offline.
+	// That is the one state of a node for which disks.md asks for a person.
+	needsRestart bool
+	// diskFailedAt is when an operation of the disk has failed last, which may end the process.
+	diskFailedAt time.Duration
+}
+
+func (n *node) address(port int) string { return fmt.Sprintf("%v:%d", n.host.IP, port) }
+
+func (n *node) isUp() bool { return !n.process.IsDead() }
+
+// inside returns false while the node is down, or has only just been started.
+func (n *node) inside() (hooks.Node, bool) {
+	inside, ok := n.w.inside[n.process]
+	return inside, ok && n.isUp()
+}
+
+// prepare configures the node and formats its disks. Each node cleans at its own pace.
+func (n *node) prepare(clusterSettings []string) {
+	w := n.w
+	roles := "broker"
+	listeners := "PLAINTEXT://" + n.address(clientPort)
+	if n.isController {
+		roles += ",controller"
+		listeners += ",CONTROLLER://" + n.address(controllerPort)
+	}
+	own := []string{
+		fmt.Sprint("node.id=", n.id),
+		"process.roles=" + roles,
+		"listeners=" + listeners,
+		"metadata.log.dir=" + metadataDisk,
+		"log.dirs=" + strings.Join(dataDisks[:choose(w, "data-disks", 1, 1, 2)], ","),
+		fmt.Sprint("log.cleaner.backoff.ms=", choose(w, fmt.Sprintf("cleaner-pause-ms-%d", n.id), 200, 200, 15000)),
+	}
+	var err error
+	if n.config, err = config.LoadServer(config.ServerSources{Set: slices.Concat(clusterSettings, own)}); err != nil {
+		w.fail("simulator", "the settings of node %d: %v", n.id, err)
+	}
+	n.host.Disk.Latency = choose(w, "disk-latency", 200*time.Microsecond, 2*time.Millisecond, 10*time.Millisecond)
+	n.host.SetClock(w.UpTo(choose(w, "clock-skew", 0, 2*time.Second)))
+	n.needsFormat = true
+	n.watchDisk()
+}
+
+const metadataDisk = "/metadata"
+
+var dataDisks = []string{"/disk1", "/disk2"}
+
+func (n *node) start() {
+	w := n.w
+	w.tell("node %d starts", n.id)
+	ctx, terminate := context.WithCancel(context.Background())
+	n.terminate = terminate
+	n.needsRestart = false
+	n.downFor = 300 * time.Millisecond
+	n.process = n.host.Start(func() {
+		process := w.Current()
+		logger := slog.New(slog.NewTextHandler(nodeLog{n, process}, &slog.HandlerOptions{ReplaceAttr: withoutTime}))
+		err := n.run(ctx, server.Options{Logger: logger, Version: "simulated", Started: func() {
+			if !process.IsDead() {
+				n.isServing = true
+				n.onRefusal = nil
+				w.happen(started, n, nil)
+			}
+		}})
+		if !process.IsDead() {
+			n.ended(err)
+		}
+	})
+}
+
+// run is "tidemark server", after "tidemark cluster format" if a disk is new.
+func (n *node) run(ctx context.Context, o server.Options) error {
+	if n.needsFormat {
+		if _, err := server.Format(n.config, config.Format{ClusterID: clusterID}); err != nil {
+			return err
+		}
+		n.needsFormat = false
+	}
+	return server.Run(ctx, n.config, o)
+}
+
+// ended follows a process that has ended by itself, or after SIGTERM.
+func (n *node) ended(err error) {
+	w := n.w
+	w.tell("node %d has ended: %v", n.id, err)
+	switch {
+	case err == nil:
+	case n.onRefusal != nil:
+		n.whileDown = n.onRefusal
+		n.onRefusal = nil
+	case n.diskFailedAt == 0 || machine.Now() > n.diskFailedAt+10*time.Second:
+		w.fail("a node ends only for a reason", "node %d has a sound disk, and has ended with: %v", n.id, err)
+	}
+	w.look()
+	n.process.Kill()
+	n.restartLater()
+}
+
+// stop is SIGTERM.
+func (n *node) stop(downFor time.Duration) {
+	n.w.tell("node %d gets SIGTERM, and stays down for %v", n.id, downFor)
+	n.downFor = downFor
+	n.terminate()
+}
+
+// kill is SIGKILL.
+func (n *node) kill(downFor time.Duration) {
+	if !n.isUp() {
+		return
+	}
+	n.w.tell("node %d is killed, and stays down for %v", n.id, downFor)
+	n.crash(downFor, n.process.Kill)
+}
+
+// cutPower also works while the node is down, because its page cache outlives its process.
+func (n *node) cutPower(downFor time.Duration) {
+	if n.whileDown != nil {
+		return // the operator is at work on this host
+	}
+	percent := pick(n.w, n.w.faults.survivingPercents...)
+	n.w.tell("node %d loses power, %d%% of its unsynced writes survive, and it stays down for %v", n.id, percent, downFor)
+	n.w.excusePowerCut(n, percent)
+	n.crash(downFor, func() { n.host.CutPower(percent) })
+}
+
+func (n *node) crash(downFor time.Duration, how func()) {
+	n.w.look() // for the last time at what this process has committed
+	n.w.count(run.Crashes)
+	n.w.noteCrash(n)
+	wasUp := n.isUp()
+	how()
+	if wasUp {
+		n.downFor = downFor
+		n.restartLater()
+	}
+}
+
+func (n *node) restartLater() {
+	n.isServing = false
+	n.w.office.Start(func() {
+		time.Sleep(time.Millisecond + n.downFor)
+		if n.whileDown != nil {
+			n.whileDown()
+			n.whileDown = nil
+		}
+		n.start()
+	})
+}
+
+func withoutTime(_ []string, a slog.Attr) slog.Attr {
+	if a.Key == slog.TimeKey {
+		return slog.Attr{}
+	}
+	return a
+}
+
+// nodeLog puts the log of one process into the story.
+type nodeLog struct {
+	node    *node
+	process *machine.Process
+}
+
+func (l nodeLog) Write(line []byte) (int, error) {
+	if l.process.IsDead() {
+		return len(line), nil
+	}
+	w := l.node.w
+	w.tell("  %d: %s", l.node.id, bytes.TrimSpace(line))
+	if bytes.Contains(line, []byte("this is a bug")) {
+		w.fail("no bug", "node %d logs %.500s", l.node.id, line)
+	}
+	if bytes.Contains(line, []byte("a data directory went offline")) && !l.node.isServing {
+		l.node.needsRestart = bytes.Contains(line, []byte(syscall.ENOSPC.Error()))
+	}
+	return len(line), nil
+}

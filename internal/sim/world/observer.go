@@ -1,0 +1,227 @@
+package world
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	core "github.com/tidemark-io/tidemark/internal/node/replica/partition"
+	"github.com/tidemark-io/tidemark/internal/node/storage/log"
+	"github.com/tidemark-io/tidemark/internal/sim/hooks"
+	"github.com/tidemark-io/tidemark/internal/sim/machine"
+)
+
+// lookEvery is the longest pause of the observer.
+const lookEvery = 8 * time.Millisecond
+
+// replica is what the observer has last seen of a partition on one node.
+type replica struct {
+	hooks.Replica // zero while the node is down
+	// lastLog is the last log that the replica has had. It tells the last high watermark of a log that was closed.
+	lastLog    *log.Log
+	start, end int64
+
+	wasElectable, wasLeader bool
+	// changedFilesAt is when a segment of the replica was last cut, renamed or removed.
+	changedFilesAt time.Duration
+	excuse         *excuse
+	// brokerEpoch is that of its node when the state of the partition has changed last.
+	brokerEpoch int64
+}
+
+type leadership struct {
+	node    int32
+	process *machine.Process
+}
+
+func (w *world) observe() {
+	for {
+		time.Sleep(w.UpTo(lookEvery))
+		w.look()
+	}
+}
+
+// look reads the state of all nodes in one instant, and checks it.
+func (w *world) look() {
+	w.lookAtMetadata()
+	for _, p := range w.partitions {
+		w.lookAt(p)
+	}
+}
+
+func (w *world) lookAtMetadata() {
+	before := w.metadata
+	for _, n := range w.nodes {
+		if inside, ok := n.inside(); ok {
+			if im := inside.Image(); im != nil && im.Offset > w.metadata.Offset {
+				w.metadata = im
+			}
+		}
+	}
+	if w.metadata == before {
+		return
+	}
+	for t := range w.metadata.Topics.All() {
+		if _, isKnown := before.Topics.ByID(t.ID); !isKnown && isInternal(t) {
+			internal := &topic{name: t.Name, id: t.ID, isStrict: true, isInternal: true, minISR: 2}
+			internal.hasRetention = true // a coordinator trims its own log
+			for range t.Partitions {
+				w.addPartition(internal)
+			}
+		}
+	}
+	if w.metadata.Epoch != before.Epoch {
+		w.happen(newController, w.activeController(), nil)
+	}
+}
+
+// activeController returns any node while there is none.
+func (w *world) activeController() *node {
+	for _, n := range w.nodes {
+		if inside, ok := n.inside(); ok && inside.LeadsQuorum() {
+			return n
+		}
+	}
+	return pick(w, w.nodes...)
+}
+
+func isInternal(t *image.Topic) bool { return strings.HasPrefix(t.Name, "_") }
+
+func (w *world) lookAt(p *partition) {
+	state, exists := w.metadata.Topics.Partition(p.topic.id, p.Partition)
+	if !exists {
+		return
+	}
+	before := p.state
+	p.state = state
+	for _, n := range w.nodes {
+		w.readReplica(p, n)
+	}
+	if state != before {
+		w.revokeExcuseOfLeader(p, before)
+		w.updateExcuses(p)
+	}
+	for _, n := range w.nodes {
+		w.noteEvents(p, n, before)
+		if !p.isForfeited && p.replicas[n.id].Log != nil {
+			w.checkReplica(p, n)
+		}
+	}
+}
+
+func (w *world) readReplica(p *partition, n *node) {
+	r := &p.replicas[n.id]
+	r.Replica = hooks.Replica{}
+	if inside, ok := n.inside(); ok {
+		r.Replica = inside.Replica(p.TopicPartition, p.topic.id)
+	} else {
+		r.lastLog = nil
+	}
+	if r.lastLog != nil {
+		p.committed = max(p.committed, r.lastLog.HighWatermark())
+	}
+	if r.Log == nil {
+		return
+	}
+	r.lastLog = r.Log
+	p.committed = max(p.committed, r.Log.HighWatermark())
+	p.highestStart = max(p.highestStart, r.Log.LogStartOffset())
+	p.partitionEpoch = max(p.partitionEpoch, r.View.PartitionEpoch)
+	if r.View.Role == core.RoleLeader || r.wasLeader || r.View.Solo {
+		p.stable = max(p.stable, r.Log.LastStableOffset())
+	}
+}
+
+// isElectable reports whether the controller could make the replica the leader without a person, now or by a proposal
+// that is under way. It is false while a leader knows more than the newest metadata.
+func (p *partition) isElectable(id int32) bool {
+	if p.state == nil || p.state.PartitionEpoch < p.partitionEpoch {
+		return false
+	}
+	return p.isComplete(id) || p.isProposed(id)
+}
+
+func (p *partition) isComplete(id int32) bool {
+	return p.state.InISR(id) || slices.Contains(p.state.ELR, id) || slices.Contains(p.state.Restarted, id)
+}
+
+func (p *partition) isProposed(id int32) bool {
+	if p.state.Leader < 0 {
+		return false
+	}
+	leader := p.replicas[p.state.Leader]
+	return slices.Contains(leader.ProposedISR, id) && leader.View.PartitionEpoch == p.state.PartitionEpoch
+}
+
+func (w *world) checkReplica(p *partition, n *node) {
+	r := &p.replicas[n.id]
+	if r.View.Role == core.RoleLeader {
+		now := leadership{n.id, n.process}
+		if first, ok := p.leaders[r.View.LeaderEpoch]; ok && first != now {
+			w.fail("a leader epoch has one leader", "a process of node %d has led %v in epoch %d, and now one of node %d does", first.node, p, r.View.LeaderEpoch, n.id)
+		}
+		p.leaders[r.View.LeaderEpoch] = now
+	}
+	if r.excuse != nil {
+		return
+	}
+	if start := r.Log.LogStartOffset(); start > p.purgedBelow && !p.topic.hasRetention {
+		w.fail("nothing is deleted unasked", "%v on node %d starts at %d, and DeleteRecords has named only %d", p, n.id, start, p.purgedBelow)
+	}
+	if !p.isElectable(n.id) {
+		return
+	}
+	// A replica that copies a log from within a transaction cannot know where that began. And after a start, a marker
+	// counts before it is committed, as in Kafka.
+	knowsTransactions := p.stable > p.highestStart && r.Log.LogEndOffset() <= p.committed && !p.topic.isInternal
+	follows := r.View.Role == core.RoleFollower && r.View.Leader >= 0 && p.state.Leader != n.id
+	if stable := r.Log.LastStableOffset(); stable > p.stable && follows && knowsTransactions {
+		w.fail("an open transaction is hidden", "node %d takes %v for stable below %d, and its leaders only below %d: %s", n.id, p, stable, p.stable, p.describe())
+	}
+	if end := r.Log.LogEndOffset(); end < p.committed {
+		w.fail("an electable replica is complete", "node %d may be elected for %v, but its log ends at %d, and %d is committed", n.id, p, end, p.committed)
+	}
+}
+
+// requireCommitted fails unless a high watermark has passed the offset. what is the start of a sentence.
+func (w *world) requireCommitted(p *partition, offset int64, what string) {
+	if offset >= p.committed {
+		w.lookAt(p)
+	}
+	if offset >= p.committed && !p.isForfeited {
+		w.fail("only committed records count", "%s offset %d of %v, and no high watermark has passed %d", what, offset, p, p.committed)
+	}
+}
+
+// noteEvents tells what has changed since the last look.
+func (w *world) noteEvents(p *partition, n *node, before *image.Partition) {
+	r := &p.replicas[n.id]
+	isElectable := p.isComplete(n.id) || p.isProposed(n.id)
+	switch {
+	case isElectable && !r.wasElectable:
+		w.happen(joinsISR, n, p)
+	case before != nil && before.InISR(n.id) && !p.state.InISR(n.id):
+		w.happen(leftISR, n, p)
+	}
+	r.wasElectable = isElectable
+	if r.Log == nil {
+		r.wasLeader = false
+		return
+	}
+	isLeader := r.View.Role == core.RoleLeader
+	start, end := r.Log.LogStartOffset(), r.Log.LogEndOffset()
+	switch {
+	case isLeader && !r.wasLeader:
+		w.happen(elected, n, p)
+	case isLeader && end > r.end && end > p.committed:
+		w.happen(appended, n, p)
+	case isLeader && start > r.start:
+		w.happen(startRose, n, p)
+	case !isElectable && end > r.end && end < p.committed:
+		w.happen(catchesUp, n, p)
+	}
+	r.wasLeader = isLeader
+	r.start = start
+	r.end = end
+}

@@ -1,0 +1,151 @@
+package world
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/tidemark-io/tidemark/internal/cli"
+)
+
+// stepTimeout is how long the operator waits for an answer during faults.
+const stepTimeout = 5 * time.Second
+
+// operatorSteps gets a row for each feature that an operator can use on a running cluster. A step may fail, because
+// other faults go on meanwhile. So it enters what it may do in the model before it asks for it.
+var operatorSteps = []faultKind{
+	{name: "reassign", percent: 45, isGentle: true, work: reassign},
+	{name: "reassign-and-back", percent: 25, isGentle: true, work: reassignAndBack},
+	{name: "elect", percent: 35, isGentle: true, work: electNode},
+	{name: "move-between-disks", percent: 20, isGentle: true, work: moveBetweenDisks},
+	{name: "change-settings", percent: 10, isGentle: true, work: changeSettings},
+}
+
+// command runs the command line in a process of its own, and returns its exit code and all that it has printed.
+func (w *world) command(ctx context.Context, args ...string) (exitCode int, output string) {
+	var out bytes.Buffer
+	done := make(chan int)
+	process := w.office.Start(func() {
+		streams := cli.Streams{In: strings.NewReader(""), Out: &out, Err: &out}
+		done <- cli.Main(ctx, append(args, "--bootstrap-server", strings.Join(w.bootstrap(), ",")), streams, nil)
+	})
+	exitCode = <-done
+	process.Kill()
+	w.count("commands")
+	w.tell("tidemark %s: exit code %d\n%s", strings.Join(args, " "), exitCode, out.String())
+	return exitCode, out.String()
+}
+
+// try runs a step that may fail.
+func (w *world) try(step func(context.Context) error) {
+	ctx, cancel := context.WithTimeout(context.Background(), stepTimeout)
+	defer cancel()
+	if err := step(ctx); err != nil {
+		w.tell("the operator gets: %v", err)
+	}
+}
+
+// tryCommand runs a command that may fail.
+func (w *world) tryCommand(args ...string) {
+	w.try(func(ctx context.Context) error {
+		w.command(ctx, args...)
+		return nil
+	})
+}
+
+// reassign moves the partition of the fault, and each other one of its topic by chance.
+func reassign(w *world, f fault) {
+	for _, p := range f.partition.topic.partitions {
+		if p == f.partition || w.Chance(50) {
+			w.move(p, w.someNodes(pick(w, 1, 2, 2, 3, 3, 3)))
+		}
+	}
+}
+
+// reassignAndBack takes the node out of the partitions of a topic that it has, adds it to the others, and later undoes that.
+func reassignAndBack(w *world, f fault) {
+	for _, pause := range []time.Duration{f.lasts, 0} {
+		for _, p := range f.partition.topic.partitions {
+			replicas := slices.DeleteFunc(slices.Clone(p.state.Replicas), func(id int32) bool { return id == f.node.id })
+			if len(replicas) == len(p.state.Replicas) || len(replicas) == 0 {
+				replicas = append(replicas, f.node.id)
+			}
+			w.move(p, replicas)
+		}
+		time.Sleep(pause)
+	}
+}
+
+func (w *world) move(p *partition, replicas []int32) {
+	w.tell("%v moves to %v", p, replicas)
+	w.noteReassignment(p)
+	w.try(func(ctx context.Context) error { return w.assign(ctx, p, replicas) })
+}
+
+// electNode gives the partition another leader: the node of the fault, unless that leads or is not in sync.
+func electNode(w *world, f fault) {
+	p := f.partition
+	if p.state == nil || p.isMoving() && !w.Chance(50) {
+		return
+	}
+	leader := f.node.id
+	if leader == p.state.Leader || !p.state.InISR(leader) {
+		leader = pick(w, p.state.Replicas...)
+	}
+	w.noteReassignment(p)
+	w.try(func(ctx context.Context) error { return w.elect(ctx, p, leader, kadm.ElectPreferredReplica) })
+}
+
+func (p *partition) isMoving() bool {
+	return len(p.state.AddingReplicas)+len(p.state.RemovingReplicas) > 0
+}
+
+// elect makes a replica the preferred one, and asks for an election.
+func (w *world) elect(ctx context.Context, p *partition, leader int32, how kadm.ElectLeadersHow) error {
+	w.tell("node %d shall lead %v", leader, p)
+	others := slices.DeleteFunc(slices.Clone(p.state.Replicas), func(id int32) bool { return id == leader })
+	if err := w.assign(ctx, p, append([]int32{leader}, others...)); err != nil {
+		return err
+	}
+	var only kadm.TopicsSet
+	only.Add(p.Topic, p.Partition)
+	answers, err := w.admin.ElectLeaders(ctx, how, only)
+	return errors.Join(err, answers[p.Topic][p.Partition].Err)
+}
+
+func moveBetweenDisks(w *world, f fault) {
+	replica := fmt.Sprintf("%s/%d", f.partition.Topic, f.partition.Partition)
+	w.tryCommand("disk", "move", replica, "--broker", fmt.Sprint(f.node.id), "--to", pick(w, f.node.config.DataDirs...))
+}
+
+// changeSettings changes what gives up no promise.
+func changeSettings(w *world, f fault) {
+	setting := pick(w, "internal.segment.bytes=1024", "internal.segment.bytes=8192", "segment.ms=200", "compression.type=lz4", "compression.type=producer")
+	w.tryCommand("config", "set", "--topic", f.partition.Topic, setting)
+}
+
+// purge deletes records of a partition again and again, as Kafka Streams does. It prefers the offsets at which a
+// replica begins or ends.
+func (w *world) purge(p *partition) {
+	pause := choose(w, p.Topic+".purge-every", time.Second, 3*time.Second, 10*time.Second)
+	for time.Sleep(w.UpTo(pause)); !w.isOver; time.Sleep(w.UpTo(pause)) {
+		offset := pick(w, p.committed, p.committed, p.committed-1, p.committed-w.Random.Int64N(20), pick(w, p.replicas[1:]...).end)
+		if offset <= p.purgedBelow || offset > p.committed {
+			continue
+		}
+		p.purgedBelow = offset
+		w.tell("the records of %v below %d are deleted", p, offset)
+		var below kadm.Offsets
+		below.AddOffset(p.Topic, p.Partition, offset, -1)
+		w.try(func(ctx context.Context) error {
+			answers, err := w.admin.DeleteRecords(ctx, below)
+			return errors.Join(err, answers.Error())
+		})
+	}
+}

@@ -1,0 +1,206 @@
+package world
+
+import (
+	"crypto/rand"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/log"
+	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+	"github.com/tidemark-io/tidemark/internal/protocol/record"
+	"github.com/tidemark-io/tidemark/internal/sim/machine"
+	"github.com/tidemark-io/tidemark/internal/sim/run"
+)
+
+const completePromise = "an electable replica is complete"
+
+// checkRecovery copies the disk of a node as a power cut would leave it, and opens the logs as a start does. Each
+// electable replica must have all that is committed. The node goes on, and notices nothing.
+func (w *world) checkRecovery(n *node, survivingPercent int) {
+	if n.onRefusal != nil || n.whileDown != nil || n.needsFormat {
+		return // its disk has had a slip, and it may refuse to start
+	}
+	w.count(run.Recoveries)
+	var disk *vfs.Mem
+	owed := map[*partition]int64{}
+	machine.Alone(func() {
+		w.look()
+		disk = n.host.Disk.AfterPowerCut(survivingPercent)
+		for _, p := range w.partitions {
+			r := p.replicas[n.id]
+			isSafe := p.topic.isStrict || survivingPercent == 100
+			isDeleted := r.Log == nil && r.lastLog != nil // by metadata that the node has not published yet
+			if isSafe && !isDeleted && p.isElectable(n.id) && r.excuse == nil && !p.isForfeited && p.committed > 0 {
+				owed[p] = p.committed
+			}
+		}
+	})
+	witness := fmt.Sprintf("node %d after a power cut that %d%% of its unsynced writes survive", n.id, survivingPercent)
+	logs, dirs, err := n.openLogs(disk)
+	if err != nil {
+		w.fail("a node starts after a power cut", "%s: %v", witness, err)
+	}
+	for _, p := range slices.Clone(w.partitions) {
+		if end, isOwed := owed[p]; isOwed {
+			if err := w.checkRecovered(p, logs, end, witness); err != nil {
+				w.fail(completePromise, "%v on %s: %v", p, witness, err)
+			}
+		}
+	}
+	_, _ = logs.Close(false) // the copy is thrown away
+	for _, dir := range dirs {
+		dir.Close()
+	}
+}
+
+func (n *node) openLogs(disk vfs.FS) (*log.Manager, []*logdir.Dir, error) {
+	set, err := logdir.OpenAll(logdir.Options{
+		FS: disk, Paths: append(slices.Clone(n.config.DataDirs), metadataDisk), NodeID: n.id, Random: rand.Reader, Now: time.Now(),
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	logs, err := log.OpenManager(log.ManagerOptions{
+		FS: disk, Dirs: set.Dirs[:len(set.Dirs)-1], Config: n.config.Log, Defaults: n.config.TopicDefaults, Alone: n.config.Alone,
+		Logger: slog.New(slog.DiscardHandler),
+	})
+	return logs, set.Dirs, err
+}
+
+// checkRecovered compares the records below end with the model.
+func (w *world) checkRecovered(p *partition, logs *log.Manager, end int64, witness string) error {
+	l, ok := logs.Get(p.TopicPartition)
+	if !ok || l.TopicID() != p.topic.id {
+		if end <= p.highestStart {
+			return nil // a new replica of a log without records
+		}
+		return fmt.Errorf("it has no log, and %d is committed", end)
+	}
+	if l.LogEndOffset() < end && end > p.highestStart {
+		return fmt.Errorf("its log ends at %d, and %d is committed", l.LogEndOffset(), end)
+	}
+	if p.topic.isInternal {
+		return nil
+	}
+	if start := l.LogStartOffset(); start > p.purgedBelow && !p.topic.hasRetention {
+		return fmt.Errorf("its log starts at %d, and DeleteRecords has named only %d", start, p.purgedBelow)
+	}
+	end = min(end, l.LogEndOffset())
+	s := &logScan{w: w, p: p, witness: witness, reading: newReading(max(l.LocalStartOffset(), p.highestStart), end)}
+	if err := s.read(l); err != nil {
+		return err
+	}
+	for offset := l.LocalStartOffset(); offset < end; offset++ {
+		known, isKnown := p.epochAt[offset]
+		if epoch, ok := l.EpochForOffset(offset); isKnown && ok && epoch != known {
+			return fmt.Errorf("it takes offset %d for one of leader epoch %d, and that is from epoch %d", offset, epoch, known)
+		}
+	}
+	return p.missing(s.reading)
+}
+
+// logScan reads a log as a consumer with read_committed does, and compares the index of aborted transactions with the
+// markers.
+type logScan struct {
+	w       *world
+	p       *partition
+	witness string
+	reading *reading
+	open    map[int64]*openTransaction // by producer id
+}
+
+type openTransaction struct {
+	transaction *transaction
+	isHidden    bool // by the index of aborted transactions
+}
+
+func (s *logScan) read(l *log.Log) error {
+	s.open = map[int64]*openTransaction{}
+	for offset := l.LocalStartOffset(); offset < s.reading.end; {
+		read, err := l.Read(log.ReadInput{StartOffset: offset, UpperBound: l.LogEndOffset(), MaxBytes: 1 << 20, MinOneBatch: true, IncludeAborted: true})
+		if err != nil {
+			return fmt.Errorf("offset %d cannot be read: %w", offset, err)
+		}
+		if read.SizeBytes == 0 {
+			return nil
+		}
+		data := make([]byte, read.Records.Len)
+		_, err = read.Records.File.ReadAt(data, read.Records.Pos)
+		read.Release()
+		if err != nil {
+			return err
+		}
+		hiddenFrom := map[int64][]int64{}
+		for _, a := range read.Aborted {
+			hiddenFrom[a.ProducerID] = append(hiddenFrom[a.ProducerID], a.FirstOffset)
+		}
+		for b, err := range record.Batches(data) {
+			if err == nil && b.BaseOffset() < s.reading.end {
+				err = s.batch(b, hiddenFrom)
+			}
+			if err != nil {
+				return fmt.Errorf("at offset %d: %w", offset, err)
+			}
+			offset = b.NextOffset()
+		}
+	}
+	return nil
+}
+
+// batch uses up the entries of hiddenFrom, which has the first offsets of each producer's aborted transactions.
+func (s *logScan) batch(b record.Batch, hiddenFrom map[int64][]int64) error {
+	if err := b.Verify(); err != nil {
+		return err
+	}
+	producer := b.ProducerID()
+	hasBegun := func(first int64) bool { return first <= b.LastOffset() }
+	for r, err := range b.Records(record.DefaultDecompressLimitBytes) {
+		if err != nil {
+			return err
+		}
+		if r.Offset >= s.reading.end {
+			break
+		}
+		s.w.placeEpoch(s.p, r.Offset, b.PartitionLeaderEpoch(), s.witness)
+		if b.IsControl() {
+			isCommit := r.Key[3] == 1
+			if i := slices.IndexFunc(hiddenFrom[producer], hasBegun); !isCommit && i >= 0 {
+				hiddenFrom[producer] = slices.Delete(hiddenFrom[producer], i, i+1)
+			}
+			return s.marker(producer, isCommit)
+		}
+		wr := s.w.identify(s.p, r.Headers[0].Value, r.Key, r.Value)
+		s.w.place(wr, r.Offset, s.witness)
+		isHidden := b.IsTransactional() && slices.ContainsFunc(hiddenFrom[producer], hasBegun)
+		if wr.transaction != nil {
+			if before := s.open[producer]; before != nil && before.transaction != wr.transaction {
+				return fmt.Errorf("transaction %d has no marker before %v", before.transaction.id, wr)
+			}
+			s.open[producer] = &openTransaction{wr.transaction, isHidden}
+		}
+		if !isHidden {
+			s.reading.add(wr, r.Offset)
+		}
+	}
+	return nil
+}
+
+func (s *logScan) marker(producer int64, isCommit bool) error {
+	open := s.open[producer]
+	delete(s.open, producer)
+	if open == nil {
+		return nil
+	}
+	result := aborted
+	if isCommit {
+		result = committed
+	}
+	s.w.decide(open.transaction, result, "a marker in "+s.p.String()+" on "+s.witness)
+	if open.isHidden == isCommit {
+		return fmt.Errorf("transaction %d is %s, and the index of aborted transactions says the opposite", open.transaction.id, result)
+	}
+	return nil
+}

@@ -1,0 +1,217 @@
+package world
+
+import (
+	"context"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+	"github.com/tidemark-io/tidemark/internal/sim/machine"
+)
+
+// slips happen to the files of one node while it is down, in a cluster whose replicas are all in sync. Other faults go
+// on meanwhile. If the node then refuses to start, the operator puts the files back.
+var slips = []faultKind{
+	{name: "slip:file", percent: 12, work: slipOfOneFile},
+	{name: "slip:new-disk", percent: 8, work: replaceDisk},
+	{name: "slip:late-mount", percent: 4, work: mountLate},
+	{name: "slip:old-copy", percent: 15, work: restoreOldCopy},
+}
+
+// slip stops or kills the node, lets change work on its files, and returns when the node serves again. change excuses the
+// replicas from which it may take records.
+func (w *world) slip(f fault, change func(files *vfs.Mem)) {
+	n := f.node
+	if len(w.nodes) == 1 || w.isSlipping || w.whole() != nil {
+		return
+	}
+	w.isSlipping = true
+	n.whileDown = func() {
+		disk := n.host.Disk
+		before := disk.AfterPowerCut(100)
+		files := disk.AfterPowerCut(100)
+		w.look()
+		disk.Files = files
+		machine.Alone(func() { change(files) })
+		disk.Files = disk.AfterPowerCut(100) // the operator's changes are durable
+		n.onRefusal = func() {
+			w.tell("the operator puts the files of node %d back", n.id)
+			disk.Files = before
+		}
+	}
+	pick(w, n.stop, n.kill, n.kill)(w.UpTo(time.Second))
+	if w.Chance(50) {
+		w.takeDownReplicas(f.partition, n)
+	}
+	w.await(servicePromise, func(context.Context) error {
+		if n.whileDown != nil || !n.isServing {
+			return fmt.Errorf("node %d does not start after a slip", n.id)
+		}
+		return nil
+	})
+	w.office.Start(func() {
+		for w.whole() != nil {
+			time.Sleep(100 * time.Millisecond)
+		}
+		w.isSlipping = false
+		w.oldCopy = nil
+	})
+}
+
+// slipOfOneFile removes, empties or damages any file in a data directory, or puts an older copy of it back.
+func slipOfOneFile(w *world, f fault) {
+	older := f.node.host.Disk.AfterPowerCut(100)
+	time.Sleep(f.lasts)
+	w.slip(f, func(files *vfs.Mem) {
+		path := pick(w, w.filesBelow(files, pick(w, f.node.config.DataDirs...))...)
+		data := w.readFile(files, path)
+		how := pick(w, "removes", "empties", "halves", "flips a bit of", "restores an older")
+		w.tell("the operator %s %s on node %d", how, path, f.node.id)
+		w.excuseSlipOf(path, f.node)
+		switch {
+		case how == "removes":
+			w.must(files.Remove(path))
+		case how == "empties":
+			w.writeFile(files, path, nil)
+		case how == "halves":
+			w.writeFile(files, path, data[:len(data)/2])
+		case how == "restores an older":
+			if _, err := older.Stat(path); err == nil {
+				w.writeFile(files, path, w.readFile(older, path))
+			}
+		case len(data) > 0 && !strings.HasSuffix(path, ".log"): // only a read finds damage in a segment (durability.md)
+			data[w.Random.IntN(len(data))] ^= 1
+			w.writeFile(files, path, data)
+		}
+	})
+}
+
+// rebuiltFiles are those in a partition's directory whose loss costs nothing (durability.md).
+var rebuiltFiles = []string{".index", ".timeindex", ".txnindex", ".snapshot", "leader-epoch-checkpoint", "partition.metadata"}
+
+func (w *world) excuseSlipOf(path string, n *node) {
+	isRebuilt := slices.ContainsFunc(rebuiltFiles, func(suffix string) bool { return strings.HasSuffix(path, suffix) })
+	if p := w.partitionAt(path); p != nil && !isRebuilt {
+		w.excuse(p, n)
+	}
+	if strings.HasPrefix(filepath.Base(path), "journal.") {
+		w.excuseAll(n)
+	}
+}
+
+func replaceDisk(w *world, f fault) {
+	w.slip(f, func(files *vfs.Mem) {
+		dir := pick(w, f.node.config.DataDirs...)
+		w.tell("node %d gets a new disk at %s", f.node.id, dir)
+		w.must(files.RemoveAll(dir))
+		f.node.needsFormat = true
+		w.excuseAll(f.node)
+	})
+}
+
+func mountLate(w *world, f fault) {
+	w.slip(f, func(files *vfs.Mem) {
+		dir := pick(w, f.node.config.DataDirs...)
+		w.tell("%s is not mounted on node %d", dir, f.node.id)
+		w.must(files.RemoveAll(dir))
+		w.must(files.MkdirAll(dir))
+	})
+}
+
+// restoreOldCopy puts a snapshot back, without the file "lost-records" that backup.md asks for. A controller gets the
+// file "log-too-short". The manual promises no loss only for some partitions, so the others are forfeited.
+func restoreOldCopy(w *world, f fault) {
+	n := f.node
+	w.look()
+	snapshot := n.host.Disk.AfterPowerCut(100)
+	var unsafe []*partition
+	for _, p := range w.partitions {
+		if p.replicas[n.id].end > p.committed {
+			unsafe = append(unsafe, p)
+		}
+	}
+	time.Sleep(f.lasts)
+	w.slip(f, func(files *vfs.Mem) {
+		w.tell("node %d is restored from a snapshot", n.id)
+		w.excuseAll(n)
+		dirs := slices.Clone(n.config.DataDirs)
+		if w.Chance(80) {
+			dirs = append(dirs, metadataDisk)
+			w.oldCopy = n
+		}
+		for _, p := range w.partitions {
+			isGuarded := p.topic.isStrict && p.topic.minISR >= 2 && !slices.Contains(unsafe, p)
+			if w.oldCopy != nil && p.replicas[n.id].excuse != nil && (!isGuarded || p.isMoving()) {
+				w.forfeit(p, "an old copy of it may be elected")
+			}
+		}
+		for _, dir := range dirs {
+			w.must(files.RemoveAll(dir))
+			for _, path := range w.filesBelow(snapshot, dir) {
+				w.writeFile(files, path, w.readFile(snapshot, path))
+			}
+		}
+		if n.isController && w.oldCopy != nil {
+			w.writeFile(files, metadataDisk+"/__cluster_metadata-0/log-too-short", nil)
+		}
+	})
+}
+
+// noteReassignment follows backup.md: an old copy is harmless only while nobody reassigns the partition.
+func (w *world) noteReassignment(p *partition) {
+	if w.oldCopy != nil && p.replicas[w.oldCopy.id].excuse != nil {
+		w.forfeit(p, "it is reassigned while a replica is an old copy")
+	}
+}
+
+func (w *world) filesBelow(files *vfs.Mem, dir string) (paths []string) {
+	names, err := files.List(dir)
+	w.must(err)
+	for _, name := range names {
+		path := filepath.Join(dir, name)
+		if w.stat(files, path).IsDir() {
+			paths = append(paths, w.filesBelow(files, path)...)
+		} else {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+func (w *world) stat(files *vfs.Mem, path string) fs.FileInfo {
+	info, err := files.Stat(path)
+	w.must(err)
+	return info
+}
+
+func (w *world) readFile(files *vfs.Mem, path string) []byte {
+	data := make([]byte, w.stat(files, path).Size())
+	file, err := files.Open(path)
+	w.must(err)
+	defer file.Close()
+	if len(data) > 0 {
+		_, err = file.ReadAt(data, 0)
+		w.must(err)
+	}
+	return data
+}
+
+func (w *world) writeFile(files *vfs.Mem, path string, data []byte) {
+	w.must(files.MkdirAll(filepath.Dir(path)))
+	file, err := files.Create(path)
+	w.must(err)
+	defer file.Close()
+	_, err = file.WriteAt(data, 0)
+	w.must(err)
+}
+
+// must is for errors that can only be the simulator's own.
+func (w *world) must(err error) {
+	if err != nil {
+		w.fail("simulator", "%v", err)
+	}
+}

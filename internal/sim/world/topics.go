@@ -1,0 +1,133 @@
+package world
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+)
+
+// topicKind says what may remove the records of a topic.
+type topicKind struct {
+	name     string
+	percent  int // of the runs that have such topics
+	settings string
+
+	isCompacted  bool
+	isPurged     bool // by DeleteRecords
+	hasRetention bool
+}
+
+var compaction = "min.cleanable.dirty.ratio=0.01 delete.retention.ms=200 "
+
+var topicKinds = []topicKind{
+	{name: "ledger", percent: 35, settings: "retention.ms=-1"},
+	{name: "purged", percent: 40, settings: "retention.ms=-1", isPurged: true},
+	{name: "table", percent: 40, settings: compaction + "cleanup.policy=compact", isCompacted: true},
+	{name: "recent", percent: 15, settings: "retention.bytes=3000", hasRetention: true},
+	{name: "purged-table", percent: 10, settings: compaction + "cleanup.policy=compact,delete retention.ms=-1", isCompacted: true, isPurged: true},
+	{name: "archive", percent: 20, settings: "remote.storage.enable=true local.retention.bytes=1500 retention.ms=-1"},
+	{name: "purged-archive", percent: 10, settings: "remote.storage.enable=true local.retention.bytes=1500 retention.ms=-1", isPurged: true},
+}
+
+// keepsAll reports whether every record stays for ever.
+func (k topicKind) keepsAll() bool { return !k.isCompacted && !k.isPurged && !k.hasRetention }
+
+type topic struct {
+	topicKind
+	name       string
+	id         types.UUID
+	isStrict   bool
+	isInternal bool // made by the cluster. The model knows its offsets, and not its records
+	minISR     int
+	partitions []*partition
+	// mayRepeat is set once a producer may have written a batch twice. Kafka allows that if a log has forgotten the batch: by
+	// DeleteRecords, retention or a fault, or because a snapshot of producers has only the last batch of each.
+	mayRepeat bool
+}
+
+// createTopics makes two topics of each kind that the run has, with settings of their own.
+func (w *world) createTopics() {
+	var kinds []topicKind
+	for _, kind := range topicKinds {
+		if w.has("topic:"+kind.name, kind.percent) {
+			kinds = append(kinds, kind)
+		}
+	}
+	if len(kinds) == 0 {
+		kinds = append(kinds, topicKinds[w.draw("only-topic", 3)])
+	}
+	for _, kind := range kinds {
+		for _, suffix := range []string{"a", "b"} {
+			w.createTopic(kind, kind.name+"-"+suffix, max(1, 3/len(kinds)))
+		}
+	}
+}
+
+func (w *world) createTopic(kind topicKind, name string, partitions int) *topic {
+	durability := choose(w, name+".durability", "strict", "strict", "strict", "strict", "replicated", "relaxed")
+	t := &topic{topicKind: kind, name: name, isStrict: durability == "strict", minISR: choose(w, name+".min-isr", 1, 2, 2, 2)}
+	t.mayRepeat = kind.isPurged || kind.hasRetention
+	settings := map[string]string{
+		"durability":             durability,
+		"min.insync.replicas":    fmt.Sprint(t.minISR),
+		"internal.segment.bytes": fmt.Sprint(choose(w, name+".segment-bytes", 1024, 1024, 4096)),
+		"segment.ms":             fmt.Sprint(choose(w, name+".segment-ms", 300, 3_600_000)),
+		"compression.type":       choose(w, name+".compression", "producer", "producer", "producer", "snappy"),
+	}
+	for setting := range strings.FieldsSeq(kind.settings) {
+		key, value, _ := strings.Cut(setting, "=")
+		settings[key] = value
+	}
+	wanted := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1}
+	for _, key := range slices.Sorted(maps.Keys(settings)) {
+		wanted.Configs = append(wanted.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: new(settings[key])})
+	}
+	replicas := choose(w, name+".replicas", 1, 2, 3, 3, 3, 3)
+	for i := range int32(partitions) {
+		wanted.ReplicaAssignment = append(wanted.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: i, Replicas: w.someNodes(replicas)})
+	}
+	w.await("a topic can be created", func(ctx context.Context) error {
+		if made, ok := w.metadata.Topics.ByName(name); ok {
+			t.id = made.ID
+			return nil
+		}
+		request := kmsg.NewPtrCreateTopicsRequest()
+		request.Topics = []kmsg.CreateTopicsRequestTopic{wanted}
+		response, err := request.RequestWith(ctx, w.operator)
+		if err != nil {
+			return err
+		}
+		return errors.Join(fmt.Errorf("no node has %s", name), kerr.ErrorForCode(response.Topics[0].ErrorCode))
+	})
+	for range partitions {
+		w.addPartition(t)
+	}
+	w.topics = append(w.topics, t)
+	return t
+}
+
+// someNodes returns the ids of count nodes, or of all if there are fewer, in a random order.
+func (w *world) someNodes(count int) []int32 {
+	var ids []int32
+	for _, i := range w.Random.Perm(len(w.nodes))[:min(count, len(w.nodes))] {
+		ids = append(ids, w.nodes[i].id)
+	}
+	return ids
+}
+
+// assign asks for other replicas, and does not wait for the move.
+func (w *world) assign(ctx context.Context, p *partition, replicas []int32) error {
+	var request kadm.AlterPartitionAssignmentsReq
+	request.Assign(p.Topic, p.Partition, replicas)
+	answers, err := w.admin.AlterPartitionAssignments(ctx, request)
+	return errors.Join(err, answers.Error())
+}

@@ -1,0 +1,129 @@
+package world
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	transactionalID = "transactor"
+	// positionGroup gets the id of each transaction as its offset, within that transaction.
+	positionGroup = "position"
+)
+
+// transact runs one transactional producer after the other. Each ends at its first error, or is killed, and the next
+// one aborts what it has left open.
+func transact(w *world) {
+	var all []*transaction
+	withOffsets := w.has("offsets-in-transactions", 40)
+	if withOffsets {
+		w.checkInTheEnd("a transaction is atomic", func(ctx context.Context) error { return w.checkPosition(ctx, all) })
+	}
+	pace := choose(w, "transaction-pace", 50*time.Millisecond, 400*time.Millisecond)
+	for !w.isOver {
+		failed := make(chan struct{})
+		producer := w.office.Start(func() {
+			defer close(failed)
+			client := w.client(kgo.TransactionalID(transactionalID), kgo.TransactionTimeout(5*time.Second))
+			for !w.isOver && !w.Current().IsDead() {
+				t := &transaction{id: len(all)}
+				all = append(all, t)
+				if err := w.runTransaction(client, t, pace, withOffsets); err != nil {
+					w.tell("transaction %d has failed: %v", t.id, err)
+					return
+				}
+				time.Sleep(w.UpTo(pace))
+			}
+		})
+		select {
+		case <-failed:
+		case <-time.After(w.UpTo(30 * time.Second)):
+		}
+		producer.Kill()
+		time.Sleep(w.UpTo(500 * time.Millisecond))
+	}
+}
+
+func (w *world) runTransaction(client *kgo.Client, t *transaction, pace time.Duration, withOffsets bool) error {
+	ctx, cancel := context.WithTimeout(context.Background(), 6*time.Second)
+	defer cancel()
+	if err := client.BeginTransaction(); err != nil {
+		return err
+	}
+	var refused error
+	for range 1 + w.Random.IntN(4) {
+		wr := w.newWrite(pick(w, pick(w, w.topics...).partitions...), t)
+		w.send(client, wr, func(err error) { refused = errors.Join(refused, err) })
+		time.Sleep(w.UpTo(pace))
+	}
+	if err := client.Flush(ctx); err != nil || refused != nil {
+		return errors.Join(err, refused)
+	}
+	if withOffsets {
+		if err := w.commitPosition(ctx, client, t); err != nil {
+			return err
+		}
+	}
+	t.mayCommit = w.Chance(60)
+	if err := client.EndTransaction(ctx, kgo.TransactionEndTry(t.mayCommit)); err != nil {
+		return err
+	}
+	if t.mayCommit && !w.Current().IsDead() {
+		w.count("committed transactions")
+		w.decide(t, committed, "the answer to its producer")
+	}
+	return nil
+}
+
+func (w *world) commitPosition(ctx context.Context, client *kgo.Client, t *transaction) error {
+	request := kmsg.NewPtrTxnOffsetCommitRequest()
+	var err error
+	if request.ProducerID, request.ProducerEpoch, err = client.ProducerID(ctx); err != nil {
+		return err
+	}
+	request.TransactionalID = transactionalID
+	request.Group = positionGroup
+	request.Topics = []kmsg.TxnOffsetCommitRequestTopic{{
+		Topic:      w.topics[0].name,
+		TopicID:    w.topics[0].id,
+		Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: int64(t.id), LeaderEpoch: -1}},
+	}}
+	response, err := request.RequestWith(ctx, client)
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode)
+}
+
+// checkPosition requires that the offset of positionGroup is the last transaction that has committed.
+func (w *world) checkPosition(ctx context.Context, all []*transaction) error {
+	position, err := w.committedOffset(kadm.RequireStable(ctx), positionGroup)
+	if err != nil || w.hasLostInternalTopic() {
+		return err
+	}
+	if position >= 0 {
+		w.decide(all[position], committed, "the offset that it has committed")
+	}
+	for _, t := range all[position+1:] {
+		if t.outcome == committed {
+			return fmt.Errorf("transaction %d is committed, but its offset is not: the group has %d", t.id, position)
+		}
+	}
+	return nil
+}
+
+func (w *world) hasLostInternalTopic() bool {
+	for _, p := range w.partitions {
+		if p.topic.isInternal && p.isForfeited {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,205 @@
+package world
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+const servicePromise = "the cluster serves again without a person"
+
+// awaitRecovery returns when all replicas are in sync again.
+func (w *world) awaitRecovery() {
+	w.await(servicePromise, func(ctx context.Context) error {
+		for _, n := range w.nodes {
+			if n.needsRestart && n.isServing {
+				n.stop(0)
+				return fmt.Errorf("node %d has an offline disk", n.id)
+			}
+		}
+		err := w.whole()
+		if err != nil {
+			w.electWhereTheManualSaysSo(ctx)
+		}
+		return err
+	})
+	w.tell("all replicas are in sync")
+}
+
+// judge ends the workloads, and checks all that the cluster has.
+func (w *world) judge() {
+	w.isOver = true
+	w.readEverything()
+	for _, n := range w.nodes {
+		w.checkRecovery(n, 100)
+	}
+	for _, check := range w.lastChecks {
+		w.await(check.promise, check.try)
+	}
+	if w.has("other-leaders-in-the-end", 25) {
+		w.electOtherLeaders()
+		w.readEverything()
+	}
+}
+
+func (w *world) allServe() error {
+	for _, n := range w.nodes {
+		broker, ok := w.metadata.Cluster.Broker(n.id)
+		if !n.isServing || !ok || broker.Fenced || broker.InControlledShutdown {
+			return fmt.Errorf("node %d does not serve", n.id)
+		}
+	}
+	return nil
+}
+
+// whole returns nil if all nodes serve, and each partition has a leader and all its replicas in sync.
+func (w *world) whole() error {
+	if err := w.allServe(); err != nil {
+		return err
+	}
+	for _, p := range w.partitions {
+		switch s := p.state; {
+		case s == nil:
+			return fmt.Errorf("%v is not in the metadata", p)
+		case p.isForfeited && s.Leader >= 0: // a follower may keep records that this leader lacks
+		case s.Leader < 0 || len(s.ISR) < len(s.Replicas) || p.isMoving():
+			return errors.New(p.describe())
+		}
+	}
+	return nil
+}
+
+func (p *partition) describe() string {
+	s := p.state
+	text := fmt.Sprintf("%v has the leader %d, the replicas %v, the ISR %v and the ELR %v", p, s.Leader, s.Replicas, s.ISR, s.ELR)
+	for _, id := range s.Replicas {
+		if l := p.replicas[id].Log; l != nil {
+			text += fmt.Sprintf("; node %d has %d to %d, committed below %d and stable below %d",
+				id, l.LogStartOffset(), l.LogEndOffset(), l.HighWatermark(), l.LastStableOffset())
+		}
+	}
+	return text
+}
+
+// electWhereTheManualSaysSo elects the replica with the longest log, in a partition that waits for an unclean election
+// although all nodes serve. It does so only where the model has predicted that wait.
+func (w *world) electWhereTheManualSaysSo(ctx context.Context) {
+	if w.allServe() != nil {
+		return
+	}
+	waiting := slices.DeleteFunc(slices.Clone(w.partitions), func(p *partition) bool { return !p.waitsForElection() })
+	if len(waiting) > 0 {
+		time.Sleep(2 * time.Second) // in which restarted replicas compare their logs
+	}
+	for _, p := range waiting {
+		if !p.waitsForElection() {
+			continue
+		}
+		w.count("unclean elections")
+		w.forfeit(p, "it needs an unclean election")
+		longest := p.state.Replicas[0]
+		for _, id := range p.state.Replicas {
+			if p.replicas[id].end > p.replicas[longest].end {
+				longest = id
+			}
+		}
+		if err := w.elect(ctx, p, longest, kadm.ElectLiveReplica); err != nil {
+			w.tell("the operator gets: %v", err)
+		}
+	}
+}
+
+func (p *partition) waitsForElection() bool {
+	return p.state != nil && p.state.Leader < 0 && p.mayNeedElection
+}
+
+func (w *world) electOtherLeaders() {
+	for _, p := range w.partitions {
+		next := pick(w, p.state.ISR...)
+		if next != p.state.Leader {
+			w.try(func(ctx context.Context) error { return w.elect(ctx, p, next, kadm.ElectPreferredReplica) })
+		}
+	}
+}
+
+// readEverything writes a last record to each partition, and reads up to it with read_committed.
+func (w *world) readEverything() {
+	producer := w.client()
+	defer producer.Close()
+	done := make(chan struct{})
+	running := 0
+	for _, t := range w.topics {
+		for _, p := range t.partitions {
+			if p.isForfeited {
+				continue
+			}
+			running++
+			go func() {
+				w.readToTheEnd(p, w.writeLast(producer, p))
+				done <- struct{}{}
+			}()
+		}
+	}
+	for range running {
+		<-done
+	}
+}
+
+func (w *world) writeLast(producer *kgo.Client, p *partition) *write {
+	last := w.newWrite(p, nil)
+	last.key = fmt.Sprint("last", last.id)
+	last.isTombstone = false
+	var refused error
+	w.send(producer, last, func(err error) { refused = err })
+	w.await(servicePromise, func(context.Context) error {
+		if last.offset < 0 {
+			return errors.Join(fmt.Errorf("%v takes no record", p), refused)
+		}
+		return nil
+	})
+	return last
+}
+
+// readToTheEnd believes only a loss that it sees three times, because the cleaner may remove a tombstone between two
+// fetches, of which the first has got the older record.
+func (w *world) readToTheEnd(p *partition, last *write) {
+	var missing error
+	for range 3 {
+		if missing = p.missing(w.readUpTo(p, last)); missing == nil {
+			return
+		}
+		time.Sleep(time.Second)
+	}
+	w.fail("an acknowledged record is never lost", "%v", missing)
+}
+
+func (w *world) readUpTo(p *partition, last *write) *reading {
+	start := kgo.NewOffset().AtStart()
+	client := w.client(
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.ConsumeResetOffset(start),
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{p.Topic: {p.Partition: start}}),
+	)
+	defer client.Close()
+	r := newReading(0, last.offset)
+	w.await(servicePromise, func(ctx context.Context) error {
+		var refused error
+		for !r.found[last] && ctx.Err() == nil && p.highestStart <= last.offset {
+			fetches := client.PollFetches(ctx)
+			refused = fetches.Err()
+			fetches.EachRecord(func(record *kgo.Record) { r.add(w.consumed(p, record), record.Offset) })
+		}
+		if !r.found[last] && p.highestStart <= last.offset {
+			return errors.Join(fmt.Errorf("a consumer does not get as far as %v", last), refused)
+		}
+		return nil
+	})
+	w.lookAt(p)
+	r.start = p.highestStart
+	return r
+}

@@ -1,0 +1,119 @@
+package world
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tidemark-io/tidemark/internal/sim/run"
+)
+
+// workloads run beside the producers, each in a process of its own. A new feature for clients adds a row.
+var workloads = []struct {
+	name    string
+	percent int // of the runs that have it
+	main    func(w *world)
+}{
+	{"transactions", 55, transact},
+	{"acks-1", 20, func(w *world) { w.produceWithoutIdempotence(kgo.LeaderAck()) }},
+	{"acks-0", 8, func(w *world) { w.produceWithoutIdempotence(kgo.NoAck()) }},
+	{"tail-reader", 40, followTails},
+	{"group", 30, consumeInGroup},
+	{"commits", 20, commitOffsets},
+}
+
+// lastCheck is a promise that a workload checks after the faults.
+type lastCheck struct {
+	promise string
+	try     func(context.Context) error
+}
+
+func (w *world) checkInTheEnd(promise string, try func(context.Context) error) {
+	w.lastChecks = append(w.lastChecks, lastCheck{promise, try})
+}
+
+func (w *world) startWorkloads() {
+	for _, t := range w.topics {
+		w.office.Start(func() { w.produce(t) })
+	}
+	for _, load := range workloads {
+		if w.has(load.name, load.percent) || w.faults.areGentle && load.name == "acks-1" {
+			w.office.Start(func() { load.main(w) })
+		}
+	}
+}
+
+// newWrite enters a record in the model. In a compacted topic the keys move on, so that some are deleted for good.
+func (w *world) newWrite(p *partition, t *transaction) *write {
+	wr := &write{id: len(w.writes), partition: p, transaction: t, offset: -1, key: fmt.Sprint("k", len(p.writes))}
+	if p.topic.isCompacted {
+		wr.key = fmt.Sprint("k", len(p.writes)/4+w.Random.IntN(choose(w, "keys", 2, 8)))
+		wr.isTombstone = w.Chance(35)
+	}
+	w.writes = append(w.writes, wr)
+	p.writes = append(p.writes, wr)
+	return wr
+}
+
+// send produces a record with acks=all, and calls done with the result.
+func (w *world) send(client *kgo.Client, wr *write, done func(error)) {
+	producer := w.Current()
+	client.Produce(context.Background(), wr.record(), func(r *kgo.Record, err error) {
+		if err == nil && !producer.IsDead() && r.Offset >= 0 {
+			w.count(run.Acknowledged)
+			w.requireCommitted(wr.partition, r.Offset, "a producer with acks=all is told")
+			w.place(wr, r.Offset, "the answer to its producer")
+		}
+		done(err)
+	})
+}
+
+// maxUnanswered is how many records of a partition a producer may wait for.
+const maxUnanswered = 15
+
+// produce is an idempotent producer. Its partitions fall silent now and then, because some faults show only in a log
+// that stands still.
+func (w *world) produce(t *topic) {
+	client := w.client(kgo.ProducerOnDataLossDetected(func(string, int32) { t.mayRepeat = true }))
+	pace := choose(w, t.name+".pace", 60*time.Millisecond, 300*time.Millisecond, 300*time.Millisecond, time.Second, 3*time.Second)
+	for _, p := range t.partitions {
+		if t.isPurged {
+			go w.purge(p)
+		}
+		go func() {
+			unanswered := 0
+			for ; !w.isOver; time.Sleep(w.UpTo(pace)) {
+				for range min(1+w.Random.IntN(5), maxUnanswered-unanswered) {
+					unanswered++
+					w.send(client, w.newWrite(p, nil), func(error) { unanswered-- })
+				}
+				if w.Chance(4) {
+					time.Sleep(w.UpTo(5 * time.Second))
+				}
+			}
+		}()
+	}
+}
+
+// produceWithoutIdempotence leaves out compacted topics, where a repeated record would hide a newer one. An answer
+// with acks=1 is a promise only under the faults for which durability.md says so.
+func (w *world) produceWithoutIdempotence(acks kgo.Acks) {
+	client := w.client(kgo.DisableIdempotentWrite(), kgo.RequiredAcks(acks))
+	isPromise := w.faults.areGentle && acks == kgo.LeaderAck()
+	for ; !w.isOver; time.Sleep(w.UpTo(60 * time.Millisecond)) {
+		p := pick(w, pick(w, w.topics...).partitions...)
+		if p.topic.isCompacted || client.BufferedProduceRecords() > 4*maxUnanswered {
+			continue
+		}
+		wr := w.newWrite(p, nil)
+		wr.mayRepeat = true
+		client.Produce(context.Background(), wr.record(), func(r *kgo.Record, err error) {
+			if err == nil && isPromise && p.topic.isStrict {
+				w.count(run.Acknowledged)
+				w.place(wr, r.Offset, "the answer to its producer with acks=1")
+			}
+		})
+	}
+}

@@ -1,0 +1,132 @@
+package world
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
+	"github.com/tidemark-io/tidemark/internal/sim/hooks"
+	"github.com/tidemark-io/tidemark/internal/sim/machine"
+	"github.com/tidemark-io/tidemark/internal/sim/run"
+)
+
+const (
+	// faultsLast is how long a run has faults.
+	faultsLast = 30 * time.Second
+	// patience is how long the cluster may take for any one thing once the faults have ended.
+	patience = 2 * time.Minute
+	// longestRun ends a run in which the simulator itself waits for ever.
+	longestRun = 30 * time.Minute
+)
+
+type world struct {
+	*machine.Lab
+	spec   run.Spec
+	result run.Result
+	report func(run.Result) // does not return
+
+	// office is the host of the clients, the operator and the observer. It never fails.
+	office *machine.Host
+	bucket *machine.Bucket
+	nodes  []*node
+	inside map[*machine.Process]hooks.Node
+
+	operator *kgo.Client
+	admin    *kadm.Client
+
+	// metadata is the newest that any node has applied.
+	metadata   *image.Image
+	topics     []*topic
+	partitions []*partition // of the topics, and then those that the cluster has made for itself
+	writes     []*write     // by id
+
+	faults faults
+	// isCalm is set while there may be no faults, and isOver once the workloads must end.
+	isCalm, isOver bool
+	// isSlipping is set from a slip until the cluster is whole again. oldCopy is the node that it has restored, or nil.
+	isSlipping bool
+	oldCopy    *node
+	// lastChecks are those of the workloads. Each must return nil in the end.
+	lastChecks []lastCheck
+}
+
+// Play plays one run, and calls report with its result. report must end the process. story may be nil.
+func Play(spec run.Spec, story *bufio.Writer, report func(run.Result)) {
+	w := &world{spec: spec, report: report, inside: map[*machine.Process]hooks.Node{}, metadata: image.Empty(), isCalm: true}
+	w.result.Counts = map[string]int{}
+	w.Lab = machine.NewLab(rand.New(rand.NewPCG(spec.Seed, spec.Schedule)), story)
+	w.Latency = choose(w, "network-latency", 100*time.Microsecond, time.Millisecond, 10*time.Millisecond)
+	w.SocketBufferBytes = choose(w, "socket-buffer", 2<<10, 1<<20, 1<<20)
+	hooks.Install(hooks.Surroundings{
+		Dial:        w.Dial,
+		Listen:      w.Listen,
+		Disk:        w.FS,
+		Bucket:      func(string) objstore.Store { return w.bucket },
+		NodeCreated: func(n hooks.Node) { w.inside[w.Current()] = n },
+	})
+	hooks.Scheduler.Run(spec.Seed^spec.Schedule<<32, choose[uint32](w, "yield-at-one-lock-in", 0, 100, 10), func() {
+		w.office = w.NewHost(100)
+		w.bucket = w.office.NewBucket()
+		w.office.Start(w.play)
+		time.Sleep(longestRun)
+		w.fail("simulator", "the run does not end")
+	})
+}
+
+func (w *world) play() {
+	w.chooseFaults()
+	w.startCluster()
+	w.office.Start(w.observe)
+	w.createTopics()
+	w.startWorkloads()
+	time.Sleep(time.Second)
+	// A later fault may heal by chance what an earlier one has left stuck. So the cluster must recover after each round.
+	rounds := choose(w, "rounds", 1, 3, 6)
+	for range rounds {
+		w.makeFaults(faultsLast / time.Duration(rounds))
+		w.awaitRecovery()
+	}
+	w.judge()
+	w.finish()
+}
+
+func (w *world) tell(format string, args ...any) { w.Tell(fmt.Sprintf(format, args...)) }
+
+func (w *world) count(what string) { w.result.Counts[what]++ }
+
+// fail ends the run, because the cluster has broken a promise.
+func (w *world) fail(promise, format string, args ...any) {
+	w.result.Violated = promise
+	w.result.Why = fmt.Sprintf(format, args...)
+	w.tell("VIOLATED: %s: %s", promise, w.result.Why)
+	w.finish()
+}
+
+func (w *world) finish() {
+	hooks.Scheduler.KeepTurn(true)
+	w.result.History = w.History()
+	w.result.Simulated = machine.Now()
+	w.report(w.result)
+}
+
+// await repeats try until it returns nil. After patience, the promise counts as broken.
+func (w *world) await(promise string, try func(context.Context) error) {
+	for until := machine.Now() + patience; ; time.Sleep(200 * time.Millisecond) {
+		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		err := try(ctx)
+		cancel()
+		if err == nil {
+			return
+		}
+		if machine.Now() > until {
+			w.fail(promise, "after %v without faults: %v", patience, err)
+		}
+	}
+}
