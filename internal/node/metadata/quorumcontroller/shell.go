@@ -146,6 +146,7 @@ type command struct {
 // than once. do must not keep references to the core or its data.
 func Submit[T any](ctx context.Context, s *Shell, name string, do func(c *controller.Core, in Input) controller.Result[T]) (T, error) {
 	var response T
+	hasRun := false
 	done := make(chan error, 1)
 	c := &command{name: name, finish: func(err error) { done <- err }}
 	c.run = func(core *controller.Core, in Input) ([]recordschema.MetadataRecord, bool) {
@@ -154,6 +155,7 @@ func Submit[T any](ctx context.Context, s *Shell, name string, do func(c *contro
 		}
 		r := do(core, in)
 		response, c.settled = r.Response, r.Settled
+		hasRun = true
 		return r.Records, r.Atomic
 	}
 	var zero T
@@ -165,10 +167,12 @@ func Submit[T any](ctx context.Context, s *Shell, name string, do func(c *contro
 		if err != nil {
 			return zero, err
 		}
-		return response, nil
+		if hasRun { // otherwise ctx has ended too, and there is no response
+			return response, nil
+		}
 	case <-ctx.Done():
-		return zero, kerrors.Wrap(kerrors.RequestTimedOut, ctx.Err(), "the controller did not finish %s in time", name)
 	}
+	return zero, kerrors.Wrap(kerrors.RequestTimedOut, ctx.Err(), "the controller did not finish %s in time", name)
 }
 
 func (s *Shell) enqueue(c *command) error {

@@ -241,6 +241,30 @@ func TestAbandonedCommandsAreNotRun(t *testing.T) {
 	})
 }
 
+// endedUnnoticed is a context that has ended, for a select that has chosen its other ready case.
+type endedUnnoticed struct{ context.Context }
+
+func (endedUnnoticed) Err() error { return context.Canceled }
+
+func TestACommandThatWasNotRunIsNoSuccess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &fakeLog{}
+		s := newShell(f)
+		defer s.Close()
+		f.lead(s, 1)
+		answered := make(chan error, 1)
+		go func() {
+			_, err := Submit(endedUnnoticed{t.Context()}, s, "late", topicCommand("a"))
+			answered <- err
+		}()
+		synctest.Wait()
+		f.commit(s)
+		if err := <-answered; kerrors.CodeOf(err) != kerrors.RequestTimedOut {
+			t.Errorf("answered %v, without a response", err)
+		}
+	})
+}
+
 func TestLeadershipLossFailsWhatWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fakeLog{}
