@@ -186,7 +186,9 @@ func (l *loader) firstStart(c *ServerConfig) (*Format, error) {
 	if f.InitialControllers, err = ParseInitialControllers(list.value); err != nil {
 		return nil, &Error{Key: "KAFKA_INITIAL_CONTROLLERS", Reason: err.Error()}
 	}
-	f.NoInitialControllers = c.Quorum.AutoJoin && len(f.InitialControllers) == 0
+	// With this variable, Confluent's image formats a controller without voters, so that it follows a running cluster.
+	follows := strings.EqualFold(trim(l.variable("IS_DYNAMIC_QUORUM").value), "true")
+	f.NoInitialControllers = (c.Quorum.AutoJoin || follows) && len(f.InitialControllers) == 0
 	if err := f.Check(c); err != nil {
 		l.warn("the server cannot format its directories by itself: %s", strings.ReplaceAll(fmt.Sprint(err), "--initial-controllers", "KAFKA_INITIAL_CONTROLLERS"))
 		return nil, nil

@@ -19,7 +19,7 @@ var scriptVariables = []struct {
 	whyIgnored string // "" if it needs no warning
 }{
 	{[]string{"CLUSTER_ID", "KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID", "KAFKA_INITIAL_CONTROLLERS", "KAFKA_SKIP_KRAFT_STORAGE_INIT"}, ""},
-	{[]string{"KAFKA_MOUNTED_CONF_DIR"}, ""},
+	{[]string{"KAFKA_MOUNTED_CONF_DIR", "IS_DYNAMIC_QUORUM"}, ""},
 	{[]string{"BROKER_ID_COMMAND"}, "since the server runs no shell command; set KAFKA_NODE_ID to its result"},
 	{[]string{"KAFKA_SSL_*STORE_FILENAME", "KAFKA_SSL_*STORE_CREDENTIALS", "KAFKA_SSL_KEY_CREDENTIALS"}, "since no listener has TLS"},
 	{

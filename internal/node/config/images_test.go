@@ -129,7 +129,10 @@ func TestHowEmptyDirectoriesAreFormatted(t *testing.T) {
 	if f == nil || len(f.InitialControllers) != 2 {
 		t.Errorf("with initial controllers: %v", f)
 	}
-	for _, env := range []string{dynamic, firstOfThree + "KAFKA_SKIP_KRAFT_STORAGE_INIT=true", strings.ReplaceAll(firstOfThree, "KAFKA_", "TIDEMARK_")} {
+	if f := mustLoad(t, disk{}.with(dynamic+"IS_DYNAMIC_QUORUM=true")).FirstStart; f == nil || !f.NoInitialControllers {
+		t.Errorf("as a new controller of Confluent's image: %v", f)
+	}
+	for _, env := range []string{dynamic, dynamic + "IS_DYNAMIC_QUORUM=false", firstOfThree + "KAFKA_SKIP_KRAFT_STORAGE_INIT=true", strings.ReplaceAll(firstOfThree, "KAFKA_", "TIDEMARK_")} {
 		if f := mustLoad(t, disk{}.with(env)).FirstStart; f != nil {
 			t.Errorf("%s would format with %v", env, f)
 		}
