@@ -186,6 +186,9 @@ func Explain(err error, message string, format string, args ...any) *Error {
 	}
 	e := Failed("%s: %s", what, text)
 	e.Cause = ke
+	if ke.Code == kerr.InvalidConfig.Code && strings.Contains(message, `"tidemark `) { // the broker has named the remedy
+		return e
+	}
 	for k, hint := range hints {
 		if ke.Code == k.Code {
 			e.Hint = hint

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -114,26 +113,4 @@ func summary(pl *staged.Placement) string {
 		text += fmt.Sprintf("; %s with only another leader", words.Of(n, "partition"))
 	}
 	return text
-}
-
-// shownStuck bounds the partitions that are named for one reason. JSON has all.
-const shownStuck = 50
-
-func showStuck(a *app.App, stuck []balance.Stuck) {
-	var reasons []string
-	names := map[string][]string{}
-	for _, s := range stuck {
-		if names[s.Why] == nil {
-			reasons = append(reasons, s.Why)
-		}
-		names[s.Why] = append(names[s.Why], fmt.Sprintf("%s/%d", s.Topic, s.Partition))
-	}
-	for _, why := range reasons {
-		all := names[why]
-		list := strings.Join(all[:min(len(all), shownStuck)], ", ")
-		if len(all) > shownStuck {
-			list += fmt.Sprintf(" and %s more (--format json has all)", words.Count(len(all)-shownStuck))
-		}
-		a.Printf("cannot move, because %s: %s\n", why, list)
-	}
 }

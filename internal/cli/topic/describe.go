@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -123,6 +124,8 @@ func describeCommand(a *app.App) *cobra.Command {
 	return cmd
 }
 
+const minISRSetting = "min.insync.replicas"
+
 type description struct {
 	Topic       string            `json:"topic"`
 	TopicID     string            `json:"topic_id"`
@@ -131,6 +134,8 @@ type description struct {
 	Settings    map[string]string `json:"settings"` // null if the user may not see them
 	Notes       []string          `json:"notes,omitempty"`
 	Partitions  []partition       `json:"partitions"`
+	// MinISR is the min.insync.replicas in force, whether the topic sets it or not. It is 0 if it was not read.
+	MinISR int `json:"min_insync_replicas,omitempty"`
 }
 
 type partition struct {
@@ -233,6 +238,9 @@ func summarize(d *cluster.Topic, entries []cluster.Setting) description {
 		if e.Source == "DYNAMIC_TOPIC_CONFIG" {
 			out.Settings[e.Name] = e.Text()
 		}
+		if e.Name == minISRSetting {
+			out.MinISR, _ = strconv.Atoi(e.Text()) // what is no number is not shown
+		}
 	}
 	out.Notes = cluster.Notes(entries)
 	if len(d.Partitions) > 0 {
@@ -264,6 +272,9 @@ func printDescription(a *app.App, d description) {
 	slices.Sort(names)
 	for _, n := range names {
 		a.Printf("setting %s=%s\n", n, d.Settings[n])
+	}
+	if _, isOwn := d.Settings[minISRSetting]; !isOwn && d.MinISR > 0 {
+		a.Printf("from the cluster: %s=%d\n", minISRSetting, d.MinISR)
 	}
 	for _, n := range d.Notes {
 		a.Printf("note: %s\n", n)

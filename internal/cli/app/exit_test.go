@@ -1,0 +1,18 @@
+package app
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+func TestARefusalWithItsOwnRemedyGetsNoOther(t *testing.T) {
+	for message, wantsHint := range map[string]bool{
+		`tiered storage needs tidemark.version 2, and this cluster has 1; raise it with "tidemark cluster upgrade"`: false,
+		"Unknown topic config name: retention": true,
+	} {
+		if e := Explain(kerr.InvalidConfig, message, "change it"); (e.Hint != "") != wantsHint {
+			t.Errorf("%s\nfix: %s", e.Message, e.Hint)
+		}
+	}
+}
