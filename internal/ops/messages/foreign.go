@@ -31,6 +31,7 @@ func (f fields) fromRpk() bool {
 type kcatLine struct {
 	Topic     string       `json:"topic"`
 	Partition *int32       `json:"partition"`
+	Offset    int64        `json:"offset"`
 	Timestamp *int64       `json:"ts"`
 	Key       payload.Data `json:"key"`
 	Value     payload.Data `json:"payload"`
@@ -55,7 +56,7 @@ func parseKcat(text []byte, f fields) (line, error) {
 	if len(k.Headers)%2 != 0 {
 		return line{}, errors.New(`the "headers" of kcat have a name and a value for each, and one of them is missing`)
 	}
-	l := line{Topic: k.Topic, Partition: k.Partition, Timestamp: k.Timestamp, Key: k.Key, Value: k.Value}
+	l := line{Topic: k.Topic, Partition: k.Partition, Offset: k.Offset, Timestamp: k.Timestamp, Key: k.Key, Value: k.Value}
 	for i := 0; i < len(k.Headers); i += 2 {
 		l.Headers = append(l.Headers, Header{Key: k.Headers[i], Value: k.Headers[i+1]})
 	}

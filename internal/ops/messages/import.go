@@ -22,6 +22,8 @@ const AnyPartition = -1
 type Import struct {
 	// Repartition and NewTimestamps pass over the partitions and the timestamps of the lines.
 	Repartition, NewTimestamps bool
+	// WithOffsets gives each record the offset that it had, and refuses a line that does not say where it is from.
+	WithOffsets bool
 	// MaxLineBytes bounds the JSON of one record.
 	MaxLineBytes int
 }
@@ -44,6 +46,11 @@ func (o Import) ReadExport(name string, src io.Reader, each func(*kgo.Record) er
 		r, err := parseRecord(text)
 		if err != nil {
 			return objects.wrap(err)
+		}
+		if !o.WithOffsets {
+			r.Offset = 0
+		} else if r.Topic == "" || r.Partition < 0 || r.Offset < 0 {
+			return objects.wrap(errors.New(`this record lacks its "topic", "partition" or "offset"`))
 		}
 		if o.Repartition {
 			r.Partition = AnyPartition
@@ -76,7 +83,7 @@ func parseRecord(text []byte) (*kgo.Record, error) {
 		return nil, fmt.Errorf("the timestamp %d is not in milliseconds since 1970", *l.Timestamp)
 	}
 	headers, err := recordHeaders(l.Headers)
-	r := &kgo.Record{Topic: l.Topic, Partition: AnyPartition, Key: either(l.Key, l.KeyBase64), Value: either(l.Value, l.ValueBase64), Headers: headers}
+	r := &kgo.Record{Topic: l.Topic, Partition: AnyPartition, Offset: l.Offset, Key: either(l.Key, l.KeyBase64), Value: either(l.Value, l.ValueBase64), Headers: headers}
 	if l.Partition != nil {
 		r.Partition = *l.Partition
 	}
@@ -107,6 +114,7 @@ func parseLine(text []byte) (l line, err error) {
 	if !f.has("value") {
 		return l, errors.New(`there is no "value"; write "value":null for a record without one`)
 	}
+	l.Offset = -1 // unless the line has one
 	err = textfile.Unmarshal(text, &l)
 	return l, err
 }

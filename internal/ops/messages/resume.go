@@ -52,10 +52,12 @@ func NewResume(p *Plan) *Resume {
 	return &Resume{plan: p, seed: maphash.MakeSeed(), partitions: map[int32]*expected{}}
 }
 
-// sum hashes what an import keeps of a record. Null differs from empty.
-func (s *Resume) sum(r *kgo.Record, timed bool) uint64 {
+func (s *Resume) sum(r *kgo.Record, timed bool) uint64 { return recordSum(s.seed, r, timed) }
+
+// recordSum hashes what an import keeps of a record. Null differs from empty.
+func recordSum(seed maphash.Seed, r *kgo.Record, timed bool) uint64 {
 	var h maphash.Hash
-	h.SetSeed(s.seed)
+	h.SetSeed(seed)
 	field := func(data []byte) {
 		maphash.WriteComparable(&h, data == nil)
 		maphash.WriteComparable(&h, len(data))
