@@ -50,8 +50,3 @@ func (a *App) Connect(addresses []string) (*connect.Client, error) {
 	}
 	return nil, Usage("--connect: %v", err)
 }
-
-// NoRegistry returns the error of a command that needs a schema registry and has none.
-func NoRegistry() *Error {
-	return Usage("no schema registry is named").Fix("add --schema-registry http://HOST:8081, or schema.registry.url to the file of --command-config")
-}

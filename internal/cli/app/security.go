@@ -7,7 +7,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app/dial"
 	"github.com/tidemark-io/tidemark/internal/client/clientfile"
@@ -96,26 +95,4 @@ func (a *App) Dial() []kgo.Opt {
 func (a *App) dialer() *dial.Dialer {
 	a.dialOnce.Do(func() { a.dial = dial.New(a.File.TLS, a.Timeout) })
 	return a.dial
-}
-
-// BindRegistry adds --schema-registry to a command. Pass its value to Registry.
-func BindRegistry(cmd *cobra.Command, addresses *[]string) {
-	cmd.Flags().StringArrayVar(addresses, "schema-registry", nil,
-		"`URL` of a schema registry, to show and search Avro, Protobuf and JSON Schema; or schema.registry.url of --command-config, unless this is none")
-}
-
-// Registry returns the client of the schema registry, or nil if there is none.
-func (a *App) Registry(addresses []string) (*sr.Client, error) {
-	list := strings.Join(addresses, ",")
-	if list == "none" {
-		return nil, nil
-	}
-	cl, err := a.File.Registry(list, a.Timeout)
-	switch {
-	case err == nil:
-		return cl, nil
-	case list == "":
-		return nil, Usage("--command-config %s: the schema registry: %v", a.CommandConfig, err)
-	}
-	return nil, Usage("--schema-registry: %v", err)
 }

@@ -118,8 +118,11 @@ func pagesOf(ctx context.Context, a *app.App, o options, version string) (consol
 	}
 	if a.WithoutLogin {
 		pages.Login, err = o.login.open(ctx, a)
-	} else {
-		pages.Client, err = a.Client(ctx, console.ClientOptions()...)
+		return pages, err
+	}
+	pages.Client, err = a.Client(ctx, console.ClientOptions()...)
+	if err == nil && registry == nil && len(o.registry) == 0 {
+		pages.Registry, _ = a.NeedRegistry(ctx, nil) // without one, the pages say how to name it
 	}
 	return pages, err
 }

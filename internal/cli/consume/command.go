@@ -61,6 +61,10 @@ customer.city or items.0.name; with key: before it, the field is in the key. In 
 array, and among headers of one name, any one counts. " && " (and) and " || " (or) join
 up to 32 conditions, and && binds tighter. Put a value in quotes if it contains either.
 
+Avro, Protobuf and JSON Schema are decoded with the registry of --schema-registry or of
+--command-config. If neither names one, plain text on a terminal is decoded with the
+cluster's own registry. For a pipe, a file and other formats, add --schema-registry auto.
+
 A schema is named at the start of the data, or in the header __key_schema_id or
 __value_schema_id. An id is looked up in the context of the subject TOPIC-key or
 TOPIC-value; to name a context, end the registry's URL with /contexts/.NAME.

@@ -38,6 +38,12 @@ func newPrinter(a *app.App, o options, several bool) (*printer, error) {
 	return p, nil
 }
 
+// isForPeople reports whether the output is plain text on a terminal. Any other output may be read by a script that
+// expects the stored bytes.
+func (p *printer) isForPeople() bool {
+	return p.screen && !p.json && !p.o.export && !p.o.csv && p.layout == nil
+}
+
 func (p *printer) flush() error {
 	if err := p.w.Flush(); err != nil {
 		return app.Failed("write the output: %w", err)

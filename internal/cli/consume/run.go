@@ -68,6 +68,9 @@ func run(ctx context.Context, a *app.App, topics []string, o options) error {
 		return err
 	}
 	r := &reader{a: a, o: o, out: out, lens: lens, spans: todo, next: map[partition]int64{}}
+	if registry == nil && len(o.registry) == 0 && out.isForPeople() {
+		r.ownDecoder = a.OwnDecoder(ctx)
+	}
 	if err := cmp.Or(r.read(ctx), out.flush()); err != nil || !o.export {
 		return err
 	}
@@ -97,11 +100,14 @@ func (r *reader) endExport(ctx context.Context) error {
 
 // reader prints records until it has enough, reaches the end or is interrupted.
 type reader struct {
-	a     *app.App
-	o     options
-	out   *printer
-	lens  messages.Lens
-	spans map[partition]span // never changed
+	a    *app.App
+	o    options
+	out  *printer
+	lens messages.Lens
+	// ownDecoder is nil unless records are decoded with the cluster's own registry. It is called for the first record
+	// that names a schema, so other topics cause no requests.
+	ownDecoder func() *payload.Decoder
+	spans      map[partition]span // never changed
 	// assigned is nil while the group rebalances. The client's goroutines replace it.
 	assigned atomic.Pointer[assignment]
 	next     map[partition]int64 // the offset after the last record that arrived
@@ -245,6 +251,9 @@ func (r *reader) take(ctx context.Context, cl *kgo.Client, records []*kgo.Record
 func (r *reader) show(ctx context.Context, rec *kgo.Record) error {
 	if rec.Attrs.IsControl() {
 		return nil
+	}
+	if r.ownDecoder != nil && (payload.KeyOf(rec).NamesSchema() || payload.ValueOf(rec).NamesSchema()) {
+		r.lens.Decoder = r.ownDecoder()
 	}
 	m := r.lens.Look(ctx, rec)
 	if m.Unread && r.o.export && r.o.searches() {

@@ -15,12 +15,9 @@ func loadEncoders(ctx context.Context, a *app.App, topic string, o options) (e e
 	if o.keySchema == "" && o.valueSchema == "" {
 		return e, nil
 	}
-	registry, err := a.Registry(o.registry)
+	registry, err := a.NeedRegistry(ctx, o.registry)
 	if err != nil {
 		return e, err
-	}
-	if registry == nil {
-		return e, app.NoRegistry()
 	}
 	d := payload.New(registry)
 	if o.keySchema != "" {

@@ -25,19 +25,32 @@ type decoding struct {
 func (o *options) decodeValues(ctx context.Context, a *app.App, r *reconcile.Options) (*decoding, error) {
 	d := &decoding{}
 	registry, err := a.Registry(o.registry)
-	if err != nil || registry == nil {
+	if err != nil || registry == nil && len(o.registry) > 0 {
 		return d, err
 	}
-	d.decoder = payload.New(registry)
+	own := a.OwnDecoder(ctx)
+	if registry != nil {
+		d.decoder = payload.New(registry)
+	}
 	decoded := func(place string, find func(*kgo.Record) []byte) func(*kgo.Record) []byte {
 		if find == nil || !strings.HasPrefix(place, "json:") {
 			return find
 		}
-		return source.Decoded(find, func(record *kgo.Record) []byte {
+		inDecoded := source.Decoded(find, func(record *kgo.Record) []byte {
 			value, err := d.decoder.Plain(ctx, payload.ValueOf(record))
 			d.problem = cmp.Or(d.problem, err)
 			return value
 		})
+		if registry != nil {
+			return inDecoded
+		}
+		return func(record *kgo.Record) []byte { // the cluster's own registry is asked only for what needs one
+			if found := find(record); len(found) > 0 || !payload.ValueOf(record).NamesSchema() {
+				return found
+			}
+			d.decoder = own()
+			return inDecoded(record)
+		}
 	}
 	r.ID = decoded(o.id, r.ID)
 	r.Entity = decoded(o.entity, r.Entity)

@@ -26,14 +26,11 @@ func Command(a *app.App) *cobra.Command {
 func withRegistry(a *app.App, cmd *cobra.Command, do func(*cobra.Command, *sr.Client, []string) error) *cobra.Command {
 	var addresses []string
 	cmd.Flags().StringArrayVar(&addresses, "schema-registry", nil,
-		"`URL` of the schema registry; or schema.registry.url of --command-config")
+		"`URL` of the schema registry; the default is schema.registry.url of --command-config, or else the cluster's own registry")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		registry, err := a.Registry(addresses)
+		registry, err := a.NeedRegistry(cmd.Context(), addresses)
 		if err != nil {
 			return err
-		}
-		if registry == nil {
-			return app.NoRegistry()
 		}
 		return do(cmd, registry, args)
 	}
