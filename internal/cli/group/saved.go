@@ -85,6 +85,7 @@ func write(a *app.App, s groups.Saved, path string, csv bool) error {
 type restoreOptions struct {
 	topics    []string
 	fromGroup string
+	imported  []string
 	anyTopic  bool
 	execute   preview.Flags
 }
@@ -95,8 +96,12 @@ func restoreCommand(a *app.App) *cobra.Command {
 		Use:   "restore NAME FILE",
 		Short: "Give a group without members the offsets of a file; shows the plan, and asks",
 		Long: "FILE is from \"group save\", or what Apache Kafka's tool for consumer groups has written: the CSV of --export,\n" +
-			"or the table of --describe. - is standard input. Offsets that the file lacks stay as they are.",
-		Example:           "  tidemark group restore billing billing.json\n  tidemark group restore billing-2 offsets.csv --from-group billing --yes",
+			"or the table of --describe. - is standard input. Offsets that the file lacks stay as they are.\n\n" +
+			"Records that \"tidemark produce --import\" has written back have new offsets. With --imported, the command reads\n" +
+			"the export and the topic, and moves the group to the first record that it had not committed. It exits with code 4\n" +
+			"unless each partition begins with its exported records. It translates at most 50 million records of a topic.",
+		Example: "  tidemark group restore billing billing.json\n  tidemark group restore billing-2 offsets.csv --from-group billing --yes\n" +
+			"  tidemark group restore billing billing.json --imported orders.jsonl",
 		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: completeGroupThenFile(a),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -104,11 +109,18 @@ func restoreCommand(a *app.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return o.restore(cmd.Context(), a, args[0], func(context.Context, *cluster.Reader) (groups.Saved, error) { return s.Only(o.topics) })
+			if s, err = s.Only(o.topics); err != nil {
+				return app.From(err)
+			}
+			if s, err = translateImported(cmd.Context(), a, s, o.imported); err != nil {
+				return err
+			}
+			return o.restore(cmd.Context(), a, args[0], func(context.Context, *cluster.Reader) (groups.Saved, error) { return s, nil })
 		},
 	}
 	o.bind(cmd)
 	cmd.Flags().StringVar(&o.fromGroup, "from-group", "", "take the offsets that the file has for this other `GROUP`")
+	cmd.Flags().StringArrayVar(&o.imported, "imported", nil, "translate the offsets to those that an import of this `EXPORT` file has given the records; may be repeated")
 	cmd.Flags().BoolVar(&o.anyTopic, "ignore-topic-ids", false, "accept offsets of another topic with the same name, such as one in another cluster")
 	return cmd
 }
