@@ -27,7 +27,7 @@ var (
 	noSamples      = effect{reason: "has no meaning here, a throttle keeps its rate within each second"}
 	needsReserving = effect{reason: "segment files grow as they are written"}
 	goRuntime      = effect{reason: "has no meaning here, it tunes a mechanism of Kafka that Tidemark does not have"}
-	ownPace        = effect{reason: "has no meaning here, Tidemark does this when there is something to do"}
+	ownPace        = effect{reason: "has no meaning here, Tidemark does this work when it is needed, and not on a timer"}
 	javaOnly       = effect{reason: "has no meaning here, it names Java code or feeds a Java library"}
 	alwaysChecked  = effect{reason: "has no meaning here, the audience and the issuer of a token are always checked"}
 )

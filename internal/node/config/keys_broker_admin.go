@@ -2,13 +2,13 @@ package config
 
 // brokerAdminRows are the broker settings of the logins and of HTTPS on the admin listener and the schema registry.
 var brokerAdminRows = []row{
-	{"admin.console.connect", TypePassword, null, readOnly | ours, into("Admin.Connect", as(SplitList)), webAddresses, "Addresses of the workers of a Kafka Connect cluster, separated by commas, whose connectors the console shows. Write http://USER:PASSWORD@HOST:PORT for one that asks; that is why the value is never shown."},
+	{"admin.console.connect", TypePassword, null, readOnly | ours, into("Admin.Connect", as(SplitList)), webAddresses, "Addresses of the workers of a Kafka Connect cluster, separated by commas, whose connectors the console shows. Write http://USER:PASSWORD@HOST:PORT if it needs basic authentication. The value may contain a password, so it is never shown."},
 	{"admin.console.mask", TypeList, "", readOnly | ours, into("Admin.Masks"), listOf(true), "Rules for what the console hides of records, such as orders:value.card or header.authorization. With a wrong rule the console serves no page."},
 	{"admin.console.oidc.client.id", TypeString, null, readOnly | ours, into("Admin.OIDCClientID"), free, "The id of the console at the provider of admin.console.oidc.issuer."},
 	{"admin.console.oidc.client.secret", TypePassword, null, readOnly | ours, into("Admin.OIDCClientSecret"), free, "The secret of the console at the provider of admin.console.oidc.issuer. Unset for a public client."},
 	{"admin.console.oidc.issuer", TypeString, null, readOnly | ours, into("Admin.OIDCIssuer"), free, "The URL of an OpenID Connect provider, with which people log in to the console. A listener must accept its access tokens by OAUTHBEARER."},
 	{"admin.console.oidc.scopes", TypeList, "profile,email", readOnly | ours, into("Admin.OIDCScopes"), listOf(true), "The scopes that the console asks the provider for, beside openid."},
-	{"admin.console.schema.registry.login", TypeString, "none", readOnly | ours, into("Admin.RegistryLogin"), oneOf("none", "user", "shared"), "Whose credentials the console of a secured node shows to the schema registry: none; user, the password or token of who has logged in; shared, those in admin.console.schema.registry."},
+	{"admin.console.schema.registry.login", TypeString, "none", readOnly | ours, into("Admin.RegistryLogin"), oneOf("none", "user", "shared"), "Which credentials the console of a secured node sends to the schema registry. none: no credentials. user: the password or token of the visitor. shared: those in admin.console.schema.registry."},
 	{"admin.metrics.login", TypeBool, "true", readOnly | ours, into("Admin.MetricsLogin"), free, "Whether /metrics of a secured node needs a user with Describe on the cluster. A node is secured if it has an authorizer or a listener with SASL."},
 	{"admin.ssl.key.password", TypePassword, null, readOnly | ours, byName, free, "The password of the key in admin.ssl.keystore.location."},
 	{"admin.ssl.keystore.location", TypeString, null, readOnly | ours, byName, free, "A file with a key and a certificate, with which admin.listener serves HTTPS. It is read again when it changes."},

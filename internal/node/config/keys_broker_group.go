@@ -23,7 +23,7 @@ var brokerGroupRows = []row{
 	{"group.max.session.timeout.ms", TypeInt, "1800000", readOnly, into("ClassicGroups.MaxSessionTimeoutMs"), free, "Largest session timeout that a classic member may ask for, in ms."},
 	{"group.max.size", TypeInt, "2147483647", readOnly, into("ClassicGroups.MaxSize"), atLeast(1), "Most members of one classic group."},
 	{"group.min.session.timeout.ms", TypeInt, "6000", readOnly, into("ClassicGroups.MinSessionTimeoutMs"), free, "Smallest session timeout that a classic member may ask for, in ms."},
-	{"group.new.partitions.start", TypeString, "earliest", readOnly | ours, into("Offsets.NewPartitionsEarliest", is("earliest")), oneOf("earliest", "client"), "Where groups that committed offsets of a topic start on partitions that it gains: earliest, the coordinator commits their start, so that nothing written before the members notice is missed; client, the client's auto.offset.reset decides, as in Kafka."},
+	{"group.new.partitions.start", TypeString, "earliest", readOnly | ours, into("Offsets.NewPartitionsEarliest", is("earliest")), oneOf("earliest", "client"), "Where a consumer group starts on partitions that are added to a topic in which it has committed offsets. earliest: the coordinator commits the start offset of each new partition, so the group misses no record. client: the client's auto.offset.reset decides, as in Kafka."},
 	{"offset.metadata.max.bytes", TypeInt, "4096", readOnly, into("Offsets.MetadataMaxBytes"), free, "Largest text that a client may store with a committed offset, in bytes."},
 	{"offsets.commit.timeout.ms", TypeInt, "5000", readOnly, into("Offsets.CommitTimeoutMs"), atLeast(1), "An offset commit fails when the replicas did not take it within this time, in ms."},
 	{"offsets.load.buffer.size", TypeInt, "5242880", readOnly, into("Offsets.LoadBufferSize"), atLeast(1), "Bytes read at once while a partition of the offsets topic is loaded."},
@@ -31,6 +31,6 @@ var brokerGroupRows = []row{
 	{"offsets.retention.minutes", TypeInt, "10080", readOnly, into("Offsets.RetentionMs", inMs), atLeast(1), "Minutes that committed offsets of an empty group, or of a client without a group, are kept."},
 	{"offsets.topic.compression.codec", TypeInt, "0", readOnly, into("Offsets.TopicCompressionCodec"), codecID, "Codec id of batches in the offsets topic: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd."},
 	{"offsets.topic.num.partitions", TypeInt, "50", readOnly, into("Offsets.TopicPartitions"), atLeast(1), "Partitions of the offsets topic; fixed once it exists."},
-	{"offsets.topic.replication.factor", TypeShort, "3", readOnly, into("Offsets.TopicReplicationFactor"), atLeast(1), "Replicas of the offsets topic. A cluster of one uses 1 when this is not set."},
+	{"offsets.topic.replication.factor", TypeShort, "3", readOnly, into("Offsets.TopicReplicationFactor"), atLeast(1), "Replicas of the offsets topic. A single-node cluster uses 1 when this is not set."},
 	{"offsets.topic.segment.bytes", TypeInt, "104857600", readOnly, into("Offsets.TopicSegmentBytes"), atLeast(1), "Size of a segment of the offsets topic at which the next one is started."},
 }

@@ -25,7 +25,7 @@ var brokerMiscRows = []row{
 	{"quota.window.num", TypeInt, "11", readOnly, into("Quotas.Samples"), atLeast(1), "Number of samples kept for client quotas."},
 	{"quota.window.size.seconds", TypeInt, "1", readOnly, into("Quotas.SampleSeconds"), atLeast(1), "Length of one sample of client quotas, in seconds."},
 	{"replica.alter.log.dirs.io.max.bytes.per.second", TypeLong, null, clusterWide | internal, into("Moves.DirRate", optionalLong), atLeast(0), "Most bytes a second for moving replicas between data directories. Unset: replication.move.rate."},
-	{"replication.move.rate", TypeLong, "67108864", clusterWide | ours, into("Moves.Rate"), atLeast(0), "Most bytes a second that a broker sends to replicas that are being added, that it fetches for them, and that it copies between its data directories, each on top of what producers write to those partitions. 0: no limit."},
+	{"replication.move.rate", TypeLong, "67108864", clusterWide | ours, into("Moves.Rate"), atLeast(0), "Throttle for reassignments, in bytes a second for each broker. It applies separately to sending to new replicas, to fetching for new replicas, and to copying between data directories. What producers write to those partitions is allowed on top of it. 0: no limit."},
 	{"replication.quota.window.num", TypeInt, "11", readOnly, noSamples, atLeast(1), "Number of samples kept for replication quotas."},
 	{"replication.quota.window.size.seconds", TypeInt, "1", readOnly, noSamples, atLeast(1), "Length of one sample of replication quotas, in seconds."},
 	{"telemetry.max.bytes", TypeInt, "1048576", readOnly, into("Telemetry.MaxBytes"), atLeast(1), "Largest metrics push of a client, in bytes, also after decompression (KIP-714)."},

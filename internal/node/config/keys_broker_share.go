@@ -2,7 +2,7 @@ package config
 
 // brokerShareRows are the broker settings of share groups.
 var brokerShareRows = []row{
-	{"errors.deadletterqueue.auto.create.topics.enable", TypeBool, "false", clusterWide, byName, free, "Create the dead-letter topic of a share group when its first letter is due (KIP-1191)."},
+	{"errors.deadletterqueue.auto.create.topics.enable", TypeBool, "false", clusterWide, byName, free, "Create the dead-letter topic of a share group when its first dead letter is due (KIP-1191)."},
 	{"errors.deadletterqueue.topic.name.prefix", TypeString, "dlq.", clusterWide, byName, free, "The name of a dead-letter topic must begin with this."},
 	{"group.share.assignment.interval.ms", TypeInt, "1000", clusterWide, byName, atLeast(0), "Shortest time between two assignments of one share group, in ms (KIP-1263)."},
 	{"group.share.assignors", TypeList, "simple", readOnly, javaOnly, listOf(false), "Server-side assignor for share groups."},
@@ -30,9 +30,9 @@ var brokerShareRows = []row{
 	{"share.coordinator.load.buffer.size", TypeInt, "5242880", readOnly, into("ShareState.LoadBufferSize"), atLeast(1), "Bytes read at once while a partition of the share state topic is loaded."},
 	{"share.coordinator.snapshot.update.records.per.snapshot", TypeInt, "500", readOnly, into("ShareState.UpdatesPerSnapshot"), between(0, 500), "Update records written between two snapshots of a share partition's state."},
 	{"share.coordinator.state.topic.compression.codec", TypeInt, "0", readOnly, into("ShareState.Codec"), codecID, "Codec id of batches in the share state topic."},
-	{"share.coordinator.state.topic.min.isr", TypeShort, "2", readOnly, into("ShareState.TopicMinISR"), atLeast(1), "min.insync.replicas of the share state topic. A cluster of one uses 1 when this is not set."},
+	{"share.coordinator.state.topic.min.isr", TypeShort, "2", readOnly, into("ShareState.TopicMinISR"), atLeast(1), "min.insync.replicas of the share state topic. A single-node cluster uses 1 when this is not set."},
 	{"share.coordinator.state.topic.num.partitions", TypeInt, "50", readOnly, into("ShareState.TopicPartitions"), atLeast(1), "Partitions of the share state topic; fixed once it exists."},
-	{"share.coordinator.state.topic.replication.factor", TypeShort, "3", readOnly, into("ShareState.TopicReplicationFactor"), atLeast(1), "Replicas of the share state topic. A cluster of one uses 1 when this is not set."},
+	{"share.coordinator.state.topic.replication.factor", TypeShort, "3", readOnly, into("ShareState.TopicReplicationFactor"), atLeast(1), "Replicas of the share state topic. A single-node cluster uses 1 when this is not set."},
 	{"share.coordinator.state.topic.segment.bytes", TypeInt, "104857600", readOnly, into("ShareState.TopicSegmentBytes"), atLeast(1), "Size of a segment of the share state topic at which the next one is started."},
 	{"share.coordinator.threads", TypeInt, "1", readOnly, goRuntime, atLeast(1), "Threads of the share coordinator."},
 	{"share.coordinator.write.timeout.ms", TypeInt, "5000", readOnly, into("ShareState.WriteTimeoutMs"), atLeast(1), "A write of the share coordinator fails when the replicas did not take it within this time, in ms."},

@@ -24,10 +24,10 @@ var groupRows = []groupRow{
 
 // groupOnlyRows are the settings of one group that have no broker setting.
 var groupOnlyRows = []row{
-	{"errors.deadletterqueue.copy.record.enable", TypeBool, "false", clusterWide, byName, free, "Put the key, the value and the headers of a record into its dead letter. Otherwise the letter only says where the record is."},
-	{"errors.deadletterqueue.set.by", TypeString, "", clusterWide | ours | internal, byName, free, "Address and principal of the client that has last chosen the dead-letter topic or turned copying on, unless it was a super user. Only records that it may read are copied. The controller sets this."},
-	{"errors.deadletterqueue.topic.name", TypeString, "", clusterWide, byName, notInternal, "Topic that gets a letter for each record that the share group rejects or gives up (KIP-1191). Empty: none."},
-	{"errors.deadletterqueue.topic.set.by", TypeString, "", clusterWide | ours | internal, byName, free, "Address and principal of the client that has last chosen the dead-letter topic, unless it was a super user. Letters wait while it may not write there. The controller sets this."},
+	{"errors.deadletterqueue.copy.record.enable", TypeBool, "false", clusterWide, byName, free, "Put the key, the value and the headers of a record into its dead letter. Otherwise the dead letter only says where the record is."},
+	{"errors.deadletterqueue.set.by", TypeString, "", clusterWide | ours | internal, byName, free, "Address and principal of the client that last set the dead-letter topic or turned copying on, unless it was a super user. Only records that this principal may read are copied into dead letters. The controller sets this."},
+	{"errors.deadletterqueue.topic.name", TypeString, "", clusterWide, byName, notInternal, "Dead-letter topic, which gets a dead letter for each record that the share group rejects or gives up (KIP-1191). Empty: none."},
+	{"errors.deadletterqueue.topic.set.by", TypeString, "", clusterWide | ours | internal, byName, free, "Address and principal of the client that has last chosen the dead-letter topic, unless it was a super user. Dead letters wait while this principal may not write to that topic. The controller sets this."},
 	{"mirror.moved.from", TypeString, "", clusterWide | ours | internal, byName, free, "Of the group tidemark.mirror.SOURCE/moved/TOPIC: the cluster id and topic id of a topic that has moved here. \"tidemark mirror run\" does not copy that topic again. A cut-over or a failover sets this."},
 	{"share.auto.offset.reset", TypeString, "latest", clusterWide, byName, shareReset, "Where a share group starts on a partition it has not read: latest, earliest or by_duration:DURATION (ISO 8601)."},
 	{"share.isolation.level", TypeString, "read_uncommitted", clusterWide, byName, oneOf("read_committed", "read_uncommitted"), "Whether the share group sees records of open and aborted transactions: read_uncommitted or read_committed."},

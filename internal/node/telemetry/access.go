@@ -3,7 +3,7 @@ package telemetry
 // The authorizer and the audit log.
 var (
 	refusals = define("tidemark_authorizer_denials_total", counter,
-		"Permissions that no ACL gave, by outcome: denied, or observed if authorizer.mode=observe let the request pass.", "outcome")
+		"Requests that the ACLs do not allow, by outcome: denied, or observed if authorizer.mode=observe let the request pass.", "outcome")
 	observing   = define("tidemark_authorizer_observing", gauge, "1 while authorizer.mode is observe, so that most ACLs are not enforced.")
 	auditEvents = define("tidemark_audit_events_total", counter,
 		"Events of the audit log, by outcome: written, or dropped because its disk was full, failed or fell behind.", "outcome")

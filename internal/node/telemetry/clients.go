@@ -4,11 +4,11 @@ import "github.com/tidemark-io/tidemark/internal/node/telemetry/clientmetrics"
 
 // What clients push. Only a broker with client.telemetry.enable has these.
 var (
-	pushingClients = define("tidemark_client_instances", gauge, "Clients that have lately asked this broker what to push, or have pushed (KIP-714).")
+	pushingClients = define("tidemark_client_instances", gauge, "Clients that have recently asked this broker for their telemetry subscription, or pushed metrics (KIP-714).")
 	clientGauge    = define("tidemark_client_metric", gauge,
 		"A gauge that clients push. stat is the mean, max or sum of its points, over the clients with that id.", "client_id", "metric", "stat")
 	clientCounter = define("tidemark_client_metric_increase_total", counter,
-		"A counter that clients push: the growth that the clients with that id have told this broker.", "client_id", "metric")
+		"A counter that clients push: the sum of the increases that the clients with that id have reported to this broker.", "client_id", "metric")
 	clientDropped = define("tidemark_client_metrics_dropped_total", counter,
 		"Metrics in accepted pushes that were not kept: above a limit, not subscribed, or neither a gauge nor a sum.")
 )

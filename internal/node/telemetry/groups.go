@@ -7,16 +7,16 @@ import (
 
 // Metrics of groups. Only the node that coordinates a group has them.
 var (
-	groupEpoch   = define("tidemark_group_epoch", gauge, "Epoch of the group: the generation of a classic one.", "group", "type")
+	groupEpoch   = define("tidemark_group_epoch", gauge, "Group epoch, or the generation of a classic group.", "group", "type")
 	groupMembers = define("tidemark_group_members", gauge, "Members of the group.", "group", "type")
 	groupState   = define("tidemark_group_state", gauge, "Always 1; the label says which state the group is in.", "group", "type", "state")
-	rebalances   = define("tidemark_group_rebalances_total", counter, "Rebalances that came to their end, since this node coordinates the group.", "group", "type")
-	rebalanceSec = define("tidemark_group_rebalance_seconds_total", counter, "Time from the reason for a rebalance to the assignment, summed over rebalances.", "group", "type")
+	rebalances   = define("tidemark_group_rebalances_total", counter, "Completed rebalances since this node became the group's coordinator.", "group", "type")
+	rebalanceSec = define("tidemark_group_rebalance_seconds_total", counter, "Time from the start of a rebalance to the new assignment, summed over rebalances.", "group", "type")
 	stoppedSec   = define("tidemark_group_partition_stopped_seconds_total", counter,
 		"How long partitions had no owner, summed over partitions: a rebalance that takes 3 s and stops 10 partitions for 2 s each counts 20.", "group", "type")
 	stoppedNow    = define("tidemark_group_partitions_stopped", gauge, "Partitions that had an owner and have none now.", "group", "type")
 	staticWaitSec = define("tidemark_group_static_wait_seconds_total", counter,
-		"How long the group waited for static members that were not heard of: until they came back, or were given up.", "group", "type")
+		"How long the group waited for absent static members, until they returned or were removed.", "group", "type")
 )
 
 // GroupSample is one group as its coordinator sees it.

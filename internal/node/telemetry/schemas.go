@@ -15,7 +15,7 @@ var (
 	schemaAge = define("tidemark_schema_registry_age_seconds", gauge,
 		"Time since this broker has last read _schemas to its end. It tries every second.")
 	schemaTroubles = define("tidemark_schema_registry_records_not_in_force", gauge,
-		"Records of _schemas that this broker does not obey in full, by kind: unknown_record, ignored_setting or "+
+		"Records of _schemas that this broker does not apply in full, by kind: unknown_record, ignored_setting or "+
 			"id_conflict. Its log names the first.", "kind")
 	schemaRequests = define("tidemark_schema_registry_requests_total", counter,
 		"Requests to the schema registry, by outcome: served, refused (status 4xx) or failed (5xx).", "outcome")

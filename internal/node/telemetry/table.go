@@ -35,7 +35,7 @@ func define(name string, k kind, help string, labels ...string) *metric {
 // The server itself.
 var (
 	buildInfo = define("tidemark_build_info", gauge, "Always 1; the labels say what runs.", "version", "go")
-	startTime = define("tidemark_start_time_seconds", gauge, "When the process made its registry, in seconds since the epoch.")
+	startTime = define("tidemark_start_time_seconds", gauge, "When the process started, in seconds since the epoch.")
 	panics    = define("tidemark_panics_total", counter, "Panics that were contained (a connection or operation ended for them). Each is a bug.", "where")
 )
 
@@ -46,7 +46,7 @@ var (
 	connections   = define("tidemark_connections", gauge, "Open connections.", "listener")
 	connOpened    = define("tidemark_connections_opened_total", counter, "Connections accepted.", "listener")
 	connClosed    = define("tidemark_connections_closed_total", counter,
-		"Connections that ended, by the one reason each ends for; those turned away at once (max_connections_per_ip, descriptors) count here and not as opened.", "listener", "reason")
+		"Closed connections, by reason. Connections that were refused at once (max_connections_per_ip, descriptors) count here and not as opened.", "listener", "reason")
 	requests = define("tidemark_requests_total", counter,
 		"Requests, by API and by the error code they were answered with (NONE for success; for answers with several codes, the one the handler names).", "api", "error")
 	requestSeconds = define("tidemark_request_stage_seconds", histogram,
@@ -54,15 +54,15 @@ var (
 	requestsInFlight = define("tidemark_requests_in_flight", gauge, "Requests read and not yet answered.", "server")
 	requestMemory    = define("tidemark_request_memory_bytes", gauge, "Memory taken from the request budget.", "server")
 	requestLimit     = define("tidemark_request_memory_limit_bytes", gauge, "The request budget (queued.max.request.bytes).", "server")
-	budgetWaiters    = define("tidemark_request_memory_waiters", gauge, "Connections that wait for memory before they read on.", "server")
-	tlsExpiry        = define("tidemark_tls_certificate_expiry_seconds", gauge, "When the certificate of a TLS listener ends, in seconds since the epoch.", "listener")
+	budgetWaiters    = define("tidemark_request_memory_waiters", gauge, "Connections that wait for memory before they can read their next request.", "server")
+	tlsExpiry        = define("tidemark_tls_certificate_expiry_seconds", gauge, "When the certificate of a TLS listener expires, in seconds since the epoch.", "listener")
 	tlsReloads       = define("tidemark_tls_reloads_total", counter,
-		"New keys that a TLS listener was given while it served: ok serves new connections, refused left the old ones in place (the log says why).", "listener", "outcome")
+		"Certificate reloads of a running TLS listener, by outcome: ok if new connections get the new certificate, or refused if the old one stays (the log says why).", "listener", "outcome")
 	logins = define("tidemark_logins_total", counter,
-		"Logins by SASL or certificate. kind is first or again (re-authentication); outcome is ok, refused, or unavailable if the credential could not be checked. The mechanism none is a client that tried none, or one that is not served.",
+		"Logins by SASL or certificate. kind is first or again (re-authentication); outcome is ok, refused, or unavailable if the credential could not be checked. The mechanism is none if the client tried no mechanism, or one that is not enabled.",
 		"listener", "mechanism", "kind", "outcome")
 	keySetRead    = define("tidemark_oauth_key_set_read_seconds", gauge, "When the key set of OAUTHBEARER was last read, in seconds since the epoch; 0 if it never was.", "listener")
-	purgatorySize = define("tidemark_purgatory_operations", gauge, "Operations that wait for something to happen to a partition.", "kind")
+	purgatorySize = define("tidemark_purgatory_operations", gauge, "Delayed operations in the purgatory, such as produce and fetch requests that wait.", "kind")
 )
 
 // Storage.
@@ -70,7 +70,7 @@ var (
 	fsyncSeconds = define("tidemark_fsync_seconds", histogram, "Time of fsync calls; log is data or metadata.", "log")
 	fsyncRunning = define("tidemark_fsync_running_seconds", gauge, "How long the oldest fsync has been running that has not returned yet: a disk that hangs. 0 if none runs.", "dir")
 	diskSize     = define("tidemark_disk_size_bytes", gauge, "Size of the file system that holds the data directory.", "dir")
-	diskFree     = define("tidemark_disk_free_bytes", gauge, "Free bytes of the file system that holds the data directory. Without any, writes are refused and the node is not ready.", "dir")
+	diskFree     = define("tidemark_disk_free_bytes", gauge, "Free bytes of the file system that holds the data directory. When the disk is full, writes are refused and the node is not ready.", "dir")
 	fsyncErrors  = define("tidemark_fsync_errors_total", counter, "Failed fsync calls. Each takes a directory offline: it is never retried.", "log")
 	groupCommit  = define("tidemark_group_commit_requests", histogram, "Requests that one fsync of a data log made durable.")
 	notDurable   = define("tidemark_acked_not_durable_bytes", gauge,
@@ -82,10 +82,10 @@ var (
 	txnEnded    = define("tidemark_transactions_total", counter, "Transactions that this broker has completed as their coordinator, by result: commit or abort.", "result")
 	txnTimedOut = define("tidemark_transactions_timed_out_total", counter, "Transactions that were aborted because their producer did not end them in time.")
 	txnRescued  = define("tidemark_transactions_rescued_total", counter, "Hanging transactions that this broker has ended by itself, because their outcome was known.")
-	txnTorn     = define("tidemark_transactions_torn_total", counter, "Markers that were refused because the partition has the other result for that transaction. It should stay 0.")
+	txnTorn     = define("tidemark_transactions_torn_total", counter, "Transaction markers that were refused because the partition already has the opposite result (commit or abort) for that transaction. It should stay 0.")
 	txnHanging  = define("tidemark_hanging_transaction_offset", gauge, "First offset of a transaction that no coordinator will end. Consumers with read_committed stop there.", "topic", "partition", "producer")
 
-	setAside = define("tidemark_recovery_set_aside_batches", gauge, "Whole batches that the last start found behind damage, took out of the logs and kept beside them. They may have been acknowledged.")
+	setAside = define("tidemark_recovery_set_aside_batches", gauge, "Intact batches that the last start found after a damaged part of a log, and moved to files beside the log. They may have been acknowledged.")
 
 	cleanerRatio   = define("tidemark_cleaner_dirtiest_ratio", gauge, "Share of the dirtiest compacted partition that could be cleaned, 0 to 1.")
 	cleanerOverdue = define("tidemark_cleaner_overdue_seconds", gauge, "Longest time by which a record has missed max.compaction.lag.ms.")
@@ -101,13 +101,13 @@ var (
 
 // Mirrors. The leader of a partition reports them.
 var (
-	mirrorState = define("tidemark_mirror_state", gauge, "Always 1; one series for each partition of a mirror, with the state that its leader obeys.",
+	mirrorState = define("tidemark_mirror_state", gauge, "Always 1; one series for each partition of a mirror, with the mirror.state that its leader applies.",
 		"source", "topic", "partition", "state")
-	mirrorLagRecords = define("tidemark_mirror_behind_records", gauge, "Offsets that the source had in its last answer and consumers cannot read here yet.",
+	mirrorLagRecords = define("tidemark_mirror_behind_records", gauge, "Mirror lag: offsets that the source had in its last response, and that consumers cannot read here yet.",
 		"source", "topic", "partition")
-	mirrorLagSeconds = define("tidemark_mirror_behind_seconds", gauge, "The copy has all that the source had so long ago. It grows while the source is silent.",
+	mirrorLagSeconds = define("tidemark_mirror_behind_seconds", gauge, "Mirror lag in time: the copy has all records that the source had this long ago. It grows while the source does not answer.",
 		"source", "topic", "partition")
-	mirrorHeld = define("tidemark_mirror_held", gauge, "1 while a partition is held: AHEAD, DIVERGED, GONE, OTHER TOPIC or UNREADABLE. Otherwise absent.",
+	mirrorHeld = define("tidemark_mirror_held", gauge, "1 while a mirror partition is on hold, and copies nothing: AHEAD, DIVERGED, GONE, OTHER TOPIC or UNREADABLE. Otherwise absent.",
 		"source", "topic", "partition", "hold")
 	mirrorLinkDown = define("tidemark_mirror_link_down", gauge,
 		"1 while a partition cannot be copied: connecting, no client file, silent, login refused, denied, unavailable or blocked. Otherwise absent.",
@@ -129,26 +129,26 @@ var (
 // Partitions. The kafka_ names are the ones that kafka_exporter's dashboards use.
 var (
 	brokers         = define("kafka_brokers", gauge, "Brokers that are registered and not fenced.")
-	brokerInfo      = define("kafka_broker_info", gauge, "Always 1; one series a broker.", "id", "address", "rack")
+	brokerInfo      = define("kafka_broker_info", gauge, "Always 1; one series for each broker.", "id", "address", "rack")
 	topicPartitions = define("kafka_topic_partitions", gauge, "Partitions of the topic.", "topic")
-	currentOffset   = define("kafka_topic_partition_current_offset", gauge, "High watermark: the next offset consumers cannot read yet.", "topic", "partition")
+	currentOffset   = define("kafka_topic_partition_current_offset", gauge, "High watermark: the first offset that consumers cannot read yet.", "topic", "partition")
 	oldestOffset    = define("kafka_topic_partition_oldest_offset", gauge, "Log start offset.", "topic", "partition")
 	partitionLeader = define("kafka_topic_partition_leader", gauge, "Node id of the leader, -1 if there is none.", "topic", "partition")
 	replicas        = define("kafka_topic_partition_replicas", gauge, "Replicas assigned.", "topic", "partition")
-	inSync          = define("kafka_topic_partition_in_sync_replica", gauge, "Replicas in sync.", "topic", "partition")
-	preferred       = define("kafka_topic_partition_leader_is_preferred", gauge, "1 if the first replica leads.", "topic", "partition")
-	underReplicated = define("kafka_topic_partition_under_replicated_partition", gauge, "1 if fewer replicas are in sync than assigned.", "topic", "partition")
+	inSync          = define("kafka_topic_partition_in_sync_replica", gauge, "Size of the ISR.", "topic", "partition")
+	preferred       = define("kafka_topic_partition_leader_is_preferred", gauge, "1 if the preferred replica is the leader.", "topic", "partition")
+	underReplicated = define("kafka_topic_partition_under_replicated_partition", gauge, "1 if the ISR is smaller than the list of assigned replicas.", "topic", "partition")
 	leaderEpoch     = define("tidemark_partition_leader_epoch", gauge, "Leader epoch of a partition with several replicas. It rises with each election.", "topic", "partition")
-	eligible        = define("tidemark_partition_eligible_leader_replicas", gauge, "Replicas that are not in sync but have all committed records (ELR), of a partition with several.", "topic", "partition")
+	eligible        = define("tidemark_partition_eligible_leader_replicas", gauge, "Eligible leader replicas (ELR): replicas outside the ISR that have all committed records. Reported for partitions with several replicas.", "topic", "partition")
 	keptOffsets     = define("tidemark_partition_kept_offsets", gauge, "Committed offsets that this follower keeps although its leader lacks them. Reported only while there are any.", "topic", "partition")
-	underMinISR     = define("tidemark_partition_under_min_isr", gauge, "1 if too few replicas are in sync for acks=all. Reported by a leader that has followers.", "topic", "partition")
-	atMinISR        = define("tidemark_partition_at_min_isr", gauge, "1 if exactly min.insync.replicas are in sync. Reported by a leader that has followers.", "topic", "partition")
+	underMinISR     = define("tidemark_partition_under_min_isr", gauge, "1 if the ISR is below min.insync.replicas, so that acks=all is refused. Reported by a leader that has followers.", "topic", "partition")
+	atMinISR        = define("tidemark_partition_at_min_isr", gauge, "1 if the ISR has exactly min.insync.replicas members. Reported by a leader that has followers.", "topic", "partition")
 	followerLag     = define("tidemark_partition_follower_missing_offsets", gauge,
-		"Offsets that a follower lacks, or in durability=strict has not fsynced; the whole log until it fetches. Reported by the leader.", "topic", "partition", "follower")
-	isrShrinks    = define("tidemark_isr_shrinks_total", counter, "Replicas that have left the in-sync replicas of partitions that this broker leads.")
-	isrExpansions = define("tidemark_isr_expansions_total", counter, "Replicas that have joined the in-sync replicas of partitions that this broker leads.")
+		"Follower lag: offsets that a follower lacks, or with durability=strict has not fsynced. Until its first fetch, the whole log counts. Reported by the leader.", "topic", "partition", "follower")
+	isrShrinks    = define("tidemark_isr_shrinks_total", counter, "Replicas that have left the ISR of partitions that this broker leads.")
+	isrExpansions = define("tidemark_isr_expansions_total", counter, "Replicas that have joined the ISR of partitions that this broker leads.")
 	moveBytes     = define("tidemark_move_bytes_total", counter,
-		"Bytes for replicas that are being added or that a throttle names, until they are in sync: sent or fetched. Also those copied between data directories.", "direction")
+		"Bytes of reassignments, by direction: sent to or fetched by replicas that are being added or throttled, until they join the ISR. Bytes copied between data directories count too.", "direction")
 	stableOffset  = define("tidemark_partition_last_stable_offset", gauge, "Last stable offset: where read_committed consumers stop.", "topic", "partition")
 	endOffset     = define("tidemark_partition_log_end_offset", gauge, "Log end offset: the next offset to be appended.", "topic", "partition")
 	durableOffset = define("tidemark_partition_durable_end_offset", gauge, "Offset up to which the log here is fsynced.", "topic", "partition")
@@ -157,11 +157,11 @@ var (
 
 // Metadata.
 var (
-	metadataApplied   = define("tidemark_metadata_applied_offset", gauge, "Last metadata offset this node acts on.")
-	metadataCommitted = define("tidemark_metadata_high_watermark", gauge, "High watermark of the metadata log, as known here.")
-	metadataEnd       = define("tidemark_metadata_log_end_offset", gauge, "Log end offset of the metadata log here.")
-	metadataLag       = define("tidemark_metadata_replica_missing_records", gauge, "Committed metadata records that a node lacks, as the active controller sees it; role is voter or observer. A voter that it has not heard lacks all.", "node", "role")
-	controllerEpoch   = define("tidemark_controller_epoch", gauge, "Leader epoch of the metadata quorum.")
+	metadataApplied   = define("tidemark_metadata_applied_offset", gauge, "Last offset of the KRaft metadata log that this node has applied.")
+	metadataCommitted = define("tidemark_metadata_high_watermark", gauge, "High watermark of the KRaft metadata log, as known here.")
+	metadataEnd       = define("tidemark_metadata_log_end_offset", gauge, "Log end offset of this node's KRaft metadata log.")
+	metadataLag       = define("tidemark_metadata_replica_missing_records", gauge, "Committed metadata records that a node lacks, as the active controller sees it; role is voter or observer. A voter that the controller has not heard from counts as lacking all records.", "node", "role")
+	controllerEpoch   = define("tidemark_controller_epoch", gauge, "Leader epoch of the KRaft metadata quorum.")
 	controllerID      = define("tidemark_controller_id", gauge, "Node id of the active controller, -1 if unknown.")
 	controllerActive  = define("tidemark_controller_active", gauge, "1 if this node is the active controller.")
 	fencedBrokers     = define("tidemark_controller_fenced_brokers", gauge, "Registered brokers that are fenced.")
@@ -170,19 +170,14 @@ var (
 // Markdown returns the content of docs/metrics.md.
 func Markdown() string {
 	var b strings.Builder
-	b.WriteString(`# Metrics
-
-Generated from the table in ` + "`internal/node/telemetry`" + ` by ` + "`go test ./internal/node/telemetry -run TestDocs -update`" + `. Do not edit.
-
-` + "`GET /metrics`" + ` on the admin listener (` + "`--admin`" + `, default 127.0.0.1:9644) answers in Prometheus' text format. Beside the metrics below it has
-the Go runtime's (` + "`go_*`" + `) and the process's (` + "`process_*`" + `). Names that start with ` + "`kafka_`" + ` mean what kafka_exporter means by them, so its
-dashboards work; offsets of a partition are reported by the nodes that hold a replica of it.
-
-There is no metric for "lag": the word stands for several different distances. The offsets to subtract are here.
-
-| name | type | labels | meaning |
-|---|---|---|---|
-`)
+	b.WriteString("# Metrics\n\n" +
+		"Generated from the table in `internal/node/telemetry` by `go test ./internal/node/telemetry -run TestDocs -update`. Do not edit.\n\n" +
+		"`GET /metrics` on the admin listener (`--admin`, default 127.0.0.1:9644) answers in Prometheus' text format. Beside the metrics below it has\n" +
+		"the Go runtime's (`go_*`) and the process's (`process_*`). Names that start with `kafka_` mean what kafka_exporter means by them, so its\n" +
+		"dashboards work; offsets of a partition are reported by the nodes that hold a replica of it.\n\n" +
+		"A node has no metric for consumer lag. \"tidemark exporter\" serves that, split into what is read, done and committed.\n\n" +
+		"| name | type | labels | meaning |\n" +
+		"|---|---|---|---|\n")
 	for _, m := range table {
 		labels := strings.Join(m.labels, ", ")
 		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", m.name, m.kind, labels, m.help)

@@ -8,8 +8,9 @@ import (
 // Tiered storage.
 var (
 	tieredOverdue = define("tidemark_tiered_overdue_seconds", gauge,
-		"For how long an upload has been due, and why: busy, open transaction, store fails, damaged, fenced, disagrees or "+
-			"local error. 0 if none is due and other work for the bucket fails, as on a follower. Otherwise absent.",
+		"How long an upload to tiered storage has been overdue, by cause: busy, open transaction, store fails, damaged,"+
+			" fenced, disagrees or local error. It is 0 if no upload is due but other work on the bucket fails, as can "+
+			"happen on a follower. Without a problem the series is absent.",
 		"topic", "partition", "cause")
 	tieredWaiting = define("tidemark_tiered_waiting_bytes", gauge,
 		"Bytes of a tiered partition that the bucket does not have yet. Reported by the leader.", "topic", "partition")

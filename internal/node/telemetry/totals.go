@@ -7,11 +7,11 @@ var (
 	brokerLeaders  = define("tidemark_broker_leaders", gauge, "Partitions that this broker leads.")
 
 	brokerUnderReplicated = define("tidemark_broker_under_replicated_partitions", gauge,
-		"Partitions that this broker leads with fewer in-sync replicas than their replication factor. Replicas that a move adds do not raise that factor.")
-	brokerUnderMinISR = define("tidemark_broker_under_min_isr_partitions", gauge, "Partitions that this broker leads with too few in-sync replicas for acks=all.")
+		"Partitions that this broker leads whose ISR is smaller than their replication factor. Replicas that a reassignment adds do not raise that factor.")
+	brokerUnderMinISR = define("tidemark_broker_under_min_isr_partitions", gauge, "Partitions that this broker leads whose ISR is below min.insync.replicas.")
 	brokerAtMinISR    = define("tidemark_broker_at_min_isr_partitions", gauge,
-		"Partitions that this broker leads with no in-sync replica to spare, those with a single replica included.")
-	brokerReassigning = define("tidemark_broker_reassigning_partitions", gauge, "Partitions that this broker leads while they move to other brokers.")
+		"Partitions that this broker leads whose ISR has exactly min.insync.replicas members, including partitions with a single replica.")
+	brokerReassigning = define("tidemark_broker_reassigning_partitions", gauge, "Partitions that this broker leads while they are being reassigned.")
 
 	directoryOffline = define("tidemark_data_directory_offline", gauge, "1 if a data directory of this broker has failed, at the start or since.", "dir")
 )
@@ -21,9 +21,9 @@ var (
 	clusterTopics     = define("tidemark_controller_topics", gauge, "Topics of the cluster, the internal ones included. Reported by each controller.")
 	clusterPartitions = define("tidemark_controller_partitions", gauge, "Partitions of the cluster. Reported by each controller.")
 	clusterOffline    = define("tidemark_controller_offline_partitions", gauge, "Partitions without a leader. Reported by each controller.")
-	clusterImbalance  = define("tidemark_controller_partitions_without_preferred_leader", gauge, "Partitions whose first replica does not lead. Reported by each controller.")
+	clusterImbalance  = define("tidemark_controller_partitions_without_preferred_leader", gauge, "Partitions whose preferred replica is not the leader. Reported by each controller.")
 	uncleanElections  = define("tidemark_controller_unclean_elections_total", counter,
-		"Elections that may have lost records, which this node has decided as the active controller. The return of a partition's only replica is not counted.")
+		"Unclean leader elections, which may have lost records, that this node has decided as the active controller. The return of a partition's only replica is not counted.")
 )
 
 // brokerTotals counts partitions while a scrape walks them.
