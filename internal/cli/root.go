@@ -124,7 +124,7 @@ func newRoot(a *app.App, node serve.Node, serverOnly bool) *cobra.Command {
 // addTools adds every command but the server.
 func addTools(root *cobra.Command, a *app.App, node serve.Node) {
 	root.AddCommand(console.Command(a, Version()))
-	log := &cobra.Command{Use: "log", Short: "Look into log directories"}
+	log := &cobra.Command{Use: "log", Short: "Dump and verify the files of a data directory, as kafka-dump-log does"}
 	log.AddCommand(logdump.Command(a))
 	root.AddCommand(
 		topic.Command(a), produce.Command(a), consume.Command(a), offsets.Command(a),

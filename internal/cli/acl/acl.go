@@ -17,8 +17,9 @@ import (
 func Command(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "acl",
-		Short: "Allow and deny, and find out why a client was denied",
-		Long:  "USER is a name such as billing, a whole principal such as User:CN=billing, or '*' for everybody.",
+		Short: "Manage ACLs, and find out why a client was denied",
+		Long: "Manages access control lists (ACLs). USER is a name such as billing, a whole principal such as User:CN=billing, or\n" +
+			"'*' for everybody.",
 	}
 	cmd.AddCommand(listCommand(a), allowCommand(a), denyCommand(a), removeCommand(a), applyCommand(a), whyCommand(a), proposeCommand(a))
 	return cmd
@@ -54,10 +55,10 @@ func listCommand(a *app.App) *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.topic, "topic", "", "only those that apply to `TOPIC`, also by a prefix or *")
-	f.StringVar(&o.group, "group", "", "only those that apply to `GROUP`")
-	f.StringVar(&o.transactionalID, "transactional-id", "", "only those that apply to this transactional `ID`")
-	f.BoolVar(&o.cluster, "cluster", false, "only those of the cluster")
+	f.StringVar(&o.topic, "topic", "", "only the ACLs that apply to `TOPIC`, also by a prefix or *")
+	f.StringVar(&o.group, "group", "", "only the ACLs that apply to `GROUP`")
+	f.StringVar(&o.transactionalID, "transactional-id", "", "only the ACLs that apply to this transactional `ID`")
+	f.BoolVar(&o.cluster, "cluster", false, "only the ACLs of the cluster resource")
 	f.BoolVar(&o.asFile, "as-file", false, "print a file for \"tidemark acl apply\"")
 	return cmd
 }

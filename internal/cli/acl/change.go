@@ -16,7 +16,7 @@ import (
 func allowCommand(a *app.App) *cobra.Command {
 	return addCommand(a, acl.Allow, &cobra.Command{
 		Use:   "allow USER",
-		Short: "Give a user rights",
+		Short: "Add ALLOW ACLs for a user",
 		Example: `  tidemark acl allow billing --consume orders --group billing
   tidemark acl allow shop --produce shop. --transactional-id shop- --prefix
   tidemark acl allow ci --operation Create,Delete --topic test- --prefix --host 192.0.2.7
@@ -27,7 +27,7 @@ func allowCommand(a *app.App) *cobra.Command {
 func denyCommand(a *app.App) *cobra.Command {
 	return addCommand(a, acl.Deny, &cobra.Command{
 		Use:     "deny USER",
-		Short:   "Forbid something, whatever other ACLs allow",
+		Short:   "Add DENY ACLs for a user; they win over ALLOW ACLs",
 		Example: "  tidemark acl deny analytics --consume salaries",
 	})
 }
@@ -71,7 +71,8 @@ func removeCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove USER",
 		Short: "Remove ACLs, named as they were added",
-		Long:  "Remove the ACLs that \"allow\" adds for the same flags, or with --deny those of \"deny\". Without --host, those of all hosts go.",
+		Long: "Remove the ACLs that \"allow\" adds for the same flags, or with --deny those of \"deny\". Without --host, the ACLs for\n" +
+			"all hosts are removed.",
 		Example: `  tidemark acl remove billing --consume orders
   tidemark acl remove analytics --consume salaries --deny
   tidemark acl remove billing --all --dry-run`,
@@ -143,8 +144,8 @@ func applyCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "apply FILE",
 		Short: "Add the ACLs of a file that the cluster lacks",
-		Long: "Each line of the file is a command allow or deny, as it is typed after \"tidemark acl\"; # begins a comment.\n" +
-			"The file - is standard input. A file with a mistake changes nothing.",
+		Long: "Adds the ACLs that FILE lists. Each line is an allow or deny command, as it is typed after \"tidemark acl\", and #\n" +
+			"begins a comment. With - as FILE, it reads standard input. If any line has a mistake, no ACL is changed.",
 		Example: "  tidemark acl apply acls.txt --prune --dry-run",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

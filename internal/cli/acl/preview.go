@@ -22,7 +22,7 @@ type changer struct{ preview.Flags }
 
 func (c *changer) bind(cmd *cobra.Command) {
 	app.BindYes(cmd, &c.Yes, "do not ask before a DENY, a removal, or anything else by which somebody loses a right")
-	cmd.Flags().BoolVar(&c.DryRun, "dry-run", false, "only show the ACLs, and who would lose and gain what")
+	cmd.Flags().BoolVar(&c.DryRun, "dry-run", false, "only show the ACLs, and which users would lose or gain permissions")
 }
 
 // consequences is a change with what follows from it.

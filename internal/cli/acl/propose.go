@@ -19,10 +19,11 @@ func proposeCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "propose",
 		Short: "Print the ACLs that clients have needed in observe mode, as a file for apply",
-		Long: "With authorizer.mode=observe, a node allows what it would deny, and remembers it until it stops.\n" +
-			"This merges the lists of all nodes, with what was allowed only because a resource has no ACL.\n\n" +
-			"Exit codes: 0 the file covers all that was seen, 2 it leaves out a use, 3 a node was not reached,\n" +
-			"has not observed, or has forgotten.",
+		Long: "Prints a file for \"tidemark acl apply\" with the ACLs that the clients need. First set authorizer.mode=observe: each\n" +
+			"node then allows the requests that it would deny, and remembers them until it stops. This command merges the lists\n" +
+			"of all nodes, and adds the requests that were allowed only because their resource has no ACL.\n\n" +
+			"The exit code is 0 if the file covers all observed requests, and 2 if it leaves one out. It is 3 if a node was not\n" +
+			"reached, was not observing, or has dropped entries from its list.",
 		Example: `  tidemark config set --cluster authorizer.mode=observe
   tidemark acl propose --at-least 1d > acls.txt`,
 		Args: cobra.NoArgs,
@@ -30,7 +31,7 @@ func proposeCommand(a *app.App) *cobra.Command {
 			return a.WithReader(cmd.Context(), func(ctx context.Context, r *cluster.Reader) error { return propose(ctx, a, r, atLeast) })
 		},
 	}
-	cmd.Flags().DurationVar(&atLeast, "at-least", 0, "exit with 3 if a node has observed for less than this")
+	cmd.Flags().DurationVar(&atLeast, "at-least", 0, "exit with code 3 if a node has observed for less than this time")
 	return cmd
 }
 

@@ -24,9 +24,11 @@ func whyCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "why [USER]",
 		Short: "Tell who was denied what and why, and the command that would allow it",
-		Long: "Ask all nodes what they have denied. Without Describe on the cluster you see only your own denials.\n" +
-			"With the flags of \"allow\", explain that request from the ACLs instead, which works on Apache Kafka too.\n\n" +
-			"Exit codes: 0 nothing is denied any more, 2 something is, 3 a node was not reached or has forgotten.",
+		Long: "Asks all nodes which requests they have denied, and names the ACL that is missing or that denies. Without Describe\n" +
+			"on the cluster you see only your own denials. With the flags of \"allow\", it instead explains from the ACLs whether\n" +
+			"that request would be allowed, which works on Apache Kafka too.\n\n" +
+			"The exit code is 0 if no listed request is denied any more, and 2 if one still is. It is 3 if a node was not\n" +
+			"reached, or has dropped entries from its list.",
 		Example: `  tidemark acl why
   tidemark acl why billing --since 10m
   tidemark acl why billing --consume orders --group billing`,
@@ -54,7 +56,7 @@ func whyCommand(a *app.App) *cobra.Command {
 		},
 	}
 	g.Bind(cmd.Flags())
-	cmd.Flags().DurationVar(&since, "since", 0, "only denials of this last time; by default all since each node started")
+	cmd.Flags().DurationVar(&since, "since", 0, "only denials that are younger than this; by default all since each node started")
 	return cmd
 }
 

@@ -69,11 +69,11 @@ const (
 func (a *App) Bind(root *cobra.Command) {
 	f := root.PersistentFlags()
 	bootstrap := strings.Split(cmp.Or(os.Getenv(envBootstrapServer), DefaultBootstrap), ",")
-	f.StringSliceVarP(&a.Bootstrap, "bootstrap-server", "b", bootstrap, "`HOST:PORT` of any broker of the cluster, comma separated; or set "+envBootstrapServer)
+	f.StringSliceVarP(&a.Bootstrap, "bootstrap-server", "b", bootstrap, "`HOST:PORT` of the bootstrap servers, comma separated; or set "+envBootstrapServer)
 	a.shared = f
 	f.StringVar(&a.CommandConfig, "command-config", os.Getenv(envCommandConfig),
-		"`FILE` with the settings of a Kafka client, in Java's names or librdkafka's: addresses, TLS and login; or set "+envCommandConfig)
-	f.StringVar(&a.contextFlag, "context", "", "`NAME` of a cluster of \"tidemark context\", in place of an address and a file; or set "+envContext)
+		"`FILE` with client properties, in the names of Java or librdkafka: bootstrap servers, TLS and SASL; or set "+envCommandConfig)
+	f.StringVar(&a.contextFlag, "context", "", "`NAME` of a saved cluster (see \"tidemark context\"), in place of --bootstrap-server and --command-config; or set "+envContext)
 	_ = root.RegisterFlagCompletionFunc("context", CompleteContexts)
 	f.StringVar(&a.Format, "format", "text", "output: text for people, json for scripts")
 	f.DurationVar(&a.Timeout, "timeout", DefaultTimeout, "how long to wait for the cluster")

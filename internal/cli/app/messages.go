@@ -30,7 +30,7 @@ func (a *App) Masks(rules []string) (mask.Rules, error) {
 
 // BindConnect adds --connect to a command and its subcommands. Pass its value to Connect.
 func BindConnect(cmd *cobra.Command, addresses *[]string) {
-	cmd.PersistentFlags().StringArrayVar(addresses, "connect", nil, "`URL` of a worker of Kafka Connect; or connect.url of --command-config, unless this is none")
+	cmd.PersistentFlags().StringArrayVar(addresses, "connect", nil, "`URL` of a Kafka Connect worker, or none; the default is connect.url of --command-config")
 }
 
 // Connect returns the client of Kafka Connect, or nil if there is none.

@@ -96,7 +96,7 @@ func (a *App) tlsReason(err error) (reason, fix string) {
 	case errors.As(err, &host):
 		return "the certificate of the broker is for another host: " + host.Error(), "name the broker as its certificate does with --bootstrap-server HOST:PORT, or give it a certificate for this name"
 	case errors.As(err, &cert):
-		return "the certificate of the broker is not trusted: " + cert.Err.Error(), "name the authority that signed it with ssl.truststore.location in --command-config"
+		return "the certificate of the broker is not trusted: " + cert.Err.Error(), "name the certificate authority that signed it with ssl.truststore.location in --command-config"
 	case errors.As(err, &alert) || strings.Contains(err.Error(), "remote error: tls: "):
 		_, words, _ := strings.Cut(err.Error(), "remote error: tls: ")
 		fix = "compare ssl.enabled.protocols and ssl.cipher.suites in --command-config with those of the broker"

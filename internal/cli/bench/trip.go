@@ -19,9 +19,10 @@ const maxTripBytes = 64 << 20
 func latencyCommand(a *app.App) *cobra.Command {
 	o := options{partitions: 1}
 	cmd := &cobra.Command{
-		Use:     "latency",
-		Short:   "Measure how long one record takes from a producer to a consumer",
-		Long:    "Writes one record at a time to partition 0, with acks=all, and waits until a consumer has it. The first is not counted.",
+		Use:   "latency",
+		Short: "Measure how long one record takes from a producer to a consumer",
+		Long: "Measures end-to-end latency. It writes one record at a time to partition 0, with acks=all, and waits until a\n" +
+			"consumer has it. The first record is not counted.",
 		Example: "  tidemark bench latency --create --records 1000",
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return trips(cmd.Context(), a, o) },

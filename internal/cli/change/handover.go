@@ -22,11 +22,11 @@ type handoverOptions struct {
 	cutover  string
 }
 
-const movedUsage = "these `GROUPS` have moved already, or stay where they are: leave their commits alone"
+const movedUsage = "these `GROUPS` have moved already, or stay where they are: do not touch their committed offsets"
 
 func (o *handoverOptions) bindHandover(f *pflag.FlagSet) {
 	f.StringVar(&o.handover.Mirror, "mirror", "", "`NAME` of the source of the mirrors, which is also its context")
-	f.BoolVar(&o.handover.Fence, "fence", false, "from the drain on, deny Write in the source to those whom its ACLs allow it")
+	f.BoolVar(&o.handover.Fence, "fence", false, "from the drain step on, add DENY ACLs for Write in the source cluster, for the users whom its ACLs allow to write")
 	f.StringSliceVar(&o.handover.Moved, "moved", nil, movedUsage)
 	f.StringVar(&o.cutover, "cutover", "", "`DIR` of the cutover (change-cutover-TOPIC)")
 }

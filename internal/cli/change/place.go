@@ -32,8 +32,8 @@ func (o *placeOptions) bind(f *pflag.FlagSet) {
 	f.Int64Var(&o.placement.FillPercent, "fill-limit", 85, "no move makes a disk fuller than this `PERCENT`")
 	f.DurationVar(&o.stall, "stall", 5*time.Minute, "stop if moves make no progress for this long")
 	f.DurationVar(&o.sample, "sample", 2*time.Second, "how long to measure the writes by which leaders are evened out")
-	f.BoolVar(&o.placement.FewerRacks, "fewer-racks", false, "go ahead although partitions then lie in fewer racks")
-	f.BoolVar(&o.placement.FewerVoters, "fewer-voters", false, "go ahead although the voters then survive fewer failures")
+	f.BoolVar(&o.placement.FewerRacks, "fewer-racks", false, "continue although partitions then span fewer racks")
+	f.BoolVar(&o.placement.FewerVoters, "fewer-voters", false, "continue although the KRaft quorum then tolerates fewer failures")
 	f.IntVar(&o.placement.MinISR, "min-isr", 0, "the new min.insync.replicas (2, or 1 with --to 2)")
 }
 

@@ -23,11 +23,12 @@ import (
 func Command(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "change",
-		Short: "Change a topic or the cluster in steps, and stop before something is lost",
+		Short: "Repartition, rebalance, remove a node or cut over, in guarded steps",
 		Long: "Makes a change in steps, each with a condition that must hold before the next one begins:\n\n" +
 			listKinds() + "\n" +
-			"The directory of a change has its plan and its journal, and for a topic an evidence after every step. A change\n" +
-			"can be continued from there after the tool was killed.",
+			"A change is kept in a directory, with its plan and its change journal. For a topic, the directory also gets a\n" +
+			"snapshot of the cluster's state (an evidence) after every step. A change can be continued from there after the tool\n" +
+			"was killed.",
 	}
 	cmd.AddCommand(planCommand(a), runCommand(a), statusCommand(a), verifyCommand(a), abortCommand(a))
 	return cmd
@@ -48,12 +49,13 @@ func planCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "plan KIND [TOPIC|NODE] [--why TEXT --loss N]",
 		Short: "Write down what is to change, why, and what may be lost",
-		Long: "Makes the directory of a change, and prints its steps and what can be taken back. It changes nothing.\n" +
-			"\"tidemark change --help\" describes the kinds. KIND is\n" + listSubjects() + "\n" +
-			"A finished change in the usual directory is moved to DIR.1, DIR.2 and so on. Ledgers are refused if the oldest or\n" +
-			"newest records have no id. For --id json:FIELD in Avro or Protobuf, the client file needs schema.registry.url.\n\n" +
+		Long: "Makes the directory of a change, and prints its steps and which of them can be undone. It changes nothing. \"tidemark\n" +
+			"change --help\" describes the kinds. KIND is\n" + listSubjects() + "\n" +
+			"A finished change in the usual directory is moved to DIR.1, DIR.2 and so on. --sent and --effects are refused if the\n" +
+			"topic's oldest or newest records have no event id. For --id json:FIELD in Avro or Protobuf, the client file needs\n" +
+			"schema.registry.url.\n\n" +
 			"A plan that moves replicas shows each broker before and after, the bytes and the time, and the partitions that\n" +
-			"cannot move. The exit code is 4 if it is refused, and 3 if a part of the cluster could not be seen.",
+			"cannot move. The exit code is 4 if the plan is refused, and 3 if a part of the cluster could not be seen.",
 		Example: "  tidemark change plan partitions orders --to 6 --why \"billing is behind at noon\" --loss none --group billing\n" +
 			"  tidemark change plan retention orders --set retention.ms=86400000 --why \"the disks are full\" --loss none\n" +
 			"  tidemark change plan replicas orders --to 3 --brokers 2,3,4 --why \"broker 4 replaces broker 1\" --loss none\n" +
@@ -85,19 +87,19 @@ func planCommand(a *app.App) *cobra.Command {
 	o.bindHandover(f)
 	f.StringVar(&o.New, "new", "", "the new `TOPIC`")
 	f.StringArrayVar(&o.set, "set", nil, "new setting as `KEY=VALUE`; may be repeated")
-	f.StringVar(&o.Before, "before", "", "`DIR` of an evidence from when there was a leader; it tells how much is lost at least")
+	f.StringVar(&o.Before, "before", "", "`DIR` of \"tidemark evidence take\" from when the partition had a leader; it gives the minimum of the loss")
 	f.StringSliceVar(&o.Groups, "group", nil, "groups that must not miss anything (all that read the topic)")
-	f.BoolVar(&o.CommitsAreEffects, "commits-are-effects", false, "the groups commit only what is done; for consumers without beacons and ledgers")
+	f.BoolVar(&o.CommitsAreEffects, "commits-are-effects", false, "trust that the groups commit only finished records; for consumers that neither report their progress nor keep a ledger")
 	f.StringArrayVar(&o.Sent, "sent", nil, "`SOURCE` of a sender's ledger, as in \"tidemark reconcile\"")
 	f.StringVar(&o.SentQuery, "sent-query", "", "`SQL` for --sent")
 	f.StringArrayVar(&o.Effects, "effects", nil, "`SOURCE` of a consumer's ledger, as in \"tidemark reconcile\"")
 	f.StringVar(&o.EffectsQuery, "effects-query", "", "`SQL` for --effects: columns id, topic, partition and offset, $1 is the group")
 	f.StringVar(&o.ID, "id", source.DefaultID, "where a record has its id: header:NAME, key or json:FIELD")
-	f.StringVar(&o.Outbox, "outbox", "", "`DATABASE` of an outbox whose publisher is held while the senders must be silent: sqlite:PATH or postgres://...")
+	f.StringVar(&o.Outbox, "outbox", "", "`DATABASE` of an outbox whose publisher is held while the producers must be stopped: sqlite:PATH or postgres://...")
 	f.StringVar(&o.OutboxScope, "outbox-scope", "", "scope of that outbox")
-	f.DurationVar(&o.quiet, "quiet", 30*time.Second, "how long no record may arrive before the senders count as stopped")
+	f.DurationVar(&o.quiet, "quiet", 30*time.Second, "the producers count as stopped when no record has arrived for this long")
 	f.DurationVar(&o.watch, "watch", time.Minute, "how long to watch the stop conditions after the switch")
-	f.DurationVar(&o.refresh, "refresh", staged.DefaultRefreshMs*time.Millisecond, "metadata.max.age.ms of the senders; one that is not restarted needs this long to learn of new partitions")
+	f.DurationVar(&o.refresh, "refresh", staged.DefaultRefreshMs*time.Millisecond, "metadata.max.age.ms of the producers; a producer that is not restarted needs this long to learn of new partitions")
 	f.StringArrayVar(&o.stopIf, "stop-if", nil, "also stop at this `VERDICT` of \"tidemark lines\", with a number or an age: \"STALLED 5m\"; may be repeated")
 	nameKinds(f)
 	return cmd

@@ -40,13 +40,13 @@ func runCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run DIR",
 		Short: "Do the next step of a change",
-		Long: "Waits until the condition of the present step holds, and says what comes next. With --all it goes on until the\n" +
-			"change is done. It can be interrupted at any time, and run again.\n\n" +
-			"A change stops, and goes on only with --resume, when\n" +
+		Long: "Runs the next step of a change: it waits until the step's condition is met, and says what comes next. With --all it\n" +
+			"continues until the change is done. It can be interrupted at any time, and run again.\n\n" +
+			"A change stops, and continues only with --resume, when\n" +
 			"  - the logs lack more committed records than allowed, or the comparison by id finds a fault\n" +
 			"  - a group is BEYOND-END, REPLACED, COMMIT-AHEAD or EXPIRED, unless replicas move\n" +
 			"  - a partition stays without a leader or below min ISR\n" +
-			"  - a sender writes when it should not\n" +
+			"  - a producer writes when it should be stopped\n" +
 			"  - the topic was created again, or somebody else has added partitions that got records\n" +
 			"  - a condition of --stop-if holds. Its age is that of the oldest record that the verdict speaks of. Consumers\n" +
 			"    report every ten seconds, so the stop can come that much later\n" +
@@ -66,9 +66,9 @@ func runCommand(a *app.App) *cobra.Command {
 	f.DurationVar(&o.wait, "wait", 10*time.Minute, "how long to wait for a step; 0 is for ever. Unless it is given, moves of replicas go on as long as they make progress")
 	f.BoolVar(&o.all, "all", false, "do all steps")
 	f.StringVar(&o.until, "until", "", "do all steps before this `STEP`")
-	f.StringVar(&o.resume, "resume", "", "go on after a stop, for this `REASON`")
-	f.StringSliceVar(&o.fromStart, "from-start", nil, "partitions, cutover, rollback: these `GROUPS` have auto.offset.reset=earliest, and need no commit in a partition that they have not read")
-	f.BoolVar(&o.sendersEnded, "senders-ended", false, "partitions: the processes of all senders have ended, so do not wait until a paused one knows the new partitions")
+	f.StringVar(&o.resume, "resume", "", "continue after a stop, for this `REASON`")
+	f.StringSliceVar(&o.fromStart, "from-start", nil, "partitions, cutover, rollback: these `GROUPS` have auto.offset.reset=earliest, and need no committed offset in a partition that they have not read")
+	f.BoolVar(&o.sendersEnded, "senders-ended", false, "partitions: all producer processes have exited, so do not wait until a paused producer knows the new partitions")
 	f.StringSliceVar(&o.moved, "moved", nil, "cutover, rollback: "+movedUsage)
 	return cmd
 }
@@ -153,7 +153,7 @@ func run(ctx context.Context, a *app.App, dir string, o runOptions) error {
 	case c.State.Over():
 		return app.Refused("%s is over", dir).Fix("see \"tidemark change status %s\"", dir)
 	case c.State.Stopped != "" && o.resume == "":
-		return app.Refused("the change has stopped: %s", c.State.Stopped).Fix("mend it and go on with --resume REASON, or end it with \"tidemark change abort %s --why REASON\"", dir)
+		return app.Refused("the change has stopped: %s", c.State.Stopped).Fix("fix the cause and continue with --resume REASON, or end it with \"tidemark change abort %s --why REASON\"", dir)
 	case c.State.Stopped != "":
 		if err := c.Resume(o.resume); err != nil {
 			return app.Failed("%w", err)
@@ -244,7 +244,7 @@ func step(ctx context.Context, a *app.App, c *change.Change, t change.Tools) err
 	}
 	if d.Word == staged.Halt {
 		return app.Finding("%s stopped: %s", name, d.Text).
-			Fix("mend it and go on with --resume REASON, or end it with \"tidemark change abort %s --why REASON\". Can be taken back: %s", c.Dir, c.Plan.Undo(c.State.Switched))
+			Fix("fix the cause and continue with --resume REASON, or end it with \"tidemark change abort %s --why REASON\". Can be taken back: %s", c.Dir, c.Plan.Undo(c.State.Switched))
 	}
 	return app.Inconclusive("%s is not done: %s", name, d.Text).Fix("run it again to go on waiting")
 }

@@ -17,7 +17,7 @@ import (
 func statusCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status DIR",
-		Short: "Show where a change is, and what can be taken back",
+		Short: "Show the present step of a change, and what can still be undone",
 		Args:  cobra.ExactArgs(1),
 		RunE:  func(_ *cobra.Command, args []string) error { return status(a, args[0]) },
 	}
@@ -130,7 +130,7 @@ func abortCommand(a *app.App) *cobra.Command {
 	var why string
 	cmd := &cobra.Command{
 		Use:   "abort DIR --why TEXT",
-		Short: "End a change, and take back what can be taken back",
+		Short: "Abort a change, and undo the steps that can be undone",
 		Args:  cobra.ExactArgs(1),
 		RunE:  func(cmd *cobra.Command, args []string) error { return abort(cmd.Context(), a, args[0], why) },
 	}

@@ -20,17 +20,20 @@ func verifyCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify DIR",
 		Short: "After more partitions, find senders that still use the old number",
-		Long: "Reads what was written since the switch. A sender that was paused and not restarted goes on with the old number of\n" +
-			"partitions until it refreshes its metadata. Keys are then in two partitions, and their order is lost. If the switch\n" +
-			"has found the senders' partitioner, such a sender is named at its first record that belongs elsewhere.\n" +
-			"It finds murmur2 (Java, franz-go), crc32 (librdkafka) and fnv1a (Sarama), if the newest records have 20 keys in\n" +
-			"two or more partitions; \"change status\" shows which. At most 10 million keys are followed, and 100 senders named.\n\n" +
-			"The exit code is 2 if there is such a key or sender, and 3 if it is too early to tell or a record could not be read.",
+		Long: "Checks that each key stays in one partition after partitions were added. It reads what was written since the switch\n" +
+			"step. A producer that was paused and not restarted keeps using the old partition count until it refreshes its\n" +
+			"metadata. A key is then in two partitions, and its order is lost.\n\n" +
+			"If the switch step has recognized the producers' partitioner, such a producer is named at its first record in a\n" +
+			"wrong partition. The step recognizes murmur2 (Java, franz-go), crc32 (librdkafka) and fnv1a (Sarama), if the newest\n" +
+			"records have 20 keys in two or more partitions; \"change status\" shows which. At most 10 million keys are followed,\n" +
+			"and 100 producers are named.\n\n" +
+			"The exit code is 2 if there is such a key or producer, and 3 if it is too early to tell or a record could not be\n" +
+			"read.",
 		Example: "  tidemark change verify change-partitions-orders --watch",
 		Args:    cobra.ExactArgs(1),
 		RunE:    func(cmd *cobra.Command, args []string) error { return verify(cmd.Context(), a, args[0], watch) },
 	}
-	cmd.Flags().BoolVar(&watch, "watch", false, "read on until there is a fault, or until every sender must know the new partitions")
+	cmd.Flags().BoolVar(&watch, "watch", false, "keep reading until there is a fault, or until every producer must know the new partitions")
 	return cmd
 }
 

@@ -15,8 +15,9 @@ func APIsCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "apis",
 		Short: "List the requests that the brokers serve, with their versions",
-		Long:  "A request has several lines where the brokers differ. It fails if a broker does not answer.",
-		Args:  cobra.NoArgs,
+		Long: "Lists the Kafka APIs that the brokers serve, with their versions. An API has several lines if the brokers differ.\n" +
+			"The command fails if a broker does not answer.",
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.WithReader(cmd.Context(), func(ctx context.Context, r *cluster.Reader) error {
 				all, err := r.APIs(ctx)

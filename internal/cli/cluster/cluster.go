@@ -11,7 +11,7 @@ import (
 
 // Command returns the cluster command. more are its further subcommands.
 func Command(a *app.App, more ...*cobra.Command) *cobra.Command {
-	cmd := &cobra.Command{Use: "cluster", Short: "Form a cluster, and look at it as a whole"}
+	cmd := &cobra.Command{Use: "cluster", Short: "Bootstrap, inspect and maintain a cluster and its KRaft quorum"}
 	cmd.AddCommand(describeCommand(a), movesCommand(a), unregisterCommand(a), &cobra.Command{
 		Use:   "new-id",
 		Short: "Print a random id for a cluster or a directory",

@@ -20,8 +20,8 @@ func movesCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "moves",
 		Short: "List the partitions that move to other brokers, with the bytes that are left",
-		Long: "Lists the moves of replicas that are under way, whoever has begun them, and says what each waits for.\n" +
-			"The exit code is 3 if something could not be read.",
+		Long: "Lists the running partition reassignments, whichever tool started them, and says what each waits for. The exit code\n" +
+			"is 3 if something could not be read.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.WithReader(cmd.Context(), func(ctx context.Context, from *cluster.Reader) error { return listMoves(a, readMoves(ctx, from)) })
@@ -87,8 +87,8 @@ func cancelCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cancel [TOPIC | TOPIC/PARTITION]...",
 		Short: "Cancel moves, so that the partitions keep their old replicas",
-		Long: "Cancels the moves of some topics or partitions, or all. What the new replicas have copied is deleted.\n" +
-			"A running \"tidemark change\" whose moves are cancelled stops.",
+		Long: "Cancels the reassignments of some topics or partitions, or all of them. The data that the new replicas have copied\n" +
+			"is deleted. A running \"tidemark change\" whose moves are cancelled stops.",
 		Example: "  tidemark cluster moves cancel orders/3 --yes\n  tidemark cluster moves cancel --all --yes",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if all == (len(args) > 0) {
@@ -97,7 +97,7 @@ func cancelCommand(a *app.App) *cobra.Command {
 			return cancelMoves(cmd.Context(), a, args, yes)
 		},
 	}
-	cmd.Flags().BoolVar(&all, "all", false, "cancel every move in the cluster")
+	cmd.Flags().BoolVar(&all, "all", false, "cancel every reassignment in the cluster")
 	app.BindYes(cmd, &yes, "do not ask")
 	return cmd
 }

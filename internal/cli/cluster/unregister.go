@@ -20,9 +20,9 @@ func unregisterCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "unregister BROKER",
 		Short: "Make the cluster forget a broker or a controller that has stopped",
-		Long: "Removes the registration of a broker. Until then it counts as down, and may be given replicas of new topics.\n" +
-			"It is refused while the broker runs, or holds replicas. It takes no vote away.\n" +
-			"\"tidemark change plan remove-node\" does all of that in order.\n\n" +
+		Long: "Removes a broker's registration from the metadata. Until then, the broker counts as down, and may be given replicas\n" +
+			"of new topics. The command is refused while the broker runs or has replicas. It does not remove the node from the\n" +
+			"KRaft voters. \"tidemark change plan remove-node\" does all these steps in order.\n\n" +
 			"With --controller it removes the registration of a controller, which Kafka's tools list until then.\n" +
 			"That is refused while the controller is a voter, and needs metadata.version 33 (Kafka 4.4).",
 		Example: "  tidemark cluster unregister 4 --yes\n  tidemark cluster unregister 7 --controller",
@@ -38,7 +38,7 @@ func unregisterCommand(a *app.App) *cobra.Command {
 			return unregister(cmd.Context(), a, int32(id), yes, force)
 		},
 	}
-	cmd.Flags().BoolVar(&force, "force", false, "although partitions still name it as a replica; it can then never lead them as a complete one")
+	cmd.Flags().BoolVar(&force, "force", false, "unregister although partitions still list the broker as a replica; it then no longer counts as having all their records")
 	cmd.Flags().BoolVar(&controller, "controller", false, "the id is that of a controller")
 	cmd.MarkFlagsMutuallyExclusive("force", "controller")
 	app.BindYes(cmd, &yes, "do not ask")

@@ -24,7 +24,7 @@ func (s *selector) bind(cmd *cobra.Command, a *app.App) {
 	f := cmd.Flags()
 	f.StringVarP(&s.topic, "topic", "t", "", "settings of this topic")
 	f.Int32Var(&s.broker, "broker", -1, "settings of the broker with this id")
-	f.Int32Var(&s.logger, "broker-logger", -1, "levels of the log of the broker with this id, until it restarts")
+	f.Int32Var(&s.logger, "broker-logger", -1, "log levels of the broker with this id; they last until it restarts")
 	f.BoolVar(&s.cluster, "cluster", false, "cluster-wide dynamic settings of all brokers")
 	f.StringVarP(&s.group, "group", "g", "", "settings of this group")
 	f.StringVar(&s.metrics, "client-metrics", "", "settings of this client metrics subscription")
@@ -62,7 +62,7 @@ func (s *selector) resource() (cluster.Resource, error) {
 
 // Command returns the config command.
 func Command(a *app.App) *cobra.Command {
-	cmd := &cobra.Command{Use: "config", Short: "Look at and change settings of topics, brokers, the cluster and groups"}
+	cmd := &cobra.Command{Use: "config", Short: "Describe and change the configs of topics, brokers, the cluster and groups"}
 	cmd.AddCommand(describeCommand(a), setCommand(a), unsetCommand(a), subscriptionsCommand(a))
 	return cmd
 }
@@ -73,8 +73,8 @@ func describeCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "describe [KEY...]",
 		Short: "Show settings, where they come from and what they mean",
-		Long: "Show settings. Without KEY only those that differ from the built-in default, or all of them with --all.\n" +
-			"SOURCE says which layer a value comes from.",
+		Long: "Shows settings, as kafka-configs --describe does. Without KEY it shows only the settings that differ from the\n" +
+			"built-in default, and with --all every setting. SOURCE says where a value is set.",
 		Example: "  tidemark config describe --topic orders\n  tidemark config describe --broker 1 --all\n  tidemark config describe --topic orders retention.ms --docs",
 		RunE:    func(cmd *cobra.Command, args []string) error { return describe(cmd, a, &s, args, all, docs) },
 	}
@@ -171,7 +171,7 @@ func setCommand(a *app.App) *cobra.Command {
 	var s selector
 	cmd := &cobra.Command{
 		Use:   "set KEY=VALUE...",
-		Short: "Give settings a value",
+		Short: "Set dynamic configs",
 		Example: "  tidemark config set --topic orders retention.ms=86400000\n  tidemark config set --cluster log.cleaner.threads=2\n" +
 			"  tidemark config set --broker-logger 1 root=DEBUG",
 		Args: cobra.MinimumNArgs(1),
@@ -201,7 +201,7 @@ func unsetCommand(a *app.App) *cobra.Command {
 	var s selector
 	cmd := &cobra.Command{
 		Use:     "unset KEY...",
-		Short:   "Let settings take the value of the layer below again",
+		Short:   "Remove dynamic configs, so that the inherited or default values apply again",
 		Example: "  tidemark config unset --topic orders retention.ms",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

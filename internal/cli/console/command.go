@@ -51,8 +51,8 @@ func Command(a *app.App, version string) *cobra.Command {
 	app.BindMasks(cmd, &o.masks)
 	f.StringArrayVar(&o.changes, "changes", nil, "show the progress of the changes in this `DIR`, or in the directories in it; may be repeated")
 	f.StringSliceVar(&o.hosts, "host", nil, "`NAME` under which browsers open the pages, beside localhost, this machine's name, IP addresses and the names in --tls-cert")
-	f.DurationVar(&o.stalledAfter, "stalled-after", line.DefaultStalledMs*time.Millisecond, "time without progress from which a group needs attention, as for \"tidemark lines\"")
-	f.DurationVar(&o.behindAfter, "behind-after", line.DefaultBehindMs*time.Millisecond, "age of the oldest waiting record from which a group that does not catch up is too slow; 0 turns that off")
+	f.DurationVar(&o.stalledAfter, "stalled-after", line.DefaultStalledMs*time.Millisecond, "a group needs attention after this long without progress, as for \"tidemark lines\"")
+	f.DurationVar(&o.behindAfter, "behind-after", line.DefaultBehindMs*time.Millisecond, "a group that does not catch up is too slow once its oldest waiting record is this old; 0 turns that off")
 	return cmd
 }
 

@@ -1,8 +1,8 @@
 package console
 
 // help has the limits and rare cases that docs/console.md leaves out.
-const help = `Serves web pages about the cluster of --bootstrap-server, which may be Tidemark or any other Kafka.
-With --contexts they are about several clusters, each with its name and colour.
+const help = `Serves the web console for the cluster of --bootstrap-server, which may be Tidemark or any other Kafka. With
+--contexts it serves several clusters, each with its name and colour.
 
 With --login, visitors log in as users of the cluster, and see what it allows them. Without it, everybody who
 can open the pages has the rights of --command-config. The pages are served on this machine only, unless

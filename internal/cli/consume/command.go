@@ -39,15 +39,15 @@ const help = `Read records of topics and print their values, or more.
 With --group, the command joins a consumer group, continues at its offsets, and
 commits what it has printed. Other consumers of that group do not get those records,
 and --exit-at-end waits only for the command's own partitions.
-With --share, it is a worker of a share group, and accepts what it has printed.
-Into a pipe it takes one record at a time, and ends when the reader has gone.
+With --share, it is a worker of a share group, and accepts what it has printed. When it
+writes into a pipe, it acquires one record at a time, and exits when the pipe is closed.
 
 At its start, the command waits up to --timeout for a partition without a leader.
 Later it waits for as long as it runs, unless --exit-at-end is given.
 
---from -N and --count count printed records, not offsets. --regex leaves out internal
-topics. A terminal gets control characters, direction marks and what is not UTF-8 as
-escapes; a pipe or a file gets the bytes as they are.
+--from -N and --count count the records that are printed, not offsets. --regex leaves
+out internal topics. A terminal gets control characters, direction marks and what is not
+UTF-8 as escapes; a pipe or a file gets the bytes as they are.
 
 --format json prints one object in each line. A key, value or header is a string,
 {"base64": "..."} if it is not UTF-8, or null if the record has none. key_base64 and
@@ -111,15 +111,15 @@ func Command(a *app.App) *cobra.Command {
 	f := cmd.Flags()
 	f.Int32SliceVarP(&o.partitions, "partition", "p", nil, "read only these partitions, as a comma-separated `LIST`")
 	f.StringVarP(&o.from, "from", "o", "start", "`WHERE` to start: start, end, an offset, -N for the last N records of each partition, or a time: "+moment.Forms)
-	f.Int64VarP(&o.count, "count", "n", 0, "stop after this many records; 0 does not")
-	f.BoolVarP(&o.exitAtEnd, "exit-at-end", "e", false, "stop where the topic ended when the command started")
+	f.Int64VarP(&o.count, "count", "n", 0, "stop after this many records; 0 for no limit")
+	f.BoolVarP(&o.exitAtEnd, "exit-at-end", "e", false, "exit at the end offsets that the topic had when the command started")
 	f.StringVar(&o.layout, "layout", "", "print each record by this layout; see above")
 	f.BoolVar(&o.keys, "keys", false, "print the key before the value")
 	f.BoolVar(&o.headers, "headers", false, "print headers before the value")
 	f.BoolVar(&o.timestamps, "timestamps", false, "print the timestamp before the value")
 	f.BoolVar(&o.offsets, "offsets", false, "print partition and offset before the value, and the topic if there may be several")
 	f.StringVar(&o.isolation, "isolation", "read_uncommitted", "read_uncommitted, or read_committed to see no open or aborted transactions")
-	f.StringVarP(&o.group, "group", "g", "", "read as a member of this `GROUP`, and commit; --from applies only where it has no offset")
+	f.StringVarP(&o.group, "group", "g", "", "read as a member of this `GROUP`, and commit offsets; --from applies only to partitions without a committed offset")
 	f.StringVar(&o.share, "share", "", "read as a worker of this share `GROUP`, and accept each record after it is printed; --from is only for a new group")
 	f.BoolVar(&o.regex, "regex", false, "each TOPIC is a regular expression for whole names; topics that are created later are not read")
 	f.StringVar(&o.filter.KeyHas, "key-has", "", "print only records whose key contains this `TEXT`, in upper or lower case")
@@ -128,8 +128,8 @@ func Command(a *app.App) *cobra.Command {
 	f.StringArrayVarP(&o.byHeader, "header", "H", nil, "print only records with a header that meets this `CONDITION`; may be repeated")
 	f.StringArrayVar(&o.byField, "field", nil, "print only records with a field of JSON that meets this `CONDITION`; may be repeated")
 	f.BoolVar(&o.export, "export", false, "print the committed records that are there now, as lines that \"tidemark produce --import\" writes back unchanged")
-	f.BoolVar(&o.csv, "csv", false, "print rows for a spreadsheet")
-	f.BoolVar(&o.unmasked, "unmasked", false, "pass over mask.rules of --command-config")
+	f.BoolVar(&o.csv, "csv", false, "print CSV for a spreadsheet")
+	f.BoolVar(&o.unmasked, "unmasked", false, "ignore mask.rules of --command-config")
 	app.BindMasks(cmd, &o.masks)
 	cmd.MarkFlagsMutuallyExclusive("mask", "unmasked")
 	app.BindRegistry(cmd, &o.registry)

@@ -17,9 +17,9 @@ import (
 func Command(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "context",
-		Short: "Keep clusters under names, and choose among them",
-		Long: "A context is a cluster with a name: its brokers, the settings of its clients, and a colour for the console.\n" +
-			"Every command takes --context NAME, and without any word about a cluster it takes the current context.",
+		Short: "Save the connection settings of clusters under names, and switch between them",
+		Long: "A context is a named cluster: its bootstrap servers, its client settings, and a colour for the console. Every\n" +
+			"command takes --context NAME. If neither a flag nor a variable names a cluster, commands use the current context.",
 	}
 	cmd.AddCommand(putCommand(a, false), putCommand(a, true), listCommand(a), showCommand(a), useCommand(a), deleteCommand(a))
 	return cmd
@@ -54,15 +54,15 @@ func putCommand(a *app.App, exists bool) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add NAME",
 		Short: "Give a cluster a name",
-		Long: "Gives the cluster of --bootstrap-server a name. The settings of --command-config are copied into a file that only\n" +
-			"you can read; keys and certificates stay where they are.",
+		Long: "Saves the cluster of --bootstrap-server as a context. The settings of --command-config are copied into a file that\n" +
+			"only you can read; keys and certificates stay where they are.",
 		Example: "  tidemark context add test -b localhost:9092 --colour green\n  tidemark context add prod --command-config prod.properties --colour red",
 		Args:    cobra.ExactArgs(1),
 	}
 	f := cmd.Flags()
 	if exists {
 		cmd.Use, cmd.Short, cmd.ValidArgsFunction = "set NAME", "Change settings of a context", app.CompleteContexts
-		cmd.Long = "Changes the settings of a context that the flags or the file of --command-config name, and keeps the others."
+		cmd.Long = "Changes a context. The settings that the flags or the file of --command-config name are replaced, and all others stay."
 		cmd.Example = "  tidemark context set prod --colour orange\n  tidemark context set prod --command-config new-password.properties"
 		f.StringArrayVar(&o.unset, "unset", nil, "remove the setting with this `KEY`; may be repeated")
 	}

@@ -24,7 +24,7 @@ const (
 	consumerHelp = "Your consumer reads $DRILL_TOPIC at $DRILL_BOOTSTRAP in the group $DRILL_GROUP, prints \"PARTITION OFFSET\" for each\n" +
 		"record that it has processed, and ends on SIGTERM. docs/drills.md has the details."
 	producerHelp = "Your producer writes each line of its input as a record to $DRILL_TOPIC at $DRILL_BOOTSTRAP, without TLS or a login,\n" +
-		"and ends with its input. docs/drills.md has the details."
+		"and exits when its input ends. docs/drills.md has the details."
 	trialCodes = "The exit code is 2 if the cluster breaks a promise or your client is not safe, and 3 if something was not seen."
 )
 
@@ -47,7 +47,7 @@ func trialDrills() []trialDrill {
 			bindSettle(cmd, o, "how long the refusal waits for the producer's next request")
 		},
 	}, {
-		use: "open-transaction", short: "Show what an open transaction holds back, and who reads aborted records", run: drill.OpenTransaction,
+		use: "open-transaction", short: "Show which records an open transaction blocks, and who reads aborted records", run: drill.OpenTransaction,
 		long:    "A transaction stays open in front of a consumer. Then it is committed, is aborted, or its producer dies.\n\n" + consumerHelp,
 		example: "--consumer 'python3 examples/drill/consumer.py'",
 		bind: func(cmd *cobra.Command, o *drill.Options, _ *flags) {
@@ -55,8 +55,9 @@ func trialDrills() []trialDrill {
 			bindSettle(cmd, o, "how long the transaction stays open")
 		},
 	}, {
-		use: "retention", short: "Show what a consumer loses and skips when retention has passed its commit", run: drill.Retention,
-		long:    "EXPIRED records were removed before the group read them. SKIPPED ones are still in the log, and it passed over them.\n\n" + consumerHelp,
+		use: "retention", short: "Show what a consumer loses and skips when retention has passed its committed offset", run: drill.Retention,
+		long: "EXPIRED records were removed before the group read them. SKIPPED records are still in the log, and the group jumped\n" +
+			"over them.\n\n" + consumerHelp,
 		example: "--real --consumer 'python3 examples/drill/consumer.py'",
 		bind: func(cmd *cobra.Command, o *drill.Options, _ *flags) {
 			bindConsumer(cmd, o)

@@ -30,10 +30,11 @@ func Command(a *app.App) *cobra.Command {
 	var o options
 	cmd := &cobra.Command{
 		Use:   "exporter",
-		Short: "Serve the lines of consumer groups as Prometheus metrics",
-		Long: "Serves the lines of all consumer groups on /metrics: the offsets, gaps, ages and verdicts of \"tidemark lines\"\n" +
-			"as tidemark_line_*, and kafka_exporter's series of brokers, topics and groups for what was made for those.\n" +
-			"Every scrape reads the cluster. What was not seen has no series, and is counted in tidemark_survey_gaps.\n\n" +
+		Short: "Serve the lag and progress of consumer groups as Prometheus metrics",
+		Long: "Serves the lag and progress of all consumer groups on /metrics. The series tidemark_line_* have the offsets,\n" +
+			"distances, ages and verdicts of \"tidemark lines\". For existing dashboards and alerts, it also serves\n" +
+			"kafka_exporter's series of brokers, topics and groups. Every scrape reads the cluster. A value that could not be\n" +
+			"read has no series, and is counted in tidemark_survey_gaps.\n\n" +
 			likeKafkaExporter,
 		Example: "  tidemark exporter --listen 127.0.0.1:9308\n  tidemark exporter --groups '^billing' --effects postgres://db/app",
 		Args:    cobra.NoArgs,
@@ -46,7 +47,7 @@ func Command(a *app.App) *cobra.Command {
 	o.listen.Bind(cmd, "127.0.0.1:9308")
 	cmd.Flags().StringVar(&o.groups, "groups", "", "only groups whose name this `REGEXP` matches")
 	cmd.Flags().StringVar(&o.cluster, "cluster", "", "put a label cluster with this `NAME` on every series, for one Prometheus that reads several clusters")
-	cmd.Flags().DurationVar(&o.share, "share", 2*time.Second, "scrapes within this time share one survey")
+	cmd.Flags().DurationVar(&o.share, "share", 2*time.Second, "scrapes within this time share one reading of the cluster")
 	return cmd
 }
 
@@ -153,6 +154,6 @@ const likeKafkaExporter = `The series of kafka_exporter, with their labels:
   kafka_consumergroup_ (consumergroup, topic, partition) with current_offset, lag
   kafka_consumergroup_ (consumergroup, topic) with current_offset_sum, lag_sum
   kafka_consumergroup_members (consumergroup)
-They differ in four ways. A partition without a committed offset has no series for its group, where
-kafka_exporter gives -1. A lag is never negative. A sum has no series while one of its partitions cannot be
-read. Groups in ZooKeeper are not read.`
+These series differ from kafka_exporter's in four ways. A partition without a committed offset has no series for its
+group, where kafka_exporter gives -1. A lag is never negative. A sum has no series while one of its partitions
+cannot be read. Groups in ZooKeeper are not read.`

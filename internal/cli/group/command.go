@@ -8,7 +8,7 @@ import (
 
 // Command returns the group command.
 func Command(a *app.App) *cobra.Command {
-	cmd := &cobra.Command{Use: "group", Short: "Look at consumer groups, move, save and delete their offsets"}
+	cmd := &cobra.Command{Use: "group", Short: "Describe consumer groups, and reset, save, restore or delete their offsets"}
 	cmd.AddCommand(listCommand(a), describeCommand(a), membersCommand(a), offsetsCommand(a), resetCommand(a), deleteCommand(a))
 	cmd.AddCommand(saveCommand(a), restoreCommand(a), copyCommand(a))
 	return cmd
@@ -17,8 +17,8 @@ func Command(a *app.App) *cobra.Command {
 // QueueCommand returns the command for share groups.
 func QueueCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "queue", Short: "Look at share groups, move and delete their offsets",
-		Long: "A share group reads a topic as a queue. See docs/queues.md.",
+		Use: "queue", Short: "Describe share groups (queues), and reset or delete their offsets",
+		Long: "A share group (KIP-932) reads a topic as a queue. See docs/queues.md.",
 	}
 	cmd.AddCommand(queueListCommand(a), queueDescribeCommand(a), queueResetCommand(a), queueDeleteCommand(a))
 	return cmd

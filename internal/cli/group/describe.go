@@ -19,10 +19,10 @@ func describeCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "describe NAME...",
 		Short: "Show state, epochs and where groups stand in each partition",
-		Long: "Show state, epochs and where groups stand in each partition.\n\n" +
-			"COMMITTED is the group's checkpoint, UNCOMMITTED (lag) what lies between it and LOG END: read or not, done or not.\n" +
-			"POSITION is what a consumer will fetch next; only consumers that report it with their offsets have one. What\n" +
-			"is unread and what is unfinished is apart in \"tidemark lines\".",
+		Long: "Shows the state and epochs of consumer groups, and their offsets and lag in each partition.\n\n" +
+			"COMMITTED is the committed offset. UNCOMMITTED is the lag: the offsets from there to LOG END, whether they have been\n" +
+			"read and processed or not. POSITION is the offset that a consumer will fetch next; it is known only for consumers\n" +
+			"that report it with their commits. \"tidemark lines\" splits the lag into unread and unfinished records.",
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: a.CompleteGroups,
 		Annotations:       map[string]string{"groups": "many"},

@@ -15,7 +15,7 @@ import (
 func membersCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use:               "members NAME",
-		Short:             "Show who is in a group, in which state, and what each member has",
+		Short:             "Show the members of a group, with their states and assigned partitions",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.CompleteGroups,
 		RunE:              func(cmd *cobra.Command, args []string) error { return members(cmd, a, args[0]) },

@@ -24,7 +24,7 @@ const deliveredAgain = "Records beyond the new start are delivered again, even i
 
 func queueDescribeCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
-		Use: "describe NAME", Short: "Show the workers of a share group, what they hold, and what was given up", Args: cobra.ExactArgs(1),
+		Use: "describe NAME", Short: "Show a share group's consumers, their acquired records, and the records given up", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.WithReader(cmd.Context(), func(ctx context.Context, r *cluster.Reader) error {
 				q, err := groups.LoadQueue(ctx, r, args[0])
@@ -60,8 +60,9 @@ func queueResetCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "reset NAME --to WHERE (--topic TOPIC[:PARTITIONS] | --all-topics)",
 		Short: "Move the start of a share group without workers; shows the plan, and asks",
-		Long:  "All records from the new start on are delivered, also those that were finished.",
-		Args:  cobra.ExactArgs(1),
+		Long: "Resets the start offset of a share group. All records from the new start offset on are delivered, also those that\n" +
+			"were acknowledged before.",
+		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			to, err := groups.ParseTarget(o.to, time.Now())
 			if err != nil {
@@ -71,8 +72,8 @@ func queueResetCommand(a *app.App) *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringArrayVar(&o.topics, "topic", nil, "`TOPIC[:PARTITION,...]` to move in; may be repeated")
-	f.BoolVar(&o.allTopics, "all-topics", false, "move in all topics that the group reads")
+	f.StringArrayVar(&o.topics, "topic", nil, "`TOPIC[:PARTITION,...]` in which to reset; may be repeated")
+	f.BoolVar(&o.allTopics, "all-topics", false, "reset in all topics that the group reads")
 	f.StringVar(&o.to, "to", "", "`WHERE`: start, end, an offset, +N or -N from the group's start, or a time: "+moment.Forms)
 	bindExecute(cmd, &o.execute)
 	_ = cmd.MarkFlagRequired("to")
@@ -108,7 +109,8 @@ func queueDeleteCommand(a *app.App) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use: "delete NAME", Short: "Delete a share group without workers, or its offsets in some topics", Args: cobra.ExactArgs(1),
-		Long: "A worker that comes back under this name starts where share.auto.offset.reset says.",
+		Long: "Deletes a share group, or its offsets in some topics. A consumer that joins under this name later starts where\n" +
+			"share.auto.offset.reset says.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return deleteQueue(cmd.Context(), a, args[0], topics, yes)
 		},

@@ -26,7 +26,7 @@ func resetCommand(a *app.App) *cobra.Command {
 	var o resetOptions
 	cmd := &cobra.Command{
 		Use:   "reset NAME --to WHERE (--topic TOPIC[:PARTITIONS] | --all-topics)",
-		Short: "Move the offsets of a group without members; shows the plan, and asks",
+		Short: "Reset the offsets of an inactive group; shows the plan, and asks",
 		Example: "  tidemark group reset billing --topic orders --to start\n" +
 			"  tidemark group reset billing --topic orders:0,3 --to 2026-11-30T12:00:00Z --yes\n" +
 			"  tidemark group reset billing --all-topics --to -100 --yes",
@@ -35,8 +35,8 @@ func resetCommand(a *app.App) *cobra.Command {
 		RunE:              func(cmd *cobra.Command, args []string) error { return reset(cmd.Context(), a, args[0], o) },
 	}
 	f := cmd.Flags()
-	f.StringArrayVar(&o.topics, "topic", nil, "`TOPIC[:PARTITION,...]` to move in; may be repeated")
-	f.BoolVar(&o.allTopics, "all-topics", false, "move in all topics that the group has offsets in")
+	f.StringArrayVar(&o.topics, "topic", nil, "`TOPIC[:PARTITION,...]` in which to reset; may be repeated")
+	f.BoolVar(&o.allTopics, "all-topics", false, "reset in all topics in which the group has committed offsets")
 	f.StringVar(&o.to, "to", "", "`WHERE`: start, end, an offset, +N or -N from the committed offset, or a time: "+moment.Forms)
 	bindExecute(cmd, &o.execute)
 	_ = cmd.MarkFlagRequired("to")

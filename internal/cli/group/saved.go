@@ -29,8 +29,8 @@ func saveCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "save NAME FILE",
 		Short: "Write a group's offsets to a file",
-		Long: "Writes the offsets with the ids of their topics, as JSON. With --csv, or if FILE ends with .csv, it writes the CSV\n" +
-			"of Apache Kafka's tools, which has no ids. - is standard output. The group may be running.",
+		Long: "Writes the group's committed offsets with their topic ids, as JSON. With --csv, or if FILE ends with .csv, it writes\n" +
+			"the CSV of Apache Kafka's tools, which has no ids. - is standard output. The group may be running.",
 		Example:           "  tidemark group save billing billing.json",
 		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: completeGroupThenFile(a),
@@ -94,7 +94,7 @@ func restoreCommand(a *app.App) *cobra.Command {
 	var o restoreOptions
 	cmd := &cobra.Command{
 		Use:   "restore NAME FILE",
-		Short: "Give a group without members the offsets of a file; shows the plan, and asks",
+		Short: "Restore the offsets of an inactive group from a file; shows the plan, and asks",
 		Long: "FILE is from \"group save\", or what Apache Kafka's tool for consumer groups has written: the CSV of --export,\n" +
 			"or the table of --describe. - is standard input. Offsets that the file lacks stay as they are.\n\n" +
 			"Records that \"tidemark produce --import\" has written back have new offsets. With --imported, the command reads\n" +
@@ -129,7 +129,7 @@ func copyCommand(a *app.App) *cobra.Command {
 	var o restoreOptions
 	cmd := &cobra.Command{
 		Use:               "copy FROM TO",
-		Short:             "Give a group without members the offsets of another; shows the plan, and asks",
+		Short:             "Copy the offsets of a group to an inactive group; shows the plan, and asks",
 		Example:           "  tidemark group copy billing billing-v2 --yes",
 		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: a.CompleteGroups,

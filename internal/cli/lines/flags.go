@@ -32,17 +32,17 @@ func (f *Flags) Bind(cmd *cobra.Command) {
 	fl := cmd.Flags()
 	fl.StringArrayVar(&f.Effects, "effects", nil, "`SOURCE` that lists effects: "+source.Forms+"; may be repeated")
 	fl.StringVar(&f.EffectsQuery, "effects-query", "", "`SQL` of a database source: columns topic, partition and offset (or effect), $1 is the group; default: the inbox of consumer/effect")
-	fl.DurationVar(&f.BeaconInterval, "beacon-interval", line.DefaultBeaconIntervalMs*time.Millisecond, "how often consumers send their beacons; one older than three times this says nothing about now")
-	fl.DurationVar(&f.StalledAfter, "stalled-after", line.DefaultStalledMs*time.Millisecond, "age of the oldest record in flight from which a partition is STALLED, or DESERTED if the members have gone")
-	fl.DurationVar(&f.WorkingUpTo, "working-up-to", line.DefaultWorkingMs*time.Millisecond, "age of the oldest record in flight up to which a partition is WORKING")
-	fl.BoolVar(&f.NoAges, "no-ages", false, "do not read the records at the boundaries for their timestamps")
+	fl.DurationVar(&f.BeaconInterval, "beacon-interval", line.DefaultBeaconIntervalMs*time.Millisecond, "how often consumers report their progress (a beacon); a report older than three intervals is ignored")
+	fl.DurationVar(&f.StalledAfter, "stalled-after", line.DefaultStalledMs*time.Millisecond, "a partition is STALLED once its oldest record in flight is this old, or DESERTED if the members have left")
+	fl.DurationVar(&f.WorkingUpTo, "working-up-to", line.DefaultWorkingMs*time.Millisecond, "a partition is WORKING while its oldest record in flight is at most this old")
+	fl.BoolVar(&f.NoAges, "no-ages", false, "do not fetch records to learn their timestamps")
 }
 
 // BindWithPace is Bind for a command that also judges whether a group is too slow.
 func (f *Flags) BindWithPace(cmd *cobra.Command) {
 	f.Bind(cmd)
 	cmd.Flags().DurationVar(&f.BehindAfter, "behind-after", line.DefaultBehindMs*time.Millisecond,
-		"age of the oldest waiting record from which a group that does not catch up is TOO-SLOW; 0 turns that off")
+		"a group that does not catch up is TOO-SLOW once its oldest waiting record is this old; 0 turns that off")
 }
 
 // Options returns the thresholds for line.Judge.

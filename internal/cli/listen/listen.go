@@ -31,7 +31,7 @@ func (f *Flags) Bind(cmd *cobra.Command, address string) {
 	cmd.Flags().StringVar(&f.Address, "listen", address, "`HOST:PORT` to serve on")
 	cmd.Flags().StringVar(&f.Cert, "tls-cert", "", "serve HTTPS with the certificate chain in this PEM `FILE`; a renewed one is taken within a minute")
 	cmd.Flags().StringVar(&f.Key, "tls-key", "", "PEM `FILE` with the key of --tls-cert, unless it is in the same file")
-	cmd.Flags().StringVar(&f.ClientCA, "tls-client-ca", "", "serve only clients with a certificate from an authority in this PEM `FILE`")
+	cmd.Flags().StringVar(&f.ClientCA, "tls-client-ca", "", "serve only clients with a certificate from a certificate authority in this PEM `FILE`")
 }
 
 // Listener is a bound port.

@@ -49,7 +49,7 @@ func Command(a *app.App) *cobra.Command {
 		Short: "Show and check files of a data directory",
 		Long: "Show and check files of a data directory: .log, .index, .timeindex, .txnindex, .snapshot, .checkpoint,\n" +
 			"*-checkpoint, quorum-state, meta.properties and partition.metadata, written by Tidemark or Apache Kafka.\n\n" +
-			"Exit code 2 says that damage was found; everything readable is printed all the same.",
+			"The exit code is 2 if damage was found. Everything that can be read is still printed.",
 		Example: `  tidemark log dump data/orders-0/00000000000000000000.log --records
   tidemark log dump data/__cluster_metadata-0/*.log
   tidemark log dump data/orders-0/*.index --format json`,

@@ -22,8 +22,9 @@ func backCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "back DIR",
 		Short: "After a cut-over, write new records to the old cluster too, until it is stopped",
-		Long: "DIR is the directory of a cutover whose switch is done. Each record that is committed here goes to the old topic\n" +
-			"once and in order, also if this is killed or run twice. It keeps its offset if it can, and otherwise gets the\n" +
+		Long: "Copies new records back to the source cluster after a cutover, so that a rollback stays possible. DIR is the\n" +
+			"directory of a cutover whose switch step is done. Each record that is committed here goes to the old topic once and\n" +
+			"in order, also if the command is killed or run twice. A record keeps its offset if it can, and otherwise gets the\n" +
 			"header " + mirroring.OffsetHeader + ". \"tidemark change plan rollback\" then moves the clients back.\n\n" +
 			"It needs Read and Write on the old topics, and reads here as the group " + back.Group("SOURCE") + ". If the header\n" +
 			"makes a record too large, it raises max.message.bytes of the old topic, which needs AlterConfigs there.",

@@ -24,9 +24,10 @@ func failoverCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "failover SOURCE [TOPIC...]",
 		Short: "Let mirrors take writes when their source is lost; shows what that costs, and asks",
-		Long: "Ends the copy, aborts the transactions that are open in it, and makes the mirrors ordinary topics. It does not ask\n" +
-			"the source. What was not copied is lost here; the last lag that was seen is the least that this is. While the\n" +
-			"source answers, \"tidemark change plan cutover\" loses nothing.\n\n" +
+		Long: "Promotes mirrors to ordinary topics when the source cluster is lost. It stops the copying, and aborts the\n" +
+			"transactions that are open in the copy. It does not need the source cluster. Records that were not copied are\n" +
+			"missing here: at least as many as the last known lag. While the source answers, \"tidemark change plan cutover\" loses\n" +
+			"nothing.\n\n" +
 			"At a terminal it asks you to type the name of the source. In a script it only shows the cost, unless --yes is given.\n" +
 			"It can be killed and run again. The exit code is 3 if a topic could not be seen, or takes no writes yet.",
 		Example:           "  tidemark mirror failover old\n  tidemark mirror failover old --yes",

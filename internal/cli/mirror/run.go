@@ -30,12 +30,13 @@ func runCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run SOURCE [--topics REGEX]",
 		Short: "Create mirrors, and copy their settings and commits until it is stopped",
-		Long: "Brokers copy the records, also while this does not run. It creates a mirror for each topic that matches, adds\n" +
-			"partitions, and copies settings and the commits of groups. Without --topics it keeps up the mirrors that exist.\n" +
-			"Without --reverse it never changes an ordinary topic.\n\n" +
+		Long: "Keeps mirrors in step with the source cluster. The brokers copy the records, also while this command does not run.\n" +
+			"The command creates a mirror for each topic that matches, adds partitions, and copies settings and the committed\n" +
+			"offsets of groups. Without --topics it keeps up the mirrors that exist. Without --reverse it never changes an\n" +
+			"ordinary topic.\n\n" +
 			"A mirror keeps the records that the source deletes, until its own retention ends, unless --follow-log-start\n" +
 			"chooses it. Only the repartition topics of Kafka Streams always lose what every group has finished.\n\n" +
-			"It keeps no file, and may be killed or run twice. It logs what it changes, and each trouble once.",
+			"It keeps no file, and may be killed or run twice. It logs what it changes, and each problem once.",
 		Example:           "  tidemark mirror run old --topics 'orders.*' --topics _schemas",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: app.CompleteContexts,
@@ -46,7 +47,7 @@ func runCommand(a *app.App) *cobra.Command {
 		"`REGEX` for the mirrors that delete what the source has deleted, by retention or DeleteRecords; may be repeated")
 	cmd.Flags().DurationVar(&o.every, "interval", defaultEvery, "time between two rounds, at most 10s")
 	cmd.Flags().BoolVar(&o.reverse, "reverse", false,
-		"first turn the ordinary topics that match into mirrors, if each of their logs is a prefix of the source's")
+		"first turn the ordinary topics that match into mirrors, if they have only records that the source has too, at the same offsets")
 	return cmd
 }
 

@@ -16,8 +16,8 @@ func statusCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status [SOURCE]",
 		Short: "Show how far each mirror is behind, and why one does not go on",
-		Long: "Asks the leaders here, and does not need the source. LAG counts the offsets that consumers cannot read here yet,\n" +
-			"and BEHIND is the same in time.\n\n" +
+		Long: "Shows the state and the lag of the mirrors. It asks the leaders of this cluster, and does not need the source\n" +
+			"cluster. LAG counts the offsets that consumers cannot read here yet, and BEHIND is the same in time.\n\n" +
 			"The exit code is 2 if a partition is held or cut off from its source, or may lack deletions. It is 3 if a leader\n" +
 			"does not answer, if a mirror is stopped, or if \"mirror run\" has not copied the commits for a minute.",
 		Example:           "  tidemark mirror status old",

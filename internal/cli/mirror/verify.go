@@ -20,9 +20,10 @@ func verifyCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify SOURCE [TOPIC...]",
 		Short: "Read both clusters, and prove that the mirrors have the source's records and commits",
-		Long: "Compares every record, what read_committed sees, the last value of each key in a compacted topic, and the commits.\n" +
-			"It saves how far it has come, so the next run reads only the tail. What retention has removed on one side is\n" +
-			"named as not compared. For a topic that was promoted, name it: all that only the source has is listed.\n\n" +
+		Long: "Compares the mirrors with their source: every record, what read_committed sees, the last value of each key in a\n" +
+			"compacted topic, and the commits. It saves how far it has come, so the next run reads only the tail. What retention\n" +
+			"has removed on one side is named as not compared. For a topic that was promoted, name it: all that only the source\n" +
+			"has is listed.\n\n" +
 			"The exit code is 2 if something differs or is held, and 3 if something could not be read or is not copied yet.",
 		Example:           "  tidemark mirror verify old\n  tidemark mirror verify old orders --full",
 		Args:              cobra.MinimumNArgs(1),

@@ -29,9 +29,9 @@ func Command(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "outbox",
 		Short: "Publish the rows that an application inserts into its outbox table",
-		Long: "An application inserts an event into the table tidemark_outbox in the transaction that changes its data, and\n" +
-			"\"outbox run\" publishes it. DATABASE is sqlite:PATH or postgres://USER@HOST/DATABASE, with the password in\n" +
-			"PGPASSWORD or ~/.pgpass. docs/effects.md has the table.",
+		Long: "An application inserts an event into the table tidemark_outbox in the transaction that changes its data, and \"outbox\n" +
+			"run\" publishes it to Kafka (the transactional outbox pattern). DATABASE is sqlite:PATH or\n" +
+			"postgres://USER@HOST/DATABASE, with the password in PGPASSWORD or ~/.pgpass. docs/effects.md has the table.",
 	}
 	cmd.AddCommand(t.initCommand(), t.pruneCommand())
 	for _, sub := range []*cobra.Command{t.runCommand(), t.statusCommand(), t.retryCommand(), t.skipCommand()} {
@@ -146,7 +146,7 @@ func (t *tool) initCommand() *cobra.Command {
 func (t *tool) retryCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "retry DATABASE ID",
-		Short:   "Let the publisher try a poison row again",
+		Short:   "Retry a poison row, which the publisher could not write to Kafka",
 		Example: "  tidemark outbox retry sqlite:shop.db order-7/2",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -165,7 +165,7 @@ func (t *tool) skipCommand() *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:     "skip DATABASE ID",
-		Short:   "Give a poison row up, so that the later rows of its key go on",
+		Short:   "Skip a poison row, so that the later rows with its key are published",
 		Example: "  tidemark outbox skip sqlite:shop.db order-7/2 --why 'sent again as order-7/3' --yes",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -20,9 +20,9 @@ func (t *tool) runCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run DATABASE",
 		Short: "Publish the rows of an outbox, each once and in the order of its key",
-		Long: "Publishes the rows of an outbox until it is stopped, and waits while the database or the cluster is away.\n" +
-			"Run as many as you like: one works, and another takes over when it dies. A plan of \"tidemark change\" with\n" +
-			"--outbox holds all of them from its step stop on.",
+		Long: "Publishes the rows of an outbox until it is stopped, and waits while the database or the cluster is away. You may\n" +
+			"run several publishers: one works, and another takes over when it dies. A plan of \"tidemark change\" with --outbox\n" +
+			"pauses all publishers, from its \"stop\" step on.",
 		Example: "  tidemark outbox run sqlite:shop.db\n  tidemark outbox run postgres://shop@db/shop --keep 14d",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

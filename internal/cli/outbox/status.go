@@ -34,9 +34,10 @@ type poison struct {
 func (t *tool) statusCommand() *cobra.Command {
 	var maxWait time.Duration
 	cmd := &cobra.Command{
-		Use:     "status DATABASE",
-		Short:   "Count the rows of an outbox, and name its publisher and its poison rows",
-		Long:    "Returns 2 if a row is poison, if rows wait and nobody publishes them, or if one has waited for over --max-wait.",
+		Use:   "status DATABASE",
+		Short: "Count the rows of an outbox, and name its publisher and its poison rows",
+		Long: "Shows the rows that wait in an outbox. The exit code is 2 if a row is poison (it cannot be published), if rows wait\n" +
+			"and no publisher runs, or if a row has waited for over --max-wait.",
 		Example: "  tidemark outbox status sqlite:shop.db",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

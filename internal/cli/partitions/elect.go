@@ -20,9 +20,11 @@ func ElectCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "elect",
 		Short: "Elect the preferred leaders, or any replica where there is no leader",
-		Long: "Makes the first replica of each partition its leader, if it is in sync. That loses nothing.\n\n" +
-			"With --unclean, the partitions of one topic that have no leader get a replica that is up, whatever it lacks. The\n" +
-			"preview shows where the logs end, and asks for the topic's name. See docs/replication.md.",
+		Long: "Runs a preferred leader election: the first replica of each partition becomes its leader, if it is in the ISR. No\n" +
+			"records are lost.\n\n" +
+			"With --unclean, it runs an unclean election for the leaderless partitions of one topic: a running replica becomes\n" +
+			"the leader, even if it lacks committed records. The preview shows where the logs end, and asks for the topic's name.\n" +
+			"See docs/replication.md.",
 		Example: "  tidemark cluster elect\n  tidemark cluster elect --topic orders --partition 0,3 --yes\n  tidemark cluster elect --unclean --topic orders",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -38,7 +40,7 @@ func ElectCommand(a *app.App) *cobra.Command {
 	f := cmd.Flags()
 	f.StringVarP(&topic, "topic", "t", "", "only in the topic with this `NAME`")
 	f.Int32SliceVar(&partitions, "partition", nil, "only in these `PARTITIONS` of the topic, comma separated")
-	f.BoolVar(&unclean, "unclean", false, "elect replicas that are not in sync; this may lose acknowledged records")
+	f.BoolVar(&unclean, "unclean", false, "elect replicas that are not in the ISR; this may lose acknowledged records")
 	flags.Bind(cmd)
 	return cmd
 }

@@ -22,12 +22,12 @@ func ReassignCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "reassign FILE",
 		Short: "Give partitions the replicas that a file names",
-		Long: "FILE is a reassignment as Apache Kafka's tools write it:\n" +
+		Long: "Starts a partition reassignment. FILE has the JSON format of Apache Kafka's tools:\n" +
 			"  {\"version\": 1, \"partitions\": [{\"topic\": \"orders\", \"partition\": 0, \"replicas\": [2, 3]}]}\n" +
-			"\"log_dirs\" may name a data directory for each replica. Of the saved output of kafka-reassign-partitions, it takes\n" +
-			"the proposal of --generate, or the way back of --execute.\n" +
-			"It begins all moves at once, after a preview, and does not wait for them. \"tidemark change plan balance\" finds\n" +
-			"the replicas itself, and moves them in guarded steps.",
+			"\"log_dirs\" may name a data directory for each replica. FILE may also be the saved output of\n" +
+			"kafka-reassign-partitions: the command then takes the proposed assignment of --generate, or the rollback assignment\n" +
+			"of --execute. After a preview it starts all reassignments at once, and does not wait for them. \"tidemark change plan\n" +
+			"balance\" finds the replicas itself, and moves them in guarded steps.",
 		Example: "  tidemark cluster reassign moves.json --undo-file undo.json",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

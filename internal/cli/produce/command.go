@@ -39,17 +39,18 @@ A line ends with LF or CRLF, not with CR alone. With -k, blank lines are skipped
 UTF-16 with such a mark becomes UTF-8, and gzip is unpacked. Other lines are written as they are, with a note if
 one is not UTF-8. Only --max-record-bytes and the topic's max.message.bytes limit a record.
 
-A union of Avro may be written as its value or as {"string": ...}. A JSON Schema is checked as draft 7 or 2020-12,
-without "format". Its references must be paths such as #/definitions/Item, in itself or in the registry; nothing
-else is fetched. A schema of Protobuf with several messages needs SUBJECT#MESSAGE.
+With a schema, an Avro union may be written as its value or as {"string": ...}. A JSON Schema is checked as draft 7
+or 2020-12, without "format". Its references must be paths such as #/definitions/Item, in itself or in the registry;
+nothing else is fetched. A Protobuf schema with several messages needs SUBJECT#MESSAGE.
 
 In a file for --import, a record needs only "value". It may span lines, and stand in a JSON list. kcat and rpk do
 not keep bytes that are no text, so such records are refused. rpk also prints an empty key as none, and leaves
 out a null value; the error says how to put that back.
 
---resume leaves out each record that its partition has with the same key, value, headers and timestamp. It takes
-up to 50 million records. It asks first if there are no timestamps to compare, or if records are missing before
-others that are there; in a compacted topic it refuses the latter.`
+--resume continues an interrupted import. It leaves out each record that its partition already has with the same
+key, value, headers and timestamp. It takes up to 50 million records. It asks first if there are no timestamps to
+compare, or if records are missing before others that are there; in a compacted topic it refuses if records are
+missing in that way.`
 
 // Command returns the produce command.
 func Command(a *app.App) *cobra.Command {
@@ -77,7 +78,7 @@ func Command(a *app.App) *cobra.Command {
 	f.StringVarP(&o.keySeparator, "key-separator", "k", "", "split each line at the first `SEP` into key and value (\\t for a tab)")
 	f.StringVar(&o.key, "key", "", "give every record this key")
 	f.StringArrayVarP(&o.headers, "header", "H", nil, "header as `NAME=VALUE`; may be repeated")
-	f.StringVar(&o.acks, "acks", "all", "who must have a record before it counts: all, leader or none")
+	f.StringVar(&o.acks, "acks", "all", "which replicas must acknowledge a record: all, leader or none")
 	f.StringVar(&o.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd")
 	f.Int32VarP(&o.partition, "partition", "p", -1, "write to this partition; -1 chooses by key, or spreads")
 	f.BoolVar(&o.whole, "whole", false, "each file (or all of the input) is one record")

@@ -20,18 +20,19 @@ func AddCommand(a *app.App, server serve.Node) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add HOST[:PORT]",
 		Short: "Write the files of one more node",
-		Long: "Write the directory of one more node for a cluster that \"tidemark cluster init\" has made, and say how to start\n" +
-			"it. The node gets the next id, and the running nodes trust it without a change. A controller adds itself to the\n" +
-			"voters once it has caught up.\n\n" +
-			"The node's address is added to admin.properties, and that of a controller to the other nodes' server.properties in\n" +
-			"--dir. A node needs that list when it has lost its disk.",
+		Long: "Writes the settings and the certificate of one more node for a cluster that \"tidemark cluster init\" has made, and\n" +
+			"says how to start it. The node gets the next free id. The cluster's certificate authority signs its certificate, so\n" +
+			"the running nodes trust it without a change. A new controller adds itself to the KRaft voters once it has caught up.\n\n" +
+			"The node's address is added to the bootstrap servers in admin.properties. A controller's address is also added to\n" +
+			"the server.properties of the other nodes in --dir, because a node needs that list to rejoin after it has lost its\n" +
+			"disk.",
 		Example: `  tidemark cluster add d.example
   tidemark cluster add e.example --controller`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error { return runAdd(a, server, in, args[0], controller) },
 	}
 	in.bind(cmd)
-	cmd.Flags().BoolVar(&controller, "controller", false, "make it a controller as well as a broker, so that it votes")
+	cmd.Flags().BoolVar(&controller, "controller", false, "make the node a controller as well as a broker, so that it votes in the KRaft quorum")
 	return cmd
 }
 

@@ -27,8 +27,8 @@ func CertCommand(a *app.App, server serve.Node) *cobra.Command {
 		Use:   "renew [NODE-ID...]",
 		Short: "Give nodes a new key and certificate",
 		Long: "Give some or all nodes a new key and certificate, in the node.pem of their directories. The old file stays under\n" +
-			"another name. A running node takes the new one within seconds after it has replaced the file on its machine.\n" +
-			"The authority is valid for twenty years.",
+			"another name. Copy the new node.pem to the node's machine. The running node loads it within seconds, without a\n" +
+			"restart. The certificate authority is valid for twenty years.",
 		Example: `  tidemark cluster cert renew
   tidemark cluster cert renew 2 --add-name kafka.example`,
 		RunE: func(_ *cobra.Command, args []string) error { return runRenew(a, in, args, names) },

@@ -52,18 +52,18 @@ func InitCommand(a *app.App, server serve.Node) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "init",
 		Short: "Write the files of a new cluster",
-		Long: "Write all files of a new cluster, and say how to start it. Clients use TLS and SCRAM, nodes use mutual TLS, ACLs\n" +
-			"are enforced, and each node writes an audit log, unless the cluster is --open. Nothing is overwritten, and files\n" +
-			"with a key or a password have mode 0600. --dir must be empty, and gets:\n\n" +
-			"  admin.properties  the addresses and the login of a super user, for --command-config and Kafka's tools\n" +
-			"  ca.pem            the certificate of the cluster's authority, which every client must trust\n" +
-			"  authority.pem     the key of that authority. Whoever has it can join the cluster\n" +
+		Long: "Writes the settings, keys and certificates that bootstrap a new KRaft cluster, and says how to start it. Clients use\n" +
+			"TLS and SCRAM, nodes use mutual TLS, ACLs are enforced, and each node writes an audit log, unless the cluster is\n" +
+			"--open. Nothing is overwritten, and files with a key or a password have mode 0600. --dir must be empty, and gets:\n\n" +
+			"  admin.properties  the bootstrap servers and a super user's login, for --command-config and Kafka's tools\n" +
+			"  ca.pem            the certificate of the cluster's certificate authority (CA), which every client must trust\n" +
+			"  authority.pem     the private key of the CA. Whoever has it can join the cluster\n" +
 			"  cluster.json      the list of nodes, for \"cluster add\" and \"cluster cert\"\n" +
 			"  node1/, ...       server.properties, the key and certificate node.pem, ca.pem, and format.json with the\n" +
 			"                    cluster's id and the first user\n\n" +
-			"A node serves clients on its PORT (9092), controllers on the next one and brokers on the one after that. Its\n" +
-			"admin listener is on loopback: at 9644, or at PORT+3 if PORT is not 9092. Nodes on loopback run where their\n" +
-			"files are, and are ready to start. Others are copied to their machines, and run \"tidemark cluster join\" there.",
+			"A node serves clients on its PORT (9092), controllers on the next one and brokers on the one after that. Its admin\n" +
+			"listener is on loopback: at 9644, or at PORT+3 if PORT is not 9092. Nodes on loopback run where their files are, and\n" +
+			"are ready to start. For other nodes, copy each directory to its machine, and run \"tidemark cluster join\" there.",
 		Example: `  tidemark cluster init --nodes a.example,b.example,c.example
   tidemark cluster init --nodes localhost:9092,localhost:9192,localhost:9292 --open --dir trial`,
 		Args: cobra.NoArgs,
@@ -78,7 +78,7 @@ func InitCommand(a *app.App, server serve.Node) *cobra.Command {
 	in.bind(cmd)
 	f := cmd.Flags()
 	f.StringSliceVar(&in.nodes, "nodes", nil, "the nodes as a `LIST` of HOST or HOST:PORT, as clients and other nodes reach them")
-	f.IntVar(&in.controllers, "controllers", 0, "`NUMBER` of nodes, from the first on, that are controllers too (default 3, or 1 of fewer nodes)")
+	f.IntVar(&in.controllers, "controllers", 0, "`NUMBER` of nodes, counted from the first, that are also KRaft controllers (default 3, or 1 with fewer than three nodes)")
 	f.BoolVar(&in.open, "open", false, "no TLS, logins or ACLs: whoever reaches a node may do everything")
 	f.StringVar(&in.admin, "admin-user", "admin", "`NAME` of the first user")
 	f.StringVar(&in.configDir, "config-dir", "/etc/tidemark", "`DIR` to which a node's files are copied on its machine")

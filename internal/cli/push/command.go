@@ -41,7 +41,7 @@ func Command(a *app.App) *cobra.Command {
 	var o options
 	cmd := &cobra.Command{
 		Use:   "push TOPIC...",
-		Short: "Hand each record to an HTTP endpoint or a program, and commit what it has done",
+		Short: "Deliver each record to an HTTP endpoint or a program, and commit it when done",
 		Long:  help,
 		Example: "  tidemark push orders --group billing --to http://127.0.0.1:8080/events\n" +
 			"  tidemark push orders --group billing --exec 'python3 billing.py'",
@@ -68,8 +68,8 @@ func (o *options) bind(cmd *cobra.Command) {
 	f.StringVar(&o.endpoint.URL, "to", "", "post each record to this `URL`")
 	f.StringVar(&o.exec, "exec", "", "run this `COMMAND` of the shell, write a line to it for each record, and read its answers")
 	f.StringVar(&o.endpoint.HeaderFile, "header-file", "", "`FILE` with headers for every request, such as \"Authorization: Bearer TOKEN\"; read again when they are refused")
-	f.StringVar(&o.ca, "to-ca", "", "trust the authorities in this PEM `FILE` for --to, in place of the machine's")
-	f.StringVar(&o.cert, "to-cert", "", "show the endpoint the certificate in this PEM `FILE`")
+	f.StringVar(&o.ca, "to-ca", "", "trust the certificate authorities in this PEM `FILE` for --to, in place of the machine's")
+	f.StringVar(&o.cert, "to-cert", "", "authenticate to the endpoint with the client certificate in this PEM `FILE`")
 	f.StringVar(&o.key, "to-key", "", "PEM `FILE` with the key of --to-cert, unless it is in the same file")
 	f.BoolVar(&o.endpoint.Structured, "structured", false, "post every record as a CloudEvent in JSON, not only those that are too large for headers")
 	f.StringVar(&o.contentType, "content-type", "",
@@ -77,12 +77,12 @@ func (o *options) bind(cmd *cobra.Command) {
 	f.Int64Var(&o.endpoint.MaxRefusals, "max-refusals", 10, "pause when the endpoint has answered 422 this many times without a success between; 0 for never")
 	f.DurationVar(&o.endpoint.Timeout, "answer-timeout", 30*time.Second, "how long the application may take for a record")
 	f.IntVar(&c.Concurrency, "concurrency", 16, "how many records the application gets at once; with --exec the default is 1")
-	f.StringVar(&o.order, "order", "key", "which records wait for each other: those of a key, of a partition, or none")
-	f.StringVar(&o.from, "from", "start", "where a partition without a commit begins: start or end; none holds it, and also one whose commit is outside the log")
+	f.StringVar(&o.order, "order", "key", "which records are delivered in order: those with one key, those of one partition, or none")
+	f.StringVar(&o.from, "from", "start", "where a partition without a committed offset begins: start or end; none pauses such a partition, and also one whose committed offset is out of range")
 	f.StringVar(&o.isolation, "isolation", "read_committed", "read_committed, or read_uncommitted to get records of open and aborted transactions too")
 	f.StringVar(&c.QuarantineTopic, "quarantine", "", "`TOPIC` for quarantined records, or none; by default the first topic with .quarantine, which is created")
 	f.IntVar(&c.MaxAttempts, "max-attempts", 0, "quarantine a record after this many answers \"try again\", while others succeed; by default never")
-	f.BoolVar(&c.PoisonHead, "poison-head", false, "quarantine a failing record when it alone holds up thousands of finished ones")
+	f.BoolVar(&c.PoisonHead, "poison-head", false, "quarantine a failing record when it alone blocks the commit of thousands of finished records")
 	f.IntVar(&c.QuarantineBudget.Free, "quarantine-budget", 1, "how many failing records may be quarantined in five minutes, beside one for every ten that are done; -1 for all")
 	f.DurationVar(&c.RetryBackoff, "backoff", 100*time.Millisecond, "wait before the second attempt; it doubles with each one")
 	f.DurationVar(&c.RetryBackoffMax, "max-backoff", 30*time.Second, "longest wait between two attempts")

@@ -31,10 +31,11 @@ func redriveCommand(a *app.App) *cobra.Command {
 	o := changeOptions{redrive: true}
 	cmd := &cobra.Command{
 		Use: "redrive TOPIC [PARTITION:OFFSET...]", Short: "Send quarantined records back to the topics they came from",
-		Long: "Appends a copy of each record to the partition it came from, with its key, value and own headers, and a count of how often\n" +
-			"it went back. Consumers tell it from a new event by its event id, which stays. Records that are handled already\n" +
-			"are left out, so the command can be run again after an interruption. What a dead letter lacks of its record is taken\n" +
-			"from the original.\n\nWithout --yes it shows what it would do and which other groups get the records too, and asks at a terminal.",
+		Long: "Appends a copy of each record to the partition it came from, with its key, value and own headers, and a count of its\n" +
+			"redrives. The copy keeps its event id, by which consumers can tell it from a new event. Records that are handled\n" +
+			"already are left out, so the command can be run again after an interruption. If a dead letter has no copy of the\n" +
+			"key, value and headers, they are read from the original record.\n\n" +
+			"Without --yes it shows what it would do and which other groups get the records too, and asks at a terminal.",
 		Example: "  tidemark quarantine redrive orders.quarantine 0:17 --yes\n  tidemark quarantine redrive orders.quarantine --all --reason 503 --rate 20 --yes",
 		Args:    cobra.MinimumNArgs(1), ValidArgsFunction: a.CompleteTopics,
 		RunE: func(cmd *cobra.Command, args []string) error { return change(cmd.Context(), a, args[0], args[1:], o) },
@@ -42,7 +43,7 @@ func redriveCommand(a *app.App) *cobra.Command {
 	o.bind(cmd, "every record that waits, in order")
 	app.BindYes(cmd, &o.apply, "do not ask; without this a script only gets what the command would do")
 	cmd.Flags().Float64Var(&o.rate, "rate", 100, "records a second")
-	cmd.Flags().IntVar(&o.maxRedrives, "max-redrives", 3, "refuse a record that went back this often already: it goes round in a loop")
+	cmd.Flags().IntVar(&o.maxRedrives, "max-redrives", 3, "refuse a record that was redriven this often already, because it is in a loop")
 	cmd.Flags().BoolVar(&o.toNewTopic, "to-new-topic", false, "also send records whose topic was deleted and created again since")
 	return cmd
 }
@@ -50,7 +51,7 @@ func redriveCommand(a *app.App) *cobra.Command {
 func dropCommand(a *app.App) *cobra.Command {
 	o := changeOptions{rate: 1000}
 	cmd := &cobra.Command{
-		Use: "drop TOPIC [PARTITION:OFFSET...]", Short: "Give quarantined records up: mark them as handled",
+		Use: "drop TOPIC [PARTITION:OFFSET...]", Short: "Drop quarantined records: mark them as handled without sending them back",
 		Example: "  tidemark quarantine drop orders.quarantine 0:17 --yes",
 		Args:    cobra.MinimumNArgs(1), ValidArgsFunction: a.CompleteTopics,
 		RunE: func(cmd *cobra.Command, args []string) error { return change(cmd.Context(), a, args[0], args[1:], o) },

@@ -20,8 +20,9 @@ func Command(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "quota",
 		Short: "List and change the quotas of users, client ids and addresses",
-		Long: "A quota counts on each broker. Users and client ids have producer_byte_rate, consumer_byte_rate, request_percentage\n" +
-			"and controller_mutation_rate, and addresses have connection_creation_rate. See docs/limits.md.",
+		Long: "Manages client quotas. Each broker enforces a quota by itself. Users and client ids have producer_byte_rate,\n" +
+			"consumer_byte_rate, request_percentage and controller_mutation_rate, and addresses have connection_creation_rate.\n" +
+			"See docs/limits.md.",
 	}
 	cmd.AddCommand(listCommand(a), setCommand(a), unsetCommand(a))
 	return cmd

@@ -36,8 +36,8 @@ type options struct {
 	grace                   time.Duration
 }
 
-const help = `Reads the ledger of a sender, the log of a topic and the ledger of a consumer, and compares them by the ids of
-the events:
+const help = `Finds lost and duplicate events. It compares three things by event id: the producer's ledger (its list of what it
+has sent), the records of a topic, and the consumer's ledger (its list of what it has processed, the effects):
 
   LOST           acknowledged, and not in the log
   REFUSED        refused, and in the log all the same
@@ -71,17 +71,18 @@ the events:
 A file may be JSON Lines, a JSON list, CSV with a header, or one id on each line. If its fields have other names, say
 so after the path: export.csv#id=order_no,offset=pos
 
-The exit code is 2 for LOST, REFUSED, POISON, NO EFFECT, GIVEN UP, QUARANTINED, NO RECORD, SECOND EFFECT, DISORDER, OUT OF
-ORDER, SKIPPED, SAME NUMBER, SPLIT, ONLY OLD, STALE KEY, MISSING KEY and STALE VALUE. Otherwise it is 3 for IN OUTBOX, IN
-HAND and UNDECIDED, and if something that could change the answer was not compared: lines of a ledger, records without an
-id, records that retention removed, or a partition that does not answer. The newest events get five seconds.`
+The exit code is 2 for LOST, REFUSED, POISON, NO EFFECT, GIVEN UP, QUARANTINED, NO RECORD, SECOND EFFECT, DISORDER,
+OUT OF ORDER, SKIPPED, SAME NUMBER, SPLIT, ONLY OLD, STALE KEY, MISSING KEY and STALE VALUE. Otherwise it is 3 for
+IN OUTBOX, IN HAND and UNDECIDED, and if something that could change the answer was not compared: lines of a ledger,
+records without an id, records that retention removed, or a partition that does not answer. The newest events get
+five seconds to arrive.`
 
 // Command returns the reconcile command.
 func Command(a *app.App) *cobra.Command {
 	var o options
 	cmd := &cobra.Command{
 		Use:   "reconcile TOPIC",
-		Short: "Compare by id what was sent, what the log has and what was done",
+		Short: "Find lost and duplicate events: compare what was sent, stored and processed",
 		Long:  help,
 		Example: "  tidemark reconcile orders --sent sends.ndjson --effects sqlite:billing.db --effects topic:orders.quarantine --group billing\n" +
 			"  tidemark reconcile orders --sent postgres://shop/orders --from 2h\n" +

@@ -167,7 +167,7 @@ var hints = map[match.Word]string{
 	match.Lost:         "send the lost events again with their ids",
 	match.Refused:      "treat these events as sent",
 	match.NoEffect:     fmt.Sprintf(deliverAgain, "group"),
-	match.GivenUp:      "mend what made them fail, and send them again: with \"tidemark quarantine redrive\" if they have dead letters",
+	match.GivenUp:      "fix what made them fail, and send them again: with \"tidemark quarantine redrive\" if they have dead letters",
 	match.Quarantined:  "see why with \"tidemark quarantine list\", then redrive or drop them",
 	match.Poison:       "see why with \"tidemark outbox status\", then retry or skip the row",
 	match.NoRecord:     "the effects stay; other consumers of the topic miss these events",

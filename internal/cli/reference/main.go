@@ -24,7 +24,7 @@ var exitCodes = []struct {
 	{app.ExitPass, "The command did what was asked. A check saw everything and found nothing wrong."},
 	{app.ExitError, "The command failed, or the command line is wrong."},
 	{app.ExitFinding, "A check found a problem."},
-	{app.ExitInconclusive, "Something could not be seen, so the answer is incomplete or undecided. The output says what."},
+	{app.ExitInconclusive, "Something could not be read or is hidden by ACLs, so the answer is incomplete or undecided. The output says what."},
 	{app.ExitRefused, "The command refused, because it would have done harm."},
 }
 

@@ -16,9 +16,9 @@ func checkCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check URL [TOPIC]",
 		Short: "Try whether a store can serve as the bucket, or look for damage in what it has of a topic",
-		Long: "Without TOPIC it writes, reads, lists, copies and deletes a few small objects, and leaves nothing behind. With\n" +
-			"TOPIC it only reads: it compares the newest manifests with the size and the index of each slice. It needs no\n" +
-			"cluster.\n\n" +
+		Long: "Checks a bucket, or the objects of one topic. Without TOPIC it writes, reads, lists, copies and deletes a few small\n" +
+			"objects, and leaves nothing behind. With TOPIC it only reads: it compares the newest manifests (the lists of a\n" +
+			"partition's objects) with the size and the index of each slice (an object with records). It needs no cluster.\n\n" +
 			"The exit code is 2 if a step fails or an object is missing or damaged, and 3 if a part could not be read.",
 		Example: "  tidemark remote check 's3://logs/kafka?region=eu-west-1'\n" +
 			"  tidemark remote check file:///mnt/share/tidemark clicks --full",

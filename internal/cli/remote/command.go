@@ -18,9 +18,10 @@ func Command(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remote",
 		Short: "Check and repair the bucket of tiered storage, and restore topics from it",
-		Long: "URL is the brokers' remote.log.storage.url. These commands reach the bucket themselves, with the keys in\n" +
-			"AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Each topic has a prefix CLUSTER/ID there. TOPIC is its name, or\n" +
-			"ID or CLUSTER/ID if several prefixes have that name. See docs/tiered.md.\n\n" +
+		Long: "Works on the bucket of tiered storage. URL is the brokers' remote.log.storage.url. These commands reach the bucket\n" +
+			"themselves, with the keys in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Each tiered topic has a folder there, its\n" +
+			"bucket prefix CLUSTER/ID. TOPIC is its name, or ID or CLUSTER/ID if several prefixes have that name. See\n" +
+			"docs/tiered.md.\n\n" +
 			"A directory should lie inside a share, as in file:///mnt/share/tidemark, because a mount point also exists\n" +
 			"while nothing is mounted.",
 	}

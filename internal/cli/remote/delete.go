@@ -17,9 +17,10 @@ func deleteCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete URL CLUSTER/ID",
 		Short: "Remove a prefix that no topic has; shows the plan, and asks",
-		Long: "Its records cannot be restored afterwards. The command asks the prefix's cluster, and refuses if a topic has it.\n" +
-			"It always refuses a prefix that a leader has written within two hours. It needs --cluster-gone without that\n" +
-			"cluster, and for the default cluster id of containers, which another cluster may have too.",
+		Long: "Deletes a topic's bucket prefix. Its records cannot be restored afterwards. The command asks the cluster that owns\n" +
+			"the prefix, and refuses if a topic still uses it. It always refuses a prefix that a leader has written within two\n" +
+			"hours. It needs --cluster-gone if that cluster cannot be asked, or if it has the default cluster id of containers,\n" +
+			"which another cluster may have too.",
 		Example: "  tidemark remote delete file:///mnt/share/tidemark MkU3OEVBNTcwNTJENDM2Qg/q1Sh9_ISia2zwGINzRvyQw",
 		Args:    cobra.ExactArgs(2),
 	}

@@ -17,9 +17,10 @@ func listCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list URL",
 		Short: "List the topics in a bucket, also deleted ones and those of other clusters",
-		Long: "The state \"in use\" or \"no topic\" comes from the cluster, if one answers. The prefixes of other clusters are\n" +
-			"\"unknown\". Brokers remove a prefix only if it is \"deleted\"; \"tidemark remote delete\" removes the others.\n" +
-			"Below the table it names the topics of which retention has dropped records that a restore can still bring back.",
+		Long: "Lists the bucket prefixes of tiered topics. The state \"in use\" or \"no topic\" comes from the cluster, if one answers.\n" +
+			"The prefixes of other clusters are \"unknown\". Brokers remove a prefix only if it is \"deleted\"; \"tidemark remote\n" +
+			"delete\" removes the others. Below the table it names the topics of which retention has dropped records that a\n" +
+			"restore can still bring back.",
 		Example: "  tidemark remote list 's3://logs/kafka?region=eu-west-1'",
 		Args:    cobra.ExactArgs(1),
 	}

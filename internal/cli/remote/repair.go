@@ -19,7 +19,8 @@ func repairCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "repair URL TOPIC",
 		Short: "Rebuild the damaged or missing manifests and metas of a topic in use",
-		Long: "Rebuilds a manifest from the metas, and a meta from its slice. The leaders tell where their logs begin, and take\n" +
+		Long: "Repairs a topic's objects in the bucket. It rebuilds a manifest (the list of a partition's objects) from the meta\n" +
+			"objects, and a meta object (an index) from its slice of records. The leaders tell where their logs begin, and take\n" +
 			"the new objects without a restart. It deletes nothing. It does not compare the checksums of all records, as\n" +
 			"\"tidemark remote check --full\" does.\n\n" +
 			"The exit code is 2 if damage stays, such as a missing slice, and 3 if a leader or a part could not be read.",

@@ -33,10 +33,10 @@ func restoreCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore URL TOPIC",
 		Short: "Create a topic from what a bucket has of it, with the same offsets; shows the plan, and asks",
-		Long: "Copies the topic's objects to a new prefix in the same bucket, downloads them to compare their checksums, and\n" +
-			"creates the topic. The source stays as it is, and may still be in use. If the copy is interrupted, the same\n" +
-			"command goes on with it. It needs Create on the topic and Alter on the cluster.\n\n" +
-			"From a damaged source it takes all that is whole, also without a manifest, and names each gap.\n\n" +
+		Long: "Restores a topic from the bucket. It copies the topic's objects to a new prefix in the same bucket, downloads them\n" +
+			"to compare their checksums, and creates the topic. The source stays as it is, and may still be in use. If the copy\n" +
+			"is interrupted, the same command continues it. It needs Create on the topic and Alter on the cluster.\n\n" +
+			"From a damaged source it takes all intact objects, also without a manifest, and names the missing offsets.\n\n" +
 			"The exit code is 2 if the new topic has a gap or the brokers use another bucket, and 3 if a leader has not shown\n" +
 			"the offsets in time.",
 		Example: "  tidemark remote restore file:///mnt/share/tidemark clicks\n" +

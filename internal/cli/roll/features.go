@@ -23,8 +23,8 @@ func FeaturesCommand(a *app.App) *cobra.Command {
 	set := &cobra.Command{
 		Use:   "set NAME=LEVEL...",
 		Short: "Raise or lower feature levels",
-		Long: "Changes the levels in one request. Some cannot be lowered again, such as metadata.version, so it asks\n" +
-			"first. tidemark.version is changed with \"cluster upgrade\" and \"cluster downgrade\".",
+		Long: "Changes feature levels in one request, as kafka-features does. Some cannot be lowered again, such as\n" +
+			"metadata.version, so it asks first. tidemark.version is changed with \"cluster upgrade\" and \"cluster downgrade\".",
 		Example: "  tidemark cluster features set transaction.version=2 --yes",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

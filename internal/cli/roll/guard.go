@@ -20,8 +20,8 @@ const noLeases = "the active controller keeps no leases, so make sure that nobod
 
 // bindGuard adds the flags that may-stop and roll share.
 func bindGuard(cmd *cobra.Command, g *roll.Guard, process string) {
-	cmd.Flags().BoolVar(&g.Accept, "accept", false, "also stop a node that some partitions or the quorum can never do without")
-	cmd.Flags().DurationVar(&g.Lease, "lease", 5*time.Minute, "how long a lease outlasts this command; longer than it takes until the node has stopped")
+	cmd.Flags().BoolVar(&g.Accept, "accept", false, "say yes although some partitions, or the quorum, are always unavailable without this node")
+	cmd.Flags().DurationVar(&g.Lease, "lease", 5*time.Minute, "how long the stop lease lasts after this command; choose more than the node needs to stop")
 	cmd.Flags().StringVar(&g.Holder, "holder", "", "`name` of the lease's holder; the default has the user, the machine and the id of "+process)
 }
 

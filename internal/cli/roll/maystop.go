@@ -30,10 +30,11 @@ func MayStopCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "may-stop NODE",
 		Short: "Ask whether a node may stop now, and reserve that",
-		Long: "A node may stop if each of its partitions keeps min.insync.replicas without it, and the other voters\n" +
-			"are a majority. A yes is a lease: the node counts as gone until it has restarted and is in sync, or\n" +
-			"the lease ends. Apache Kafka keeps no leases, so there a yes holds only for the moment.\n\n" +
-			"Exit codes: 0 yes, 2 no, 3 the cluster could not be read. See docs/upgrade.md.",
+		Long: "Says whether a node can be stopped without an outage. It can if each of its partitions keeps min.insync.replicas\n" +
+			"without it, and the other KRaft voters are a majority. A yes takes a stop lease: other callers count the node as\n" +
+			"down until it has restarted and is back in the ISR, or until the lease expires. Apache Kafka keeps no such leases,\n" +
+			"so there a yes is true only for that moment.\n\n" +
+			"The exit code is 0 for yes, 2 for no, and 3 if the cluster could not be read. See docs/upgrade.md.",
 		Example: "  tidemark cluster may-stop 2 --wait 10m && ssh kafka-2 systemctl restart tidemark",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -54,7 +55,7 @@ func MayStopCommand(a *app.App) *cobra.Command {
 	bindGuard(cmd, &m.guard, "the calling shell")
 	cmd.Flags().DurationVar(&m.wait, "wait", 0, "how long to wait for a yes")
 	cmd.Flags().BoolVar(&m.dry, "dry-run", false, "only ask, and take no lease")
-	cmd.Flags().BoolVar(&m.release, "release", false, "end the lease instead; that of somebody else needs --holder")
+	cmd.Flags().BoolVar(&m.release, "release", false, "release the stop lease instead; for somebody else's lease, add --holder")
 	cmd.MarkFlagsMutuallyExclusive("dry-run", "release")
 	return cmd
 }

@@ -32,11 +32,11 @@ func Command(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "roll --exec COMMAND",
 		Short: "Restart the nodes one by one, each when the cluster can do without it",
-		Long: "Runs COMMAND with /bin/sh for each node, with {id} and {host} replaced, as soon as \"may-stop\" would say\n" +
-			"yes. Then it waits until the node has restarted and is in sync. Nodes that are down come first, and the\n" +
-			"active controller comes last. The roll ends at the first node that does not return, with exit code 2.\n" +
-			"It may be killed and run again. With --format json it writes one line for each event.\n\n" +
-			"Apache Kafka keeps no leases, so there only one roll may run at a time. See docs/upgrade.md.",
+		Long: "Does a rolling restart. It runs the command of --exec with /bin/sh for each node, with {id} and {host} replaced, as\n" +
+			"soon as \"may-stop\" would say yes. Then it waits until the node has restarted and is back in the ISR. Nodes that are\n" +
+			"down come first, and the active controller comes last. The roll ends at the first node that does not return, with\n" +
+			"exit code 2. It may be killed and run again. With --format json it writes one line for each event.\n\n" +
+			"Apache Kafka keeps no stop leases, so run only one rolling restart at a time there. See docs/upgrade.md.",
 		Example: "  tidemark cluster roll --exec 'ssh {host} sudo systemctl restart tidemark' --upgrade",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

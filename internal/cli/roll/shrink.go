@@ -17,9 +17,9 @@ func MayShrinkCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "may-shrink LAST-NODE",
 		Short: "Check that no node with a higher id has a replica or a vote",
-		Long: "Says whether the nodes above LAST-NODE may go for good, as they do when a StatefulSet is scaled down.\n" +
-			"It changes nothing. The Helm chart runs it before it removes pods.\n\n" +
-			"Exit codes: 0 yes, 2 no, 3 the cluster could not be read.",
+		Long: "Says whether the nodes with ids above LAST-NODE may be removed permanently, as happens when a StatefulSet is scaled\n" +
+			"down. It changes nothing. The Helm chart runs it before it removes pods.\n\n" +
+			"The exit code is 0 for yes, 2 for no, and 3 if the cluster could not be read.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			last, err := parseNode(args[0])

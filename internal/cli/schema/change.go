@@ -67,10 +67,11 @@ func deleteCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete SUBJECT",
 		Short: "Delete a subject or one of its versions",
-		Long: `Delete the versions of a subject. Their ids go on answering, so that records stay readable.
+		Long: `Delete the versions of a subject. This is a soft delete: the schemas can still be fetched by id, so that records
+stay readable.
 
-With --permanent the ids go too. That is refused with the exit code 4 while a record of the subject's topic names one
-of them, and ends with 3 unless the whole topic was read within three times --timeout.`,
+With --permanent the ids are deleted too. That is refused with exit code 4 while a record of the subject's topic
+uses one of them. The exit code is 3 unless the whole topic was read within three times --timeout.`,
 		Example: "  tidemark schema delete orders-value --version 3\n  tidemark schema delete orders-value --permanent",
 		Args:    cobra.ExactArgs(1),
 	}
@@ -115,7 +116,7 @@ func configCommand(a *app.App) *cobra.Command {
 	f.StringVar(&wanted.Compatibility, "compatibility", "", "set the `LEVEL`: BACKWARD, FORWARD or FULL, each also with _TRANSITIVE, or NONE")
 	f.StringVar(&wanted.Policy, "policy", "", "set STRICT, or LENIENT to let a JSON Schema add and drop optional properties")
 	f.StringVar(&wanted.Mode, "mode", "", "set READWRITE, READONLY or IMPORT")
-	f.BoolVar(&reset, "reset", false, "let the subject inherit all three again")
+	f.BoolVar(&reset, "reset", false, "let the subject inherit compatibility, mode and policy again")
 	for _, name := range []string{"compatibility", "policy", "mode"} {
 		cmd.MarkFlagsMutuallyExclusive(name, "reset")
 	}

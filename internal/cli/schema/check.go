@@ -21,9 +21,9 @@ func checkCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check TOPIC [FILE]",
 		Short: "Find the records of a topic that a schema cannot read",
-		Long: `Read a topic, and name the records that a consumer with the schema in FILE cannot read: the version that they
-were written with, their offsets, and the groups that have not passed them. A registry compares a schema only with
-other schemas, by default with the newest one, while the topic may still hold older ones.
+		Long: `Read a topic, and name the records that a consumer with the schema in FILE cannot read: the version that they were
+written with, their offsets, and the consumer groups that have yet to read them. A registry compares a schema only
+with other schemas, by default with the newest one, while the topic may still hold older ones.
 
 Without FILE, list the schemas that the records name. Records with a schema that the registry lacks cannot be read.
 

@@ -20,14 +20,15 @@ const defaultQuiet = 10 * time.Minute
 // Command returns the security command.
 func Command(a *app.App) *cobra.Command {
 	var quiet time.Duration
-	cmd := &cobra.Command{Use: "security", Short: "See who gets in without a login, and finish securing a cluster"}
+	cmd := &cobra.Command{Use: "security", Short: "List the clients without TLS or authentication, and finish securing a cluster"}
 	cmd.PersistentFlags().DurationVar(&quiet, "quiet-for", defaultQuiet, "a client that is not connected counts until it has sent nothing for this long")
 	cmd.AddCommand(&cobra.Command{
 		Use:   "status",
 		Short: "Show what each node demands, and the clients that still lack TLS or a login",
-		Long: "Show what the listeners of each node demand. During a transition, also list the clients that its end would lock\n" +
-			"out. It passes if every listener of every node demands TLS and a login. It ends with 2 if one does not, and\n" +
-			"with 3 if a node could not be asked. It needs Describe on the cluster, and works only on Tidemark.",
+		Long: "Shows whether the listeners of each node require TLS and authentication. During a transition to a secured cluster,\n" +
+			"it also lists the clients that \"tidemark security finish\" would lock out. The exit code is 0 if every listener of\n" +
+			"every node requires both, 2 if one does not, and 3 if a node could not be asked. It needs Describe on the cluster,\n" +
+			"and works only on Tidemark.",
 		Example: "  tidemark security status --command-config admin.properties",
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return status(cmd.Context(), a, quiet) },

@@ -36,7 +36,8 @@ func AdoptCommand(a *app.App, node Adopter) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "adopt",
 		Short: "Take over a stopped cluster of Apache Kafka, with its data",
-		Long: "Take over a stopped cluster of Apache Kafka. No records are copied. Stop all nodes, and use each node's settings:\n\n" +
+		Long: "Takes over a stopped Apache Kafka cluster in KRaft mode. No records are copied. Stop all nodes, and use each node's\n" +
+			"settings:\n\n" +
 			"  1. Run it with --save on every node. That checks the node, and changes nothing of Kafka's. A controller\n" +
 			"     writes its metadata into one file.\n" +
 			"  2. Copy the files of all controllers into one directory on each controller.\n" +
@@ -78,7 +79,7 @@ func runAdopt(a *app.App, node Adopter, cfg config.ServerConfig, save, from stri
 	}
 	switch {
 	case err != nil:
-		return app.Failed("node %d was not taken over: %w", cfg.NodeID, err).Fix("mend that, and run the command again")
+		return app.Failed("node %d was not taken over: %w", cfg.NodeID, err).Fix("fix that, and run the command again")
 	case done.Refusal != nil:
 		return app.Refused("node %d cannot be taken over: %w", cfg.NodeID, done.Refusal)
 	}

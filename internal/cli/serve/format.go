@@ -20,16 +20,18 @@ func FormatCommand(a *app.App, node Node) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "format",
 		Short: "Format a disk that is added to a node, or a node as kafka-storage.sh does",
-		Long: "Format the empty data directories of a stopped node, such as a disk that is added or replaced. It deletes nothing,\n" +
-			"and leaves directories alone that are formatted already.\n\n" +
-			"A cluster is made with \"tidemark cluster init\". This command also founds one in Kafka's way: run it on each node\n" +
-			"with the same --cluster-id. If controller.quorum.voters names the voters, that is all, and they are fixed until\n" +
-			"\"tidemark cluster voters upgrade\". With controller.quorum.bootstrap.servers, the first controllers also need\n" +
-			"--initial-controllers or --standalone, and later ones --no-initial-controllers (KIP-853). \"tidemark cluster new-id\"\n" +
-			"prints ids for the cluster and the directories. Settings from \"cluster init\" have all that in " + FormatFile + ".\n\n" +
-			"The cluster begins when all its controllers run, because only then is it sure that none of them has metadata.\n" +
-			"For the same reason, a voter whose disk is formatted again gives no vote until it has caught up. After an upgrade\n" +
-			"of static voters it is an observer instead: remove its id from the voters, and add it again.",
+		Long: "Formats the empty data directories of a stopped node, as kafka-storage format does, for example for a disk that is\n" +
+			"added or replaced. It deletes nothing, and leaves directories alone that are formatted already.\n\n" +
+			"The usual way to make a cluster is \"tidemark cluster init\". This command can also bootstrap one in Kafka's way: run\n" +
+			"it on each node with the same --cluster-id. If controller.quorum.voters names the KRaft voters, nothing else is\n" +
+			"needed, and the quorum is static until \"tidemark cluster voters upgrade\". With controller.quorum.bootstrap.servers,\n" +
+			"the first controllers also need --initial-controllers or --standalone, and later ones --no-initial-controllers\n" +
+			"(KIP-853). \"tidemark cluster new-id\" prints ids for the cluster and the directories. For a node from \"cluster init\",\n" +
+			"these values come from its " + FormatFile + ".\n\n" +
+			"A new cluster starts to serve when all its controllers run, because only then is it certain that none of them has\n" +
+			"older metadata. For the same reason, a voter whose disk was formatted again does not vote until it has caught up. If\n" +
+			"the quorum was upgraded from static voters, such a node becomes an observer instead: remove its id from the voters,\n" +
+			"and add it again.",
 		Example: `  tidemark cluster format --config server.properties
   tidemark cluster format --config node2.properties --cluster-id MkU3OEVBNTcwNTJENDM2Qg`,
 		Args: cobra.NoArgs,
@@ -59,12 +61,12 @@ func FormatCommand(a *app.App, node Node) *cobra.Command {
 	}
 	settingsFlags(cmd, &src)
 	f := cmd.Flags()
-	f.StringVar(&format.ClusterID, "cluster-id", "", "`ID` of the cluster; without it a new one is made, for the first controller")
+	f.StringVar(&format.ClusterID, "cluster-id", "", "`ID` of the cluster; without it a new id is generated, which suits only the first controller")
 	f.BoolVar(&format.Standalone, "standalone", false, "make this node the only voter")
 	f.StringVar(&controllers, "initial-controllers", "", "all voters as a `LIST` of ID@HOST:PORT:DIRECTORY, the same on each of them")
-	f.BoolVar(&format.NewCluster, "new-cluster", false, "let a new cluster begin before all its controllers run; never use it for a replaced disk")
+	f.BoolVar(&format.NewCluster, "new-cluster", false, "let a new cluster bootstrap before all its controllers run; never use it for a replaced disk")
 	f.StringArrayVar(&users, "add-scram", nil, "a first `USER` of a new cluster, as SCRAM-SHA-512=[name=N,password=P]; the same on each controller, and only the first format counts")
-	f.BoolVar(&format.NoInitialControllers, "no-initial-controllers", false, "name no voters: a controller then follows the cluster until it is added to them; brokers need no flag")
+	f.BoolVar(&format.NoInitialControllers, "no-initial-controllers", false, "format without voters: the controller is an observer until it is added to the quorum; brokers need no flag")
 	f.StringVar(&release, "release-version", "", "begin at the feature levels of this `RELEASE` of Apache Kafka, 4.3 or 4.4 (the default); the same on each controller")
 	cmd.MarkFlagsMutuallyExclusive("standalone", "initial-controllers", "no-initial-controllers")
 	return cmd

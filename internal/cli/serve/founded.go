@@ -53,14 +53,14 @@ func markFounded(src config.ServerSources, cfg *config.ServerConfig) error {
 // lists the present controllers for every pod.
 func markFoundedOrWarn(a *app.App, src config.ServerSources, cfg *config.ServerConfig) {
 	if err := markFounded(src, cfg); err != nil && !errors.Is(err, syscall.EROFS) {
-		a.Note("warning: %v; create that file, or this node could found a second cluster on an empty disk", err)
+		a.Note("warning: %v; create that file, or this node could bootstrap a second cluster on an empty disk", err)
 	}
 }
 
 // refuseSecondFounding returns an error if a join or a format would found the node's cluster once more.
 func refuseSecondFounding(src config.ServerSources, cfg *config.ServerConfig) error {
 	if wouldFound(src, cfg) && hasFounded(src) {
-		return app.Refused("node %d has founded its cluster before, but %s is empty, and its settings name no other controller to ask", cfg.NodeID, cfg.MetadataDir).
+		return app.Refused("node %d has bootstrapped its cluster before, but %s is empty, and its settings name no other controller to ask", cfg.NodeID, cfg.MetadataDir).
 			Fix("mount the disk; or, if the cluster has other controllers, list them in controller.quorum.bootstrap.servers; "+
 				"or delete %s to begin a new, empty cluster", foundedPath(src))
 	}

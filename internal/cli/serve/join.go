@@ -27,21 +27,25 @@ const joinTimeout = 10 * time.Minute
 
 const joinHelp = `Prepare a node for its cluster; then start it with "tidemark server". Run it on the node's machine, as the user of
 the server. It asks the controllers in controller.quorum.bootstrap.servers for the cluster's id, logging in as the
-node does, and formats the node. A controller adds itself to the voters once its server has caught up. It does that
-once, so one that is removed later stays so. On a node that is formatted already, the command does nothing. It says
-what it waits for, and gives up after 10 minutes, or --timeout.
+node does, and formats the node. A controller adds itself to the KRaft voters when its server has caught up. It does
+so only once, so a controller that you remove later stays removed. On a node that is already formatted, the command
+does nothing. It says what it waits for, and gives up after 10 minutes, or after --timeout.
 
-If no cluster answers, the first listed controller founds one, but only while this command runs on all the others
-and finds them empty. So a node that has lost its disk waits for its cluster, and begins no second one. A node knows
-that it is the first by its controller listener, which must be bound to or advertised as exactly that HOST:PORT.
+If no cluster answers, the first listed controller bootstraps a new one, but only while this command also runs on
+all other controllers and finds their disks empty. So a node that has lost its disk waits for its cluster, and never
+bootstraps a second one. A node recognizes that it is the first by its controller listener, which must be bound to
+or advertised as exactly the first listed HOST:PORT.
+
 The id and the first user come from the ` + FormatFile + ` of "tidemark cluster init", or from the flags. A node from
-"cluster init" that is the only controller founds once, and notes that in the file "` + foundedFile + `" beside its settings.
+"cluster init" that is the only controller bootstraps once, and records that in the file "` + foundedFile + `" beside
+its settings.
 
-With --replace, the node takes the id of one that is gone for good, and removes the old voter. The command refuses
-while the old process is alive; after the loss of a machine, the cluster needs up to ten seconds to notice. It first
-lists the partitions that had no other complete replica. If the metadata log is there, it only formats the empty
-data directories, and the vote stays. --replace also adds a new node and founds a cluster, so a container needs no
-other command. It takes an empty directory for a new disk, so make sure that the disk is mounted.`
+With --replace, the node takes over the id of a node that is permanently lost, and removes the old voter from the
+quorum. The command refuses while the old process is alive; after the loss of a machine, the cluster needs up to ten
+seconds to notice. It first lists the partitions that had no other complete replica. If this node still has its
+metadata log, the command only formats the empty data directories, and the node keeps its vote. --replace also adds
+a new node or bootstraps a cluster, so a container needs no other command. It treats an empty directory as a new
+disk, so make sure that the disk is mounted.`
 
 // JoinCommand returns the join command of "tidemark cluster".
 func JoinCommand(a *app.App, node Node) *cobra.Command {
@@ -85,10 +89,10 @@ func JoinCommand(a *app.App, node Node) *cobra.Command {
 	}
 	settingsFlags(cmd, &src)
 	f := cmd.Flags()
-	f.BoolVar(&j.Replace, "replace", false, "take the id of a node that is gone for good, if the cluster has one")
+	f.BoolVar(&j.Replace, "replace", false, "take over the id of a node that is permanently lost, if the cluster knows this id")
 	f.BoolVar(&start, "start", false, "then run the server in this process, for a container without a shell")
 	f.StringVar(&j.Format.ClusterID, "cluster-id", "", "join only the cluster with this `ID`, or give it to a new one")
-	f.StringArrayVar(&users, "add-scram", nil, "a first `USER` of a new cluster, as SCRAM-SHA-512=[name=N,password=P]; only the founder's count")
+	f.StringArrayVar(&users, "add-scram", nil, "a first `USER` of a new cluster, as SCRAM-SHA-512=[name=N,password=P]; only the flags of the node that bootstraps the cluster count")
 	return cmd
 }
 
@@ -105,7 +109,7 @@ type joined struct {
 var outcomeWords = map[config.JoinOutcome]string{
 	config.JoinUnchanged: "node %d belongs to cluster %s already; nothing was changed",
 	config.JoinNewDisk:   "node %d belongs to cluster %s already; its empty directories are formatted",
-	config.JoinFounded:   "node %d has founded cluster %s; start it, and the others join",
+	config.JoinFounded:   "node %d has bootstrapped cluster %s; start it, and the others join",
 	config.JoinJoined:    "node %d is formatted for cluster %s; start it",
 	config.JoinReplaced:  "node %d takes the place of the old one in cluster %s; start it",
 }

@@ -19,13 +19,14 @@ func RecoverCommand(a *app.App, node Member) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "recover",
-		Short: "Make a stopped controller the only voter, when a majority is gone for good",
-		Long: "Make a stopped controller the only voter of its cluster. This is the last resort when a majority of the voters is\n" +
-			"gone for good: changes of the metadata that only they had are lost, and records can be lost with them.\n\n" +
-			"Stop all nodes. Run the command without --yes on each survivor; it shows how new the log is and what may be lost.\n" +
-			"Run it with --yes on the one with the highest epoch, and of those the highest offset, and on no other. Start that\n" +
-			"node, and replace the lost ones with \"tidemark cluster join --replace\". docs/voters.md has the details.\n\n" +
-			"It is also the way on for a single controller whose metadata log is damaged. It then keeps every whole batch, and\n" +
+		Short: "Make a stopped controller the only KRaft voter, when the majority is permanently lost",
+		Long: "Makes a stopped controller the only voter of its KRaft quorum. This is the last resort when a majority of the voters\n" +
+			"is permanently lost. Metadata changes that only the lost voters had are gone, and records can be lost with them.\n\n" +
+			"Stop all nodes. Run the command without --yes on each surviving controller; it shows the epoch and end offset of its\n" +
+			"metadata log, and what may be lost. Run it with --yes on exactly one controller: that with the highest epoch, or\n" +
+			"with equal epochs the highest offset. Start that node, and replace the lost ones with \"tidemark cluster join\n" +
+			"--replace\". docs/voters.md has the details.\n\n" +
+			"The command also recovers a single controller whose metadata log is damaged. It then keeps every intact batch, and\n" +
 			"turns retention and compaction off until you have checked them.",
 		Example: `  tidemark cluster recover --config server.properties
   tidemark cluster recover --config server.properties --yes`,

@@ -43,11 +43,12 @@ func Command(a *app.App, node Node) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "server",
 		Short: "Run a broker",
-		Long: "Run a broker. Without any configuration it is a cluster of one on 127.0.0.1:9092 with its data in ./data.\n\n" +
+		Long: "Runs a node: a broker, a KRaft controller, or both. Without any configuration it is a single-node cluster on\n" +
+			"127.0.0.1:9092 with its data in ./data.\n\n" +
 			"Settings have the names of Kafka's server.properties. They come from --config, then the environment\n" +
 			"(KAFKA_NUM_PARTITIONS as in Kafka's images, then TIDEMARK_NUM_PARTITIONS), then --set, then the other\n" +
 			"flags; later ones win.\n\n" +
-			"The log goes to standard error, with --format json as one object in each line. It starts at log.level;\n" +
+			"The server's log goes to standard error; with --format json, each line is a JSON object. Its level is log.level, and\n" +
 			"\"tidemark config set --broker-logger ID root=DEBUG\" changes that while the server runs.\n\n" +
 			"--check is a dry run of the start. It reads the settings, certificates, keytabs and data directories, tries\n" +
 			"the ports, and recovers the logs in memory. If the start would be refused, it prints the same error, with\n" +
@@ -75,7 +76,7 @@ func Command(a *app.App, node Node) *cobra.Command {
 	settingsFlags(cmd, &src)
 	f := cmd.Flags()
 	f.StringVar(&src.Flags.DataDir, "data-dir", "", "`DIR` for all data (log.dirs); ./data when nothing says otherwise")
-	f.StringVar(&src.Flags.Listen, "listen", "", "`HOST:PORT` for clients, who are told the same address; port 0 picks a free one, without HOST it is every interface and clients are told this machine's name (default 127.0.0.1:9092)")
+	f.StringVar(&src.Flags.Listen, "listen", "", "`HOST:PORT` of the client listener, which is also advertised; port 0 picks a free port; without HOST it listens on every interface, and advertises this machine's name (default 127.0.0.1:9092)")
 	f.StringVar(&src.Flags.Admin, "admin", "", "`HOST:PORT` for the console, /metrics, /healthz, /readyz and pprof, or none (default 127.0.0.1:9644)")
 	f.StringVar(&src.Flags.NodeID, "node-id", "", "`NUMBER` of this node in the cluster (default 1)")
 	f.BoolVar(&check, "check", false, "try the start without changing anything, print the directories and listeners, and exit")

@@ -16,9 +16,9 @@ import (
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
-const help = `Writes a .tar.gz with versions, settings, the quorum, partitions, disks and groups of any Kafka cluster, and with
-the metrics and profiles of Tidemark's nodes. bundle.json in it lists what could not be had, and why. The exit
-code is 0 if an archive was written.
+const help = `Writes a .tar.gz with versions, settings, the KRaft quorum, partitions, disks and groups of any Kafka cluster, and
+with the metrics and profiles of Tidemark's nodes. It works while nodes are down: bundle.json in the archive lists
+what is missing, and why. The exit code is 0 if an archive was written.
 
 It has no records, passwords, keys or tokens, no ACLs, and not the servers' logs. It has the names of hosts,
 topics, groups, clients and super users.
@@ -27,7 +27,7 @@ Metrics and profiles come from each broker's admin.listener. --admin adds a cont
 that does not answer. Profiles are served only on a node's own machine. A secured node gets the password of
 --command-config, over HTTPS or loopback only; for profiles it must be a super user's.
 
-A file in it has at most 32 MiB, and all have 256 MiB. Each reading ends after --timeout, and the command
+One file has at most 32 MiB, and all files together 256 MiB. Each request ends after --timeout, and the command
 after twelve times that, plus --cpu-profile.`
 
 const (
@@ -48,15 +48,15 @@ func Command(a *app.App, version string) *cobra.Command {
 	var o options
 	cmd := &cobra.Command{
 		Use:     "bundle [FILE]",
-		Short:   "Write one archive about a cluster, for somebody who is to help",
+		Short:   "Write an archive with the state, metrics and profiles of a cluster",
 		Long:    help,
 		Example: "  tidemark support bundle\n  tidemark support bundle incident.tar.gz --admin http://127.0.0.1:9644",
 		Args:    cobra.MaximumNArgs(1),
 		RunE:    func(cmd *cobra.Command, args []string) error { return run(cmd.Context(), a, version, args, o) },
 	}
 	cmd.Flags().StringArrayVar(&o.admin, "admin", nil, "`URL` of the admin listener of another node; may be repeated")
-	cmd.Flags().DurationVar(&o.cpuProfile, "cpu-profile", 5*time.Second, "how long to profile each node's CPU; 0 does not")
-	parent := &cobra.Command{Use: "support", Short: "Collect what somebody needs to help with a cluster"}
+	cmd.Flags().DurationVar(&o.cpuProfile, "cpu-profile", 5*time.Second, "how long to profile each node's CPU; 0 takes no CPU profile")
+	parent := &cobra.Command{Use: "support", Short: "Collect diagnostics about a cluster"}
 	parent.AddCommand(cmd)
 	return parent
 }

@@ -24,9 +24,10 @@ type deleteOptions struct {
 func deleteCommand(a *app.App) *cobra.Command {
 	var o deleteOptions
 	cmd := &cobra.Command{
-		Use:               "delete NAME...",
-		Short:             "Delete topics and all their records",
-		Long:              "Without --yes it shows what each topic holds and who still uses it, and asks for its name.",
+		Use:   "delete NAME...",
+		Short: "Delete topics and all their records",
+		Long: "Deletes topics. Without --yes it first shows how much data each topic has and who still uses it, and asks you to\n" +
+			"type the topic's name.",
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: a.CompleteTopics,
 		Annotations:       map[string]string{"topics": "many"},

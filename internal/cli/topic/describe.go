@@ -27,7 +27,9 @@ func listCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List topics",
-		Long: "List topics. RECORDS-AT-MOST counts offsets, and markers of transactions, aborted records and what compaction\nhas removed have offsets too. SIZE is that of one replica on its disk, and IN-BUCKET what tiered\nstorage has, which only Tidemark tells.\n\n" +
+		Long: "List topics. RECORDS-AT-MOST counts offsets. It is an upper bound, because transaction markers, aborted records and\n" +
+			"records that compaction has removed have offsets too. SIZE is the size of one replica on disk. IN-BUCKET is the size\n" +
+			"in tiered storage, which only Tidemark reports.\n\n" +
 			"It lists what the user may see. The exit code is 3 if a broker did not answer for it.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return list(cmd, a, internal) },

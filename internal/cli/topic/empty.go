@@ -18,9 +18,10 @@ func emptyCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "empty NAME",
 		Short: "Delete the records of a topic, or its older ones, and keep the topic",
-		Long: "Shows how many records would go and which groups have not committed them, and asks for the topic's name.\n" +
-			"Records that arrive after that preview stay. With a time, it stops at the first record of that time or later, so\n" +
-			"older ones behind it stay. Brokers do not empty a topic with cleanup.policy=compact.",
+		Long: "Deletes the records of a topic, or its oldest ones, as kafka-delete-records does. It shows how many records would be\n" +
+			"deleted and which groups have not committed them, and asks for the topic's name. Records that arrive after that\n" +
+			"preview stay. With a time, it stops at the first record of that time or later, so older ones behind it stay. Brokers\n" +
+			"do not empty a topic with cleanup.policy=compact.",
 		Example: "  tidemark topic empty orders\n  tidemark topic empty orders --before 7d\n" +
 			"  tidemark topic empty orders --partition 3 --before 1200 --yes",
 		SuggestFor:        []string{"purge", "truncate", "trim"},

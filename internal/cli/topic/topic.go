@@ -19,7 +19,7 @@ import (
 
 // Command returns the topic command.
 func Command(a *app.App) *cobra.Command {
-	cmd := &cobra.Command{Use: "topic", Short: "Create, look at, change, empty and delete topics"}
+	cmd := &cobra.Command{Use: "topic", Short: "Create, list, describe, alter, empty and delete topics"}
 	cmd.AddCommand(createCommand(a), listCommand(a), describeCommand(a), alterCommand(a), deleteCommand(a), growCommand(a), emptyCommand(a))
 	return cmd
 }
@@ -61,7 +61,7 @@ func createCommand(a *app.App) *cobra.Command {
 	f.Int16VarP(&o.replication, "replication-factor", "r", -1, "number of replicas; -1 takes the cluster's default.replication.factor")
 	f.StringArrayVarP(&o.configs, "config", "c", nil, "topic setting as `KEY=VALUE`; may be repeated")
 	f.BoolVar(&o.ifNotExists, "if-not-exists", false, "succeed when the topic is already there")
-	f.BoolVar(&o.dryRun, "validate-only", false, "ask the cluster whether it would, and create nothing")
+	f.BoolVar(&o.dryRun, "validate-only", false, "ask the cluster whether it would create the topic, and create nothing")
 	preview.BindDryRun(cmd, &o.preview)
 	return cmd
 }

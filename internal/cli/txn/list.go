@@ -27,8 +27,8 @@ func listCommand(a *app.App) *cobra.Command {
   HANGING  no coordinator is going to end it (exit code 2)
   UNKNOWN  a broker could not be asked, or ACLs may hide its owner (exit code 3)
 
-Without --topic, it looks at the topics that the user may describe. It passes over mirrors that
-run, whose transactions the source ends.`,
+Without --topic, it looks at the topics that the user may describe. It skips running mirrors, because the source
+cluster ends their transactions.`,
 		Example: "  tidemark txn list\n  tidemark txn list --topic orders\n  tidemark txn list --ids",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

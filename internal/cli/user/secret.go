@@ -108,7 +108,7 @@ type clientFile struct {
 
 func (c *clientFile) bind(cmd *cobra.Command, styles bool) {
 	f := cmd.Flags()
-	f.StringVar(&c.path, "client-file", "", "write the addresses, the trusted certificates and the login to `FILE`, which only you may read")
+	f.StringVar(&c.path, "client-file", "", "write the bootstrap servers, the CA certificates and the login to `FILE`, which only you may read")
 	f.BoolVar(&c.overwrite, "overwrite", false, "replace the file of --client-file if it is there")
 	if c.style = "java"; styles {
 		f.StringVar(&c.style, "client-style", c.style, "names in --client-file: java or librdkafka; --command-config reads both")

@@ -24,7 +24,7 @@ func tokenCommand(a *app.App) *cobra.Command {
 	}
 	var period time.Duration
 	renew := &cobra.Command{
-		Use: "renew ID", Short: "Let a token live longer, up to its lifetime", Args: cobra.ExactArgs(1),
+		Use: "renew ID", Short: "Renew a token, up to its maximum lifetime", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if period < 0 {
 				return app.Usage("--for is negative")
@@ -41,7 +41,7 @@ func tokenCommand(a *app.App) *cobra.Command {
 			RunE: func(cmd *cobra.Command, _ []string) error { return listTokens(cmd, a) },
 		},
 		&cobra.Command{
-			Use: "expire ID", Short: "End a token now", Args: cobra.ExactArgs(1),
+			Use: "expire ID", Short: "Expire a token now", Args: cobra.ExactArgs(1),
 			RunE: func(cmd *cobra.Command, args []string) error {
 				return changeToken(cmd, a, args[0], "token %s has expired at %s\n", access.ExpireToken)
 			},
@@ -68,7 +68,7 @@ func createTokenCommand(a *app.App) *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&o.owner, "owner", "", "the `USER` as whom the token acts; by default you")
 	f.StringArrayVar(&o.renewers, "renewer", nil, "another `USER` who may renew and expire it; may be repeated")
-	f.DurationVar(&o.lifetime, "max-life", 0, "when it ends whatever renewals it gets; by default delegation.token.max.lifetime.ms")
+	f.DurationVar(&o.lifetime, "max-life", 0, "the token's maximum lifetime, however often it is renewed; by default delegation.token.max.lifetime.ms")
 	f.StringVar(&o.mechanism, "mechanism", "", "`MECHANISM` in --client-file; by default yours if that is SCRAM, or else SCRAM-SHA-512")
 	o.file.bind(cmd, false) // librdkafka cannot log in with a token
 	return cmd

@@ -19,13 +19,14 @@ import (
 
 // Command returns the user command.
 func Command(a *app.App) *cobra.Command {
-	cmd := &cobra.Command{Use: "user", Short: "Add, list and delete users, and set their passwords"}
+	cmd := &cobra.Command{Use: "user", Short: "Manage SCRAM users and delegation tokens"}
 	list := &cobra.Command{
 		Use:   "list",
 		Short: "List the users whose passwords the cluster stores",
-		Long:  "List the users of SCRAM. The cluster does not store those of JAAS files, certificates, Kerberos or an identity provider.",
-		Args:  cobra.NoArgs,
-		RunE:  func(cmd *cobra.Command, _ []string) error { return listUsers(cmd, a) },
+		Long: "Lists the SCRAM users. The cluster does not store the users of JAAS files, certificates, Kerberos or an identity\n" +
+			"provider.",
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return listUsers(cmd, a) },
 	}
 	cmd.AddCommand(addCommand(a), passwordCommand(a), deleteCommand(a), list, tokenCommand(a))
 	return cmd

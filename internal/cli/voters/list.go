@@ -18,8 +18,9 @@ func Command(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "voters",
 		Short: "List, add and remove the voters of the metadata quorum",
-		Long: "List the voters of the metadata quorum, and the observers, which follow it without a vote: brokers, and controllers\n" +
-			"that are new or were removed. BEHIND counts the records of the metadata log that a node lacks.",
+		Long: "Lists the voters of the KRaft metadata quorum, and the observers, which replicate the metadata log without a vote:\n" +
+			"brokers, and controllers that are new or were removed. BEHIND counts the records of the metadata log that a node\n" +
+			"lacks.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.WithReader(cmd.Context(), func(ctx context.Context, r *cluster.Reader) error {

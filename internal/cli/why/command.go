@@ -19,10 +19,11 @@ func Command(a *app.App) *cobra.Command {
 	var f lines.Flags
 	cmd := &cobra.Command{
 		Use:   "why GROUP [TOPIC/PARTITION]",
-		Short: "Name the record that holds a partition of a group, and what would move it",
-		Long: "Name the record that holds a partition of a group, and what would move it. Without a partition, it takes the worst.\n" +
-			"It also says whether more members would help that partition, how many are idle, and which keys are hot in a sample.\n\n" +
-			"The exit code is 0 if it could answer, whatever the verdict is, and 3 if it did not see enough for one.",
+		Short: "Find the record that blocks a group on a partition, and what would unblock it",
+		Long: "Find the record that blocks a group on a partition, and what would unblock it. Without a partition, it takes the\n" +
+			"group's worst partition. It also says whether more members would help that partition, how many are idle, and which\n" +
+			"keys are hot in a sample.\n\n" +
+			"The exit code is 0 if it could answer, whatever the verdict is, and 3 if it could not read enough for a verdict.",
 		Example:           "  tidemark why billing\n  tidemark why billing orders/0\n  tidemark why billing orders/0 --format json",
 		Args:              cobra.RangeArgs(1, 2),
 		ValidArgsFunction: a.CompleteGroups,

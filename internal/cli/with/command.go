@@ -51,9 +51,9 @@ func Command(a *app.App, starter Starter) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "with [flags] [-- COMMAND [ARGUMENT...]]",
 		Short: "Run a command, such as your tests, with a throw-away cluster",
-		Long: "Start a cluster with a schema registry on free ports of loopback, and run a command with\n" +
-			"KAFKA_BOOTSTRAP_SERVERS, SCHEMA_REGISTRY_URL and TIDEMARK_BOOTSTRAP_SERVER set. The command gets the signals\n" +
-			"of this process, and its exit code becomes that of this process. The records are in memory, and end with it.\n\n" +
+		Long: "Start a cluster with a schema registry on free ports of loopback, and run a command with KAFKA_BOOTSTRAP_SERVERS,\n" +
+			"SCHEMA_REGISTRY_URL and TIDEMARK_BOOTSTRAP_SERVER set. The command gets the signals that this process receives, and\n" +
+			"its exit code is passed on. The records are kept in memory, and are gone when the command ends.\n\n" +
 			"Without a command, print the addresses as one line of JSON, and run until standard input closes.\n\n" +
 			"docs/testing.md has examples, and the settings that differ from those of a production cluster.",
 		Example: `  tidemark with --nodes 3 --topic orders:6 -- pytest

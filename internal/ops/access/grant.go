@@ -39,7 +39,7 @@ type Grant struct {
 
 // Bind adds the flags of a grant, which are also the words of a file of ACLs.
 func (g *Grant) Bind(f *pflag.FlagSet) {
-	f.StringArrayVar(&g.Consume, "consume", nil, "read `TOPIC`; '*' is all of them. Flags with a name may be repeated")
+	f.StringArrayVar(&g.Consume, "consume", nil, "read `TOPIC`; '*' is all of them. Flags that name a resource may be repeated")
 	f.StringArrayVar(&g.Produce, "produce", nil, "write to `TOPIC`, also as an idempotent producer")
 	f.StringArrayVar(&g.Groups, "group", nil, "join `GROUP` and commit its offsets")
 	f.StringArrayVar(&g.TransactionalIDs, "transactional-id", nil, "run transactions with this `ID`")
@@ -47,10 +47,10 @@ func (g *Grant) Bind(f *pflag.FlagSet) {
 	f.StringSliceVar(&g.Operations, "operation", nil,
 		"Kafka's `OPERATION`s, such as Describe,Create, for --topic, --group, --transactional-id, --cluster, --user and --token")
 	f.StringArrayVar(&g.Topics, "topic", nil, "a `TOPIC` for --operation")
-	f.BoolVar(&g.Cluster, "cluster", false, "the cluster, for --operation")
+	f.BoolVar(&g.Cluster, "cluster", false, "apply --operation to the cluster resource")
 	f.StringArrayVar(&g.Users, "user", nil, "a `USER` whose tokens --operation is about")
 	f.StringArrayVar(&g.Tokens, "token", nil, "the `ID` of a delegation token, for --operation")
-	f.BoolVar(&g.Prefix, "prefix", false, "each name stands for all that begin with it")
+	f.BoolVar(&g.Prefix, "prefix", false, "make prefixed ACLs: each name matches all names that begin with it")
 	f.StringArrayVar(&g.Hosts, "host", nil, "only from this IP `ADDRESS`, or from a network such as 10.0.0.0/8")
 }
 
