@@ -138,6 +138,14 @@ func TestConnectors(t *testing.T) {
 	if strings.Contains(all, mock.Secret) || strings.Contains(all, "note:") {
 		t.Error(all)
 	}
+	definition := func(tasks string) string {
+		return testkit.WriteFile(t, "new.json", []byte(`{"name":"new","config":{"connector.class":"JdbcSink","pin":"1234","tasks.max":"`+tasks+`"}}`))
+	}
+	s.says(4, "", "connect create --yes "+definition("many")+at, "tasks.max: Invalid value many")
+	s.says(4, "", "connect create "+definition("1")+at, "--yes")
+	s.says(0, "", "connect create --dry-run "+definition("1")+at, "[hidden]")
+	s.says(0, "", "connect create --yes "+definition("1")+at, "created the connector new")
+	s.says(4, "", "connect create --yes "+definition("1")+at, "exists already")
 	s.says(1, "", "connect describe nope --connect "+worker.URL, "no such connector")
 	s.says(1, "", "connect restart archive --task 2 --yes"+at, "no such connector or task")
 	s.says(0, "", "connect restart archive --yes"+at)

@@ -22,9 +22,6 @@ func TestAFailedConnectorIsShownAndRestarted(t *testing.T) {
 	url := fmt.Sprintf("http://127.0.0.1:%d", testkit.FreePort(t))
 	c.java(nil, "connect-distributed", testkit.WriteProperties(t, fmt.Sprintf(workerProperties, url, "disabled"), "bootstrap.servers="+c.Bootstrap()))
 	dir := filepath.Join(t.TempDir(), secret)
-	c.put(url+"/connectors/"+strings.ReplaceAll(name, " ", "%20")+"/config", map[string]string{
-		"connector.class": "FileStreamSink", "file": filepath.Join(dir, "sink"), "topics": "lines", "unlock.word": secret,
-	})
 	says := func(want string, args ...string) (out []byte) {
 		t.Helper()
 		c.await(fmt.Sprint(args), func(ctx context.Context) (err error) {
@@ -35,6 +32,16 @@ func TestAFailedConnectorIsShownAndRestarted(t *testing.T) {
 		})
 		return out
 	}
+	definition := func(tasks string) string {
+		const form = `{"name": %q, "config": {"connector.class": "FileStreamSink", "file": %q, "topics": "lines", "unlock.word": %q, "tasks.max": %q}}`
+		return testkit.WriteFile(t, "sink.json", fmt.Appendf(nil, form, name, filepath.Join(dir, "sink"), secret, tasks))
+	}
+	says("The worker has validated", "create", definition("1"), "--dry-run")
+	refused, _ := exec.CommandContext(t.Context(), testkit.Binary(t), "connect", "--connect", url, "create", definition("many"), "--yes").CombinedOutput()
+	if !strings.Contains(string(refused), "tasks.max: Invalid value many") {
+		t.Errorf("a wrong setting: %s", refused)
+	}
+	says("created the connector", "create", definition("1"), "--yes")
 	says("0 of 1 task running, 1 failed", "list")
 	if out := says("[hidden]/sink", "describe", name, "--format", "json"); strings.Count(string(out), secret) != 1 { // once in the harmless setting "file"
 		t.Errorf("the trace has the secret: %s", out)

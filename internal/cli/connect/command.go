@@ -21,7 +21,7 @@ type workers struct {
 // Command returns the connect command.
 func Command(a *app.App) *cobra.Command {
 	w := &workers{a: a}
-	cmd := &cobra.Command{Use: "connect", Short: "Show and restart the connectors of Kafka Connect"}
+	cmd := &cobra.Command{Use: "connect", Short: "Show, create and restart the connectors of Kafka Connect"}
 	app.BindConnect(cmd, &w.addresses)
 	cmd.AddCommand(&cobra.Command{
 		Use:     "list",
@@ -35,7 +35,7 @@ func Command(a *app.App) *cobra.Command {
 		Example: "  tidemark connect describe orders-to-s3",
 		Args:    cobra.ExactArgs(1),
 		RunE:    w.run(w.describe),
-	}, w.restartCommand())
+	}, w.createCommand(), w.restartCommand())
 	return cmd
 }
 

@@ -1,6 +1,7 @@
 package connect
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -35,8 +36,13 @@ var errNotConnect = errors.New("the answer is not that of Kafka Connect 2.3 or l
 
 // ask sends a request to the first worker that can be reached, and decodes the answer unless into is nil.
 func (c *Client) ask(ctx context.Context, method, path string, into any) (status int, err error) {
+	return c.send(ctx, method, path, nil, into)
+}
+
+// send is ask with a body of JSON.
+func (c *Client) send(ctx context.Context, method, path string, body []byte, into any) (status int, err error) {
 	for _, address := range c.urls {
-		status, err = c.askOne(ctx, method, strings.TrimSuffix(address, "/")+path, into)
+		status, err = c.askOne(ctx, method, strings.TrimSuffix(address, "/")+path, body, into)
 		failed, ok := errors.AsType[*net.OpError](err)
 		if unsent := ok && failed.Op == "dial"; err == nil || status != 0 || method != http.MethodGet && !unsent {
 			break
@@ -45,8 +51,8 @@ func (c *Client) ask(ctx context.Context, method, path string, into any) (status
 	return status, err
 }
 
-func (c *Client) askOne(ctx context.Context, method, address string, into any) (int, error) {
-	req, err := http.NewRequestWithContext(ctx, method, address, nil)
+func (c *Client) askOne(ctx context.Context, method, address string, request []byte, into any) (int, error) {
+	req, err := http.NewRequestWithContext(ctx, method, address, bytes.NewReader(request))
 	if err != nil {
 		return 0, err
 	}

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 )
@@ -18,8 +19,24 @@ const Secret = "tr0ub4dor"
 type Worker struct {
 	URL string
 
-	mu       sync.Mutex
-	restarts []string
+	mu          sync.Mutex
+	restarts    []string
+	created     map[string]map[string]string // the settings, by connector
+	validations int
+}
+
+// Created returns the settings with which a connector was created, or nil.
+func (w *Worker) Created(name string) map[string]string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.created[name]
+}
+
+// Validations counts the requests to validate settings.
+func (w *Worker) Validations() int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.validations
 }
 
 // Restarts returns the paths and queries of the restarts so far.
@@ -46,18 +63,77 @@ func (w *Worker) connectors() map[string]object {
 			"status": object{"type": kind, "connector": object{"state": "RUNNING", "worker_id": "worker-1:8083"}, "tasks": tasks},
 		}
 	}
-	return map[string]object{
+	all := map[string]object{
 		"archive": connector("sink", object{
 			"connector.class": "io.example.JdbcSinkConnector", "topics": "orders", "tasks.max": "2", "batch.size": "3000",
 			"connection.url": "jdbc:postgresql://db/shop?user=ann&password=" + Secret, "vault.magic": Secret,
 		}, running(0), second),
 		"stock/feed": connector("source", object{"connector.class": "FileStreamSource", "topic": "stock"}, running(0)),
 	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for name, settings := range w.created {
+		config := object{}
+		for setting, value := range settings {
+			config[setting] = value
+		}
+		all[name] = connector("sink", config, running(0))
+	}
+	return all
+}
+
+// validate refuses a tasks.max that is no number. Like a real worker, it first asks its config providers.
+func (w *Worker) validate(out http.ResponseWriter, r *http.Request) {
+	var config map[string]string
+	if err := json.NewDecoder(r.Body).Decode(&config); err != nil {
+		answer(out, http.StatusBadRequest, object{"message": err.Error()})
+		return
+	}
+	w.mu.Lock()
+	w.validations++
+	w.mu.Unlock()
+	tasks := config["tasks.max"]
+	if strings.HasPrefix(tasks, "${") {
+		tasks = Secret
+	}
+	problems := []string{}
+	if strings.Trim(tasks, "0123456789") != "" {
+		problems = append(problems, "Invalid value "+tasks+" for configuration tasks.max: Not a number of type INT")
+	}
+	configs := []object{{"value": nil}, {"value": object{"name": "tasks.max", "errors": problems}}}
+	answer(out, http.StatusOK, object{"error_count": len(problems), "configs": configs})
+}
+
+func (w *Worker) create(out http.ResponseWriter, r *http.Request) {
+	var request struct {
+		Name   string            `json:"name"`
+		Config map[string]string `json:"config"`
+	}
+	if err := json.NewDecoder(r.Body).Decode(&request); err != nil {
+		answer(out, http.StatusBadRequest, object{"message": err.Error()})
+		return
+	}
+	if _, exists := w.connectors()[request.Name]; exists {
+		answer(out, http.StatusConflict, object{"message": "Connector " + request.Name + " already exists"})
+		return
+	}
+	w.mu.Lock()
+	w.created[request.Name] = request.Config
+	w.mu.Unlock()
+	answer(out, http.StatusCreated, request)
 }
 
 // Connect starts a worker that ends with the test.
 func Connect(t testing.TB) *Worker {
-	worker, mux := &Worker{}, http.NewServeMux()
+	worker, mux := &Worker{created: map[string]map[string]string{}}, http.NewServeMux()
+	mux.HandleFunc("POST /connectors", worker.create)
+	mux.HandleFunc("PUT /connector-plugins/{class}/config/validate", worker.validate)
+	mux.HandleFunc("GET /connector-plugins", func(w http.ResponseWriter, _ *http.Request) {
+		answer(w, http.StatusOK, []object{
+			{"class": "io.example.JdbcSinkConnector", "type": "sink", "version": "10.8.0"},
+			{"class": "org.apache.kafka.connect.file.FileStreamSourceConnector", "type": "source", "version": "4.3.1"},
+		})
+	})
 	mux.HandleFunc("GET /connectors", func(w http.ResponseWriter, r *http.Request) {
 		if all := worker.connectors(); r.URL.Query().Has("expand") {
 			answer(w, http.StatusOK, all)

@@ -1,0 +1,44 @@
+package connect
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/connect"
+	"github.com/tidemark-io/tidemark/internal/text/textfile"
+)
+
+func (w *workers) createCommand() *cobra.Command {
+	var flags preview.Flags
+	cmd := &cobra.Command{
+		Use:   "create FILE",
+		Short: "Create a connector from a JSON file, after a worker has validated its settings",
+		Long: `FILE has the JSON that the REST API of Kafka Connect takes: {"name": "...", "config": {...}}, or the settings alone
+with "name" among them, at most 1,000. The preview hides the values that may be secret.
+
+The exit code is 4 if the worker refuses a setting or lacks the plugin, or if a connector of that name exists.`,
+		Example: "  tidemark connect create orders-to-s3.json --dry-run\n  tidemark connect create orders-to-s3.json --yes",
+		Args:    cobra.ExactArgs(1),
+	}
+	flags.Bind(cmd)
+	cmd.RunE = w.run(func(ctx context.Context, cl *connect.Client, args []string) error {
+		text, err := textfile.ReadFile(args[0])
+		if err != nil {
+			return app.From(err)
+		}
+		definition, err := connect.ParseDefinition(args[0], text)
+		if err != nil {
+			return app.Failed("%w", err).Fix("see \"tidemark connect create --help\" for the form of the file")
+		}
+		plan := func(ctx context.Context, _ *cluster.Reader) (*admin.Plan, error) {
+			return cl.PlanCreate(ctx, definition)
+		}
+		return preview.RunOn(ctx, w.a, nil, flags, "creating the connector "+definition.Name, plan)
+	})
+	return cmd
+}
