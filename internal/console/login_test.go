@@ -269,6 +269,11 @@ var probes = map[string][]probe{
 	"POST /change/transaction": {{"/change/transaction?name=@-topic&partition=0&offset=0", "has ended meanwhile"}},
 	"POST /change/connector":   {{"/change/connector?name=archive#root", "task 1"}},
 
+	"GET /connectors/new":           {{"/connectors/new#root", "FileStreamSourceConnector"}},
+	"POST /change/connector/create": {{`/change/connector/create?definition={"name":"n","connector.class":"JdbcSink"}#root`, "It is a sink"}},
+	// The fake cluster has no mirrors. TestMirrors in test/console sends these forms for real ones, also without the right.
+	"POST /change/mirror/skip":          {{"/change/mirror/skip?topic=@-topic", "is not a mirror"}},
+	"POST /change/mirror/failover":      {{"/change/mirror/failover?topic=@-topic&source=old", "Logged in as @"}},
 	"POST /change/schema/delete":        {{"/change/schema/delete?subject=till#root", "Soft-delete 1 version"}},
 	"POST /change/schema/compatibility": {{"/change/schema/compatibility?subject=till&compatibility=FULL#root", "BACKWARD"}},
 }

@@ -15,8 +15,8 @@ import (
 
 // mirrorStates explains the states of a mirror.
 var mirrorStates = map[mirroring.State]string{
-	mirroring.Starting:  "The first copy is under way. Producers are refused.",
-	mirroring.Following: "New records of the source cluster are copied as they arrive. Producers are refused.",
+	mirroring.Starting:  "The first copy is under way. Producers cannot write to a mirror.",
+	mirroring.Following: "The first copy is finished. Producers cannot write to a mirror.",
 	mirroring.Switching: "A cut-over is under way. The copy continues, and producers wait.",
 	mirroring.Stopped:   "The copy has stopped for a cut-over or a failover. Producers wait until that is finished.",
 }
@@ -92,6 +92,10 @@ func agoText(ms int64) string {
 
 func mirrorLink(topic string) string { return link("/mirror", "name", topic) }
 
+func notAMirror(topic string) error {
+	return &problem{http.StatusNotFound, "The topic " + topic + " is not a mirror.", "After a cut-over or a failover, a mirror is an ordinary topic."}
+}
+
 // mirror shows how the copy of each partition of one mirror goes.
 func (v *viewer) mirror(r *http.Request) (page, error) {
 	type reading = cover.Reading[*mirror.Status]
@@ -117,7 +121,7 @@ func (v *viewer) mirror(r *http.Request) (page, error) {
 	case status == nil && len(gaps) > 0:
 		return p, unseen("The mirror "+name, gaps)
 	case status == nil:
-		return p, &problem{http.StatusNotFound, "The topic " + name + " is not a mirror.", "After a cut-over or a failover, a mirror is an ordinary topic."}
+		return p, notAMirror(name)
 	}
 	troubles := map[int][]string{}
 	for _, t := range status.Troubles {

@@ -33,6 +33,8 @@ func (c *Console) routes() []route {
 		{pattern: "POST /change/setting", handle: c.change("topics", (*viewer).changeSetting)},
 		{pattern: "POST /change/offsets", handle: c.change("groups", (*viewer).resetOffsets)},
 		{pattern: "POST /change/quarantine", handle: c.change("quarantine", (*viewer).sendBack)},
+		{pattern: "POST /change/mirror/failover", handle: c.change("mirrors", (*viewer).failOver)},
+		{pattern: "POST /change/mirror/skip", handle: c.change("mirrors", (*viewer).skipGone)},
 	}
 	routes = append(routes, c.messageRoutes()...)
 	routes = append(routes, c.dailyRoutes()...)

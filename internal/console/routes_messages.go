@@ -15,6 +15,7 @@ func (c *Console) messageRoutes() []route {
 		{pattern: "GET /changes", handle: c.page((*viewer).changesUnderWay)},
 		{pattern: "GET /connectors", handle: c.page((*viewer).connectors)},
 		{pattern: "GET /connector", handle: c.page((*viewer).connector)},
+		{pattern: "GET /connectors/new", handle: c.page(c.connectorForm)},
 		{pattern: "POST /change/message", handle: c.checkDraft(c.change("topics", (*viewer).writeMessage))},
 		{pattern: "POST /change/schema", handle: c.receive(errSchemaTooLarge, c.change("schemas", c.registerSchema))},
 		{pattern: "POST /change/schema/delete", handle: c.change("schemas", c.deleteSchema)},
@@ -23,5 +24,6 @@ func (c *Console) messageRoutes() []route {
 		{pattern: "POST " + importPath, handle: t.limited(c, c.receive(tooLarge(importElsewhere), c.change("topics", t.importFile)))},
 		{pattern: "POST /change/transaction", handle: c.change("cluster", (*viewer).abortTransaction)},
 		{pattern: "POST /change/connector", handle: c.change("connectors", (*viewer).restartConnector)},
+		{pattern: "POST /change/connector/create", handle: c.receive(errDefinitionTooLarge, c.change("connectors", c.createConnector))},
 	}
 }

@@ -42,6 +42,10 @@ func (t *tab) accessible(rules ...string) {
 	if t.eval(`document.documentElement.scrollWidth - innerWidth`, &wide); wide > 0 {
 		t.t.Errorf("%s is %d pixels too wide", where, wide)
 	}
+	var cut int
+	if t.eval(`Math.max(0, ...[...document.querySelectorAll(".top nav")].map((nav) => nav.scrollWidth - nav.clientWidth))`, &cut); cut > 0 {
+		t.t.Errorf("%s lacks %d pixels of its navigation", where, cut)
+	}
 	var empty int
 	if t.eval(`Math.round(Math.max(0, ...[...document.querySelectorAll(".numbers:not(.small)")].map((row) =>
 		row.getBoundingClientRect().right - row.lastElementChild.getBoundingClientRect().right)))`, &empty); empty > 2 {

@@ -196,7 +196,7 @@ func changes(_ *testing.T, s *scene, tab *tab) {
 	tab.awaits("/group?name=idle", "Reset the offsets")
 	tab.fill("#to", "start")
 	tab.click("form.change button")
-	tab.shows("Move the offsets of idle", "20 records read again")
+	tab.shows("Reset the offsets of idle", "20 records read again")
 	tab.accessible()
 	tab.click("form.decide button")
 	tab.shows("Partitions", "idle")

@@ -12,9 +12,9 @@ import (
 )
 
 // startNamed starts a console for two clusters, prod in red and test in green.
-func startNamed(t *testing.T, prod, test string) string {
+func startNamed(t *testing.T, prod, test string, prodFlags ...string) string {
 	t.Setenv("TIDEMARK_CONTEXT_DIR", t.TempDir())
-	for _, args := range [][]string{{"prod", "-b", prod, "--colour", "red"}, {"test", "-b", test, "--colour", "green"}} {
+	for _, args := range [][]string{append([]string{"prod", "-b", prod, "--colour", "red"}, prodFlags...), {"test", "-b", test, "--colour", "green"}} {
 		if out, err := exec.CommandContext(t.Context(), testkit.Binary(t), append([]string{"context", "add"}, args...)...).CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
@@ -56,7 +56,7 @@ func TestDailyWork(t *testing.T) {
 func (t *tab) preview(section string, texts ...string) {
 	t.t.Helper()
 	t.click(fmt.Sprintf(":is(section[aria-labelledby=%[1]s], #%[1]s) form[method=post] button", section))
-	t.shows(append(texts, "Leave it as it is")...)
+	t.shows(append(texts, "Back without a change")...)
 }
 
 // confirm accepts a preview, and waits for the next page.

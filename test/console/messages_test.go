@@ -45,6 +45,7 @@ func TestMessagesAndWhatRunsInACluster(t *testing.T) {
 			run  func(desk)
 		}{
 			{"filter, download and import", desk.exportAndImport}, {"write, send again and edit", desk.writeAndSendAgain}, {"schemas", desk.schemas},
+			{"links and actions of schemas", desk.schemaActions},
 			{"transactions", desk.transactions}, {"connectors", desk.connectors}, {"changes and moves", desk.changesAndMoves},
 		} {
 			t.Run(test.name, func(t *testing.T) {
@@ -177,6 +178,31 @@ func (d desk) schemas() {
 	d.visit("/topic?name=sales&field=id=7", `{"id":7,"card":"***","city":""}`, "What a mask hides is not searched")
 }
 
+// schemaActions follows the links from a record to its schema and back to the topic, and changes the subject.
+func (d desk) schemaActions() {
+	d.createTopic("tickets", 1)
+	d.visit("/schemas/new", "Register a schema")
+	d.fill("#subject", "tickets-value")
+	d.fill("#schema", `{"type":"record","name":"Ticket","fields":[{"name":"seat","type":"int"}]}`)
+	d.click("#register button")
+	d.shows("first version")
+	d.confirm("Change the compatibility")
+	d.write(&kgo.Record{Topic: "tickets", Value: []byte{0, 0, 0, 0, 5, 24}})
+	d.click("#topic")
+	d.shows(`{"seat":12}`)
+	d.click("#messages summary")
+	d.check("record-with-schema", "schema 5")
+	d.click("#messages a[href*=schema]")
+	d.shows("tickets-value", "Change the compatibility")
+	d.fill("#level", "FULL")
+	d.preview("compatibility", "BACKWARD", "FULL")
+	d.confirm("Compatibility\nFULL")
+	d.preview("delete", "Soft-delete version 1 of tickets-value")
+	d.check("schema-delete")
+	d.confirm("sales-value")
+	d.visit("/schema?name=tickets-value", "no such schema")
+}
+
 func (d desk) transactions() {
 	d.visit("/transactions", "No transaction is open.")
 	producer := testkit.ClientOf(d.t, d.bootstrap, kgo.TransactionalID("ledger-1"), kgo.TransactionTimeout(10*time.Minute))
@@ -210,6 +236,19 @@ func (d desk) connectors() {
 	d.shows("2 of 2 tasks running")
 	if got := d.worker.Restarts(); !slices.Equal(got, []string{"/connectors/archive/restart?includeTasks=true&onlyFailed=true"}) {
 		d.t.Errorf("restarts: %q", got)
+	}
+
+	d.base = startConsole(d.t, d.bootstrap, "--allow-changes", "--users-and-acls", "--connect", d.worker.URL) // the other console has a mask
+	defer d.call("Page.navigate", map[string]any{"url": "about:blank"}, nil)                                  // before this console ends
+	d.visit("/connectors", "archive")
+	d.click(`a[href$="/connectors/new"]`)
+	d.check("connector-form", "io.example.JdbcSinkConnector")
+	d.fill("#definition", `{"name": "ledger", "config": {"connector.class": "JdbcSink", "topics": "payments", "connection.password": "`+mock.Secret+`"}}`)
+	d.click("#create button")
+	d.check("connector-preview", "Create the connector ledger", "[hidden]")
+	d.confirm("ledger", "1 of 1 task running")
+	if got := d.worker.Created("ledger")["connection.password"]; got != mock.Secret {
+		d.t.Errorf("the worker has the password %q", got)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/tidemark-io/tidemark/internal/testkit"
 	"github.com/tidemark-io/tidemark/internal/testkit/rig"
@@ -29,6 +30,34 @@ func TestPictures(t *testing.T) {
 	}
 	t.Run("open", openPictures)
 	t.Run("secured", securedPictures)
+	t.Run("mirror", mirrorPicture)
+}
+
+// mirrorPicture shows a mirror that needs a decision.
+func mirrorPicture(t *testing.T) {
+	m := startMirrored(t)
+	tab := startBrowser(t).open("http://" + m.Nodes[0].Admin)
+	tab.scheme("light")
+	tab.size(1280, 940)
+	tab.visit("/login")
+	tab.logIn(testkit.Superuser, testkit.PasswordOf(testkit.Superuser))
+	tab.shows("Logged in as")
+	m.loseRecords(tab)
+	tab.must(os.WriteFile(filepath.Join(*pictures, "console-mirror.png"), tab.picture(false), 0o644))
+}
+
+// shopSchemas registers two versions of the schema of a new compacted topic.
+func (s *scene) shopSchemas(registry string) {
+	s.t.Helper()
+	if _, err := kadm.NewClient(s.cl).CreateTopic(s.t.Context(), 3, 1, map[string]*string{"cleanup.policy": new("compact")}, "customers"); err != nil {
+		s.t.Fatal(err)
+	}
+	const start = `{"type":"record","name":"Customer","fields":[{"name":"id","type":"long"}`
+	for _, text := range []string{start + `]}`, start + `,{"name":"newsletter","type":"boolean","default":false}]}`} {
+		if _, err := testkit.RegistryClient(s.t, registry).CreateSchema(s.t.Context(), "customers-value", sr.Schema{Schema: text}); err != nil {
+			s.t.Fatal(err)
+		}
+	}
 }
 
 // keep saves a picture of the whole page in a test other than TestPictures, if -pictures and -all ask for that.
@@ -41,8 +70,9 @@ func (t *tab) keep(suffix string) {
 }
 
 func openPictures(t *testing.T) {
-	server := testkit.StartServer(t, "", "--set", "group.initial.rebalance.delay.ms=0")
+	server, registry := testkit.StartServerWithRegistry(t, "", "--set", "group.initial.rebalance.delay.ms=0")
 	s := newScene(t, server.Bootstrap())
+	s.shopSchemas(registry)
 	s.orders(0, 4000)
 	s.services()
 	s.traffic(4000)
@@ -53,7 +83,7 @@ func openPictures(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := startBrowser(t)
-	tab := b.open(startNamed(t, server.Bootstrap(), server.Bootstrap()) + "/c/prod")
+	tab := b.open(startNamed(t, server.Bootstrap(), server.Bootstrap(), "--schema-registry", registry) + "/c/prod")
 	tab.visit("/", "records produced per second")
 	time.Sleep(*settle)
 	for _, p := range []struct {
@@ -64,11 +94,20 @@ func openPictures(t *testing.T) {
 		{"overview", "/", "Busiest", 1280, 800, "light"},
 		{"overview-dark", "/", "Busiest", 1280, 860, "dark"},
 		{"overview-phone", "/", "Busiest", 390, 844, "light"},
-		{"topics", "/topics", "orders", 1280, 620, "light"},
+		{"topics", "/topics", "orders", 1280, 680, "light"},
 		{"topics-phone", "/topics", "orders", 390, 844, "light"},
 		{"settings-phone", "/topic?name=orders&tab=settings&show=all", "retention", 390, 844, "light"},
-		{"messages", "/topic?name=orders", "customer", 1280, 760, "light"},
+		{"messages", "/topic?name=orders", "customer", 1280, 940, "light"},
 		{"messages-phone", "/topic?name=orders", "customer", 390, 844, "dark"},
+		{"partitions", "/topic?name=orders&tab=partitions", "Leader", 1280, 700, "light"},
+		{"partitions-phone", "/topic?name=orders&tab=partitions", "Leader", 390, 844, "light"},
+		{"readers", "/topic?name=orders&tab=groups", "billing", 1024, 700, "light"},
+		{"readers-phone", "/topic?name=orders&tab=groups", "billing", 390, 844, "light"},
+		{"why-phone", "/why?group=shipping&topic=orders&partition=0", "What would", 390, 844, "light"},
+		{"quarantine-phone", "/quarantine?name=orders.quarantine", "503", 390, 844, "light"},
+		{"cluster-phone", "/cluster", "quorum", 390, 844, "light"},
+		{"clients", "/clients", "telemetry", 1280, 500, "light"},
+		{"schema", "/schema?name=customers-value", "newsletter", 1280, 940, "light"},
 		{"settings", "/topic?name=orders&tab=settings", "retention", 1280, 700, "light"},
 		{"groups", "/groups", "billing", 1280, 620, "light"},
 		{"groups-phone", "/groups", "billing", 390, 844, "light"},
@@ -78,8 +117,8 @@ func openPictures(t *testing.T) {
 		{"why", "/why?group=shipping&topic=orders&partition=0", "What would", 1280, 700, "light"},
 		{"quarantine", "/quarantine?name=orders.quarantine", "503", 1280, 620, "light"},
 		{"compare", "/quarantine?name=orders.quarantine", "503", 1280, 760, "dark"},
-		{"preview", "/group?name=reports", "Reset the offsets", 1280, 680, "light"},
-		{"delete", "/topic?name=orders&tab=change", "Delete the topic", 1280, 620, "light"},
+		{"preview", "/group?name=reports", "Reset the offsets", 1280, 700, "light"},
+		{"delete", "/topic?name=orders&tab=change", "Delete the topic", 1280, 680, "light"},
 		{"cluster", "/cluster", "quorum", 1280, 900, "light"},
 		{"cluster-wide", "/cluster", "quorum", 1920, 1000, "dark"},
 	} {
@@ -95,6 +134,8 @@ func openPictures(t *testing.T) {
 			tab.fill("#to", "end")
 			tab.click("form.change button")
 			tab.shows("will never be read")
+		case "messages":
+			tab.click("#messages li:nth-child(3) summary")
 		case "delete":
 			tab.preview("delete")
 		case "compare":

@@ -7,7 +7,6 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/cli/preview"
-	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror"
@@ -74,11 +73,8 @@ func readHeldMirror(ctx context.Context, here *cluster.Reader, source, name stri
 		return none, app.Refused("%s is no mirror of %s", name, source).Fix("see \"tidemark mirror status\"")
 	}
 	topic := whole.Data()[0]
-	switch state := topic.Mirror.State; {
-	case state != mirroring.Following && state != mirroring.Starting:
-		return none, app.Refused("%s is %s, so a cut-over or a failover is under way", name, state).Fix("finish or abort that first")
-	case len(mirror.Skips(topic)) == 0:
-		return none, app.Refused("no partition of %s is held as GONE", name).Fix("see \"tidemark mirror status %s\"", source)
+	if cause, remedy := mirror.SkipRefusal(topic); cause != "" {
+		return none, app.Refused("%s", cause).Fix("%s", remedy)
 	}
 	if unsure := mirror.Unheard(topic); len(unsure) > 0 {
 		return none, app.Undecided(unsure)

@@ -11,7 +11,7 @@ import (
 // PlanMoveOffsets plans to give a group other commits, or a share group other starts. apply writes them.
 func PlanMoveOffsets(v groups.View, moves []groups.Move, apply func(context.Context) error) *Plan {
 	p := &Plan{
-		Title: "Move the offsets of " + v.Group, Head: []string{"Partition", "Now", "Then", "What the group will do"},
+		Title: "Reset the offsets of " + v.Group, Head: []string{"Partition", "Now", "Then", "What the group will do"},
 		apply: apply,
 	}
 	if v.Active() {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
@@ -38,7 +39,7 @@ func (f Failover) Plan(ctx context.Context, result *cover.Reading[Losses]) (p *a
 		p.Warnings = append(p.Warnings, "The first copy of "+strings.Join(losses.Starting, ", ")+" has not ended, so old records may be missing too.")
 	}
 	if losses.SourceAnswered {
-		p.Warnings = append(p.Warnings, f.Source+" still answers, so \"tidemark change plan cutover\" would lose nothing.")
+		p.Warnings = append(p.Warnings, "The cluster "+f.Source+" still answers, so \"tidemark change plan cutover\" would lose nothing.")
 	}
 	if ms, noted := losses.CommitsAgeMs.Get(); noted {
 		age := words.Time(time.Duration(ms) * time.Millisecond)
@@ -72,12 +73,18 @@ func countOrUnknown(n boundary.Offset) string {
 	return "?"
 }
 
-// PlanSkip plans that the partitions of a mirror which are held as GONE start again. Check Unheard first.
+// PlanSkip plans that the partitions of a mirror which are held as GONE start again. The plan is blocked by a
+// SkipRefusal, and by a partition that is Unheard.
 func PlanSkip(here *cluster.Reader, t Topic) *admin.Plan {
 	p := &admin.Plan{
 		Title: "Let the mirror " + t.Name + " start again", Typed: t.Name, Basis: t.ID.String(), Stakes: admin.Stakes{},
 		Head:     []string{"Partition", "Dropped here", "Never copied", "Goes on at"},
 		Warnings: []string{"The source no longer has the dropped records either. Save them first if you need them."},
+	}
+	if cause, remedy := SkipRefusal(t); cause != "" {
+		p.Blocked = "There is nothing to skip now: " + cause + "; " + remedy + "."
+	} else if unheard := Unheard(t); len(unheard) > 0 {
+		p.Blocked = "More partitions might drop their records than can be shown. Not seen: " + unheard[0].String() + "."
 	}
 	for _, s := range Skips(t) {
 		at := fmt.Sprintf("%s/%d", s.Topic, s.Partition)
@@ -85,6 +92,17 @@ func PlanSkip(here *cluster.Reader, t Topic) *admin.Plan {
 		p.Stakes[at] = 1 + s.End
 	}
 	return p.OnApply(func(ctx context.Context) error { return Skip(ctx, here, t) })
+}
+
+// SkipRefusal tells why a mirror may not start again, and what to do instead. cause is "" if it may.
+func SkipRefusal(t Topic) (cause, remedy string) {
+	switch state := t.Mirror.State; {
+	case state != mirroring.Following && state != mirroring.Starting:
+		return fmt.Sprintf("%s is %s, so a cut-over or a failover is under way", t.Name, state), "finish or abort that first"
+	case len(Skips(t)) == 0:
+		return fmt.Sprintf("no partition of %s is held as GONE", t.Name), fmt.Sprintf("see \"tidemark mirror status %s\"", t.Mirror.Source)
+	}
+	return "", ""
 }
 
 // offsetRange names the offsets from first up to end, without end.

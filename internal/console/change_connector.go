@@ -1,0 +1,87 @@
+package console
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
+	"github.com/tidemark-io/tidemark/internal/ops/connect"
+	"github.com/tidemark-io/tidemark/internal/security/weblogin"
+)
+
+const createElsewhere = `Use "tidemark connect create FILE"`
+
+var errDefinitionTooLarge = &problem{http.StatusRequestEntityTooLarge, "The connector's settings are too large for a form.", createElsewhere + "."}
+
+// mayCreateConnector refuses a new connector where it would give a visitor more than this console may give.
+// A connector runs with the rights of the workers: it can read their files and credentials, and copy any topic.
+func (c *Console) mayCreateConnector(r *http.Request) error {
+	switch {
+	case c.o.Connect == nil:
+		return errNoConnect
+	case !c.o.AllowChanges:
+		return &problem{http.StatusForbidden, "This console only reads.", c.howToAllowChanges(r)}
+	case !c.hasAccessPages():
+		return &problem{
+			http.StatusForbidden, "This console has no login, so it does not create connectors.",
+			"A connector can read the files and credentials of the workers. " + createElsewhere +
+				", or a console with a login or with --users-and-acls.",
+		}
+	case !c.o.Masks.Empty():
+		return &problem{
+			http.StatusForbidden, "This console has masks, so it does not create connectors.",
+			"A connector could copy masked records to a topic without a mask. " + createElsewhere + ".",
+		}
+	case !weblogin.Private(r):
+		return &problem{
+			http.StatusForbidden, "Creating a connector needs HTTPS, and this page came without it.",
+			"Its settings may contain passwords. " + createElsewhere + ", or open the console on its own machine.",
+		}
+	}
+	return nil
+}
+
+// connectorForm shows the form for a new connector, with the plugins that a worker has.
+func (c *Console) connectorForm(v *viewer, r *http.Request) (page, error) {
+	p := page{Template: "newconnector", Title: "New connector", Nav: "connectors"}
+	if err := c.mayCreateConnector(r); err != nil {
+		return p, err
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), changeTimeout)
+	defer cancel()
+	err := v.askConnect(ctx, kmsg.ACLOperationAlter, func() (err error) {
+		p.Data, err = v.connect.Plugins(ctx)
+		return err
+	})
+	return p, err
+}
+
+// createConnector needs the right for the preview too, because a plugin may connect to other systems when it validates.
+func (c *Console) createConnector(v *viewer, r *http.Request, apply bool) (preview, error) {
+	if err := c.mayCreateConnector(r); err != nil {
+		return preview{}, err
+	}
+	definition, err := connect.ParseDefinition("the connector's JSON", []byte(r.PostFormValue("definition")))
+	if err != nil {
+		return preview{}, wrong(capital(err.Error())+".", "Go back, and correct it.")
+	}
+	return planned{
+		button: "Create it", back: "/connectors", next: link("/connector", "name", definition.Name), fields: []string{"definition"},
+		plan: func(ctx context.Context) (*admin.Plan, error) {
+			var plan *admin.Plan
+			err := v.askConnect(ctx, kmsg.ACLOperationAlter, func() (err error) {
+				plan, err = v.connect.PlanCreate(ctx, definition)
+				return err
+			})
+			if err != nil {
+				return nil, err
+			}
+			create := *plan // the copy keeps the worker's step, which the next line wraps
+			return plan.OnApply(func(ctx context.Context) error {
+				return v.askConnect(ctx, kmsg.ACLOperationAlter, func() error { return create.Apply(ctx) })
+			}), nil
+		},
+	}.run(r, apply)
+}
