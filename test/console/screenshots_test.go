@@ -94,7 +94,7 @@ func openPictures(t *testing.T) {
 		{"overview", "/", "Busiest", 1280, 800, "light"},
 		{"overview-dark", "/", "Busiest", 1280, 860, "dark"},
 		{"overview-phone", "/", "Busiest", 390, 844, "light"},
-		{"topics", "/topics", "orders", 1280, 680, "light"},
+		{"topics", "/topics", "of customers", 1280, 680, "light"},
 		{"topics-phone", "/topics", "orders", 390, 844, "light"},
 		{"settings-phone", "/topic?name=orders&tab=settings&show=all", "retention", 390, 844, "light"},
 		{"messages", "/topic?name=orders", "customer", 1280, 940, "light"},
