@@ -22,6 +22,7 @@
 //     end.
 //   - Everything except the bytes in the .log files and the file "tiered" can be rebuilt from them.
 //   - A segment that is missing does not raise the log start. It leaves a gap, which every start reports (gaps.go).
+//   - Deleting records never lowers the log end, even on a full disk and after a crash (Log.makeRoomForSegment).
 //   - No reader uses a transaction index from before the start until it has been checked (aborted.go).
 //   - Local retention deletes a segment only when the fsynced file "tiered" covers it. No crash and no
 //     truncation raises the log start of a tiered log, because its leader would delete the slices below.

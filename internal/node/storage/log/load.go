@@ -83,7 +83,7 @@ func open(home *dataDir, src source) (*Log, error) {
 	if opened.Lost {
 		l.epochs.Clear()
 	}
-	at := startsOf(&src, tiered, summary, l.segs.View()[0].BaseOffset())
+	at := startsOf(&src, tiered, summary, opened.First)
 	err = l.segs.FindGaps(segments.Expected{Summary: summary, Start: at.segmentsFrom, End: opened.End, RecoveryPoint: src.recoveryPoint})
 	if err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/errfs"
+	"github.com/tidemark-io/tidemark/internal/protocol/record"
 )
 
 // One follower has a clock that is eight days ahead, or a default that keeps next to nothing.
@@ -64,7 +65,7 @@ func TestCleanerLeavesALogAloneUntilItMayBeCompacted(t *testing.T) {
 	}
 }
 
-// fullDisk refuses new files while a log has any bytes, as XFS does.
+// fullDisk refuses new files while a log has any records, as XFS does.
 type fullDisk struct {
 	mem  *vfs.Mem
 	full atomic.Bool
@@ -72,7 +73,7 @@ type fullDisk struct {
 
 func (d *fullDisk) fs() vfs.FS {
 	return errfs.Wrap(d.mem, errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
-		if _, err := d.mem.Stat(op.Path); d.full.Load() && op.MayCreate && err != nil && d.logBytes() > 0 {
+		if _, err := d.mem.Stat(op.Path); d.full.Load() && op.MayCreate && err != nil && d.logBytes() > record.HeaderSize {
 			return &errfs.Fault{Err: syscall.ENOSPC}
 		}
 		return nil

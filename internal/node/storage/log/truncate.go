@@ -57,8 +57,8 @@ func (l *Log) TruncateTo(offset int64) error {
 //
 // On some file systems a new segment needs free space. If there is none, the old records go
 // first, and the log may stay empty at a lower offset. But a log that has reached offset stays
-// there, and finishes like a truncation. Its replica may be in sync, and as a leader with a lower
-// end it would give out committed offsets again.
+// there, also after a crash, and finishes like a truncation. Its replica may be in sync, and as a
+// leader with a lower end it would give out committed offsets again.
 func (l *Log) TruncateFullyAndStartAt(offset int64) error { return l.restartAt(offset, offset) }
 
 // restartAt is like TruncateFullyAndStartAt, with a log start that may lie below offset.
@@ -285,12 +285,26 @@ func (l *Log) restartSegments(offset int64) ([]*segment.Segment, error) {
 	if !vfs.IsFull(err) || l.segs.View().Has(offset) {
 		return gone, err
 	}
-	gone, err = l.segs.RestartAt(l.segs.Active().BaseOffset())
-	l.discard(gone, none)
-	if err != nil {
+	if err := l.makeRoomForSegment(offset); err != nil {
 		return nil, err
 	}
 	return l.segs.RestartAt(offset)
+}
+
+// makeRoomForSegment deletes all records before the segment at offset exists. If they reach that offset, nothing else
+// on the disk may say so, and after a crash the log would give out their offsets again. So a placeholder stays.
+func (l *Log) makeRoomForSegment(offset int64) error {
+	if !l.segs.EndsAt(offset) {
+		gone, err := l.segs.RestartAt(l.segs.Active().BaseOffset())
+		l.discard(gone, none)
+		return err
+	}
+	gone, err := l.segs.KeepOnlyActive()
+	l.discard(gone, none)
+	if err != nil {
+		return err
+	}
+	return l.segs.Active().ShrinkToPlaceholder()
 }
 
 // cutSegments is the second step of cut. The caller holds l.files and l.mu.

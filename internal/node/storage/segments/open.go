@@ -50,6 +50,8 @@ type Opened struct {
 	// End is the offset after the last record.
 	End          int64
 	ScannedBytes int64
+	// First is the base offset of the first segment, or the end of the placeholder with which that begins.
+	First int64
 	// Lost is set if the log ended below Start.Offset, so that its segments were removed.
 	Lost bool
 	// RestoredBytes came from Start.Tails. Gap is set if the log ends before one of them.
@@ -90,11 +92,17 @@ func Open(options func() segment.Options, from Start) (*List, Opened, error) {
 		if err := l.setTailsAside(from.Offset, &from); err != nil {
 			return nil, Opened{}, err
 		}
-		return l, Opened{End: from.Offset, Gap: len(from.Tails) > 0, Aside: l.aside, Names: names}, l.create(from.Offset)
+		return l, Opened{First: from.Offset, End: from.Offset, Gap: len(from.Tails) > 0, Aside: l.aside, Names: names}, l.create(from.Offset)
 	}
 	l.publish(v)
+	deleted, err := l.watchPlaceholder(&from, names)
+	if err != nil {
+		l.Close()
+		return nil, Opened{}, err
+	}
 	opened, err := l.findEnd(from)
 	if err == nil {
+		from.Tails = slices.DeleteFunc(from.Tails, deleted.covers)
 		err = l.restore(&opened, from)
 	}
 	if err == nil && opened.Gap {
@@ -113,6 +121,7 @@ func Open(options func() segment.Options, from Start) (*List, Opened, error) {
 		l.Close()
 		return nil, Opened{}, err
 	}
+	opened.First = max(l.View()[0].BaseOffset(), deleted.end)
 	return l, opened, nil
 }
 

@@ -88,15 +88,56 @@ func (l *List) RestartAt(offset int64) (gone []*segment.Segment, err error) {
 	if err != nil {
 		return nil, err
 	}
+	keepsEnd := l.EndsAt(offset)
 	gone = l.View()
 	l.generation++
 	l.newNames = true
 	l.summary.released = 0
 	l.publish(View{fresh})
 	l.setGaps(nil)
+	if keepsEnd {
+		return gone, l.retireInOrder(gone)
+	}
 	// The oldest goes first. If we are killed in between and the new segment begins after
 	// the old ones, recovery finds a hole before it and keeps what is left of them.
 	return gone, l.retire(gone...)
+}
+
+// EndsAt reports whether the active segment has batches, and the last one ends at offset.
+func (l *List) EndsAt(offset int64) bool {
+	end, err := l.Active().NextOffset()
+	return err == nil && end == offset && l.Active().Size() > 0
+}
+
+// KeepOnlyActive durably removes all other segments, in such a way that no power cut lowers the end of the log.
+func (l *List) KeepOnlyActive() (gone []*segment.Segment, err error) {
+	if err := l.dropSummary(); err != nil {
+		return nil, err
+	}
+	v := l.View()
+	gone = v[:len(v)-1]
+	l.dropGaps(func(g Gap) bool { return g.End <= l.Active().BaseOffset() })
+	l.publish(View{l.Active()})
+	if err := l.retireInOrder(gone); err != nil || !l.NamesUnsynced() {
+		return gone, err
+	}
+	return gone, l.SyncNames()
+}
+
+// retireInOrder is retire for the oldest segments of a log that must keep its end. A power cut may undo changes of names
+// in any order. If it left a hole, or took the newest segment, recovery would end the log earlier. So the directory is
+// fsynced before each step, if there are descriptors for it.
+func (l *List) retireInOrder(segs []*segment.Segment) error {
+	for _, s := range segs {
+		if err := l.SyncNames(); err != nil && !vfs.IsShortage(err) {
+			return err
+		}
+		l.newNames = true
+		if err := l.retire(s); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // DropOldest removes the n oldest segments. The active one must not be among them. The
