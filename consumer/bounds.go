@@ -11,6 +11,7 @@ import (
 	"github.com/tidemark-io/tidemark/consumer/internal/retry"
 	"github.com/tidemark-io/tidemark/consumer/internal/startpos"
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // listTimeout bounds a listing of log bounds.
@@ -143,9 +144,7 @@ func (l *loop) repaired(p *part, start, end, now int64) {
 // starts or is taken away.
 func (l *loop) startLater(p *part, bg begin) {
 	for tries := 1; bg.unknown || bg.refused; tries++ {
-		select {
-		case <-time.After(ms(retry.DelayMs(tries, l.cfg.RetryBackoff.Milliseconds(), l.cfg.RetryBackoffMax.Milliseconds(), 1))):
-		case <-p.ctx.Done():
+		if wait.Sleep(p.ctx, ms(retry.DelayMs(tries, l.cfg.RetryBackoff.Milliseconds(), l.cfg.RetryBackoffMax.Milliseconds(), 1))) != nil {
 			return
 		}
 		if bg.unknown {

@@ -17,6 +17,7 @@ import (
 	"github.com/tidemark-io/tidemark/consumer/internal/startpos"
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 type fetchedKey struct {
@@ -295,10 +296,8 @@ func (c *Consumer) readBounds(ctx context.Context, offsets map[string]map[int32]
 		if b, err = c.readBoundsOnce(ctx, topics, uncommitted); err == nil {
 			return b, nil
 		}
-		select {
-		case <-time.After(time.Duration(100<<try) * time.Millisecond):
-		case <-ctx.Done():
-			return nil, ctx.Err()
+		if err := wait.Sleep(ctx, time.Duration(100<<try)*time.Millisecond); err != nil {
+			return nil, err
 		}
 	}
 	if b.logs == nil || uncommitted && b.group == nil {

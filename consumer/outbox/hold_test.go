@@ -3,6 +3,8 @@ package outbox
 import (
 	"testing"
 	"time"
+
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // testHold holds an outbox while a publisher has its lease. Nobody can publish until the
@@ -12,7 +14,7 @@ func testHold(b *bench) {
 	b.run(1, 0)
 	b.add(order("a", 2), order("a", 3))
 	ctx, p := b.t.Context(), b.publisher()
-	for held := false; !held; pause(ctx, 5*time.Millisecond) { // the publisher of run may have kept its lease
+	for held := false; !held; _ = wait.Sleep(ctx, 5*time.Millisecond) { // the publisher of run may have kept its lease
 		var err error
 		if held, err = p.acquire(ctx); err != nil {
 			b.t.Fatal(err)

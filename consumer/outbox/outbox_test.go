@@ -23,6 +23,7 @@ import (
 	"github.com/tidemark-io/tidemark/consumer/internal/sqlstore"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 	"github.com/tidemark-io/tidemark/internal/testkit/rig"
+	"github.com/tidemark-io/tidemark/internal/wait"
 	"github.com/tidemark-io/tidemark/tidemarktest"
 )
 
@@ -96,7 +97,7 @@ func createAgain(t *testing.T, addr string, settings map[string]*string) {
 		t.Fatal(err)
 	}
 	await := func(what string, ok func() bool) {
-		for ; !ok(); pause(ctx, 20*time.Millisecond) {
+		for ; !ok(); _ = wait.Sleep(ctx, 20*time.Millisecond) {
 			if ctx.Err() != nil {
 				t.Fatalf("waited in vain until %s", what)
 			}
@@ -188,7 +189,7 @@ func (b *bench) run(publishers, held int) {
 		if counts[Pending]+counts[Sending] == int64(held) && counts[Sending] == 0 {
 			break
 		}
-		pause(ctx, 5*time.Millisecond)
+		_ = wait.Sleep(ctx, 5*time.Millisecond)
 	}
 	stop()
 	wg.Wait()
@@ -451,7 +452,7 @@ func TestTopicCreatedAgain(t *testing.T) {
 			if r.Status == Published {
 				return
 			}
-			pause(ctx, 5*time.Millisecond)
+			_ = wait.Sleep(ctx, 5*time.Millisecond)
 		}
 	}
 	publish(order("a", 1))
@@ -576,7 +577,7 @@ func BenchmarkPublish(b *testing.B) {
 		if counts[Published] == int64(b.N) {
 			break
 		}
-		pause(ctx, 5*time.Millisecond)
+		_ = wait.Sleep(ctx, 5*time.Millisecond)
 	}
 	b.StopTimer()
 	stop()

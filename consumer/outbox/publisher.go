@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/consumer"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // PublisherOptions configure a Publisher. The value in parentheses is the default of a
@@ -104,19 +105,10 @@ func (p *Publisher) Run(ctx context.Context) error {
 			p.o.Logger.Warn("outbox publisher starts over", "scope", p.box.scope, "error", err)
 		}
 		if err != nil || !held {
-			pause(ctx, max(p.o.Poll, p.o.Lease/20))
+			_ = wait.Sleep(ctx, max(p.o.Poll, p.o.Lease/20))
 		}
 	}
 	return nil
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-	case <-t.C:
-	}
 }
 
 // term publishes messages while this publisher holds the lease. It ends with an error
@@ -137,7 +129,7 @@ func (p *Publisher) term(ctx context.Context) error {
 			return err
 		}
 		if len(round) == 0 {
-			pause(ctx, p.o.Poll)
+			_ = wait.Sleep(ctx, p.o.Poll)
 			continue
 		}
 		// Finish the round even if ctx ends now. After a normal stop, nothing has to be

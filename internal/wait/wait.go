@@ -7,6 +7,9 @@ import (
 
 // Sleep pauses for d. It returns the error of ctx if ctx has ended, also when d is 0.
 func Sleep(ctx context.Context, d time.Duration) error {
+	if d <= 0 {
+		return ctx.Err()
+	}
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
@@ -40,6 +43,9 @@ func (b *Backoff) Next() time.Duration {
 	b.last = min(max(2*b.last, b.Min), b.Max)
 	return b.last
 }
+
+// Failing reports whether there was a failure since the last Reset.
+func (b *Backoff) Failing() bool { return b.last > 0 }
 
 // Reset makes the next pause the shortest again. Call it after a success.
 func (b *Backoff) Reset() { b.last = 0 }

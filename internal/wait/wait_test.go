@@ -56,7 +56,11 @@ func TestUntilEndsAtSuccessFailureOrDeadline(t *testing.T) {
 func TestBackoffDoublesUpToItsLimitAndBeginsAgain(t *testing.T) {
 	b := Backoff{Min: 10, Max: 35}
 	got := []time.Duration{b.Next(), b.Next(), b.Next(), b.Next()}
+	failing := b.Failing()
 	b.Reset()
+	if !failing || b.Failing() {
+		t.Errorf("Failing is %t before the reset, and %t after it", failing, b.Failing())
+	}
 	got = append(got, b.Next())
 	if want := []time.Duration{10, 20, 35, 35, 10}; !slices.Equal(got, want) {
 		t.Errorf("the pauses are %v, want %v", got, want)

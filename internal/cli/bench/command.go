@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 type options struct {
@@ -177,10 +178,8 @@ func awaitLeaders(ctx context.Context, a *app.App, ask func() (kadm.TopicDetail,
 		if ready {
 			return d, nil
 		}
-		select {
-		case <-ctx.Done():
+		if wait.Sleep(ctx, 50*time.Millisecond) != nil {
 			return d, kerr.LeaderNotAvailable
-		case <-time.After(50 * time.Millisecond):
 		}
 	}
 }

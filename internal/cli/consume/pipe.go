@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // pipe is an output whose reader may go away at any time, as head does. A write to it succeeds before anybody
@@ -58,13 +60,7 @@ const lookEvery = 50 * time.Millisecond
 // watch calls gone when the reader has gone, or when ctx ends.
 func (p *pipe) watch(ctx context.Context, gone func()) {
 	defer gone()
-	for !p.closed() {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(lookEvery):
-		}
-	}
+	_ = wait.Until(ctx, lookEvery, func() (bool, error) { return p.closed(), nil })
 }
 
 // renewEvery is well below the shortest lock that a broker allows by default, which is 15 seconds.
@@ -72,7 +68,8 @@ const renewEvery = 5 * time.Second
 
 // awaitRead reports whether the reader has taken all that was written. It calls renew while it waits.
 func (p *pipe) awaitRead(ctx context.Context, renew func()) bool {
-	for pause, renewed := 50*time.Microsecond, time.Now(); ; pause = min(2*pause, lookEvery) {
+	backoff := wait.Backoff{Min: 50 * time.Microsecond, Max: lookEvery}
+	for renewed := time.Now(); ; {
 		if closed, unread := p.look(); !unread || closed || ctx.Err() != nil {
 			return !unread
 		}
@@ -80,6 +77,6 @@ func (p *pipe) awaitRead(ctx context.Context, renew func()) bool {
 			renew()
 			renewed = time.Now()
 		}
-		time.Sleep(pause)
+		_ = wait.Sleep(ctx, backoff.Next())
 	}
 }

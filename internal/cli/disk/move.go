@@ -15,6 +15,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/text/words"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // lookEvery is how often --wait asks the broker.
@@ -275,10 +276,8 @@ func (s session) await(ctx context.Context, broker int32, to string, chosen []re
 		}
 		doubted = gone
 		progress.Done(max(0, total-leftBytes(now, to)) / mebibyte)
-		select {
-		case <-time.After(lookEvery):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := wait.Sleep(ctx, lookEvery); err != nil {
+			return err
 		}
 	}
 }

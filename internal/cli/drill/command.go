@@ -16,6 +16,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/drill"
 	"github.com/tidemark-io/tidemark/internal/text/words"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // Command returns the drill command.
@@ -179,17 +180,13 @@ func awaitDeath(ctx context.Context, a *app.App, b drill.Broker) error {
 	addr := net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
 	a.Note("kill broker %d (%s) now", b.ID, addr)
 	dialer := net.Dialer{Timeout: time.Second}
-	for {
+	return wait.Until(ctx, 100*time.Millisecond, func() (bool, error) {
 		conn, err := dialer.DialContext(ctx, "tcp", addr)
-		if ctx.Err() != nil {
-			return ctx.Err()
+		if err == nil {
+			conn.Close()
 		}
-		if err != nil {
-			return nil
-		}
-		conn.Close()
-		time.Sleep(100 * time.Millisecond)
-	}
+		return err != nil, ctx.Err()
+	})
 }
 
 func autoCommit(a *app.App) *cobra.Command {

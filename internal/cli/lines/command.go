@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 type options struct {
@@ -150,10 +151,8 @@ func follow(ctx context.Context, r *reader) error {
 				r.a.Printf("%s\n", text)
 			}
 		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(r.o.interval):
+		if err := wait.Sleep(ctx, r.o.interval); err != nil {
+			return err
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/gdamore/tcell/v2"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // styles are the looks of the live table, in the colours of the user's terminal.
@@ -135,10 +136,7 @@ func (r *reader) watch(ctx context.Context, updates chan<- update) {
 				m.problem = err.Error()
 			}
 		})
-		select {
-		case <-ctx.Done():
-		case <-time.After(max(r.o.interval, time.Since(begin))): // a large cluster gets a rest
-		}
+		_ = wait.Sleep(ctx, max(r.o.interval, time.Since(begin))) // a large cluster gets a rest
 	}
 }
 

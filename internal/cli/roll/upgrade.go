@@ -12,6 +12,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/roll"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // newest stands for the highest level that a broker supports.
@@ -106,8 +107,8 @@ func (l *leveling) upgrade(ctx context.Context, from *cluster.Reader) error {
 	if err != nil {
 		return err
 	}
-	for deadline := time.Now().Add(l.patience); change.To > change.From; time.Sleep(time.Second) {
-		if err = levels.Set(ctx, []roll.Change{change}, l.dry); err == nil || time.Now().After(deadline) || ctx.Err() != nil {
+	for deadline := time.Now().Add(l.patience); change.To > change.From; {
+		if err = levels.Set(ctx, []roll.Change{change}, l.dry); err == nil || time.Now().After(deadline) || wait.Sleep(ctx, time.Second) != nil {
 			break
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/text/words"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // askAgain is the pause while the nodes take over the end of the transition.
@@ -177,10 +178,8 @@ func (f *finisher) awaitClosed(ctx context.Context) ([]exposure.Report, error) {
 		if time.Now().After(deadline) {
 			return nil, app.Undecided(gaps).Fix("the end is stored, and each node follows when it can; see \"tidemark security status\"")
 		}
-		select {
-		case <-time.After(askAgain):
-		case <-ctx.Done():
-			return nil, ctx.Err()
+		if err := wait.Sleep(ctx, askAgain); err != nil {
+			return nil, err
 		}
 	}
 }

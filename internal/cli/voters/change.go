@@ -18,6 +18,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/preview"
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // retry is the time between two attempts at a change.
@@ -179,9 +180,7 @@ func run(ctx context.Context, a *app.App, c change) error {
 					return final
 				}
 			}
-			select {
-			case <-time.After(retry):
-			case <-ctx.Done():
+			if wait.Sleep(ctx, retry) != nil {
 				return app.From(last)
 			}
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // Bounds of one fetch. A broker returns at least one batch, even if it is larger
@@ -152,10 +153,8 @@ func (r *Reader) Next(ctx context.Context) ([]*kgo.Record, error) {
 		}
 	}
 	if r.leaders == nil {
-		select {
-		case <-ctx.Done():
+		if wait.Sleep(ctx, retryAfter) != nil {
 			return out, errors.Join(ctx.Err(), r.cause)
-		case <-time.After(retryAfter):
 		}
 	}
 	return out, nil

@@ -6,6 +6,8 @@ import (
 	"net"
 	"syscall"
 	"time"
+
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // After a failed accept the loop waits between minAcceptBackoff and maxAcceptBackoff.
@@ -80,42 +82,26 @@ func (s *Server) Addr(listener string) net.Addr {
 
 func (s *Server) acceptLoop(b *boundListener) {
 	defer s.wg.Done()
-	backoff := time.Duration(0)
+	backoff := wait.Backoff{Min: minAcceptBackoff, Max: maxAcceptBackoff}
 	for {
-		if wait := s.quota.pace(&b.Listener, time.Now()); !s.pause(wait) {
+		if wait.Sleep(s.acceptCtx, s.quota.pace(&b.Listener, time.Now())) != nil {
 			return
 		}
 		nc, err := b.ln.Accept()
 		if err == nil {
-			backoff = 0
+			backoff.Reset()
 			s.admit(b, nc)
 			continue
 		}
 		if s.acceptCtx.Err() != nil {
 			return
 		}
-		if backoff == 0 {
+		if !backoff.Failing() {
 			s.log.Error("accept failed; trying again until it works", "listener", b.Name, "err", err)
 		}
-		backoff = min(max(2*backoff, minAcceptBackoff), maxAcceptBackoff)
-		if !s.pause(backoff) {
+		if wait.Sleep(s.acceptCtx, backoff.Next()) != nil {
 			return
 		}
-	}
-}
-
-// pause waits for d. It returns false if accepting has stopped.
-func (s *Server) pause(d time.Duration) bool {
-	if d <= 0 {
-		return s.acceptCtx.Err() == nil
-	}
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-s.acceptCtx.Done():
-		return false
 	}
 }
 

@@ -3,6 +3,8 @@ package network
 import (
 	"net"
 	"time"
+
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // maxHeld limits the refused connections that are held open at a time. Further ones are closed at once.
@@ -23,7 +25,7 @@ func (s *Server) overRate(b *boundListener, nc net.Conn) bool {
 		hold = 0
 	}
 	refuse := func(after time.Duration) {
-		s.pause(after)
+		_ = wait.Sleep(s.acceptCtx, after)
 		s.turnAway(b, nc, ReasonAddressRate)
 		s.held.Add(-1)
 	}

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // A connection is unauthenticated until its TLS handshake and its login are done. Anybody can open such connections,
@@ -98,7 +100,7 @@ func (l *pendingLogins) shed(now time.Duration) {
 func (s *Server) makeRoom(b *boundListener) {
 	for room := s.roomForUnauthenticated(b); b.pendingLogins.size() >= room; {
 		b.pendingLogins.shed(time.Since(s.started))
-		if b.pendingLogins.size() >= room && !s.pause(roomSearchPause) {
+		if b.pendingLogins.size() >= room && wait.Sleep(s.acceptCtx, roomSearchPause) != nil {
 			return
 		}
 	}

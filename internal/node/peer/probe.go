@@ -7,6 +7,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 const (
@@ -42,7 +44,7 @@ func NewProber() *Prober {
 // minutes, because the name of a new node may take a while to resolve.
 func (p *Prober) Meet(ctx context.Context, nodeID int32, addr string) {
 	for pause := time.Second; !p.knows(nodeID, addr) && p.connect(ctx, addr) != nil; pause *= 2 {
-		if pause > lastMeetPause || !sleep(ctx, pause) {
+		if pause > lastMeetPause || wait.Sleep(ctx, pause) != nil {
 			return
 		}
 	}
@@ -58,7 +60,7 @@ func (p *Prober) Gone(ctx context.Context, nodeID int32, addr string) bool {
 		if errors.Is(err, syscall.ECONNREFUSED) {
 			return true
 		}
-		if err != nil && !errors.Is(err, syscall.ECONNRESET) || pause > lastProbePause || !sleep(ctx, pause) {
+		if err != nil && !errors.Is(err, syscall.ECONNRESET) || pause > lastProbePause || wait.Sleep(ctx, pause) != nil {
 			return false
 		}
 	}
@@ -77,14 +79,4 @@ func (p *Prober) connect(ctx context.Context, addr string) error {
 		return err
 	}
 	return c.Close()
-}
-
-// sleep returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // joinRetry is the time between two rounds of questions of a node that waits to join.
@@ -61,17 +62,15 @@ func (s *Server) join(ctx context.Context, args config.Join) (string, config.Joi
 			aliveSince = time.Now()
 		}
 		id, outcome, err := j.carryOut(ctx, plan, time.Since(aliveSince))
-		var wait waiting
-		if !errors.As(err, &wait) {
+		var reason waiting
+		if !errors.As(err, &reason) {
 			return id, outcome, err
 		}
-		if ctx.Err() == nil && string(wait) != told {
-			told = string(wait)
+		if ctx.Err() == nil && string(reason) != told {
+			told = string(reason)
 			args.Waiting(told)
 		}
-		select {
-		case <-time.After(joinRetry):
-		case <-ctx.Done():
+		if wait.Sleep(ctx, joinRetry) != nil {
 			return "", "", fmt.Errorf("%w: %s", context.Cause(ctx), told)
 		}
 	}

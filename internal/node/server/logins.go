@@ -16,6 +16,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/network"
 	"github.com/tidemark-io/tidemark/internal/node/telemetry"
 	"github.com/tidemark-io/tidemark/internal/security/principal"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // openLogins reads the keytabs and key sets of the listeners with SASL.
@@ -55,9 +56,7 @@ func (c *controllerRole) storeSaltKey() {
 			func(core *controller.Core, _ quorumcontroller.Input) controller.Result[struct{}] {
 				return core.StoreSaltKey(key)
 			})
-		select {
-		case <-time.After(saltKeyRetry):
-		case <-c.background.Done():
+		if wait.Sleep(c.background, saltKeyRetry) != nil {
 			return
 		}
 	}

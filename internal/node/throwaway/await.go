@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // view is the metadata of one running node, and the ids of the brokers that run.
@@ -40,15 +41,13 @@ type finalError struct{ error }
 // await waits until check returns nil for the metadata of every running node. So a client gets the same answer from
 // whichever broker it asks next.
 func (c *Cluster) await(ctx context.Context, check func(view) error) error {
-	const firstPause, lastPause = 200 * time.Microsecond, 5 * time.Millisecond
-	for pause := firstPause; ; pause = min(2*pause, lastPause) {
+	backoff := wait.Backoff{Min: 200 * time.Microsecond, Max: 5 * time.Millisecond}
+	for {
 		err := c.checkViews(check)
 		if err == nil || errors.As(err, new(finalError)) {
 			return err
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if wait.Sleep(ctx, backoff.Next()) != nil {
 			return fmt.Errorf("%w (%w)", err, context.Cause(ctx))
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/security/acl"
 	"github.com/tidemark-io/tidemark/internal/security/principal"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // Record is an ACL in JSON.
@@ -251,16 +252,9 @@ func settle[R kmsg.Response](ctx context.Context, r *cluster.Reader, req kmsg.Re
 	defer cancel()
 	nodes, _ := r.Nodes(ctx)
 	cluster.Each(nodes.IDs(), func(id int32) bool {
-		for {
+		return wait.Until(ctx, settleEvery, func() (bool, error) {
 			resp, err := r.Ask(ctx, id, req)
-			if err != nil || shows(resp.(R)) {
-				return true
-			}
-			select {
-			case <-ctx.Done():
-				return false
-			case <-time.After(settleEvery):
-			}
-		}
+			return err != nil || shows(resp.(R)), nil
+		}) == nil
 	})
 }

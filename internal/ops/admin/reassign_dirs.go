@@ -13,6 +13,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/text/words"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // anyDir in "log_dirs" leaves the choice of the directory to the broker.
@@ -120,9 +121,7 @@ func awaitDirs(ctx context.Context, r *cluster.Reader, moves []dirMove) error {
 			return failure
 		}
 		moves = left
-		select {
-		case <-time.After(askDirsEvery):
-		case <-ctx.Done():
+		if wait.Sleep(ctx, askDirsEvery) != nil {
 			return failure
 		}
 	}

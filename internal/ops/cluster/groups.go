@@ -17,6 +17,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // maxGroups bounds the groups of one request.
@@ -67,7 +68,7 @@ func (r *Reader) ReadGroups(ctx context.Context, names []string) cover.Reading[[
 	for begin := time.Now(); len(open) > 0; {
 		r.askCoordinators(ctx, open)
 		open = slices.DeleteFunc(open, func(g *Group) bool { return !coordinatorMoves(g.Err) && !coordinatorMoves(g.DescribeErr) })
-		if len(open) > 0 && (time.Since(begin) > r.patience || !pause(ctx, 2*backoff)) {
+		if len(open) > 0 && (time.Since(begin) > r.patience || wait.Sleep(ctx, 2*backoff) != nil) {
 			break
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // offsetsTopic holds the groups. The leader of a partition coordinates those in it.
@@ -78,7 +79,7 @@ func (r *Reader) groupsOf(ctx context.Context, broker int32) (got answer[[]Liste
 		for _, g := range listed.Groups {
 			got.value = append(got.value, Listed{g.Group, strings.ToLower(g.GroupType), g.ProtocolType, g.GroupState, broker})
 		}
-		if !coordinatorMoves(got.err) || !pause(ctx, backoff) {
+		if !coordinatorMoves(got.err) || wait.Sleep(ctx, backoff) != nil {
 			break
 		}
 	}

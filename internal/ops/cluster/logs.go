@@ -15,6 +15,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 const (
@@ -190,7 +191,7 @@ func askLeaders[T any](ctx context.Context, r *Reader, partitions []TopicPartiti
 				}
 			}
 		}
-		if len(partitions) == 0 || lookups == maxLookups || !pause(ctx, time.Duration(lookups)*backoff) {
+		if len(partitions) == 0 || lookups == maxLookups || wait.Sleep(ctx, time.Duration(lookups)*backoff) != nil {
 			return answers
 		}
 	}

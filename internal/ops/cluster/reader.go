@@ -321,13 +321,3 @@ func Each[T any](brokers []int32, do func(broker int32) T) []T {
 	_ = work.Wait() // do returns no error
 	return results
 }
-
-// pause waits before the next try, and reports whether ctx allows one.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}

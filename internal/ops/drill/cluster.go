@@ -17,6 +17,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // requestTimeout bounds one admin request.
@@ -120,8 +121,6 @@ func (c *connection) groupTimeouts(parent context.Context, group string, o Optio
 // awaitGroupConfig reads the settings of the group until the broker has applied the new
 // ones. The controller answers a change before the brokers apply it.
 func (c *connection) awaitGroupConfig(ctx context.Context, group string, want map[string]int64) (map[string]int64, error) {
-	t := time.NewTicker(look)
-	defer t.Stop()
 	soon, cancel := context.WithTimeout(ctx, applyTimeout)
 	defer cancel()
 	for {
@@ -133,13 +132,8 @@ func (c *connection) awaitGroupConfig(ctx context.Context, group string, want ma
 		for k, v := range want {
 			applied = applied && values[k] == v
 		}
-		if applied {
+		if applied || wait.Sleep(soon, look) != nil {
 			return values, nil
-		}
-		select {
-		case <-soon.Done():
-			return values, nil
-		case <-t.C:
 		}
 	}
 }
@@ -228,10 +222,8 @@ func (c *connection) awaitTopic(ctx context.Context, topic string) (cluster.Layo
 		if t := layout.Topic(topic); t == nil || !errors.Is(t.Err, kerr.UnknownTopicOrPartition) {
 			return layout, err
 		}
-		select {
-		case <-soon.Done():
+		if wait.Sleep(soon, askAgain) != nil {
 			return layout, fmt.Errorf("the topic %s: %w", topic, kerr.UnknownTopicOrPartition)
-		case <-time.After(askAgain):
 		}
 	}
 }

@@ -94,7 +94,7 @@ func (p *process) stop(patience time.Duration) bool {
 	select {
 	case <-p.ended:
 		return true
-	case <-time.After(patience):
+	case <-time.After(patience): // a limit for the end of the process, which no context may shorten
 		p.kill()
 		return false
 	}

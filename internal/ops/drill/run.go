@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // look is how often the state of the group is checked while waiting.
@@ -192,17 +194,13 @@ func (r *run) begin() {
 // timeout.
 func (r *run) settle(ctx context.Context) (bool, error) {
 	deadline := time.Now().Add(r.o.Timeout)
-	t := time.NewTicker(look)
-	defer t.Stop()
 	for time.Now().Before(deadline) {
 		still, err := r.still()
 		if still || err != nil {
 			return still, err
 		}
-		select {
-		case <-ctx.Done():
-			return false, ctx.Err()
-		case <-t.C:
+		if err := wait.Sleep(ctx, look); err != nil {
+			return false, err
 		}
 	}
 	return false, nil

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // event is one step of a scenario.
@@ -101,10 +102,7 @@ func (r *run) deposed(parent context.Context) cover.Gaps {
 		case err == nil:
 			gap.Cause, gap.Why = cover.NotRead, fmt.Sprintf("it still leads the first partition, in the same epoch %d", epoch)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(askAgain):
-		}
+		_ = wait.Sleep(ctx, askAgain)
 	}
 	return cover.Gaps{gap}
 }

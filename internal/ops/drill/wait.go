@@ -6,12 +6,14 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // until reports whether a condition comes true within a time, and before ctx ends.
 func until(ctx context.Context, within time.Duration, holds func() bool) bool {
-	for end := time.Now().Add(within); !holds(); time.Sleep(look) {
-		if ctx.Err() != nil || time.Now().After(end) {
+	for end := time.Now().Add(within); !holds(); {
+		if time.Now().After(end) || wait.Sleep(ctx, look) != nil {
 			return false
 		}
 	}
@@ -21,17 +23,13 @@ func until(ctx context.Context, within time.Duration, holds func() bool) bool {
 // patiently repeats a request until it succeeds or ctx ends, unless a broker answers with an error
 // that will not pass by itself.
 func patiently(ctx context.Context, try func() error) error {
-	t := time.NewTicker(100 * time.Millisecond)
-	defer t.Stop()
 	for {
 		err := try()
 		if refused, ok := errors.AsType[*kerr.Error](err); err == nil || (ok && !refused.Retriable) {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if wait.Sleep(ctx, 100*time.Millisecond) != nil {
 			return err
-		case <-t.C:
 		}
 	}
 }

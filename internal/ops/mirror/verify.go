@@ -16,6 +16,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror/compare"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 const (
@@ -198,7 +199,7 @@ func (v *verification) readBounds(ctx context.Context, topics []Topic) {
 	v.goal = atSource()
 	for deadline := time.Now().Add(v.Wait); ; {
 		reports := withReports(ctx, v.Here, topics)
-		if !slices.ContainsFunc(topics, v.catchingUp) || time.Now().After(deadline) || !pause(ctx, pollEvery) {
+		if !slices.ContainsFunc(topics, v.catchingUp) || time.Now().After(deadline) || wait.Sleep(ctx, pollEvery) != nil {
 			v.lacks(reports.Gaps()...)
 			break
 		}

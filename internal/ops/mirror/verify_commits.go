@@ -8,6 +8,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // CommitsProof is the comparison of the commits in mirrors that run.
@@ -56,7 +57,7 @@ func (v *verification) compareCommits(ctx context.Context, groups []Group) Commi
 			groups[i].Here = here[i]
 		}
 		behind := v.behind(groups)
-		if len(behind) == 0 || time.Now().After(deadline) || !pause(ctx, 5*pollEvery) {
+		if len(behind) == 0 || time.Now().After(deadline) || wait.Sleep(ctx, 5*pollEvery) != nil {
 			v.lacks(append(gaps, behind...)...)
 			break
 		}

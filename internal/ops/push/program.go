@@ -68,7 +68,7 @@ func (p *Program) Close() {
 	last.in.Close()
 	select {
 	case <-last.ended:
-	case <-time.After(stopGrace):
+	case <-time.After(stopGrace): // a limit for the end of the process, which no context may shorten
 		last.kill("push stops")
 		<-last.ended
 	}

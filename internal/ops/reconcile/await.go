@@ -7,6 +7,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/ops/reconcile/match"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // Patience is the moment that a comparison gives to the newest events. While events flow, those are always on their
@@ -32,11 +33,10 @@ func (c *comparison) awaitOutboxes(ctx context.Context) ([]source.Unpublished, e
 // awaitEffects reads the consumer's ledgers again until no event of the search is in hand, or the moment is over.
 func (c *comparison) awaitEffects(ctx context.Context, l *match.Ledgers) error {
 	deadline := time.Now().Add(Patience)
-	for pause := firstPause; c.AwaitEffects && l.AwaitsEffects() && time.Now().Before(deadline); pause *= 2 {
-		select {
-		case <-time.After(min(pause, time.Until(deadline))):
-		case <-ctx.Done():
-			return ctx.Err()
+	backoff := wait.Backoff{Min: firstPause, Max: Patience}
+	for c.AwaitEffects && l.AwaitsEffects() && time.Now().Before(deadline) {
+		if err := wait.Sleep(ctx, min(backoff.Next(), time.Until(deadline))); err != nil {
+			return err
 		}
 		if err := c.readAgain(ctx, "effects, again", c.Effects, l.LateEffect); err != nil {
 			return err

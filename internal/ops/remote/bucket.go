@@ -9,6 +9,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 const (
@@ -50,20 +51,10 @@ func (b *Bucket) retry(ctx context.Context, request func() error) error {
 	pause := b.pause
 	for try := 1; ; try++ {
 		err := request()
-		if err == nil || isDamage(err) || try == tries || !sleep(ctx, pause) {
+		if err == nil || isDamage(err) || try == tries || wait.Sleep(ctx, pause) != nil {
 			return err
 		}
 		pause *= 4
-	}
-}
-
-// sleep returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // pollInterval is the pause between two questions to the new leaders.
@@ -70,7 +71,7 @@ func (r *Restore) topicHasCopy(ctx context.Context) bool {
 		if err == nil {
 			return idAmong(settings) == r.target.ID
 		}
-		if !sleep(ctx, pollInterval) {
+		if wait.Sleep(ctx, pollInterval) != nil {
 			return false
 		}
 	}
@@ -97,13 +98,13 @@ func (r *Restore) Judge(served cover.Reading[Served]) cover.Verdict {
 	return JudgeServed(served)
 }
 
-// Await asks the leaders until each shows the offsets of the copy, or until wait is over.
-func (r *Restore) Await(ctx context.Context, wait time.Duration) cover.Reading[Served] {
-	deadline := time.Now().Add(wait)
+// Await asks the leaders until each shows the offsets of the copy, or until patience is over.
+func (r *Restore) Await(ctx context.Context, patience time.Duration) cover.Reading[Served] {
+	deadline := time.Now().Add(patience)
 	visited := map[int32]bool{}
 	for {
 		reading := r.askLeaders(ctx, visited)
-		if JudgeServed(reading).Outcome() != cover.Undecided || time.Now().After(deadline) || !sleep(ctx, pollInterval) {
+		if JudgeServed(reading).Outcome() != cover.Undecided || time.Now().After(deadline) || wait.Sleep(ctx, pollInterval) != nil {
 			return reading
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/extension/stopping"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // poll is the pause between two looks at the cluster.
@@ -165,16 +166,16 @@ func (g *Guard) Release(ctx context.Context, node int32) error {
 func (g *Guard) keep(ctx context.Context, node stopping.Node) {
 	q := g.question(stopping.Renew, node.ID)
 	q.Incarnation = node.Incarnation
-	for pause(ctx, stopping.RenewMs*time.Millisecond) {
+	for wait.Sleep(ctx, stopping.RenewMs*time.Millisecond) == nil {
 		_, _ = g.change(ctx, q)
 	}
 }
 
-// Await repeats ask until the answer is a yes, can never be one, or wait has passed. It returns the last
+// Await repeats ask until the answer is a yes, can never be one, or patience has passed. It returns the last
 // answer.
-func (g *Guard) Await(ctx context.Context, wait time.Duration, ask func() (cover.Reading[View], error), waiting func(string)) (cover.Reading[View], error) {
+func (g *Guard) Await(ctx context.Context, patience time.Duration, ask func() (cover.Reading[View], error), waiting func(string)) (cover.Reading[View], error) {
 	tell := teller{to: waiting}
-	for deadline := time.Now().Add(wait); ; {
+	for deadline := time.Now().Add(patience); ; {
 		reading, err := ask()
 		view, gaps := reading.Seen()
 		var why string
@@ -191,7 +192,8 @@ func (g *Guard) Await(ctx context.Context, wait time.Duration, ask func() (cover
 		if !time.Now().Before(deadline) {
 			return reading, nil
 		}
-		if tell.reason(why); !pause(ctx, poll) {
+		tell.reason(why)
+		if wait.Sleep(ctx, poll) != nil {
 			return reading, ctx.Err()
 		}
 	}
@@ -212,12 +214,4 @@ func (t *teller) reason(why string) {
 		t.last, t.at = why, time.Now()
 		t.to(why)
 	}
-}
-
-// pause reports whether ctx has lasted for d.
-func pause(ctx context.Context, d time.Duration) bool {
-	waiting, cancel := context.WithTimeout(ctx, d)
-	defer cancel()
-	<-waiting.Done()
-	return ctx.Err() == nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/protocol/apis"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // OwnFeature is the feature whose level says which of Tidemark's formats a cluster writes.
@@ -188,16 +189,14 @@ func (l *Levels) validates(ctx context.Context) bool {
 func (l *Levels) AwaitSeen(ctx context.Context, changes []Change) {
 	ctx, cancel := context.WithTimeout(ctx, l.Timeout)
 	defer cancel()
-	for {
+	_ = wait.Until(ctx, poll/5, func() (bool, error) {
 		all, err := l.ofBrokers(ctx)
 		lagging := err != nil
 		for _, n := range all {
 			lagging = lagging || n.err == nil && slices.ContainsFunc(changes, func(c Change) bool { return n.level(c.Feature) != c.To })
 		}
-		if !lagging || !pause(ctx, poll/5) {
-			return
-		}
-	}
+		return !lagging, nil
+	})
 }
 
 // Holding returns the nodes whose metadata on disk still has a higher tidemark.version than level. An
@@ -246,12 +245,12 @@ func (l *Levels) ofController(ctx context.Context, address string) nodeLevels {
 	return askLevels(func(req kmsg.Request) (kmsg.Response, error) { return cl.SeedBrokers()[0].Request(ctx, req) })
 }
 
-// AwaitSnapshots waits until Holding names no node and has no gap, or wait has passed. It returns the last reading.
-func (l *Levels) AwaitSnapshots(ctx context.Context, level int16, wait time.Duration) (cover.Reading[[]int32], error) {
-	for deadline := time.Now().Add(wait); ; {
+// AwaitSnapshots waits until Holding names no node and has no gap, or patience has passed. It returns the last reading.
+func (l *Levels) AwaitSnapshots(ctx context.Context, level int16, patience time.Duration) (cover.Reading[[]int32], error) {
+	for deadline := time.Now().Add(patience); ; {
 		reading, err := l.Holding(ctx, level)
 		holding, gaps := reading.Seen()
-		if err == nil && len(holding)+len(gaps) == 0 || time.Now().After(deadline) || !pause(ctx, poll) {
+		if err == nil && len(holding)+len(gaps) == 0 || time.Now().After(deadline) || wait.Sleep(ctx, poll) != nil {
 			return reading, err
 		}
 	}

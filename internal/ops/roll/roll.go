@@ -11,6 +11,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/extension/stopping"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/text/words"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // Without the controller's answer, a node must look in sync for a while: other brokers' metadata lags, and
@@ -210,7 +211,7 @@ func (r *Roll) restart(ctx context.Context, node stopping.Node) error {
 
 // untouched reports whether a node runs as before, some time after a command that has failed.
 func (r *Roll) untouched(ctx context.Context, before stopping.Node, w *witness) bool {
-	if !pause(ctx, stopping.FollowMs*time.Millisecond) {
+	if wait.Sleep(ctx, stopping.FollowMs*time.Millisecond) != nil {
 		return false
 	}
 	reading, err := r.Look(ctx, stopping.NoNode)
@@ -251,7 +252,7 @@ func (r *Roll) awaitReturn(ctx context.Context, before stopping.Node, w *witness
 		if !wellSince.IsZero() && time.Since(wellSince) >= settles {
 			return verified, nil
 		}
-		if !pause(ctx, poll) {
+		if wait.Sleep(ctx, poll) != nil {
 			return false, ctx.Err()
 		}
 	}

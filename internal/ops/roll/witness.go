@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // Connect returns a client whose only seed is one node. It does not dial yet.
@@ -49,7 +51,7 @@ func (w *witness) watch(ctx context.Context, g *Guard, connect Connect, broker i
 		cancel()
 		work.Go(func() {
 			defer cl.Close()
-			for !w.lost.Load() && pause(ctx, poll) {
+			for !w.lost.Load() && wait.Sleep(ctx, poll) == nil {
 				_ = ping(ctx) // it is the end of the connection that counts
 			}
 		})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/text/textfile"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // growthPause is the wait between two looks at a file whose last line is unfinished.
@@ -32,10 +33,8 @@ func wholeLines(ctx context.Context, f *os.File, patience time.Duration) (*io.Se
 		if err == nil || !time.Now().Before(deadline) {
 			break
 		}
-		select {
-		case <-time.After(growthPause):
-		case <-ctx.Done():
-			return nil, ctx.Err()
+		if err := wait.Sleep(ctx, growthPause); err != nil {
+			return nil, err
 		}
 	}
 	return io.NewSectionReader(f, 0, size), nil

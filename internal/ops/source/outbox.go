@@ -7,6 +7,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // outboxQuery reads the table of consumer/outbox. Rows that were not sent yet (status 0) are no
@@ -67,10 +68,8 @@ func (l *Ledger) awaitOutbox(ctx context.Context, patience time.Duration) ([]Unp
 		if !slices.ContainsFunc(rows, mayMove) || time.Now().After(deadline) {
 			return rows, nil
 		}
-		select {
-		case <-time.After(outboxPause):
-		case <-ctx.Done():
-			return nil, ctx.Err()
+		if err := wait.Sleep(ctx, outboxPause); err != nil {
+			return nil, err
 		}
 	}
 }

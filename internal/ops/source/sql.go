@@ -70,7 +70,7 @@ func (d database) query(ctx context.Context, each func(batch) error, query strin
 				return fmt.Errorf("%s: %w", d.at, err)
 			}
 			return nil
-		case <-time.After(left):
+		case <-time.After(left): // a limit of the silence, and no pause
 			return fmt.Errorf("%s: %w", d.at, silentError{d.timeout})
 		case <-ctx.Done():
 			return fmt.Errorf("%s: %w", d.at, ctx.Err())

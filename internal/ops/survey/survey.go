@@ -15,6 +15,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // BookkeepingPrefix starts the names of the groups in which "tidemark quarantine" stores
@@ -131,10 +132,8 @@ func (s *Surveyor) Confirm(ctx context.Context, first cover.Reading[[]View], sco
 		return first
 	}
 	waiting(PaceTime(o))
-	select {
-	case <-ctx.Done():
+	if wait.Sleep(ctx, PaceTime(o)) != nil {
 		return first
-	case <-time.After(PaceTime(o)):
 	}
 	scope.Groups, scope.Progress = nil, nil
 	for _, v := range views {

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // Reasons not to write an abort marker.
@@ -93,9 +94,8 @@ func Fence(ctx context.Context, cl *kgo.Client, d kadm.DescribedTransaction) err
 		if err == nil {
 			err = kerr.ErrorForCode(resp.ErrorCode)
 		}
-		if !errors.Is(err, kerr.ConcurrentTransactions) || ctx.Err() != nil {
+		if !errors.Is(err, kerr.ConcurrentTransactions) || wait.Sleep(ctx, fenceBackoff) != nil {
 			return cluster.Failed(err, "fence the producer of %s", d.TxnID)
 		}
-		time.Sleep(fenceBackoff)
 	}
 }

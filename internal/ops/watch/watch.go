@@ -11,6 +11,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // Options configure a Watcher. Zero values stand for the defaults.
@@ -146,8 +147,5 @@ func (p *pace) wait(ctx context.Context) {
 	p.free = p.free.Add(p.gap)
 	pause := p.free.Sub(now)
 	p.mu.Unlock()
-	select {
-	case <-ctx.Done():
-	case <-time.After(pause):
-	}
+	_ = wait.Sleep(ctx, pause)
 }

@@ -10,9 +10,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/tidemark-io/tidemark/internal/security/tlsconf"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/security/tlsconf"
 )
 
 // maxConnect bounds the TCP connection and the TLS handshake, whatever the timeout.
@@ -146,7 +146,7 @@ func (d *Dialer) refusal(ctx context.Context, addr string) error {
 		select {
 		case <-probed:
 		case <-ctx.Done():
-		case <-time.After(d.patience / 8):
+		case <-time.After(d.patience / 8): // a probe that hangs must not hold up the caller
 		}
 		d.mu.Lock()
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/security/tlsconf"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 const (
@@ -147,21 +148,20 @@ func (k *keySet) logUnusable(ctx context.Context, before, now []unusableKey) {
 // run fetches the keys until ctx ends.
 func (k *keySet) run(ctx context.Context) {
 	ms := func(n int64) time.Duration { return max(time.Duration(min(n, 1<<40))*time.Millisecond, minFetchPause) }
-	var backoff time.Duration
+	backoff := wait.Backoff{Min: ms(k.cfg.RetryBackoffMs), Max: ms(k.cfg.RetryBackoffMaxMs)}
 	for {
 		pause := ms(k.cfg.RefreshMs)
 		switch err := k.fetch(ctx); {
 		case ctx.Err() != nil:
 			return
 		case err != nil:
-			if backoff == 0 {
+			if !backoff.Failing() {
 				k.log.Error("the key set cannot be read; tokens are checked with the keys that were read before, if any", "setting", k.cfg.Setting, "error", err)
 			}
-			backoff = min(max(2*backoff, ms(k.cfg.RetryBackoffMs)), ms(k.cfg.RetryBackoffMaxMs))
-			pause = backoff
-		case backoff != 0:
+			pause = backoff.Next()
+		case backoff.Failing():
 			k.log.Info("the key set can be read again", "setting", k.cfg.Setting)
-			backoff = 0
+			backoff.Reset()
 		}
 		select {
 		case <-time.After(pause):

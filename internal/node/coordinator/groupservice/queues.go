@@ -15,6 +15,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 const (
@@ -141,10 +142,8 @@ func eachQueue(ctx context.Context, id string, topics []recordschema.QueueTopic,
 					if !shareservice.Temporary(err) && kerrors.CodeOf(err) != kerrors.UnknownTopicOrPartition {
 						return err
 					}
-					select {
-					case <-ctx.Done():
+					if wait.Sleep(ctx, statePause) != nil {
 						return kerrors.Wrap(kerrors.CoordinatorNotAvailable, err, "the share coordinator does not answer for partition %d of %s", p, t.Name)
-					case <-time.After(statePause):
 					}
 				}
 			})

@@ -11,6 +11,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/runtime"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // Release 0.1.0 stored about half of all groups in the partner of their partition (see
@@ -135,9 +136,7 @@ func (s *Service) move(tp types.TopicPartition) {
 		if m.copied.IsZero() {
 			longest = time.Second // clients wait
 		}
-		select {
-		case <-time.After(min(time.Since(began)/4+2*time.Millisecond, longest)):
-		case <-s.stopping.Done():
+		if wait.Sleep(s.stopping, min(time.Since(began)/4+2*time.Millisecond, longest)) != nil {
 			return
 		}
 	}

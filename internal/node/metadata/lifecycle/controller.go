@@ -9,6 +9,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // ControllerOptions configure RegisterController.
@@ -34,12 +35,8 @@ func RegisterController(ctx context.Context, o ControllerOptions) error {
 			return err
 		}
 		o.Logger.Warn("registering the controller failed, trying again", "err", err)
-		t := time.NewTimer(registerRetryMs * time.Millisecond)
-		select {
-		case <-t.C:
-		case <-ctx.Done():
-			t.Stop()
-			return ctx.Err()
+		if err := wait.Sleep(ctx, registerRetryMs*time.Millisecond); err != nil {
+			return err
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // observer follows the log on a node that is no controller (KIP-595). It fetches from the leader
@@ -58,10 +59,7 @@ func (n *Node) observe() error {
 			n.log.Warn("this broker gets no metadata; check that a majority of the controllers runs and can be reached", "asked", from.Address(), "err", err)
 		}
 		from = o.afterFailure(from, epoch, res, time.Since(began))
-		select {
-		case <-time.After(time.Duration(max(n.opts.Config.RetryBackoffMs, 1)) * time.Millisecond):
-		case <-n.ctx.Done():
-		}
+		_ = wait.Sleep(n.ctx, time.Duration(max(n.opts.Config.RetryBackoffMs, 1))*time.Millisecond)
 	}
 	return ErrClosed
 }

@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // shortageRetry is the time between two attempts to write while disk space, descriptors
@@ -188,11 +189,7 @@ func (n *Node) outlast(what string, f func() error) error {
 			n.log.Error("out of disk space, descriptors or memory: metadata cannot be written until there is more", "file", what, "err", err)
 		}
 		n.starved.Store(tries >= int(starvedAfter/shortageRetry))
-		t := time.NewTimer(shortageRetry)
-		select {
-		case <-t.C:
-		case <-n.ctx.Done():
-			t.Stop()
+		if wait.Sleep(n.ctx, shortageRetry) != nil {
 			return ErrClosed
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/share/sharepartition"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // Store keeps the state of queues. shareservice.Service implements it.
@@ -96,15 +97,11 @@ const firstPause, lastPause = 10 * time.Millisecond, time.Second
 
 // persist calls try until it succeeds, again says that its error is final, or ctx ends.
 func persist(ctx context.Context, try func() error, again func(error) bool) error {
-	for pause := firstPause; ; pause = min(2*pause, lastPause) {
+	backoff := wait.Backoff{Min: firstPause, Max: lastPause}
+	for {
 		err := try()
-		if err == nil || !again(err) {
+		if err == nil || !again(err) || wait.Sleep(ctx, backoff.Next()) != nil {
 			return err
-		}
-		select {
-		case <-ctx.Done():
-			return err
-		case <-time.After(pause):
 		}
 	}
 }

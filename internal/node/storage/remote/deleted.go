@@ -11,6 +11,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 const (
@@ -141,12 +142,7 @@ func (r *Remover) folderOf(id string) string { return tier.TopicFolder(r.s.clust
 
 func (r *Remover) keepRemoving() {
 	ctx := r.s.ctx
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(removeInterval):
-		}
+	for wait.Sleep(ctx, removeInterval) == nil {
 		if err := r.removeDue(ctx); err != nil && ctx.Err() == nil {
 			r.s.logger.Warn("cannot remove deleted topics from the bucket; it tries again in an hour", "error", err)
 		}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/semaphore"
+
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // limiter bounds how many transfers run at once, and their rate.
@@ -40,10 +42,8 @@ func (l *limiter) enter(ctx context.Context) (leave func(sizeBytes int64), err e
 	if err := slots.Acquire(ctx, 1); err != nil {
 		return nil, err
 	}
-	for wait := l.debt(); wait > 0; wait = l.debt() {
-		select {
-		case <-time.After(min(wait, time.Second)): // the rate may be raised meanwhile
-		case <-ctx.Done():
+	for debt := l.debt(); debt > 0; debt = l.debt() {
+		if wait.Sleep(ctx, min(debt, time.Second)) != nil { // the rate may be raised meanwhile
 			slots.Release(1)
 			return nil, ctx.Err()
 		}
