@@ -68,7 +68,7 @@ func (m *Manager) BeginFuture(tp types.TopicPartition, dirID types.UUID) (*Futur
 	f.cutAt.Store(notCut)
 	var err error
 	if err = d.forget(tp); err == nil {
-		f.log, err = d.create(tp, name, source.TopicID(), futureConfig(*f.cfg))
+		f.log, err = d.create(tp, name, source.TopicID(), futureConfig(*f.cfg), nil)
 	}
 	if err != nil {
 		return nil, d.storage(err, "create a copy of "+tp.String())

@@ -32,6 +32,8 @@ type inventory struct {
 	logs map[types.TopicPartition]*source
 	// movedHere has the partitions whose directories came from another data directory, with that one's inventory.
 	movedHere map[types.TopicPartition]*inventory
+	// superseded are the logs that are to be set aside, and are no longer in logs; see supersedesFile.
+	superseded []*source
 }
 
 // takeInventory reads the names, the topic ids and the journal.

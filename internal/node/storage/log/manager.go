@@ -31,6 +31,8 @@ type Manager struct {
 	held     map[*dataDir]int
 	strays   []string
 	stranded []strandedFuture
+	// retirements are those that a shortage has delayed.
+	retirements map[types.TopicPartition][]retirement
 
 	retains atomic.Bool // set by StartRetention
 	// Settings that can change at run time: producer.id.expiration.ms, and
@@ -57,7 +59,7 @@ func OpenManager(o ManagerOptions) (*Manager, error) {
 	m := &Manager{
 		o: o, cache: filecache.New(o.FS, o.MaxOpenFiles),
 		logs: map[types.TopicPartition]*Log{}, held: map[*dataDir]int{},
-		stop: make(chan struct{}),
+		retirements: map[types.TopicPartition][]retirement{}, stop: make(chan struct{}),
 	}
 	m.cleaner = cleaner.New(cleaner.Options{Logs: m.compactedLogs, Now: o.Now, Logger: o.Logger})
 	m.Reconfigure(o.Config, o.Cleaner, o.Defaults)
@@ -187,6 +189,9 @@ func (m *Manager) CreateIn(dirID types.UUID, tp types.TopicPartition, topicID ty
 		l.Reconfigure(cfg)
 		return l, nil
 	}
+	if err := m.finishRetirements(tp); err != nil {
+		return nil, err
+	}
 	if err := m.replaceMissing(tp); err != nil {
 		return nil, err
 	}
@@ -198,7 +203,7 @@ func (m *Manager) CreateIn(dirID types.UUID, tp types.TopicPartition, topicID ty
 	if err := d.forget(tp); err != nil {
 		return nil, d.storage(err, "checkpoints of "+d.dir.Path)
 	}
-	l, err := d.create(tp, tp.String(), topicID, cfg)
+	l, err := d.create(tp, tp.String(), topicID, cfg, m.supersededBy(d, d.dir.ID == dirID))
 	if err != nil {
 		return nil, d.storage(err, "create the log of "+tp.String())
 	}
@@ -222,15 +227,25 @@ func (d *dataDir) forget(tp types.TopicPartition) error {
 	return d.checkpoint()
 }
 
-// create makes an empty log in the partition directory with the given name.
-func (d *dataDir) create(tp types.TopicPartition, name string, topicID types.UUID, cfg config.TopicConfig) (*Log, error) {
+// create makes an empty log in the partition directory with the given name. superseded is for makeDirectory.
+func (d *dataDir) create(tp types.TopicPartition, name string, topicID types.UUID, cfg config.TopicConfig, superseded map[types.TopicPartition]int64) (*Log, error) {
 	path := d.dir.Join(name)
 	if err := d.setAsideLeftover(tp, d.dir.Join(tp.String())); err != nil {
 		return nil, err
 	}
-	if err := d.m.o.FS.MkdirAll(path); err != nil {
+	if err := d.makeDirectory(tp, path, superseded); err != nil {
 		return nil, err
 	}
+	l, err := d.openNew(tp, name, topicID, cfg)
+	if err != nil {
+		d.undoCreate(tp, path)
+	}
+	return l, err
+}
+
+// openNew is the part of create that follows when the directory exists.
+func (d *dataDir) openNew(tp types.TopicPartition, name string, topicID types.UUID, cfg config.TopicConfig) (*Log, error) {
+	path := d.dir.Join(name)
 	made := d.made.Add(1)
 	l, err := open(d, source{tp: tp, path: path, cfg: cfg, clean: true, isNew: true})
 	if err != nil {
@@ -250,9 +265,8 @@ func (d *dataDir) create(tp types.TopicPartition, name string, topicID types.UUI
 	return l, nil
 }
 
-// setAsideLeftover makes room for the directory of a new partition. If the disk was full
-// when a topic was deleted, its directory could not be renamed and is still there. Its
-// records must not become those of a new topic with the same name.
+// setAsideLeftover makes room for the directory of a new partition. If one without a log
+// in service has that name, its records must not become those of the new log.
 func (d *dataDir) setAsideLeftover(tp types.TopicPartition, path string) error {
 	if _, err := d.m.o.FS.Stat(path); errors.Is(err, fs.ErrNotExist) {
 		return nil

@@ -36,6 +36,7 @@ func (m *Manager) loadAll() error {
 		return err
 	})
 	readable := slices.DeleteFunc(slices.Clone(inventories), func(inv *inventory) bool { return inv == nil })
+	leaveOutSuperseded(readable)
 	if err := m.compareWithRecord(readable); err != nil {
 		return err
 	}
@@ -69,6 +70,9 @@ func (m *Manager) loadAll() error {
 // load opens the log in every partition directory.
 func (inv *inventory) load() error {
 	d := inv.d
+	if err := inv.setSupersededAside(); err != nil {
+		return err
+	}
 	if err := inv.restoreDirectories(); err != nil {
 		return err
 	}
@@ -178,9 +182,7 @@ func (d *dataDir) classify(name string) (source, bool) {
 		d.removeTree(tp, path)
 	case suffix == straySuffix:
 		d.logger.Warn("a partition directory is out of service and takes space until it is removed by hand", "directory", path)
-		d.m.mu.Lock()
-		d.m.strays = append(d.m.strays, path)
-		d.m.mu.Unlock()
+		d.m.noteStray(path)
 	default:
 		return source{tp: tp, path: path, clean: d.dir.CleanStart}, true
 	}

@@ -50,6 +50,9 @@ func (d *Dir) TakeKnown() noderecord.Known {
 	return known
 }
 
+// RecordedDirectories returns all directories of the node, also those that have failed or are absent.
+func (d *Dir) RecordedDirectories() []noderecord.Directory { return d.record.get().Directories }
+
 // SaveContents writes the directory's copy of the record with new contents. If their generation is the one that is
 // saved already, it writes only if the stamps of the journal have changed. After an error, SaveRecord tries again.
 func (d *Dir) SaveContents(c noderecord.Contents) error {
