@@ -28,6 +28,10 @@ func TestConfluentsProtobufIsTheSchemaThatItStandsFor(t *testing.T) {
 			proto3 + `message P { repeated Pair m = 1; message Pair { option map_entry = true; string key = 1; } }`,
 			proto3 + `message P { repeated Pair m = 1; message Pair { string key = 1; } }`,
 		},
+		"infinite defaults of Go": {
+			`message P { optional double a = 1 [default = +Inf]; optional float b = 2 [deprecated = true, default = -Inf]; }`,
+			`message P { optional double a = 1 [default = inf]; optional float b = 2 [deprecated = true, default = -inf]; }`,
+		},
 		"a column of Connect": {proto3 + meta, proto3 + `import "confluent/meta.proto";` + meta},
 		"built-in types": {proto3 + times, proto3 + `import "google/protobuf/timestamp.proto"; import "google/type/date.proto";
 			import "confluent/type/decimal.proto";` + times},
@@ -118,5 +122,23 @@ func TestAvroIsTheSameAsJavaPrintsIt(t *testing.T) {
 	sent := mustParse(t, Avro, avroRecord(fmt.Sprintf(order, address)))
 	if referring.ResolvedNormal() != sent.Normal() || mustParse(t, Avro, referring.Resolved()).Normal() != sent.Normal() {
 		t.Errorf("with its reference written out it is %s", referring.Resolved())
+	}
+}
+
+func TestAFileOfAnEditionIsReadAsJavaPrintsIt(t *testing.T) {
+	printed := mustParse(t, Protobuf, `option features = { field_presence: IMPLICIT };
+		message M { optional int32 n = 1 [features = { field_presence: EXPLICIT }]; }`)
+	file := mustParse(t, Protobuf, `edition = "2023"; option features.field_presence = IMPLICIT;
+		message M { int32 n = 1 [features.field_presence = EXPLICIT]; }`)
+	if back, forth := CanRead(printed, file, Strict), CanRead(file, printed, Strict); back != nil || forth != nil {
+		t.Errorf("the two forms do not read each other: %v, %v", back, forth)
+	}
+}
+
+func TestARefusalTellsAGroupFromAMessage(t *testing.T) {
+	group := mustParse(t, Protobuf, `message M { optional group Part = 1 {} }`)
+	message := mustParse(t, Protobuf, `message M { optional Part part = 1; message Part {} }`)
+	if refusal := CanRead(group, message, Strict); refusal == nil || !strings.Contains(refusal.Reason, "group M.Part") {
+		t.Errorf("the refusal is %v", refusal)
 	}
 }

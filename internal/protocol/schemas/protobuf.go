@@ -119,6 +119,9 @@ func (c *protobufCompiler) compileText(name, text string) (linker.Result, error)
 	if err := checkProtobufDepth(text); err != nil {
 		return nil, err
 	}
+	if c.readsDialect {
+		text = withUsualInfinity(text)
+	}
 	handler := reporter.NewHandler(nil)
 	tree, err := parser.Parse(name, strings.NewReader(text), handler)
 	if err != nil {

@@ -213,6 +213,9 @@ func nameInPackage(message protoreflect.MessageDescriptor) string {
 }
 
 func typeName(field protoreflect.FieldDescriptor) string {
+	if field.Kind() == protoreflect.GroupKind {
+		return "group " + shorten(string(field.Message().FullName()))
+	}
 	if field.Message() != nil {
 		return shorten(string(field.Message().FullName()))
 	}

@@ -2,6 +2,7 @@ package schemas
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -23,12 +24,23 @@ import (
 //   - An option need not be defined.
 //   - Two enums of one scope may have a value of the same name.
 //   - Two fields may have the same JSON name, as user_id and userId do.
+//   - A file of an edition has lost its first line and is read as proto2, but still has the option "features".
+//   - The serializer for Go writes an infinite default as +Inf or -Inf.
 //
 // A text is read in this way only if protoc's rules refuse it. The descriptor is then repaired and linked without its
 // syntax tree, so errors of that step have no line.
 
 // toleratedErrors are parts of the library's messages about what the dialect allows.
-var toleratedErrors = []string{"map_entry option should not be set explicitly", "JSON name", "camel-case name"}
+var toleratedErrors = []string{
+	"map_entry option should not be set explicitly", "JSON name", "camel-case name", "may only be used with editions",
+}
+
+var infiniteDefault = regexp.MustCompile(`([\[ ]default = )(?:\+|(-))Inf([,\]])`)
+
+// withUsualInfinity spells infinite defaults as the grammar of Protobuf has them.
+func withUsualInfinity(text string) string {
+	return infiniteDefault.ReplaceAllString(text, "${1}${2}inf${3}")
+}
 
 // tolerating runs a check of the library, and returns its first error that the dialect does not allow.
 func tolerating(check func(*reporter.Handler)) (first error) {
@@ -61,6 +73,9 @@ func (c *protobufCompiler) linkDialect(tree *ast.FileNode, descriptor *descripto
 	}
 	defined := definedNames(descriptor, imported)
 	c.takeOptions(descriptor, func(option *descriptorpb.UninterpretedOption) bool {
+		if first, _, _ := strings.Cut(optionName(option), "."); first == "features" && descriptor.Edition == nil {
+			return true
+		}
 		return slices.ContainsFunc(option.GetName(), func(part *descriptorpb.UninterpretedOption_NamePart) bool {
 			return part.GetIsExtension() && !defined[part.GetNamePart()]
 		})
