@@ -32,6 +32,11 @@ func TestConfluentsProtobufIsTheSchemaThatItStandsFor(t *testing.T) {
 			`message P { optional double a = 1 [default = +Inf]; optional float b = 2 [deprecated = true, default = -Inf]; }`,
 			`message P { optional double a = 1 [default = inf]; optional float b = 2 [deprecated = true, default = -inf]; }`,
 		},
+		"a package that hides the built-in ones": {
+			`syntax = "proto3"; package io.confluent.google; ` + meta + `message W { google.type.Date on = 1; }`,
+			`syntax = "proto3"; package io.confluent.google; import "confluent/meta.proto"; import "google/type/date.proto"; ` +
+				strings.Replace(meta, "(confluent", "(.confluent", 1) + `message W { .google.type.Date on = 1; }`,
+		},
 		"a column of Connect": {proto3 + meta, proto3 + `import "confluent/meta.proto";` + meta},
 		"built-in types": {proto3 + times, proto3 + `import "google/protobuf/timestamp.proto"; import "google/type/date.proto";
 			import "confluent/type/decimal.proto";` + times},

@@ -114,3 +114,26 @@ func missingBuiltIns(file *descriptorpb.FileDescriptorProto, imported linker.Fil
 	}
 	return sortedKeys(missing)
 }
+
+// qualifyHiddenBuiltIns puts a dot before each built-in name that a part of the file's package hides. Within the package
+// io.confluent.shop, protoc takes confluent.field_meta for io.confluent.field_meta, and looks no further.
+func qualifyHiddenBuiltIns(file *descriptorpb.FileDescriptorProto, defined map[string]bool) {
+	qualify := func(name *string) {
+		if name == nil || strings.HasPrefix(*name, ".") || builtInFileOf(*name) == "" {
+			return
+		}
+		first, _, _ := strings.Cut(*name, ".")
+		scope, _, hidden := strings.Cut(file.GetPackage()+".", "."+first+".")
+		if hidden && !defined["."+scope+"."+*name] {
+			*name = "." + *name
+		}
+	}
+	walkDescriptor(file.ProtoReflect(), "", func(part protoreflect.Message, _ string) {
+		switch part := part.Interface().(type) {
+		case *descriptorpb.FieldDescriptorProto:
+			qualify(part.TypeName)
+		case *descriptorpb.UninterpretedOption_NamePart:
+			qualify(part.NamePart)
+		}
+	})
+}

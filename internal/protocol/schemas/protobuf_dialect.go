@@ -20,7 +20,8 @@ import (
 // texts that protoc refuses, and records exist that only such a text describes. This file reads their dialect:
 //
 //   - A map is a repeated field and a nested message with "option map_entry = true".
-//   - A built-in file, such as confluent/meta.proto or google/protobuf/timestamp.proto, needs no import.
+//   - A built-in file, such as confluent/meta.proto or google/protobuf/timestamp.proto, needs no import, and its names
+//     are found also within a package such as io.confluent.shop.
 //   - An option need not be defined.
 //   - Two enums of one scope may have a value of the same name.
 //   - Two fields may have the same JSON name, as user_id and userId do.
@@ -72,6 +73,7 @@ func (c *protobufCompiler) linkDialect(tree *ast.FileNode, descriptor *descripto
 		return nil, err
 	}
 	defined := definedNames(descriptor, imported)
+	qualifyHiddenBuiltIns(descriptor, defined)
 	c.takeOptions(descriptor, func(option *descriptorpb.UninterpretedOption) bool {
 		if first, _, _ := strings.Cut(optionName(option), "."); first == "features" && descriptor.Edition == nil {
 			return true
