@@ -14,6 +14,7 @@
 //	<!-- not run "START": REASON --> its commands that begin with START cannot be run
 //	<!-- slow: REASON -->            it is run only by "make soak"
 //	<!-- before: COMMAND -->         what the reader is taken to have done already
+//	<!-- needs: LANGUAGE -->         it runs a program with the Kafka library of java, python, go or node
 //	<!-- afresh -->                  first stop all servers and begin in a new directory
 //
 // Nothing leaves this machine. A port of localhost, 127.0.0.1 or node1 to node9 becomes a free

@@ -26,6 +26,7 @@ type block struct {
 	slow     bool
 	before   []string
 	afresh   bool
+	language string
 }
 
 var (
@@ -78,6 +79,8 @@ func (b *block) mark(mark string) (err error) {
 		b.slow = true
 	case name == "before" && hasValue:
 		b.before = append(b.before, value)
+	case name == "needs" && libraries[value] != nil:
+		b.language = value
 	case mark == "afresh":
 		b.afresh = true
 	default:

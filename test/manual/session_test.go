@@ -65,6 +65,11 @@ func runnable(t *testing.T, blocks []block) []block {
 		if !b.output {
 			ran = !b.notRun && (!b.slow || testkit.Soak())
 		}
+		if ran && b.language != "" {
+			var setup string
+			setup, ran = libraries[b.language](t)
+			b.before = append(b.before, setup)
+		}
 		if !ran || b.notRun {
 			continue
 		}
