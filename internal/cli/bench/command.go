@@ -35,7 +35,7 @@ type options struct {
 
 // Command returns the bench command.
 func Command(a *app.App) *cobra.Command {
-	cmd := &cobra.Command{Use: "bench", Short: "Measure how fast a cluster takes and gives records"}
+	cmd := &cobra.Command{Use: "bench", Short: "Measure the throughput and latency of a cluster"}
 	cmd.AddCommand(produceCommand(a), consumeCommand(a), latencyCommand(a))
 	return cmd
 }
@@ -46,14 +46,14 @@ func (o *options) bind(cmd *cobra.Command) {
 	f.Int64VarP(&o.records, "records", "n", 1_000_000, "number of records; 0 for no limit")
 	f.DurationVarP(&o.duration, "duration", "d", 0, "stop after this time; 0 for no limit")
 	f.IntVarP(&o.connections, "connections", "c", 1, "number of clients, each with its own connections")
-	f.IntVar(&o.inflight, "inflight", 5, "requests under way at once per client")
+	f.IntVar(&o.inflight, "inflight", 5, "requests in flight per client")
 }
 
 func produceCommand(a *app.App) *cobra.Command {
 	var o options
 	cmd := &cobra.Command{
 		Use:     "produce",
-		Short:   "Write batches that are built in advance, as fast as the cluster takes them",
+		Short:   "Measure producer throughput: write prebuilt batches as fast as possible",
 		Example: "  tidemark bench produce --create --partitions 6 --records 5000000 --record-size 100",
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return produce(cmd.Context(), a, o) },
@@ -76,7 +76,7 @@ func consumeCommand(a *app.App) *cobra.Command {
 	var o options
 	cmd := &cobra.Command{
 		Use:   "consume",
-		Short: "Fetch what a topic holds, as fast as the cluster gives it",
+		Short: "Measure consumer throughput: fetch the records of a topic as fast as possible",
 		Args:  cobra.NoArgs,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return consume(cmd.Context(), a, o) },
 	}

@@ -39,9 +39,10 @@ func moveCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "move [TOPIC | TOPIC/PARTITION]... --broker ID --to DIR",
 		Short: "Move replicas to another data directory of their broker",
-		Long: "Has a broker move some replicas, or all in one directory, while they are in use. It copies them at the rate\n" +
-			"of replication.move.rate. The moves go on without this command, and begin again after a restart.\n\n" +
-			"It is refused if the directory is offline, is cordoned, or has no room for them.",
+		Long: "Moves some replicas, or all replicas of one directory, to another data directory of the same broker while they are\n" +
+			"in use. The broker copies them at the rate of replication.move.rate. The moves continue after this command has\n" +
+			"exited, and start again after a broker restart.\n\n" +
+			"The command is refused if the target directory is offline, is cordoned, or has no room for them.",
 		Example: "  tidemark disk move orders/3 --broker 1 --to /disk2/tidemark\n" +
 			"  tidemark disk move --broker 1 --from /disk1/tidemark --to /disk2/tidemark --wait",
 		ValidArgsFunction: a.CompleteTopics,
@@ -56,7 +57,7 @@ func moveCommand(a *app.App) *cobra.Command {
 	cmd.Flags().StringVar(&o.to, "to", "", "the directory to move to, as in the broker's log.dirs")
 	_ = cmd.MarkFlagRequired("to") // it exists
 	cmd.Flags().StringVar(&o.from, "from", "", "only the replicas in this directory")
-	cmd.Flags().BoolVar(&o.wait, "wait", false, "end when the replicas have arrived")
+	cmd.Flags().BoolVar(&o.wait, "wait", false, "wait until the replicas have moved")
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "only say what would move")
 	return cmd
 }
@@ -64,9 +65,10 @@ func moveCommand(a *app.App) *cobra.Command {
 func cancelCommand(a *app.App) *cobra.Command {
 	var o order
 	cmd := &cobra.Command{
-		Use:               "cancel [TOPIC | TOPIC/PARTITION]... --broker ID",
-		Short:             "Cancel moves between the data directories of a broker",
-		Long:              "Cancels the moves of some replicas, or of all. They stay where they are, and their copies are deleted.",
+		Use:   "cancel [TOPIC | TOPIC/PARTITION]... --broker ID",
+		Short: "Cancel moves between the data directories of a broker",
+		Long: "Cancels the moves of some or all replicas between a broker's data directories. The replicas stay where they are, and\n" +
+			"the partial copies are deleted.",
 		Example:           "  tidemark disk cancel --broker 1",
 		ValidArgsFunction: a.CompleteTopics,
 		RunE: func(cmd *cobra.Command, names []string) error {

@@ -24,14 +24,15 @@ func Command(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "drill",
 		Short: "Rehearse changes and failures on a running cluster, and measure what they stop",
-		Long: "Each drill has its own topic and group, and deletes both. It reports which partitions stopped and for how long,\n" +
-			"which commits were refused, and how many records were missed, lost or repeated. With --consumer or --producer, it\n" +
-			"starts and stops a client of your own.",
+		Long: "A drill causes a rebalance or a failure on a running cluster, and measures what clients notice. It creates its own\n" +
+			"topic and consumer group, and deletes both afterwards. It reports which partitions stopped and for how long, which\n" +
+			"commits were refused, and how many records were missed, lost or repeated. With --consumer or --producer, it starts\n" +
+			"and stops a client of your own.",
 	}
 	cmd.AddCommand(
 		groupDrill(a, drill.Rebalance, "Let a member join, one leave and one die while records flow", "tidemark drill rebalance --protocol cooperative,consumer --members 10 --partitions 60"),
 		groupDrill(a, drill.ScaleOut, "Let several members join at once", "tidemark drill scale-out --members 4 --grow 8 --partitions 12"),
-		groupDrill(a, drill.Restart, "Restart one member after the other, as a deployment does", "tidemark drill restart --static --html restart.html"),
+		groupDrill(a, drill.Restart, "Restart the members of a group one after the other, as a deployment does", "tidemark drill restart --static --html restart.html"),
 		groupDrill(a, drill.KillLeader, "Kill a broker that leads partitions, and see what stops and what is lost",
 			"tidemark drill kill-leader --kill 'ssh $DRILL_HOST systemctl kill -s KILL kafka' --revive 'ssh $DRILL_HOST systemctl start kafka'"),
 		autoCommit(a),
@@ -49,10 +50,11 @@ type flags struct {
 }
 
 // columns explains the table of a result.
-const columns = "Runs once for each protocol. In the table, STOPPED counts the partitions that nobody read for a while, and NOT MOVED\n" +
-	"those of them that went back to the same member. LONGEST and SUM are their stops, SETTLED is the time until the\n" +
-	"group was still again, and TIMEOUT the session timeout: a dead member is noticed no earlier. After the death of a\n" +
-	"broker, STILL counts the partitions that could not be written or read for a second or more.\n\n" +
+const columns = "The drill runs once for each group protocol. In the table, STOPPED counts the partitions that no consumer read for a\n" +
+	"while, and NOT MOVED counts the stopped partitions that went back to the same member. LONGEST is the longest of\n" +
+	"these pauses, and SUM is their total. SETTLED is the time until the group was stable again. TIMEOUT is the session\n" +
+	"timeout, before which a dead member is not noticed. After a broker was killed, STILL counts the partitions that\n" +
+	"could not be written or read for a second or more.\n\n" +
 	"The exit code is 2 if records were missed or lost, or the group did not settle, and 3 if something was not measured."
 
 func groupDrill(a *app.App, scenario drill.Scenario, short, example string) *cobra.Command {
@@ -81,7 +83,7 @@ func groupDrill(a *app.App, scenario drill.Scenario, short, example string) *cob
 	case drill.ScaleOut:
 		f.IntVar(&o.Grow, "grow", o.Grow, "members that join")
 	case drill.Restart:
-		f.BoolVar(&o.Static, "static", false, "give the members an instance id, so that the group waits for them (KIP-345)")
+		f.BoolVar(&o.Static, "static", false, "use static membership (group.instance.id), so that the group waits for them (KIP-345)")
 	case drill.KillLeader:
 		protocols = protocols[2:]
 		x.bindKill(cmd)
@@ -93,8 +95,8 @@ func groupDrill(a *app.App, scenario drill.Scenario, short, example string) *cob
 	f.Float64Var(&o.Rate, "rate", o.Rate, "records a second in each partition")
 	f.Int16VarP(&o.Replicas, "replication-factor", "r", o.Replicas, "replicas of the topic; -1 takes the cluster's default.replication.factor")
 	f.DurationVar(&o.Session, "session-timeout", o.Session, "how long the group waits for a dead member")
-	f.DurationVar(&o.Heartbeat, "heartbeat-interval", o.Heartbeat, "how often members report")
-	f.DurationVar(&o.Settle, "settle", o.Settle, "how long the group must be still before the next event")
+	f.DurationVar(&o.Heartbeat, "heartbeat-interval", o.Heartbeat, "heartbeat interval of the members")
+	f.DurationVar(&o.Settle, "settle", o.Settle, "how long the group must be stable before the next event")
 	f.DurationVar(&o.Timeout, "event-timeout", o.Timeout, "how long to wait for the group to settle after an event")
 	f.StringVar(&x.html, "html", "", "also write the result to this `FILE`, with charts")
 	return cmd

@@ -27,12 +27,15 @@ func Command(a *app.App) *cobra.Command {
 	var o options
 	cmd := &cobra.Command{
 		Use:   "lines [GROUP]",
-		Short: "Show where consumer groups stand: read, done and committed apart",
-		Long: `Shows where consumer groups stand, the worst first, on any Kafka and for any client. In a terminal it is a live table with
-keys; into a file or a pipe it prints one reading as plain text, or one after the other with --interval.
+		Short: "Show consumer lag, split into what is read, done and committed",
+		Long: `Shows the lag of consumer groups, the worst first, on any Kafka cluster and for any client. In a terminal it is a
+live table that you control with keys. Into a file or a pipe it prints one reading as plain text, or repeated
+readings with --interval.
 
-What a group has committed is always known. What it has read is known on Tidemark, and what it has done from consumers that
-use the consumer library, or from the place where the effects are stored (--effects).
+Each line is one group on one partition, with three offsets: read (fetched), done (finished by the application) and
+committed. The committed offset is always known. The read offset is known on Tidemark. The done offset is known if
+the consumer uses Tidemark's consumer library, or if --effects names the place where the application stores its
+results.
 
 With --format json and in the metrics of "tidemark exporter", every partition has a verdict of one or more words:
 
@@ -41,16 +44,16 @@ With --format json and in the metrics of "tidemark exporter", every partition ha
   UNCOMMITTED n    n offsets are not committed; what is done is not reported
   UNREAD n         n offsets are not read yet
   REMOTE n         n offsets that are not committed are only in the bucket; "unreadable" if reads from it fail
-  WORKING n        n records are in hand, all young, none failed
+  WORKING n        n records are being processed; none is old, and none has failed
   EFFECT-BEHIND n  n offsets are read and not done
   COMMIT-BEHIND n  n offsets are done and would be delivered again
   COMMIT-AHEAD n   at most n records are committed and not done: a restart would skip them
-  STALLED at x     the record at x is not done, or not committed, for long, and holds the rest
+  STALLED at x     the record at offset x has long been unfinished or uncommitted, and blocks the rest
   DESERTED n       n offsets have waited for long, and the members of the group have gone
   TOO-SLOW n       n offsets wait, the oldest for --behind-after, and the group does not catch up
   EXPIRED n        retention removed n offsets that were not committed; it stays for an hour if the consumer reports them
-  BEYOND-END n     n more offsets were committed or read than the log has: it was cut, or the topic made again
-  REPLACED n       n committed offsets hold other records than the group has read: the log was cut and has grown again
+  BEYOND-END n     n more offsets were committed or read than the log has: it was truncated, or the topic recreated
+  REPLACED n       n committed offsets hold other records than the group has read: the log was truncated and has grown again
   UNSTABLE n       n offsets are behind an old open transaction, which read_committed cannot pass
   QUARANTINED n    n records were set aside and are not done, the last of them within an hour
   UPSTREAM n       the group is at the end of a mirror that is n offsets behind its source, or is not copied
@@ -80,7 +83,7 @@ dead letter. Otherwise it is 3 when something was not seen, and the message name
 		},
 	}
 	o.BindWithPace(cmd)
-	cmd.Flags().BoolVar(&o.once, "once", false, "read once, print and end with an exit code")
+	cmd.Flags().BoolVar(&o.once, "once", false, "read once, print, and exit with a code that tells the verdict")
 	cmd.Flags().DurationVar(&o.interval, "interval", 2*time.Second, "time between two readings; with it, output into a pipe goes on too")
 	cmd.Flags().StringSliceVar(&o.topics, "topic", nil, "only these topics")
 	return cmd

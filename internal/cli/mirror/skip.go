@@ -18,9 +18,10 @@ func skipCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "skip SOURCE TOPIC",
 		Short: "Let a mirror go on without records that the source has removed; shows the plan, and asks",
-		Long: "A partition is held as GONE when the source's retention has passed the end of the copy. A log cannot have a\n" +
-			"gap there, so the partition drops what it has, and starts again at the source's log start. The source no longer\n" +
-			"has those records either: save them first if you need them. Other partitions keep theirs.\n\n" +
+		Long: "Restarts mirror partitions that are on hold as GONE, which means that the source's retention has deleted records\n" +
+			"before they were copied. A log cannot have missing offsets there, so the partition deletes all its records, and\n" +
+			"starts again at the source's log start offset. The source no longer has those records either: save them first if you\n" +
+			"need them. Other partitions keep theirs.\n\n" +
 			"The topic is in the state starting until \"mirror run\" sees that it has caught up.",
 		Example:           "  tidemark mirror skip old orders\n  tidemark mirror skip old orders --yes",
 		Args:              cobra.ExactArgs(2),
@@ -29,7 +30,7 @@ func skipCommand(a *app.App) *cobra.Command {
 			return skip(cmd.Context(), a, args[0], args[1], yes)
 		},
 	}
-	app.BindYes(cmd, &yes, "drop the records and go on")
+	app.BindYes(cmd, &yes, "delete the records and continue")
 	return cmd
 }
 

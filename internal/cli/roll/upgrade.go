@@ -41,9 +41,9 @@ func UpgradeCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "upgrade",
 		Short: "Let the cluster use the formats of the release that its nodes run",
-		Long: "Raises tidemark.version to the highest level that the nodes support. Until then the last release can\n" +
-			"return to any node. Afterwards it can only after \"cluster downgrade\". The controller refuses while a\n" +
-			"registered broker or a voter runs an older release. See docs/upgrade.md.",
+		Long: "Raises the feature level tidemark.version to the highest level that all nodes support. Before this step, any node\n" +
+			"can go back to the previous release. After it, going back needs \"cluster downgrade\" first. The controller refuses\n" +
+			"while a registered broker or a voter runs an older release. See docs/upgrade.md.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return connected(cmd.Context(), a, func(from *cluster.Reader) error { return l.upgrade(cmd.Context(), from) })
@@ -59,9 +59,9 @@ func DowngradeCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "downgrade",
 		Short: "Make the cluster ready for the return of an older release",
-		Long: "Lowers tidemark.version, which the controller refuses while anything needs the present level. Then it\n" +
-			"waits until every node has a snapshot of its metadata without the higher level. Only after exit code 0\n" +
-			"can an older release, or at level 0 Apache Kafka, start on every node. See docs/upgrade.md.",
+		Long: "Lowers the feature level tidemark.version. The controller refuses while the cluster uses anything that needs the\n" +
+			"present level. The command then waits until every node has a snapshot of its metadata without the higher level. Only\n" +
+			"after exit code 0 can an older release, or at level 0 Apache Kafka, start on every node. See docs/upgrade.md.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if l.to < 0 {
@@ -70,7 +70,7 @@ func DowngradeCommand(a *app.App) *cobra.Command {
 			return connected(cmd.Context(), a, func(from *cluster.Reader) error { return l.downgrade(cmd.Context(), from) })
 		},
 	}
-	cmd.Flags().Int16Var(&l.to, "to", 0, "the `level`; Apache Kafka needs 0, and docs/upgrade.md has that of each release")
+	cmd.Flags().Int16Var(&l.to, "to", 0, "the `level` to lower to; Apache Kafka needs 0, and docs/upgrade.md lists the level of each release")
 	cmd.Flags().DurationVar(&l.patience, "wait", 30*time.Second, "how long to wait for the snapshots")
 	cmd.Flags().BoolVar(&l.dry, "dry-run", false, "only ask whether the controller would do it")
 	return cmd

@@ -35,8 +35,8 @@ func finishCommand(a *app.App, quiet *time.Duration) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "finish",
 		Short: "End the transition: lock out all that lacks TLS or a login",
-		Long: "End the transition from an open cluster to a secured one, for good. It refuses while a node has its old settings\n" +
-			"or a client lacks TLS or a login, and ends with 3 if a node could not be asked. It shows all stored users\n" +
+		Long: "Permanently ends the transition from an open cluster to a secured one. It refuses while a node has its old settings\n" +
+			"or a client lacks TLS or a login, and exits with code 3 if a node could not be asked. It shows all stored users\n" +
 			"first, because anybody could create them while the cluster was open.",
 		Example: "  tidemark security finish --command-config admin.properties --quiet-for 1d",
 		Args:    cobra.NoArgs,

@@ -38,9 +38,10 @@ func addCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add NODE",
 		Short: "Give a running controller a vote",
-		Long: "Give a running controller a vote. It must have been formatted with --no-initial-controllers, or have been removed\n" +
-			"before; a node from \"tidemark cluster add --controller\" adds itself. The command waits until it has caught up.\n" +
-			"It is refused for a mere broker, while a voter has that id with another directory, and for a 16th voter.",
+		Long: "Adds a running controller to the KRaft voters. The controller must have been formatted with\n" +
+			"--no-initial-controllers, or have been removed before; a node from \"tidemark cluster add --controller\" adds itself.\n" +
+			"The command waits until it has caught up. It is refused for a node that is only a broker, if a voter has the same id\n" +
+			"with another directory id, and for a 16th voter.",
 		Example: "  tidemark cluster voters add 4",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -85,8 +86,9 @@ func removeCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "remove NODE",
 		Short: "Take the vote from a controller, running or dead",
-		Long: "Take the vote from a controller, running or dead. The active one first hands over. The command refuses the last\n" +
-			"voter, and a removal after which the voters that answer would be no majority. The node's replicas stay where they are.",
+		Long: "Removes a running or dead controller from the KRaft voters. An active controller first hands its leadership over.\n" +
+			"The command refuses to remove the last voter, or a voter without which the reachable voters would be no majority.\n" +
+			"The node's replicas stay where they are.",
 		Example: "  tidemark cluster voters remove 1",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -114,9 +116,10 @@ func upgradeCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "upgrade",
 		Short: "Let the voters of controller.quorum.voters change from now on",
-		Long: "Write the voters of controller.quorum.voters to the metadata log (kraft.version 1), so that they can be added and\n" +
-			"removed. All voters must run, and advertise the addresses that the setting has for them. Nothing is restarted.\n" +
-			"The step cannot be undone, so at a terminal the command asks first. In a script it does not.",
+		Long: "Turns a static KRaft quorum into a dynamic one. It writes the voters of controller.quorum.voters to the metadata log\n" +
+			"(kraft.version 1), so that they can be added and removed. All voters must run, and advertise the addresses that the\n" +
+			"setting has for them. Nothing is restarted. The step cannot be undone, so at a terminal the command asks first. In a\n" +
+			"script it does not.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if a.Interactive && !yes {
