@@ -13,6 +13,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/change"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror/back"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // backEvery is the pause after a round that has left nothing to write, or has failed.
@@ -58,10 +59,8 @@ func goBack(ctx context.Context, a *app.App, dir string) error {
 		if more := log.write(reading); more {
 			continue
 		}
-		select {
-		case <-ctx.Done():
+		if wait.Sleep(ctx, backEvery) != nil {
 			return nil
-		case <-time.After(backEvery):
 		}
 	}
 }

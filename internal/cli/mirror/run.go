@@ -10,6 +10,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 const (
@@ -87,10 +88,8 @@ func (o runOptions) run(ctx context.Context, a *app.App, source string) error {
 			return nil //nolint:nilerr // it runs until it is stopped
 		}
 		log.write(round, err)
-		select {
-		case <-ctx.Done():
+		if wait.Sleep(ctx, o.every) != nil {
 			return nil
-		case <-time.After(o.every):
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/text/words"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // maxResumeRecords bounds the memory of a Resume, which is 17 bytes for each record.
@@ -221,9 +222,7 @@ func awaitStable(parent context.Context, cl *kgo.Client, topic string, patience 
 		if behind < 0 {
 			return nil
 		}
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-ctx.Done():
+		if wait.Sleep(ctx, 100*time.Millisecond) != nil {
 			return fmt.Errorf("the end of %s/%d cannot be read: a transaction is open, or a replica is behind", topic, behind)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/wire"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 const (
@@ -93,7 +94,7 @@ func (s *Service) commit(ctx context.Context, c Change, at *snapshot, records []
 		default:
 			return notWritten(err, open)
 		}
-		if !pause(ctx, rand.N(retry)) {
+		if wait.Sleep(ctx, rand.N(retry)) != nil {
 			return notWritten(err, open)
 		}
 		if _, unread := s.catchUp(ctx); unread != nil {
@@ -134,7 +135,7 @@ func (s *Service) append(ctx context.Context, at wire.LogPosition, records []reg
 	// The change is made, whatever this says. It lets the next one begin at the new end, and ends a deleted id here.
 	_, _ = s.catchUp(ctx)
 	if resp.Contended {
-		pause(ctx, giveWay)
+		_ = wait.Sleep(ctx, giveWay)
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/wire"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 const (
@@ -106,7 +107,7 @@ func (s *Service) catchUp(ctx context.Context) (*snapshot, error) {
 		case <-s.running.Done():
 			return nil, registry.Refuse(registry.Unavailable, "the broker is stopping")
 		}
-		if !pause(ctx, retry) {
+		if wait.Sleep(ctx, retry) != nil {
 			return nil, registry.Refuse(registry.Unavailable, "topic %s cannot be read now: %s",
 				wire.SchemasTopic, words(why))
 		}

@@ -167,15 +167,3 @@ func (s *Service) Stats() (Stats, bool) {
 	st.Versions, st.SizeBytes = now.state.Size()
 	return st, true
 }
-
-// pause waits for a time, and reports whether ctx has lasted that long.
-func pause(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
