@@ -13,7 +13,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/tidemark-io/tidemark/internal/sim/overlay"
 	"github.com/tidemark-io/tidemark/internal/sim/run"
 )
 
@@ -44,7 +43,7 @@ func (p Player) Play(ctx context.Context, spec run.Spec, story io.Writer, gcPerc
 	cmd := exec.CommandContext(limited, string(p), append(spec.Args(), fmt.Sprint("-story=", story != nil))...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGQUIT) } // which prints the goroutines
 	cmd.Dir = os.TempDir()
-	cmd.Env = []string{"GOMAXPROCS=1", fmt.Sprint("GOGC=", gcPercent), overlay.SabotageVariable + "=" + spec.Sabotage}
+	cmd.Env = []string{"GOMAXPROCS=1", fmt.Sprint("GOGC=", gcPercent)}
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout = &stdout
 	cmd.Stderr = &stderr

@@ -12,10 +12,12 @@ import (
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
-// Both are nil in a binary that was built without the overlay.
+// These are nil in a binary that was built without the overlay.
 var (
 	Scheduler *Runtime
 	Install   func(Surroundings)
+	// EpochAt is Log.EpochForOffset without its lock.
+	EpochAt func(l *log.Log, offset int64) (int32, bool)
 )
 
 // Runtime is what the overlay adds to Go's scheduler. A process is a number that goroutines and timers inherit.

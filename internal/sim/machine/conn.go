@@ -27,6 +27,7 @@ type conn struct {
 	inboxBytes int
 	isClosed   bool
 	isReset    bool
+	stalls     int // how many faults hold its packets back
 
 	readDeadline, writeDeadline time.Duration
 	isReading                   bool
@@ -56,10 +57,12 @@ func (c *conn) arrive(data []byte, err error, after time.Duration) {
 	c.wakeReader()
 }
 
+// isCut reports whether nothing reaches this end.
+func (c *conn) isCut() bool { return c.stalls > 0 || c.peer.owner.Host.cutTo[c.owner.Host] > 0 }
+
 // dropInFlight forgets the packets that have not arrived yet.
 func (c *conn) dropInFlight() {
-	isCut := c.peer.owner.Host.cutTo[c.owner.Host] > 0
-	first := slices.IndexFunc(c.inbox, func(p packet) bool { return isCut || p.arrives > Now() })
+	first := slices.IndexFunc(c.inbox, func(p packet) bool { return c.isCut() || p.arrives > Now() })
 	if first < 0 {
 		return
 	}
@@ -74,7 +77,7 @@ func (c *conn) readableAt() time.Duration {
 	switch {
 	case c.isClosed:
 		return 0
-	case len(c.inbox) > 0 && c.peer.owner.Host.cutTo[c.owner.Host] == 0:
+	case len(c.inbox) > 0 && !c.isCut():
 		return min(c.inbox[0].arrives, c.readDeadline)
 	}
 	return c.readDeadline

@@ -16,14 +16,28 @@ type Disk struct {
 	Files *vfs.Mem
 	// Latency is the longest usual time of an fsync. Slowness is added to each.
 	Latency, Slowness time.Duration
-	// FullPercent is the chance that an operation which needs space fails. At 100, the disk also reports that it is full.
-	FullPercent int
+	// Shortage is zero while nothing is short.
+	Shortage Shortage
 	// FailsNextSync lets the next fsync of a file fail, and drops the file's dirty pages as Linux does.
 	FailsNextSync bool
 	// OnChange is called before each change of the disk, and OnFailure for each one that fails. Both may be nil.
 	OnChange, OnFailure func(errfs.Op)
 
 	lab *Lab
+}
+
+// Shortage lets operations fail because the disk is full, or because the process has no descriptors left.
+type Shortage struct {
+	Err syscall.Errno // ENOSPC or EMFILE
+	// Percent is the chance that an operation fails. With 100 and ENOSPC, the disk also reports that it is full.
+	Percent int
+	// Only, unless it is nil, limits the operations that fail. File systems differ in what needs space.
+	Only func(errfs.Op) bool
+}
+
+func (d *Disk) isShort(op errfs.Op, err syscall.Errno) bool {
+	s := d.Shortage
+	return s.Err == err && (s.Only == nil || s.Only(op)) && d.lab.Chance(s.Percent)
 }
 
 func newDisk(l *Lab) *Disk {
@@ -58,7 +72,7 @@ func (m *mount) Lock(string) (io.Closer, error) { return io.NopCloser(nil), nil 
 
 func (m *mount) Usage(dir string) (totalBytes, usableBytes int64, err error) {
 	totalBytes, usableBytes, err = m.FS.Usage(dir)
-	if m.disk.FullPercent == 100 {
+	if s := m.disk.Shortage; s.Err == syscall.ENOSPC && s.Percent == 100 && s.Only == nil {
 		usableBytes = 0
 	}
 	return totalBytes, usableBytes, err
@@ -84,13 +98,16 @@ type writableFile struct {
 }
 
 func (f writableFile) Reserve(from, to int64) error {
-	if f.disk.FullPercent > 0 && f.disk.lab.Chance(f.disk.FullPercent) {
+	if f.disk.isShort(errfs.Op{Kind: errfs.Write, Path: f.Name()}, syscall.ENOSPC) {
 		return &fs.PathError{Op: "fallocate", Path: f.Name(), Err: syscall.ENOSPC}
 	}
 	return f.File.Reserve(from, to)
 }
 
-var isSync = errfs.Kinds(errfs.Sync, errfs.SyncDir)
+var (
+	isSync          = errfs.Kinds(errfs.Sync, errfs.SyncDir)
+	needsDescriptor = errfs.Kinds(errfs.Create, errfs.OpenReadWrite, errfs.Open, errfs.List, errfs.SyncDir)
+)
 
 func (m *mount) before(op errfs.Op) *errfs.Fault {
 	d := m.disk
@@ -101,11 +118,8 @@ func (m *mount) before(op errfs.Op) *errfs.Fault {
 		time.Sleep(d.lab.UpTo(d.Latency))
 	}
 	m.user.stopIfDead()
-	if !op.Kind.Changes() {
-		return nil
-	}
-	d.lab.record(strconv.AppendInt(append([]byte(op.Path), byte(op.Kind)), op.Offset+int64(op.SizeBytes), 10))
-	if d.OnChange != nil {
+	if op.Kind.Changes() && d.OnChange != nil {
+		d.lab.record(strconv.AppendInt(append([]byte(op.Path), byte(op.Kind)), op.Offset+int64(op.SizeBytes), 10))
 		d.OnChange(op)
 		m.user.stopIfDead()
 	}
@@ -125,10 +139,13 @@ func (m *mount) fault(op errfs.Op) *errfs.Fault {
 		d.lab.Tell("the fsync of " + op.Path + " fails")
 		return &errfs.Fault{Err: syscall.EIO}
 	}
-	if d.FullPercent == 0 || !m.needsSpace(op) || !d.lab.Chance(d.FullPercent) {
-		return nil
+	if d.isShort(op, syscall.ENOSPC) && m.needsSpace(op) {
+		return &errfs.Fault{Err: syscall.ENOSPC, ShortBytes: d.lab.Random.IntN(max(1, op.SizeBytes))}
 	}
-	return &errfs.Fault{Err: syscall.ENOSPC, ShortBytes: d.lab.Random.IntN(max(1, op.SizeBytes))}
+	if needsDescriptor(op) && d.isShort(op, syscall.EMFILE) {
+		return &errfs.Fault{Err: syscall.EMFILE}
+	}
+	return nil
 }
 
 // needsSpace is true for a rename too, because some file systems need a new block of the directory for it.

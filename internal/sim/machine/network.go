@@ -24,6 +24,25 @@ func (h *Host) changeCuts(other *Host, by int) {
 	}
 }
 
+// StallConnections holds back the packets of about half of the connections with other hosts, as one broken link among
+// several does. It returns the function that lets them through.
+func (h *Host) StallConnections() (heal func()) {
+	var stalled []*conn
+	for _, c := range h.lab.conns {
+		if c.owner.Host == h && c.peer.owner.Host != h && h.lab.Chance(50) {
+			stalled = append(stalled, c, c.peer)
+		}
+	}
+	change := func(by int) {
+		for _, c := range stalled {
+			c.stalls += by
+			c.wakeReader()
+		}
+	}
+	change(1)
+	return func() { change(-1) }
+}
+
 // ResetConnections breaks about half of the connections with other hosts, as a firewall that forgets them does.
 func (h *Host) ResetConnections() {
 	for _, c := range h.lab.conns {

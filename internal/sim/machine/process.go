@@ -109,6 +109,9 @@ func (p *Process) Kill() {
 		case p.Host.isOff:
 			p.Host.orphans = append(p.Host.orphans, c.peer)
 			c.peer.dropInFlight()
+		case c.peer.isCut(): // the kernel gives up what it could not send
+			c.peer.dropInFlight()
+			fallthrough
 		default:
 			c.peer.arrive(nil, syscall.ECONNRESET, lab.latency())
 		}

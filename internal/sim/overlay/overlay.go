@@ -120,9 +120,9 @@ func (s sources) add(root string, files map[string]string) error {
 
 const switchFile = `package %s
 
-import "os"
+import simrun "github.com/tidemark-io/tidemark/internal/sim/run"
 
-var sabotage = os.Getenv(%q)
+func broken(name string) bool { return simrun.Broken(name) }
 
 func either[T any](broken bool, wrong, right T) T {
 	if broken {
@@ -134,12 +134,12 @@ func either[T any](broken bool, wrong, right T) T {
 
 func (s sources) addSwitch(root string, sabotage Sabotage) error {
 	for _, e := range sabotage.edits {
-		e.replacement = strings.ReplaceAll(e.replacement, "BROKEN", fmt.Sprintf("(sabotage == %q)", sabotage.Name))
+		e.replacement = strings.ReplaceAll(e.replacement, "BROKEN", fmt.Sprintf("broken(%q)", sabotage.Name))
 		if err := s.apply(root, []edit{e}); err != nil {
 			return err
 		}
 		dir := filepath.Dir(filepath.Join(root, e.file))
-		s[filepath.Join(dir, "sabotage.go")] = fmt.Sprintf(switchFile, filepath.Base(dir), SabotageVariable)
+		s[filepath.Join(dir, "sabotage.go")] = fmt.Sprintf(switchFile, filepath.Base(dir))
 	}
 	return nil
 }

@@ -8,6 +8,10 @@ var productEdits = []edit{
 	{"node/server/server.go", "\ts.authorizer = handlers.NewAuthorizer(cfg.Authorizer)\n", "SimCreated(s)\n$0"},
 	{"node/metadata/loader/loader.go", "\nfunc (l *Loader) Image() ", "\nfunc (l *Loader) SimImage() *image.Image { return l.published }\n$0"},
 	{"node/metadata/quorum/fetch.go", "\nfunc (n *Node) Status() ", "\nfunc (n *Node) SimLeads() bool { return n.leading }\n$0"},
+	{"node/storage/epochcache/cache.go", "\nfunc (c *Cache) Latest() ",
+		"\nfunc (c *Cache) SimEpochAt(offset int64) (int32, bool) { return c.entries.epochForOffset(offset) }\n$0"},
+	{"node/storage/log/log.go", "\nfunc (l *Log) EpochForOffset(",
+		"\nfunc (l *Log) SimEpochAt(offset int64) (int32, bool) { return l.epochs.SimEpochAt(offset) }\n$0"},
 	{"node/replica/partition/core.go", "\ntype Core struct {\n",
 		"\nfunc (c *Core) SimProposedISR() (isr []int32) { if c.pending != nil { for _, m := range c.pending.sent.ISR { isr = append(isr, m.ID) } }; return isr }\n$0"},
 	// A real yield of the processor would only make a busy machine slow.

@@ -2,9 +2,6 @@ package overlay
 
 import "strings"
 
-// SabotageVariable is the environment variable that names the sabotage of a run.
-const SabotageVariable = "SIM_SABOTAGE"
-
 // Kind says what a sabotage shows about the simulator.
 type Kind string
 
@@ -86,7 +83,7 @@ var Sabotages = []Sabotage{
 	}},
 	{"7cca707c", Historic, "an in-sync follower lowers its log end on a full disk", []edit{
 		{"storage/log/truncate.go", "if l.end.Load() == offset {\n\t\twhole.needsRoom", "if l.end.Load() == offset && !BROKEN {\n\t\twhole.needsRoom"},
-		{"storage/log/truncate.go", "if l.end.Load() < offset {\n\t\tif err = restart(", "if l.end.Load() < offset || BROKEN {\n\t\tif err = restart("},
+		{"storage/log/truncate.go", "if l.end.Load() < offset {\n\t\tif err = restart(", "if l.end.Load() < offset || l.end.Load() == offset && BROKEN {\n\t\tif err = restart("},
 	}},
 	{"245003d8", Historic, "a late removal deletes a new segment of the same name", []edit{
 		{"storage/segment/paths.go", "if len(errs) == 0 {\n\t\ts.suffix, s.former", "if len(errs) == 0 && !BROKEN {\n\t\ts.suffix, s.former"},

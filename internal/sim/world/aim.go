@@ -14,7 +14,7 @@ import (
 // event is something that happens on a node, at which faults can be aimed.
 type event string
 
-// The observer sees the first events, and the disk the others, just before the operation.
+// The observer sees the first events. The disk sees the others, just before the operation.
 const (
 	started       event = "start"
 	newController event = "new-controller"
@@ -24,8 +24,10 @@ const (
 	appended      event = "append"
 	startRose     event = "new-log-start"
 	catchesUp     event = "catch-up"
+	truncates     event = "truncation"
+	faultEnds     event = "end-of-fault"
 
-	truncates    event = "truncation"
+	cutsFile     event = "file-cut"
 	rolls        event = "new-segment"
 	dropsSegment event = "segment-removal"
 	cleans       event = "compaction"
@@ -33,14 +35,34 @@ const (
 	changesDisk  event = "disk-operation"
 )
 
-var events = []event{
-	started, newController, elected, joinsISR, leftISR, appended, startRose, catchesUp,
-	truncates, rolls, dropsSegment, cleans, failedWrite, changesDisk,
+// events has the share of the runs that aim at each event. Rare events get more. At the events that change files, most
+// faults are those of the disk.
+var events = []struct {
+	event
+	percent      int
+	changesFiles bool
+}{
+	{started, 40, true},
+	{newController, 20, false},
+	{elected, 30, false},
+	{joinsISR, 30, false},
+	{leftISR, 25, false},
+	{appended, 25, false},
+	{startRose, 30, true},
+	{catchesUp, 50, false},
+	{truncates, 80, true},
+	{faultEnds, 20, false},
+	{cutsFile, 15, true},
+	{rolls, 20, true},
+	{dropsSegment, 20, true},
+	{cleans, 20, true},
+	{failedWrite, 25, true},
+	{changesDisk, 15, true},
 }
 
 // aim is the state of one kind of event in a run.
 type aim struct {
-	drawsFaults bool
+	drawsFaults, changesFiles bool
 	// The next event after strikeAt draws a fault, and the next after checkAt a check of recovery. So a rare event is hit
 	// nearly always, and a frequent one does not take all the time.
 	strikeAt, checkAt time.Duration
@@ -81,6 +103,9 @@ func (w *world) strikeAfter(e event, n *node, p *partition) {
 	lasts := w.drawLength()
 	for _, target := range slices.Compact(pick(w, []*node{n}, []*node{n}, []*node{other}, []*node{n, other}, []*node{n, other})) {
 		f := w.drawFault(target, p)
+		for tries := 0; tries < 4 && w.faults.aims[e].changesFiles && target == n && !f.kind.hitsDisk; tries++ {
+			f.kind = pick(w, w.faults.kinds...)
+		}
 		f.cause = string(e)
 		f.lasts = pick(w, lasts, f.lasts)
 		w.strike(f, w.UpTo(pick(w, 0, 0, 0, 2*time.Millisecond, 50*time.Millisecond)))
@@ -92,12 +117,15 @@ func (n *node) watchDisk() {
 	w := n.w
 	n.host.Disk.OnChange = func(op errfs.Op) {
 		e := eventOf(op)
-		if e == changesDisk {
+		if e == changesDisk && op.Kind == errfs.Write {
 			w.happen(e, n, nil)
 			return
 		}
 		p := w.partitionAt(op.Path)
-		if p != nil && e != rolls {
+		if p != nil {
+			w.lookAt(p) // so that a truncation can be hit at its first operation
+		}
+		if p != nil && e != rolls && e != changesDisk {
 			p.replicas[n.id].changedFilesAt = machine.Now()
 		}
 		w.happen(e, n, p)
@@ -115,7 +143,7 @@ func eventOf(op errfs.Op) event {
 	isSegment := strings.HasSuffix(op.Path, ".log")
 	switch {
 	case isSegment && op.Kind == errfs.Truncate:
-		return truncates
+		return cutsFile
 	case isSegment && (op.Kind == errfs.Create || op.MayCreate):
 		return rolls
 	case isSegment && (op.Kind == errfs.Rename || op.Kind == errfs.Remove):

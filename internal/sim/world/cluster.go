@@ -37,6 +37,7 @@ replica.lag.time.max.ms=4000
 replica.socket.timeout.ms=4000
 log.index.size.max.bytes=1024
 log.index.interval.bytes=512
+log.cleaner.backoff.ms=200
 log.cleaner.dedupe.buffer.size=1100000
 log.retention.check.interval.ms=500
 log.dir.reserve.bytes=0
@@ -50,7 +51,10 @@ remote.log.delete.delay.ms=3000`
 
 // startCluster starts one node, or three controllers that are brokers too, and up to two more brokers.
 func (w *world) startCluster() {
-	size := choose(w, "nodes", 1, 3, 3, 3, 3, 4, 4, 4, 5)
+	size := choose(w, "nodes", 3, 3, 3, 4, 4, 5)
+	if w.has("single-node", 20) {
+		size = 1
+	}
 	for id := range int32(size) {
 		n := &node{w: w, id: id + 1, host: w.NewHost(byte(id + 1)), isController: id < 3}
 		w.nodes = append(w.nodes, n)
@@ -83,11 +87,12 @@ func (w *world) clusterSettings() []string {
 		fmt.Sprint("min.insync.replicas=", inSync),
 		fmt.Sprint("transaction.state.log.min.isr=", inSync),
 		fmt.Sprint("share.coordinator.state.topic.min.isr=", inSync),
-		fmt.Sprint("log.journal.bytes=", choose(w, "journal-bytes", 0, 1<<20)),
+		fmt.Sprint("log.journal.bytes=", choose(w, "journal-bytes", 0, 256<<10)),
 		fmt.Sprint("replica.fetch.max.bytes=", choose(w, "replica-fetch-bytes", 200, 1<<20)),
 		fmt.Sprint("replica.fetch.backoff.ms=", choose(w, "replica-backoff-ms", 100, 1000)),
+		fmt.Sprint("replica.high.watermark.checkpoint.interval.ms=", choose(w, "watermark-checkpoint-ms", 300, 5000)),
 		fmt.Sprint("replication.move.rate=", choose(w, "move-rate", 4000, 0)),
-		fmt.Sprint("log.segment.delete.delay.ms=", choose(w, "delete-delay-ms", 300, 3000)),
+		fmt.Sprint("log.segment.delete.delay.ms=", choose(w, "delete-delay-ms", 300, 5000)),
 	)
 }
 

@@ -13,6 +13,8 @@ import (
 type excuse struct {
 	// sinceOffset is the end of the metadata when the fault happened.
 	sinceOffset int64
+	// mayLead is set for an old copy that the manual does not promise to keep from being elected.
+	mayLead bool
 }
 
 // cutIsUnderWayFor is how long after a change of its segments a crash may leave a log that looks damaged.
@@ -68,11 +70,15 @@ func (w *world) revokeExcuseOfLeader(p *partition, before *image.Partition) {
 			r.brokerEpoch = broker.Epoch
 		}
 	}
-	if hadSoundReplica && before.Leader < 0 && p.state.Leader >= 0 {
-		leader := &p.replicas[p.state.Leader]
-		if leader.excuse != nil && leader.brokerEpoch > leader.excuse.sinceOffset {
-			leader.excuse = nil
-		}
+	if p.state.Leader < 0 {
+		return
+	}
+	switch leader := &p.replicas[p.state.Leader]; {
+	case leader.excuse == nil || leader.brokerEpoch <= leader.excuse.sinceOffset:
+	case leader.excuse.mayLead:
+		w.forfeit(p, "an old copy of it is elected")
+	case hadSoundReplica && before.Leader < 0:
+		leader.excuse = nil
 	}
 }
 

@@ -1,8 +1,11 @@
 package world
 
 import (
+	"strings"
+	"syscall"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/errfs"
 	"github.com/tidemark-io/tidemark/internal/sim/machine"
 )
 
@@ -14,7 +17,7 @@ type faults struct {
 	survivingPercents []int
 	// limit is how many faults may be running when one is drawn. An aimed fault may be one more.
 	running, limit int
-	// areGentle is set if the run has only one fault at a time, of the kinds under which acks=1 loses nothing.
+	// areGentle is set in the theme gentle.
 	areGentle bool
 }
 
@@ -23,6 +26,7 @@ type faultKind struct {
 	name     string
 	percent  int // of the runs that have it
 	isGentle bool
+	hitsDisk bool
 	// begin makes the fault without waiting, so that it can hit the very operation at which it is aimed. It returns what
 	// ends the fault after its time, or nil.
 	begin func(w *world, f fault) (end func())
@@ -41,34 +45,38 @@ type fault struct {
 
 var machineFaults = []faultKind{
 	{name: "kill", percent: 40, begin: func(_ *world, f fault) func() { f.node.kill(f.lasts); return nil }},
-	{name: "power-cut", percent: 35, begin: func(_ *world, f fault) func() { f.node.cutPower(f.lasts); return nil }},
+	{name: "power-cut", percent: 35, hitsDisk: true, begin: func(_ *world, f fault) func() { f.node.cutPower(f.lasts); return nil }},
 	{name: "power-cut-of-all", percent: 10, begin: cutAllPower},
 	{name: "outage-of-replicas", percent: 25, begin: func(w *world, f fault) func() { w.takeDownReplicas(f.partition, nil); return nil }},
 	{name: "stop", percent: 15, isGentle: true, begin: func(_ *world, f fault) func() { f.node.stop(f.lasts); return nil }},
 	{name: "pause", percent: 30, isGentle: true, begin: func(_ *world, f fault) func() { return f.node.process.Pause() }},
-	{name: "isolate", percent: 40, begin: isolate},
-	{name: "cut-one-way", percent: 20, begin: cutOneWay},
+	{name: "isolate", percent: 25, begin: isolate},
+	{name: "isolate-and-kill", percent: 45, begin: isolateAndKill},
+	{name: "stall-connections", percent: 30, begin: stallConnections},
+	{name: "cut-one-way", percent: 15, begin: cutOneWay},
 	{name: "reset-connections", percent: 10, begin: func(_ *world, f fault) func() { f.node.host.ResetConnections(); return nil }},
 	{name: "clock-jump", percent: 10, begin: jumpClock},
-	{name: "full-disk", percent: 45, begin: fillDisk},
+	{name: "full-disk", percent: 55, hitsDisk: true, begin: fillDisk},
+	{name: "no-descriptors", percent: 25, hitsDisk: true, begin: useUpDescriptors},
 	{name: "slow-disk", percent: 15, begin: slowDisk},
-	{name: "failed-fsync", percent: 10, begin: failFsync},
+	{name: "failed-fsync", percent: 10, hitsDisk: true, begin: failFsync},
 	{name: "bucket-trouble", percent: 15, begin: troubleBucket},
 }
 
 func (w *world) chooseFaults() {
 	f := &w.faults
-	f.areGentle = w.has("gentle", 8)
+	f.areGentle = w.theme() == gentle
 	for _, table := range [][]faultKind{machineFaults, operatorSteps, slips} {
 		for i, kind := range table {
-			if f.areGentle && kind.isGentle && w.has(kind.name, 70) || !f.areGentle && w.has(kind.name, kind.percent) {
+			if (kind.isGentle || !f.areGentle) && w.has(kind.name, kind.percent) {
 				f.kinds = append(f.kinds, &table[i])
 			}
 		}
 	}
 	f.aims = map[event]*aim{}
 	for _, e := range events {
-		f.aims[e] = &aim{drawsFaults: !f.areGentle && len(f.kinds) > 0 && w.has("aim:"+string(e), 30)}
+		drawsFaults := !f.areGentle && len(f.kinds) > 0 && w.has("aim:"+string(e.event), e.percent)
+		f.aims[e.event] = &aim{drawsFaults: drawsFaults, changesFiles: e.changesFiles}
 	}
 	f.limit = choose(w, "faults-at-once", 1, 2, 2, 3)
 	f.survivingPercents = []int{0, choose(w, "surviving-percent", 0, 50, 100)}
@@ -97,9 +105,20 @@ func (w *world) makeFaults(length time.Duration) {
 
 func (w *world) drawFault(n *node, p *partition) fault {
 	if p == nil || p.topic.isInternal {
-		p = pick(w, pick(w, w.topics...).partitions...)
+		p = w.partitionOn(n)
 	}
 	return fault{kind: pick(w, w.faults.kinds...), node: n, partition: p, lasts: w.drawLength(), cause: "chance"}
+}
+
+// partitionOn draws a partition, and prefers one of which the node has a replica.
+func (w *world) partitionOn(n *node) (p *partition) {
+	for range 3 {
+		p = pick(w, pick(w, w.topics...).partitions...)
+		if p.state != nil && p.state.HasReplica(n.id) {
+			break
+		}
+	}
+	return p
 }
 
 // drawLength often gives a fault that is shorter than every timeout, and sometimes one that is longer.
@@ -135,6 +154,7 @@ func (w *world) strike(f fault, delay time.Duration) {
 			time.Sleep(f.lasts)
 		}
 		if end != nil {
+			w.happen(faultEnds, f.node, f.partition)
 			end()
 		}
 		w.faults.running--
@@ -176,6 +196,21 @@ func isolate(w *world, f fault) func() {
 	}
 }
 
+// isolateAndKill is a watchdog that ends a node which has lost the others. It hits the leader of the partition, whose
+// last records then reach nobody.
+func isolateAndKill(w *world, f fault) func() {
+	if s := f.partition.state; s != nil && s.Leader > 0 {
+		f.node = w.node(s.Leader)
+	}
+	heal := pick(w, isolate, stallConnections)(w, f)
+	return func() {
+		f.node.kill(w.UpTo(3 * time.Second))
+		heal()
+	}
+}
+
+func stallConnections(_ *world, f fault) func() { return f.node.host.StallConnections() }
+
 func cutOneWay(w *world, f fault) func() {
 	other := pick(w, w.nodes...).host
 	if other == f.node.host {
@@ -192,9 +227,28 @@ func jumpClock(w *world, f fault) func() {
 	return func() { f.node.host.SetClock(0) }
 }
 
+// fillDisk fills all disks of a node, or only those for partitions. In some runs, only one kind of operation needs space.
 func fillDisk(w *world, f fault) func() {
-	f.node.host.Disk.FullPercent = pick(w, 10, 50, 90, 100)
-	return func() { f.node.host.Disk.FullPercent = 0 }
+	shortage := machine.Shortage{Err: syscall.ENOSPC, Percent: pick(w, 30, 70, 100, 100)}
+	if w.Chance(75) {
+		fails := map[string]func(errfs.Op) bool{
+			"all":     func(errfs.Op) bool { return true },
+			"names":   errfs.Kinds(errfs.Create, errfs.OpenReadWrite, errfs.MkdirAll, errfs.Rename),
+			"renames": errfs.Kinds(errfs.Rename),
+			"writes":  errfs.Kinds(errfs.Write),
+		}[choose(w, "needs-space", "all", "names", "renames", "writes")]
+		shortage.Only = func(op errfs.Op) bool { return fails(op) && !strings.HasPrefix(op.Path, metadataDisk) }
+	}
+	return runShort(f.node, shortage)
+}
+
+func useUpDescriptors(w *world, f fault) func() {
+	return runShort(f.node, machine.Shortage{Err: syscall.EMFILE, Percent: pick(w, 30, 100)})
+}
+
+func runShort(n *node, s machine.Shortage) func() {
+	n.host.Disk.Shortage = s
+	return func() { n.host.Disk.Shortage = machine.Shortage{} }
 }
 
 func slowDisk(w *world, f fault) func() {

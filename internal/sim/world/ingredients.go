@@ -3,6 +3,7 @@ package world
 import (
 	"fmt"
 	"hash/fnv"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -16,8 +17,35 @@ func (w *world) draw(name string, n int) int {
 	return rand.New(rand.NewPCG(w.spec.Seed, hash.Sum64())).IntN(n)
 }
 
-// has reports whether the run has an ingredient, which percent of all runs do.
+// themes let the ingredients of one mechanism meet far more often than chance would. A run with a theme has most of its
+// ingredients, and fewer others. A run of the theme "mixed" has each ingredient with its usual chance.
+var themes = map[string]string{
+	"diverging-logs": "isolate-and-kill full-disk no-descriptors aim:truncation transactions",
+	"new-replicas":   "topic:table topic:purged reassign reassign-and-back elect kill aim:catch-up",
+	"deleted-starts": "topic:purged kill stall-connections elect full-disk aim:start aim:new-log-start",
+	"power":          "power-cut full-disk transactions aim:start aim:failed-write aim:new-segment",
+	"outages":        "topic:table outage-of-replicas slip:old-copy",
+	gentle:           "stop pause elect reassign acks-1",
+}
+
+const (
+	mixed = "mixed"
+	// gentle has one fault at a time, of the kinds under which acks=1 loses nothing.
+	gentle = "gentle"
+)
+
+func (w *world) theme() string {
+	return choose(w, "theme", append(slices.Sorted(maps.Keys(themes)), mixed, mixed, mixed)...)
+}
+
+// has reports whether the run has an ingredient, which percent of the runs without a theme do.
 func (w *world) has(name string, percent int) bool {
+	switch theme := w.theme(); {
+	case slices.Contains(strings.Fields(themes[theme]), name):
+		percent = 85
+	case theme != mixed:
+		percent /= 3
+	}
 	isIn := slices.Contains(w.spec.With, name) || w.draw(name, 100) < percent
 	if !isIn || slices.Contains(w.spec.Without, name) {
 		return false

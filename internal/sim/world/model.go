@@ -27,7 +27,7 @@ type partition struct {
 	state          *image.Partition // in the newest metadata, or nil
 	partitionEpoch int32            // the highest that any replica has known
 	committed      int64            // the highest high watermark
-	stable         int64            // the highest last stable offset of a leader
+	holds          []hold           // by their high watermarks
 	highestStart   int64
 	leaders        map[int32]leadership // by leader epoch
 	replicas       []replica            // by node id

@@ -7,8 +7,8 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
+	"unicode"
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/server"
@@ -67,7 +67,7 @@ func (n *node) prepare(clusterSettings []string) {
 		"listeners=" + listeners,
 		"metadata.log.dir=" + metadataDisk,
 		"log.dirs=" + strings.Join(dataDisks[:choose(w, "data-disks", 1, 1, 2)], ","),
-		fmt.Sprint("log.cleaner.backoff.ms=", choose(w, fmt.Sprintf("cleaner-pause-ms-%d", n.id), 200, 200, 15000)),
+		fmt.Sprint("log.cleaner.min.compaction.lag.ms=", choose(w, fmt.Sprintf("compaction-lag-ms-%d", n.id), 0, 0, 15000)),
 	}
 	var err error
 	if n.config, err = config.LoadServer(config.ServerSources{Set: slices.Concat(clusterSettings, own)}); err != nil {
@@ -204,11 +204,15 @@ func (l nodeLog) Write(line []byte) (int, error) {
 	}
 	w := l.node.w
 	w.tell("  %d: %s", l.node.id, bytes.TrimSpace(line))
+	if _, message, ok := bytes.Cut(line, []byte(`msg="`)); ok && !unicode.IsDigit(rune(message[0])) { // which shows how often the runs reach a rare path
+		message, _, _ = bytes.Cut(message, []byte(`"`))
+		w.count(fmt.Sprintf("log: %.100s", message))
+	}
 	if bytes.Contains(line, []byte("this is a bug")) {
 		w.fail("no bug", "node %d logs %.500s", l.node.id, line)
 	}
 	if bytes.Contains(line, []byte("a data directory went offline")) && !l.node.isServing {
-		l.node.needsRestart = bytes.Contains(line, []byte(syscall.ENOSPC.Error()))
+		l.node.needsRestart = l.node.host.Disk.Shortage.Err != 0
 	}
 	return len(line), nil
 }

@@ -1,6 +1,7 @@
 package world
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -19,10 +20,14 @@ const lookEvery = 8 * time.Millisecond
 type replica struct {
 	hooks.Replica // zero while the node is down
 	// lastLog is the last log that the replica has had. It tells the last high watermark of a log that was closed.
-	lastLog    *log.Log
+	lastLog *log.Log
+	// start and end are those of lastSeen, at the last look for events.
+	lastSeen   *log.Log
 	start, end int64
 
 	wasElectable, wasLeader bool
+	// isCompared is set once this process has truncated the log, so that the rest is the leader's.
+	isCompared bool
 	// changedFilesAt is when a segment of the replica was last cut, renamed or removed.
 	changedFilesAt time.Duration
 	excuse         *excuse
@@ -104,7 +109,11 @@ func (w *world) lookAt(p *partition) {
 	}
 	for _, n := range w.nodes {
 		w.noteEvents(p, n, before)
-		if !p.isForfeited && p.replicas[n.id].Log != nil {
+		if p.replicas[n.id].Log == nil {
+			continue
+		}
+		w.checkRestarted(p, n)
+		if !p.isForfeited {
 			w.checkReplica(p, n)
 		}
 	}
@@ -128,8 +137,10 @@ func (w *world) readReplica(p *partition, n *node) {
 	p.committed = max(p.committed, r.Log.HighWatermark())
 	p.highestStart = max(p.highestStart, r.Log.LogStartOffset())
 	p.partitionEpoch = max(p.partitionEpoch, r.View.PartitionEpoch)
-	if r.View.Role == core.RoleLeader || r.wasLeader || r.View.Solo {
-		p.stable = max(p.stable, r.Log.LastStableOffset())
+	now := hold{stable: r.Log.LastStableOffset(), at: r.Log.HighWatermark()}
+	isNew := len(p.holds) == 0 || p.holds[len(p.holds)-1].at < now.at
+	if r.View.Role == core.RoleLeader && now.stable < now.at && isNew {
+		p.holds = append(p.holds, now)
 	}
 }
 
@@ -154,6 +165,14 @@ func (p *partition) isProposed(id int32) bool {
 	return slices.Contains(leader.ProposedISR, id) && leader.View.PartitionEpoch == p.state.PartitionEpoch
 }
 
+// checkRestarted allows no excuse for a page cache that is gone, because the controller knows of that risk.
+func (w *world) checkRestarted(p *partition, n *node) {
+	end := p.replicas[n.id].Log.LogEndOffset()
+	if !p.topic.isStrict && slices.Contains(p.state.Restarted, n.id) && end < p.committed {
+		w.fail(completePromise, "node %d counts as complete for %v after its crash, but its log ends at %d, and %d is committed", n.id, p, end, p.committed)
+	}
+}
+
 func (w *world) checkReplica(p *partition, n *node) {
 	r := &p.replicas[n.id]
 	if r.View.Role == core.RoleLeader {
@@ -169,18 +188,35 @@ func (w *world) checkReplica(p *partition, n *node) {
 	if start := r.Log.LogStartOffset(); start > p.purgedBelow && !p.topic.hasRetention {
 		w.fail("nothing is deleted unasked", "%v on node %d starts at %d, and DeleteRecords has named only %d", p, n.id, start, p.purgedBelow)
 	}
+	if r.isCompared || p.isElectable(n.id) {
+		w.checkStable(p, n)
+	}
 	if !p.isElectable(n.id) {
 		return
 	}
-	// A replica that copies a log from within a transaction cannot know where that began. And after a start, a marker
-	// counts before it is committed, as in Kafka.
-	knowsTransactions := p.stable > p.highestStart && r.Log.LogEndOffset() <= p.committed && !p.topic.isInternal
-	follows := r.View.Role == core.RoleFollower && r.View.Leader >= 0 && p.state.Leader != n.id
-	if stable := r.Log.LastStableOffset(); stable > p.stable && follows && knowsTransactions {
-		w.fail("an open transaction is hidden", "node %d takes %v for stable below %d, and its leaders only below %d: %s", n.id, p, stable, p.stable, p.describe())
-	}
 	if end := r.Log.LogEndOffset(); end < p.committed {
-		w.fail("an electable replica is complete", "node %d may be elected for %v, but its log ends at %d, and %d is committed", n.id, p, end, p.committed)
+		w.fail(completePromise, "node %d may be elected for %v, but its log ends at %d, and %d is committed", n.id, p, end, p.committed)
+	}
+	if last := p.committed - 1; last >= r.Log.LocalStartOffset() {
+		if epoch, ok := hooks.EpochAt(r.Log, last); ok {
+			w.placeEpoch(p, last, epoch, "an electable replica")
+		}
+	}
+}
+
+// hold says that a leader has had an open transaction from the offset stable on, when its high watermark was at.
+type hold struct{ stable, at int64 }
+
+// checkStable requires that a log which ends before the marker of a transaction hides that transaction.
+func (w *world) checkStable(p *partition, n *node) {
+	l := p.replicas[n.id].Log
+	i, _ := slices.BinarySearchFunc(p.holds, l.LogEndOffset(), func(h hold, end int64) int { return cmp.Compare(h.at, end) })
+	// A replica that copies a log from within a transaction cannot know where that began.
+	if i == len(p.holds) || p.holds[i].stable <= p.highestStart || p.topic.isInternal {
+		return
+	}
+	if l.LastStableOffset() > p.holds[i].stable {
+		w.fail("an open transaction is hidden", "node %d shows the transaction that begins at %d: %s", n.id, p.holds[i].stable, p.describe())
 	}
 }
 
@@ -194,34 +230,40 @@ func (w *world) requireCommitted(p *partition, offset int64, what string) {
 	}
 }
 
-// noteEvents tells what has changed since the last look.
+// noteEvents tells what has changed since the last look. It does so last, because a fault may look again.
 func (w *world) noteEvents(p *partition, n *node, before *image.Partition) {
 	r := &p.replicas[n.id]
 	isElectable := p.isComplete(n.id) || p.isProposed(n.id)
 	switch {
 	case isElectable && !r.wasElectable:
-		w.happen(joinsISR, n, p)
+		defer w.happen(joinsISR, n, p)
 	case before != nil && before.InISR(n.id) && !p.state.InISR(n.id):
-		w.happen(leftISR, n, p)
+		defer w.happen(leftISR, n, p)
 	}
 	r.wasElectable = isElectable
 	if r.Log == nil {
 		r.wasLeader = false
+		r.isCompared = false
 		return
 	}
 	isLeader := r.View.Role == core.RoleLeader
 	start, end := r.Log.LogStartOffset(), r.Log.LogEndOffset()
+	r.isCompared = r.isCompared && !isLeader && end == r.end
 	switch {
+	case end < r.end && r.Log == r.lastSeen:
+		r.isCompared = end > start
+		defer w.happen(truncates, n, p)
 	case isLeader && !r.wasLeader:
-		w.happen(elected, n, p)
+		defer w.happen(elected, n, p)
 	case isLeader && end > r.end && end > p.committed:
-		w.happen(appended, n, p)
+		defer w.happen(appended, n, p)
 	case isLeader && start > r.start:
-		w.happen(startRose, n, p)
+		defer w.happen(startRose, n, p)
 	case !isElectable && end > r.end && end < p.committed:
-		w.happen(catchesUp, n, p)
+		defer w.happen(catchesUp, n, p)
 	}
 	r.wasLeader = isLeader
+	r.lastSeen = r.Log
 	r.start = start
 	r.end = end
 }

@@ -130,22 +130,30 @@ func changeSettings(w *world, f fault) {
 	w.tryCommand("config", "set", "--topic", f.partition.Topic, setting)
 }
 
-// purge deletes records of a partition again and again, as Kafka Streams does. It prefers the offsets at which a
-// replica begins or ends.
-func (w *world) purge(p *partition) {
-	pause := choose(w, p.Topic+".purge-every", time.Second, 3*time.Second, 10*time.Second)
-	for time.Sleep(w.UpTo(pause)); !w.isOver; time.Sleep(w.UpTo(pause)) {
-		offset := pick(w, p.committed, p.committed, p.committed-1, p.committed-w.Random.Int64N(20), pick(w, p.replicas[1:]...).end)
-		if offset <= p.purgedBelow || offset > p.committed {
-			continue
-		}
-		p.purgedBelow = offset
-		w.tell("the records of %v below %d are deleted", p, offset)
-		var below kadm.Offsets
-		below.AddOffset(p.Topic, p.Partition, offset, -1)
-		w.try(func(ctx context.Context) error {
-			answers, err := w.admin.DeleteRecords(ctx, below)
-			return errors.Join(err, answers.Error())
-		})
+// keepPurging deletes records of a partition again and again, as Kafka Streams does.
+func (w *world) keepPurging(p *partition) {
+	pause := choose(w, p.Topic+".purge-every", 500*time.Millisecond, 2*time.Second, 6*time.Second)
+	for !w.isOver {
+		go w.purge(p)
+		time.Sleep(w.UpTo(pause))
 	}
+}
+
+// purge prefers the offsets at which a batch or a replica ends, and those next to them.
+func (w *world) purge(p *partition) {
+	offset := pick(w, p.committed, p.committed, p.committed-1, p.committed-w.Random.Int64N(20), pick(w, p.replicas[1:]...).end)
+	if offset <= p.highestStart || offset > p.committed {
+		return
+	}
+	p.purgedBelow = max(p.purgedBelow, offset)
+	w.tell("the records of %v below %d are deleted", p, offset)
+	var below kadm.Offsets
+	below.AddOffset(p.Topic, p.Partition, offset, -1)
+	w.try(func(ctx context.Context) error {
+		// A broker answers a connection in order, and this answer may take long.
+		client := w.client()
+		defer client.Close()
+		answers, err := kadm.NewClient(client).DeleteRecords(ctx, below)
+		return errors.Join(err, answers.Error())
+	})
 }

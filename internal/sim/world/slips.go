@@ -19,16 +19,20 @@ var slips = []faultKind{
 	{name: "slip:file", percent: 12, work: slipOfOneFile},
 	{name: "slip:new-disk", percent: 8, work: replaceDisk},
 	{name: "slip:late-mount", percent: 4, work: mountLate},
-	{name: "slip:old-copy", percent: 15, work: restoreOldCopy},
+	{name: "slip:old-copy", percent: 25, work: restoreOldCopy},
 }
 
 // slip stops or kills the node, lets change work on its files, and returns when the node serves again. change excuses the
 // replicas from which it may take records.
 func (w *world) slip(f fault, change func(files *vfs.Mem)) {
 	n := f.node
+	for until := machine.Now() + 2*time.Second; w.whole() != nil && machine.Now() < until; {
+		time.Sleep(20 * time.Millisecond)
+	}
 	if len(w.nodes) == 1 || w.isSlipping || w.whole() != nil {
 		return
 	}
+	w.count("slips")
 	w.isSlipping = true
 	n.whileDown = func() {
 		disk := n.host.Disk
@@ -90,8 +94,9 @@ func slipOfOneFile(w *world, f fault) {
 	})
 }
 
-// rebuiltFiles are those in a partition's directory whose loss costs nothing (durability.md).
-var rebuiltFiles = []string{".index", ".timeindex", ".txnindex", ".snapshot", "leader-epoch-checkpoint", "partition.metadata"}
+// rebuiltFiles are those in a partition's directory whose loss costs nothing (durability.md). partition.metadata is not
+// among them, because a node that crashes right after it has created a partition has not recorded the topic id yet.
+var rebuiltFiles = []string{".index", ".timeindex", ".txnindex", ".snapshot", "leader-epoch-checkpoint"}
 
 func (w *world) excuseSlipOf(path string, n *node) {
 	isRebuilt := slices.ContainsFunc(rebuiltFiles, func(suffix string) bool { return strings.HasSuffix(path, suffix) })
@@ -123,8 +128,12 @@ func mountLate(w *world, f fault) {
 }
 
 // restoreOldCopy puts a snapshot back, without the file "lost-records" that backup.md asks for. A controller gets the
-// file "log-too-short". The manual promises no loss only for some partitions, so the others are forfeited.
+// file "log-too-short". The manual promises no loss only for some partitions.
 func restoreOldCopy(w *world, f fault) {
+	if brokers := w.nodes[min(3, len(w.nodes)):]; len(brokers) > 0 && w.Chance(70) {
+		f.node = pick(w, brokers...) // which can come back before the others, since no quorum waits for it
+		f.partition = w.partitionOn(f.node)
+	}
 	n := f.node
 	w.look()
 	snapshot := n.host.Disk.AfterPowerCut(100)
@@ -134,7 +143,7 @@ func restoreOldCopy(w *world, f fault) {
 			unsafe = append(unsafe, p)
 		}
 	}
-	time.Sleep(f.lasts)
+	time.Sleep(w.UpTo(6 * time.Second))
 	w.slip(f, func(files *vfs.Mem) {
 		w.tell("node %d is restored from a snapshot", n.id)
 		w.excuseAll(n)
@@ -145,8 +154,8 @@ func restoreOldCopy(w *world, f fault) {
 		}
 		for _, p := range w.partitions {
 			isGuarded := p.topic.isStrict && p.topic.minISR >= 2 && !slices.Contains(unsafe, p)
-			if w.oldCopy != nil && p.replicas[n.id].excuse != nil && (!isGuarded || p.isMoving()) {
-				w.forfeit(p, "an old copy of it may be elected")
+			if excuse := p.replicas[n.id].excuse; excuse != nil {
+				excuse.mayLead = w.oldCopy != nil && (!isGuarded || p.isMoving())
 			}
 		}
 		for _, dir := range dirs {
@@ -164,7 +173,7 @@ func restoreOldCopy(w *world, f fault) {
 // noteReassignment follows backup.md: an old copy is harmless only while nobody reassigns the partition.
 func (w *world) noteReassignment(p *partition) {
 	if w.oldCopy != nil && p.replicas[w.oldCopy.id].excuse != nil {
-		w.forfeit(p, "it is reassigned while a replica is an old copy")
+		p.replicas[w.oldCopy.id].excuse.mayLead = true
 	}
 }
 

@@ -91,7 +91,7 @@ func (w *world) createTopic(kind topicKind, name string, partitions int) *topic 
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		wanted.Configs = append(wanted.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: new(settings[key])})
 	}
-	replicas := choose(w, name+".replicas", 1, 2, 3, 3, 3, 3)
+	replicas := choose(w, name+".replicas", 1, 2, 2, 3, 3, 3)
 	for i := range int32(partitions) {
 		wanted.ReplicaAssignment = append(wanted.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: i, Replicas: w.someNodes(replicas)})
 	}

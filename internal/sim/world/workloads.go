@@ -39,7 +39,7 @@ func (w *world) startWorkloads() {
 		w.office.Start(func() { w.produce(t) })
 	}
 	for _, load := range workloads {
-		if w.has(load.name, load.percent) || w.faults.areGentle && load.name == "acks-1" {
+		if w.has(load.name, load.percent) {
 			w.office.Start(func() { load.main(w) })
 		}
 	}
@@ -80,7 +80,7 @@ func (w *world) produce(t *topic) {
 	pace := choose(w, t.name+".pace", 60*time.Millisecond, 300*time.Millisecond, 300*time.Millisecond, time.Second, 3*time.Second)
 	for _, p := range t.partitions {
 		if t.isPurged {
-			go w.purge(p)
+			go w.keepPurging(p)
 		}
 		go func() {
 			unanswered := 0

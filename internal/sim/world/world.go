@@ -64,6 +64,10 @@ func Play(spec run.Spec, story *bufio.Writer, report func(run.Result)) {
 	w.Lab = machine.NewLab(rand.New(rand.NewPCG(spec.Seed, spec.Schedule)), story)
 	w.Latency = choose(w, "network-latency", 100*time.Microsecond, time.Millisecond, 10*time.Millisecond)
 	w.SocketBufferBytes = choose(w, "socket-buffer", 2<<10, 1<<20, 1<<20)
+	run.Broken = func(name string) bool {
+		w.count("reached: " + name)
+		return name == spec.Sabotage
+	}
 	hooks.Install(hooks.Surroundings{
 		Dial:        w.Dial,
 		Listen:      w.Listen,
@@ -86,7 +90,7 @@ func (w *world) play() {
 	w.office.Start(w.observe)
 	w.createTopics()
 	w.startWorkloads()
-	time.Sleep(time.Second)
+	time.Sleep(choose(w, "calm-start", time.Second, 6*time.Second))
 	// A later fault may heal by chance what an earlier one has left stuck. So the cluster must recover after each round.
 	rounds := choose(w, "rounds", 1, 3, 6)
 	for range rounds {
