@@ -194,7 +194,7 @@ func (v *viewer) why(r *http.Request) (page, error) {
 		return page{}, err
 	}
 	group, topic := q.Get("group"), q.Get("topic")
-	p := page{Template: "why", Title: "What holds " + topic + " up", Nav: "groups"}
+	p := page{Template: "why", Title: "What blocks " + topic, Nav: "groups"}
 	answer, running, err := later(v.jobs, link("why", "g", group, "t", topic, "p", at.partition), func(ctx context.Context, _ func(survey.Answer)) (survey.Answer, error) {
 		answer, err := v.watcher.Why(ctx, group, topic, at.partition)
 		answer.MaskKeys(v.masks)
