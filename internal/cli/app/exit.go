@@ -118,7 +118,7 @@ var hints = map[*kerr.Error]string{
 	kerr.TopicAuthorizationFailed:   "ask for the right to do this on the topic; \"tidemark acl why\" tells which",
 	kerr.MessageTooLarge:            "raise max.message.bytes of the topic with \"tidemark topic alter NAME --set max.message.bytes=N\", or send smaller records",
 	kerr.OffsetOutOfRange:           "see \"tidemark offsets TOPIC\" for what is there",
-	kerr.KafkaStorageError:          "the broker's disk failed or is full; look at its log",
+	kerr.KafkaStorageError:          "the broker's disk failed or is full, or the bucket of a tiered topic cannot be read; see \"tidemark cluster describe\"",
 	kerr.UnsupportedVersion:         "the cluster is too old for this command",
 	kerr.TopicDeletionDisabled:      "set delete.topic.enable=true on the brokers",
 	kerr.InvalidPartitions:          "a topic has at least 1 partition, and partitions can only be added; see \"tidemark topic describe\"",

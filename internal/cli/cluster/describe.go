@@ -32,6 +32,10 @@ type description struct {
 	Kept []cluster.KeptRecords `json:"kept_records,omitempty"`
 	// Unserved are replicas that have no log or a gap, whatever the metadata says.
 	Unserved []cluster.UnservedReplica `json:"unserved_replicas,omitempty"`
+	// BucketFaults are the brokers that have not found the bucket of the cluster.
+	BucketFaults []cluster.BucketFault `json:"bucket_faults,omitempty"`
+	// Logs are the partitions that are damaged or held, whose bucket fails, or whose copy or uploads do not go on.
+	Logs []troubledLog `json:"troubled_logs,omitempty"`
 	// Quorum is nil if the cluster does not tell.
 	Quorum *cluster.Quorum `json:"quorum,omitempty"`
 	// QuorumMs is how long its leader took to answer.
@@ -45,6 +49,8 @@ type description struct {
 
 	// outage is a problem that fails the command even without --check, and fix is its remedy.
 	outage, fix string
+	// unreadLogs are the gaps of Logs. They count only with --check.
+	unreadLogs cover.Gaps
 }
 
 func describeCommand(a *app.App) *cobra.Command {
@@ -56,7 +62,8 @@ func describeCommand(a *app.App) *cobra.Command {
 		Long: "Shows the nodes, the metadata quorum, the features, the partitions that lack replicas, the moves under way and\n" +
 			"the disks. A controller answers too, with what it knows of the quorum.\n\n" +
 			"With --check, the exit code is 0 only if all is well. It is 2 if a broker is down, a voter is behind, a replica is\n" +
-			"not in sync or lacks its log or records, or a disk is offline or full, and 3 if something could not be seen. Moves\n" +
+			"not in sync or lacks its log or records, a disk is offline or full, a broker does not have the bucket of the\n" +
+			"cluster, a bucket is damaged or fails, or a mirror is on hold. It is 3 if something could not be seen. Moves\n" +
 			"and warnings do not count. Without --check, it is 2 only if the quorum has no leader or no broker can be reached,\n" +
 			"and what the user may not see is only a note.",
 		Example: "  tidemark cluster describe --check\n  tidemark cluster describe --bootstrap-controller node1:9093,node2:9093",
@@ -104,24 +111,24 @@ func askBrokers(parent context.Context, a *app.App, from *cluster.Reader) (*desc
 	// What the controller answers may take all the time that there is, so it is asked beside the rest.
 	var asking sync.WaitGroup
 	var quorumErr, unreached error
-	var ofMoves, ofStrays, ofKept, ofUnserved cover.Gaps
+	var ofMoves, ofReports cover.Gaps
+	var reports cluster.BrokerReports
 	asking.Go(func() { quorumErr = d.readQuorum(ctx, from) })
 	asking.Go(func() { d.Moves, ofMoves = readMoves(ctx, from).Seen() })
-	asking.Go(func() { d.Strays, ofStrays = from.Strays(ctx, nodes.IDs()).Seen() })
-	asking.Go(func() { d.Kept, ofKept = from.KeptRecords(ctx, nodes.IDs()).Seen() })
-	asking.Go(func() { d.Unserved, ofUnserved = from.UnservedReplicas(ctx, nodes.IDs()).Seen() })
+	asking.Go(func() { reports, ofReports = from.BrokerReports(ctx, nodes.IDs()).Seen() })
+	asking.Go(func() { d.Logs, d.unreadLogs = readTroubledLogs(ctx, from).Seen() })
 	asking.Go(func() { unreached = from.Ping(ctx) })
 	topics, minISR, gaps := d.readReplication(ctx, from)
 	d.Features, _ = from.Features(ctx) // they are shown if the cluster tells
 	d.Health = readHealth(ctx, from, nodes)
 	asking.Wait()
-	if d.Gaps = slices.Concat(gaps, d.Health.gaps, ofMoves); len(d.Health.gaps) == 0 { // else the same brokers are missing
-		for _, gaps := range []cover.Gaps{ofStrays, ofKept, ofUnserved} {
-			if len(gaps) > 0 {
-				d.Gaps = append(d.Gaps, gaps...)
-				break
-			}
-		}
+	d.Strays = reports.Strays
+	d.Kept = reports.Kept
+	d.Unserved = reports.Unserved
+	d.BucketFaults = reports.BucketFaults
+	d.Gaps = slices.Concat(gaps, d.Health.gaps, ofMoves)
+	if len(d.Health.gaps) == 0 { // else the same brokers are missing
+		d.Gaps = append(d.Gaps, ofReports...)
 	}
 	if topics != nil {
 		d.Partitions = summarize(topics, minISR, d.Moves)
@@ -164,7 +171,10 @@ func (d *description) noteQuorum(err error) {
 const startVoters = "start voters until more than half of them run"
 
 func conclude(a *app.App, d *description, check bool) error {
-	d.Warnings = append(d.Warnings, voterWarnings(d.Quorum)...)
+	d.Warnings = slices.Concat(d.Warnings, voterWarnings(d.Quorum), logSentences(d.Logs, false))
+	if check && len(d.Gaps) == 0 { // else the same brokers or topics are missing
+		d.Gaps = d.unreadLogs
+	}
 	d.Moves, d.Strays = append([]cluster.Move{}, d.Moves...), append([]cluster.Strays{}, d.Strays...)
 	d.Problems, d.Warnings = d.problems(time.Now().UnixMilli()), append(strayWarnings(d.Strays), d.Warnings...)
 	verdict := cover.Judge(cover.Of(d, d.Gaps...), func(d *description) bool { return d.outage != "" || check && len(d.Problems) > 0 })

@@ -38,6 +38,14 @@ func (d *description) problems(nowMs int64) []string {
 	if more := len(d.Unserved) - maxUnservedShown; more > 0 {
 		add("%s without a log or with missing records (the JSON output lists up to %d of each broker)", words.Of(more, "other replica"), strayreport.MaxUnserved)
 	}
+	for _, f := range d.BucketFaults {
+		if f.Wrong {
+			add("broker %d does not have the bucket of the cluster: %s", f.Broker, f.Cause)
+		} else {
+			add("broker %d cannot read the bucket: %s", f.Broker, f.Cause)
+		}
+	}
+	all = append(all, logSentences(d.Logs, true)...)
 	if p := d.Partitions; p != nil {
 		if p.Leaderless > 0 {
 			add("%s without a leader", words.Of(p.Leaderless, "partition"))

@@ -24,6 +24,8 @@ func diffCommand(a *app.App) *cobra.Command {
 			"                min.insync.replicas or durability, unclean elections, a shorter retention, rarer flushes, or a\n" +
 			"                cleanup.policy that removes more\n" +
 			"  EXPIRED n     retention has deleted n offsets that a group had not finished\n" +
+			"  QUARANTINED n a group has put n records into quarantine, so they have no effect\n" +
+			"  a damaged log or bucket, or a mirror on hold, as its leader reports it\n" +
 			"  DOWN, GONE, UNDER-REPLICATED: a broker or a replica is not back\n" +
 			"  oldest unfinished record: its age before and after, if one of them is ten seconds or more\n" +
 			"  ?             a value is missing, so the check is open\n\n" +
@@ -92,7 +94,7 @@ func firstFinding(checks []evidence.Check) (text, fix string) {
 				continue
 			}
 			if count++; count == 1 {
-				text, fix = c.Name+": "+n.Text, cmp.Or(fixes[c.Name], "see which records are affected with \"tidemark reconcile TOPIC\"")
+				text, fix = c.Name+": "+n.Text, cmp.Or(n.Fix, fixes[c.Name], "see which records are affected with \"tidemark reconcile TOPIC\"")
 			}
 		}
 	}

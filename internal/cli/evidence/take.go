@@ -199,8 +199,8 @@ func trouble(p *evidence.Partition) string {
 		return fmt.Sprintf("is below min ISR %v, in sync {%s}%s", p.MinISR, app.Ints(p.ISR), elr)
 	case len(p.ISR) < len(p.Replicas):
 		return "is under-replicated, in sync {" + app.Ints(p.ISR) + "}" + elr
-	case p.Mirror != nil && line.MirrorOf(*p.Mirror).Obstacle != "":
-		return "is a mirror that " + line.MirrorOf(*p.Mirror).Obstacle
+	case p.Log().State().NeedsAttention(), p.Log().Obstructed():
+		return p.Log().State().Text
 	case line.TroubleOf(p.Tier).Text != "":
 		return "is tiered, and " + line.TroubleOf(p.Tier).Text
 	}

@@ -35,11 +35,13 @@ func Command(a *app.App) *cobra.Command {
 			"  DELETES MISSING  compacted, and the position is older than delete.retention.ms: deleted keys would stay.\n" +
 			"                   A position behind the log end is as old as the records there\n" +
 			"  GONE n           retention has deleted the first n offsets\n" +
-			"  REPLACED n       an unclean election or a restored backup has replaced the n records before the position\n" +
+			"  DAMAGED          the leader reports that its disk or the bucket lacks records, or a restore has left some out\n" +
+			"  REPLACED n       an unclean election, a failover or a restore has replaced the n records before the position\n" +
 			"  BEYOND-END n     the log ends n offsets below the position\n" +
-			"  OTHER TOPIC      the topic was deleted and created again\n" +
+			"  OTHER TOPIC      the topic was deleted and created again; a promoted or restored topic continues the earlier one\n" +
 			"  UNKNOWN          a value could not be read, the log no longer tells where the position lies or how old it is,\n" +
-			"                   or neither an id nor a record shows that it is of this topic\n\n" +
+			"                   or neither an id nor a record shows that it is of this topic; or the topic is a mirror that is\n" +
+			"                   on hold or has not reached the position, or its bucket fails\n\n" +
 			"The exit code is 2 if a replay would not be complete, and 3 if a value could not be read.",
 		Example: "  tidemark offsets orders\n  tidemark offsets orders --at 1h\n" +
 			"  tidemark offsets orders --save cache.position --effects sqlite:cache-copy.db --snapshot cache-copy.db\n  tidemark offsets orders --from cache.position",

@@ -1,6 +1,7 @@
 package offsets
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
+	"github.com/tidemark-io/tidemark/internal/ops/logstate"
 	"github.com/tidemark-io/tidemark/internal/ops/replay"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
@@ -56,15 +58,17 @@ func (p *position) check(timed bool) error {
 
 // write saves a position.
 func (p *position) write(ctx context.Context, a *app.App, r *cluster.Reader, topic string) error {
-	b, of, err := p.read(ctx, r, topic, a.Timeout)
+	found, of, err := p.read(ctx, r, topic, a.Timeout)
 	if err != nil {
 		_, refused := errors.AsType[*kerr.Error](err)
-		if gap := cluster.GapOf("the position in "+topic, err); gap.Cause != cover.NotRead || refused && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+		unseen := refused && !errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, source.ErrNotCopied)
+		if gap := cluster.GapOf("the position in "+topic, err); gap.Cause != cover.NotRead || unseen {
 			return app.Undecided(cover.Gaps{gap})
 		}
 		return app.Explain(err, "", "position in %s", topic)
 	}
-	anchored := replay.Anchor(ctx, r, topic, b)
+	b, unseen := found.Seen()
+	anchored := replay.Anchor(ctx, r, topic, b).Lacking(unseen...)
 	b, _ = anchored.Seen()
 	s := replay.Saved{Boundary: b, Of: of, Anchored: true}
 	if p.snapshot != "" {
@@ -93,21 +97,21 @@ func (p *position) write(ctx context.Context, a *app.App, r *cluster.Reader, top
 }
 
 // read returns the position to save, and what it is.
-func (p *position) read(ctx context.Context, r *cluster.Reader, topic string, timeout time.Duration) (boundary.Boundary, string, error) {
+func (p *position) read(ctx context.Context, r *cluster.Reader, topic string, timeout time.Duration) (cover.Reading[boundary.Boundary], string, error) {
 	switch {
 	case len(p.effects) > 0:
 		effects, err := source.OpenEffects(p.effects, source.EffectsOptions{Client: r, Timeout: timeout, Query: p.effectsQuery})
 		if err != nil {
-			return boundary.Boundary{}, "", err
+			return cover.Reading[boundary.Boundary]{}, "", err
 		}
 		b, err := replay.Effects(ctx, r, topic, p.group, effects)
 		return b, "where the effects end", err
 	case p.group != "":
 		b, err := replay.Committed(ctx, r, topic, p.group)
-		return b, "the commits of " + p.group, err
+		return cover.Of(b), "the commits of " + p.group, err
 	}
 	b, err := replay.End(ctx, r, topic)
-	return b, replay.EndOf + topic, err
+	return cover.Of(b), replay.EndOf + topic, err
 }
 
 // judge says whether a replay is complete.
@@ -127,12 +131,16 @@ func (p *position) judge(ctx context.Context, a *app.App, r *cluster.Reader, top
 			t.Row(v.Partition, v.From, v.Start, v.End, text(v))
 		}
 		a.Print(t)
+		if i := slices.IndexFunc(verdicts, func(v replay.Verdict) bool { return v.Note != "" }); i >= 0 {
+			a.Note("note: in partition %d, %s", verdicts[i].Partition, verdicts[i].Note)
+		}
 	}}
 	judged := app.JudgedBy(end.Verdict)
 	end.JSON = map[string]any{"topic": topic, "from_ms": b.AtMs, "partitions": verdicts, "outcome": judged.Outcome, "gaps": judged.Gaps}
 	if i := slices.IndexFunc(verdicts, func(v replay.Verdict) bool { return v.Word.Lossy() }); i >= 0 {
 		end.Finding = fmt.Sprintf("a replay would not be complete: %s/%d: %s", topic, verdicts[i].Partition, text(verdicts[i]))
-		end.Fix = fmt.Sprintf("start from a newer snapshot, or compare the keys with \"tidemark reconcile %s --keys SOURCE\"", topic)
+		newer := fmt.Sprintf("start from a newer snapshot, or compare the keys with \"tidemark reconcile %s --keys SOURCE\"", topic)
+		end.Fix = cmp.Or(verdicts[i].Fix, newer)
 	}
 	return a.End(end)
 }
@@ -150,6 +158,11 @@ func (p *position) start(ctx context.Context, a *app.App, r *cluster.Reader, top
 			a.Note("from %s", moment.Describe(t, time.Now()))
 		}
 		b, err := replay.Since(ctx, r, topic, t.UnixMilli())
+		if errors.Is(err, kerr.KafkaStorageError) {
+			if stateErr := explainState(ctx, r, topic); stateErr != nil {
+				return b, stateErr
+			}
+		}
 		if err != nil {
 			return b, app.Explain(err, "", "offsets of %s", topic)
 		}
@@ -178,6 +191,22 @@ func (p *position) start(ctx context.Context, a *app.App, r *cluster.Reader, top
 	return s.Boundary, nil
 }
 
+// explainState returns an error with the state of the first log of a topic that needs attention, or nil if none does. A
+// search by time reads the bucket, and a client is told of its faults only as those of a disk.
+func explainState(ctx context.Context, r *cluster.Reader, topic string) error {
+	logs, _ := r.Bounds(ctx, topic).Seen()
+	states, _ := r.LogStates(ctx, logs).Seen() // without them the error of the search stands
+	for _, at := range states.Partitions() {
+		switch state := states[at].State(); state.Condition {
+		case logstate.Damaged:
+			return app.Finding("a replay would not be complete: %s %s", at, state.Text).Fix("%s", state.Fix)
+		case logstate.Unavailable:
+			return app.Undecided(cover.Gaps{{Cause: cover.NotRead, What: "the position in " + at.String(), Why: "it " + state.Text}}).Fix("%s", state.Fix)
+		}
+	}
+	return nil
+}
+
 // text returns a verdict for people.
 func text(v replay.Verdict) string {
 	s := string(v.Word)
@@ -188,7 +217,7 @@ func text(v replay.Verdict) string {
 		s += " " + v.N.String()
 	}
 	switch {
-	case v.Word == replay.Unknown:
+	case v.Word == replay.Unknown, v.Word == replay.Damaged:
 		s += ": " + v.Problem
 	case v.LeftMs.Present():
 		s += ", for " + line.Age(v.LeftMs) + " more"

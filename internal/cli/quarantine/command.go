@@ -17,6 +17,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/messages"
+	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
 	"github.com/tidemark-io/tidemark/internal/ops/quarantine"
 	"github.com/tidemark-io/tidemark/internal/text/moment"
 	"github.com/tidemark-io/tidemark/internal/text/words"
@@ -126,15 +128,20 @@ func clip(s string, n int) string {
 }
 
 func showCommand(a *app.App) *cobra.Command {
-	return &cobra.Command{
+	var registry []string
+	cmd := &cobra.Command{
 		Use: "show TOPIC PARTITION:OFFSET", Short: "Show one quarantined record whole",
 		Example: "  tidemark quarantine show orders.quarantine 0:17",
 		Args:    cobra.ExactArgs(2), ValidArgsFunction: a.CompleteTopics,
-		RunE: func(cmd *cobra.Command, args []string) error { return show(cmd.Context(), a, args[0], args[1]) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return show(cmd.Context(), a, args[0], args[1], registry)
+		},
 	}
+	app.BindRegistry(cmd, &registry)
+	return cmd
 }
 
-func show(ctx context.Context, a *app.App, topic, at string) error {
+func show(ctx context.Context, a *app.App, topic, at string, addresses []string) error {
 	masks, err := a.Masks(nil)
 	if err != nil {
 		return err
@@ -152,7 +159,14 @@ func show(ctx context.Context, a *app.App, topic, at string) error {
 	if err != nil {
 		return err
 	}
-	r, e := masked(masks, picked[0], c.Entry(picked[0]))
+	registry, err := a.Registry(addresses)
+	if err != nil {
+		return err
+	}
+	r, e, undecoded := decoded(ctx, messages.Lens{Decoder: payload.New(registry), Masks: masks}, picked[0], c.Entry(picked[0]))
+	if undecoded != nil && registry != nil {
+		a.Note("warning: the record is shown as it is stored: %v", undecoded)
+	}
 	headers := make([]map[string]any, len(r.Headers))
 	for i, h := range r.Headers {
 		headers[i] = map[string]any{"key": h.Key, "value": text(h.Value)}

@@ -1,13 +1,17 @@
 package quarantine
 
 import (
+	"context"
+	"unicode/utf8"
+
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tidemark-io/tidemark/internal/ops/messages"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/mask"
 	"github.com/tidemark-io/tidemark/internal/ops/quarantine"
 )
 
-// masked returns a record and its entry as they may be printed. These commands apply no schema, so a
+// masked returns a record and its entry as they may be printed. It applies no schema, so a
 // rule for a field hides all of a key or value that has one.
 func masked(all mask.Rules, r *kgo.Record, e quarantine.Entry) (*kgo.Record, quarantine.Entry) {
 	rules, shown := all.Of(r), *r
@@ -17,11 +21,33 @@ func masked(all mask.Rules, r *kgo.Record, e quarantine.Entry) (*kgo.Record, qua
 	}
 	shown.Value, value = rules.Value(r.Value)
 	shown.Headers, headers = rules.Headers(r.Headers, key || value)
-	if e.Origin != nil && (key || value || headers) { // the reason may quote the record
-		origin := *e.Origin
-		origin.Reason, e.Origin = mask.Hidden, &origin
+	if key || value || headers {
+		e = withoutReason(e)
 	}
 	return &shown, e
+}
+
+// decoded is masked for one record that is shown whole. A key or a value with a schema becomes JSON, if the lens has a
+// registry. The error tells why a schema was not applied.
+func decoded(ctx context.Context, lens messages.Lens, r *kgo.Record, e quarantine.Entry) (*kgo.Record, quarantine.Entry, error) {
+	m := lens.Look(ctx, r)
+	if m.Key != nil && (m.KeyMasked || m.Decoded && utf8.Valid(m.Key)) {
+		e.Key = new(string(m.Key))
+	}
+	if m.Masked() {
+		e = withoutReason(e)
+	}
+	return &m.Record, e, m.Undecoded
+}
+
+// withoutReason hides why a record was quarantined, because the reason may quote the record.
+func withoutReason(e quarantine.Entry) quarantine.Entry {
+	if e.Origin != nil {
+		origin := *e.Origin
+		origin.Reason = mask.Hidden
+		e.Origin = &origin
+	}
+	return e
 }
 
 // maskedSteps returns the steps for some records as they may be printed.

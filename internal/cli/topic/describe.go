@@ -14,10 +14,11 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/cli/configs"
 	"github.com/tidemark-io/tidemark/internal/cli/preview"
+	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
-	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
+	"github.com/tidemark-io/tidemark/internal/ops/logstate"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
@@ -29,7 +30,7 @@ func listCommand(a *app.App) *cobra.Command {
 		Short: "List topics",
 		Long: "List topics. RECORDS-AT-MOST counts offsets. It is an upper bound, because transaction markers, aborted records and\n" +
 			"records that compaction has removed have offsets too. SIZE is the size of one replica on disk. IN-BUCKET is the size\n" +
-			"in tiered storage, which only Tidemark reports.\n\n" +
+			"in tiered storage, which only Tidemark reports. MIRROR-OF names the source cluster of a mirror.\n\n" +
 			"It lists what the user may see. The exit code is 3 if a broker did not answer for it.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return list(cmd, a, internal) },
@@ -51,6 +52,8 @@ type listed struct {
 	SizeBytes     *int64 `json:"size_bytes"`
 	// RemoteBytes is nil unless the topic is tiered, and every leader has told it.
 	RemoteBytes *int64 `json:"remote_bytes,omitempty"`
+	// MirrorOf is the source of a mirror.
+	MirrorOf string `json:"mirror_of,omitempty"`
 }
 
 func list(cmd *cobra.Command, a *app.App, internal bool) error {
@@ -69,6 +72,11 @@ func list(cmd *cobra.Command, a *app.App, internal bool) error {
 	titles := []string{"TOPIC", ">PARTITIONS", ">REPLICAS", ">RECORDS-AT-MOST", ">SIZE"}
 	if slices.ContainsFunc(all.Topics, func(t watch.Topic) bool { return t.Tiered }) {
 		titles = append(titles, ">IN-BUCKET")
+	}
+	columns := len(titles)
+	sources := mirrorSources(ctx, from, all.Topics)
+	if len(sources) > 0 {
+		titles = append(titles, "MIRROR-OF")
 	}
 	table := app.NewTable(titles...)
 	for _, t := range all.Topics {
@@ -96,8 +104,13 @@ func list(cmd *cobra.Command, a *app.App, internal bool) error {
 		} else if t.Tiered {
 			remote = "not read"
 		}
+		row.MirrorOf = sources[t.Name]
 		out = append(out, row)
-		table.Row([]any{row.Topic, row.Partitions, row.Replication, records, size, remote}[:len(titles)]...)
+		cells := []any{row.Topic, row.Partitions, row.Replication, records, size, remote}[:columns]
+		if len(sources) > 0 {
+			cells = append(cells, cmp.Or(row.MirrorOf, "-"))
+		}
+		table.Row(cells...)
 	}
 	return a.End(app.Ending{
 		Verdict: cover.Judge(cover.Of(out, all.Gaps...), func([]listed) bool { return false }), // it lists, and finds no fault
@@ -111,6 +124,21 @@ func list(cmd *cobra.Command, a *app.App, internal bool) error {
 			a.Print(table)
 		},
 	})
+}
+
+// mirrorSources returns the source of each topic that is a mirror, as far as the user may see its settings.
+func mirrorSources(ctx context.Context, from *cluster.Reader, topics []watch.Topic) map[string]string {
+	ids := map[string]logbounds.Topic{}
+	for _, t := range topics {
+		ids[t.Name] = logbounds.Topic{ID: t.ID}
+	}
+	sources := map[string]string{}
+	for name, identity := range cluster.ReadIdentities(ctx, from, ids) {
+		if identity.Mirror.IsMirror() {
+			sources[name] = identity.Mirror.Source
+		}
+	}
+	return sources
 }
 
 func describeCommand(a *app.App) *cobra.Command {
@@ -150,6 +178,8 @@ type partition struct {
 	Error       string  `json:"error,omitempty"`
 	// Tier is nil unless the topic is tiered, and the leader has told where its records are.
 	Tier *tiering.Report `json:"tiered,omitempty"`
+	// State is absent if the log is whole, or its leader has not answered.
+	State logstate.State `json:"state,omitzero"`
 }
 
 func describe(cmd *cobra.Command, a *app.App, names []string) error {
@@ -210,6 +240,7 @@ func askLeaders(ctx context.Context, a *app.App, from *cluster.Reader, names []s
 	ctx, cancel := a.Request(ctx)
 	defer cancel()
 	logs, _ := from.Bounds(ctx, names...).Seen()
+	states, gaps := from.LogStates(ctx, logs).Seen()
 	for _, d := range topics {
 		if cluster.IsTrue(d.Settings[tiering.EnableSetting]) {
 			logs.AskTiers(ctx, from, d.Topic)
@@ -217,6 +248,9 @@ func askLeaders(ctx context.Context, a *app.App, from *cluster.Reader, names []s
 		for i := range d.Partitions {
 			p := &d.Partitions[i]
 			p.Tier = logs.Tier(d.Topic, p.Partition)
+			if state := states.Of(d.Topic, p.Partition).State(); state.Condition != logstate.Whole {
+				p.State = state
+			}
 			_, err := logs.Find(logs.HighWatermark, d.Topic, p.Partition)
 			if err == nil || p.Error != "" || p.Leader < 0 {
 				continue
@@ -245,6 +279,9 @@ func summarize(d *cluster.Topic, entries []cluster.Setting) description {
 		}
 	}
 	out.Notes = cluster.Notes(entries)
+	for _, earlier := range logstate.IdentityOf(d.ID, out.Settings).Predecessors {
+		out.Notes = append(out.Notes, "it continues the earlier topic with the id "+earlier.ID.String()+", at the same offsets")
+	}
 	if len(d.Partitions) > 0 {
 		out.Replication = len(d.Partitions[0].Replicas)
 	}
@@ -313,12 +350,14 @@ func state(p partition) string {
 		return "no leader"
 	case p.Error != "":
 		return p.Error
+	case p.State.NeedsAttention():
+		return p.State.Text
 	case len(p.Offline) > 0:
 		return "offline replicas " + app.Ints(p.Offline)
 	case len(p.ISR) < len(p.Replicas):
 		return "under-replicated"
 	}
-	return cmp.Or(line.TroubleOf(p.Tier).Text, "ok")
+	return cmp.Or(logstate.TierTroubleOf(p.Tier).Text, p.State.Text, "ok")
 }
 
 func alterCommand(a *app.App) *cobra.Command {

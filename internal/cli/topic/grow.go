@@ -2,6 +2,7 @@ package topic
 
 import (
 	"context"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -21,7 +22,8 @@ func growCommand(a *app.App) *cobra.Command {
 		Use:   "grow NAME --partitions N",
 		Short: "Add partitions to a topic, up to N in all",
 		Long: "It first looks at what depends on the topic. If more partitions would break a Kafka Streams application or a\n" +
-			"compacted topic, it shows that and asks for the topic's name. Otherwise it acts at once.",
+			"compacted topic, it shows that and asks for the topic's name. Otherwise it acts at once. An application\n" +
+			"that reads several topics counts, because it may join them. A mirror is refused: grow its source.",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.CompleteTopics,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -60,6 +62,11 @@ func grow(ctx context.Context, a *app.App, name string, partitions int32, flags 
 	if err := request(true); err != nil { // what the cluster refuses needs no look and no question
 		return err
 	}
+	asking, cancel := a.Request(ctx)
+	defer cancel()
+	if why := admin.WhyNotGrow(asking, r, name); why != "" {
+		return app.Refused("growing %s is refused. %s", name, why)
+	}
 	if needsQuestion(ctx, a, r, name) {
 		if _, err := preview.Review(ctx, a, r, flags, "growing "+name, planner); err != nil {
 			return err
@@ -87,7 +94,8 @@ func needsQuestion(ctx context.Context, a *app.App, r *cluster.Reader, name stri
 		hiddenState = append(hiddenState, streams.Unseen...)
 	}
 	switch {
-	case len(dependents.Broken(set.OfGrowth())) > 0, len(hiddenState) > 0 && a.Interactive:
+	case slices.ContainsFunc(set.OfGrowth(), func(e dependents.Effect) bool { return e.Breaks || e.MayBreak }),
+		len(hiddenState) > 0 && a.Interactive:
 		return true
 	case len(hiddenState) > 0:
 		a.Note("warning: a streams application reads %s, and stops if it has state; not seen: %s", name, hiddenState)

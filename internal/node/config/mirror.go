@@ -3,6 +3,7 @@ package config
 import (
 	"strings"
 
+	"github.com/tidemark-io/tidemark/internal/extension/lineage"
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 )
 
@@ -16,6 +17,12 @@ var (
 	mirrorState = orEmpty(oneOf(
 		string(mirroring.Starting), string(mirroring.Following), string(mirroring.Switching), string(mirroring.Stopped)))
 )
+
+// mirrorLineage is the limit of the setting in which a promoted or restored topic names its predecessors.
+var mirrorLineage = limit{words: "ID;EARLIER:OFFSET,...", check: func(v string) error {
+	_, err := lineage.Parse(v)
+	return err
+}}
 
 func orEmpty(l limit) limit {
 	return limit{words: l.words, check: func(v string) error {

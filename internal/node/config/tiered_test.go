@@ -89,9 +89,9 @@ func TestLocalRetentionAndCopyLagFollowTheSettingsThatTheyStandFor(t *testing.T)
 }
 
 // Programs that copy settings, such as MirrorMaker, leave out what is read-only.
-func TestOnlyTheSettingsOfTheBucketAreReadOnlyForATopic(t *testing.T) {
+func TestOnlyTheSettingsOfTheBucketAndTheLineageAreReadOnlyForATopic(t *testing.T) {
 	for _, k := range Topic() {
-		want := k.Name == "remote.log.id" || k.Name == "remote.log.restore"
+		want := k.Name == "remote.log.id" || k.Name == "remote.log.restore" || k.Name == "mirror.lineage"
 		if got := Effective(ScopeTopic).Describe(k.Name).ReadOnly; got != want {
 			t.Errorf("%s: read-only is %v", k.Name, got)
 		}

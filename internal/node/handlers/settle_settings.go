@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/lineage"
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
@@ -64,7 +65,7 @@ func replacedConfigs(req *kmsg.AlterConfigsRequest, done map[resourceKey]bool) (
 				delete(now, c.Name)
 			}
 			maps.DeleteFunc(now, func(key, _ string) bool { // AlterConfigs keeps them
-				return mirroring.IsSetting(key) || key == tiering.IDSetting
+				return mirroring.IsSetting(key) || key == tiering.IDSetting || key == lineage.Setting
 			})
 			return len(now) == 0
 		})

@@ -8,7 +8,7 @@ import (
 )
 
 // tellStrays adds the logs that lie aside to each directory, the records that followers keep against their
-// leaders, and the replicas that have no log or a gap, if the request asks for them.
+// leaders, the replicas that have no log or a gap, and a fault of the bucket, if the request asks for them.
 func (b *Broker) tellStrays(req *kmsg.DescribeLogDirsRequest, resp *kmsg.DescribeLogDirsResponse) {
 	if apis.HasTag(&req.UnknownTags, strayreport.KeptTag) {
 		if kept := b.d.Replicas.Kept(); len(kept) > 0 {
@@ -18,6 +18,11 @@ func (b *Broker) tellStrays(req *kmsg.DescribeLogDirsRequest, resp *kmsg.Describ
 	if apis.HasTag(&req.UnknownTags, strayreport.UnservedTag) {
 		if unserved := b.d.Replicas.Unserved(); len(unserved) > 0 {
 			resp.UnknownTags.Set(strayreport.UnservedTag, strayreport.EncodeUnserved(unserved))
+		}
+	}
+	if apis.HasTag(&req.UnknownTags, strayreport.BucketTag) {
+		if fault, found := b.d.Replicas.BucketFault(); found {
+			resp.UnknownTags.Set(strayreport.BucketTag, fault.Encode())
 		}
 	}
 	if !apis.HasTag(&req.UnknownTags, strayreport.Tag) {

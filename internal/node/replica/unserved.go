@@ -22,6 +22,14 @@ func (m *Manager) Unserved() (all []strayreport.Unserved) {
 	return all
 }
 
+// BucketFault returns why this broker has not found the bucket of its cluster, or false if it has, or needs none.
+func (m *Manager) BucketFault() (strayreport.BucketFault, bool) {
+	if m.opts.Remote == nil {
+		return strayreport.BucketFault{}, false
+	}
+	return m.opts.Remote.BucketFault()
+}
+
 func (p *Partition) unserved() (strayreport.Unserved, bool) {
 	v := p.view.Load()
 	u := strayreport.Unserved{Topic: p.tp.Topic, Partition: p.tp.Partition, HasLog: v.log != nil}

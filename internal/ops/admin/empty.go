@@ -75,6 +75,7 @@ func PlanEmpty(ctx context.Context, r *cluster.Reader, e Emptying) (*Plan, error
 	}
 	d := p.dependentsOf(ctx, r, e.Topic)
 	p.tell(d.OfLoss())
+	p.tellStates(ctx, r, logs, "The source keeps these records and they are not copied again, so a cut-over would lack them.")
 	p.countUncommitted(d, doomed, true, "That includes %s that %s has not committed.")
 	p.stakeUncommitted(d, doomed, false)
 	p.stakeGaps()

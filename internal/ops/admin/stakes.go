@@ -51,7 +51,7 @@ func (p *Plan) tell(effects []dependents.Effect) (breaks bool) {
 	named := 0
 	for _, e := range effects {
 		sentence := strings.ToUpper(e.Text[:1]) + e.Text[1:] + "."
-		if e.Breaks {
+		if e.Breaks || e.MayBreak {
 			breaks = true
 			p.warn("%s", sentence)
 			p.stake(e.Text, 1)

@@ -133,6 +133,9 @@ func PlanGrow(ctx context.Context, r *cluster.Reader, topic string, partitions i
 		p.Needless = "It has " + words.Of(have, "partition") + " already."
 		return p, nil
 	}
+	if p.Blocked = WhyNotGrow(ctx, r, topic); p.Blocked != "" {
+		return p, nil
+	}
 	if err := Grow(ctx, r, topic, partitions, true); err != nil {
 		return nil, err
 	}
@@ -151,6 +154,7 @@ func PlanGrow(ctx context.Context, r *cluster.Reader, topic string, partitions i
 	} else {
 		p.note("If the order of a key's records matters, use \"tidemark change\" instead.")
 	}
+	p.tellStates(ctx, r, logs, "")
 	p.countUncommitted(d, spansOf(logs, topic), len(gaps) == 0, "Newer records of a key can overtake %s that %s has not committed.")
 	p.stake("keys that move", moving)
 	p.stakeGaps()
@@ -211,6 +215,7 @@ func PlanDelete(ctx context.Context, r *cluster.Reader, topic string) (*Plan, er
 	d := p.dependentsOf(ctx, r, topic)
 	p.countUncommitted(d, all, whole, "That includes %s that %s has not committed.")
 	p.tell(d.OfDeletion())
+	p.tellStates(ctx, r, logs, "The source keeps its records, and a \"tidemark mirror run\" that selects the topic copies it again.")
 	p.stake("records", all.len())
 	if old, unread := olderThan(ctx, r, logs, time.Now().Add(-lately)); len(unread) > 0 {
 		p.Gaps = append(p.Gaps, unread...)

@@ -15,6 +15,9 @@
 // A question that each node answers only for itself goes through AskNodes, which misses neither
 // fenced brokers nor controllers.
 //
+// Whether a log is whole, still being copied, held or damaged, and which earlier topics it
+// continues, is read in states.go and judged by package logstate.
+//
 // Locks: Reader.mu guards what a Reader remembers. It is never held during a request.
 //
 // A share group is read as a group whose commits are its first unfinished offsets (queues.go). So every tool that

@@ -145,8 +145,26 @@ func (r *Reader) Settings(ctx context.Context, of Resource, names ...string) ([]
 
 // TopicSettings returns the settings of topics, by topic: all, or only those with the given names.
 func (r *Reader) TopicSettings(ctx context.Context, topics []string, names ...string) cover.Reading[map[string][]Setting] {
-	found := map[string][]Setting{}
+	found, failures := describeTopics(ctx, r, topics, names)
 	var gaps cover.Gaps
+	for _, topic := range topics {
+		if err := failures[topic]; err != nil {
+			gaps = append(gaps, GapOf("settings of topic "+topic, err))
+		}
+	}
+	if err := failures[allTopics]; err != nil {
+		gaps = append(gaps, GapOf("settings of topics", err))
+	}
+	return cover.Of(found, gaps...)
+}
+
+// allTopics is the key under which describeTopics returns the failure of a whole request. No topic has that name.
+const allTopics = "*"
+
+// describeTopics returns the settings of topics, and the errors of those that were not described.
+func describeTopics(ctx context.Context, from kmsg.Requestor, topics, names []string) (map[string][]Setting, map[string]error) {
+	found := map[string][]Setting{}
+	failures := map[string]error{}
 	for some := range slices.Chunk(topics, maxResources) {
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		for _, name := range some {
@@ -155,13 +173,14 @@ func (r *Reader) TopicSettings(ctx context.Context, topics []string, names ...st
 			res.ConfigNames = names
 			req.Resources = append(req.Resources, res)
 		}
-		resp, err := req.RequestWith(ctx, r)
+		resp, err := req.RequestWith(ctx, from)
 		if err != nil {
-			return cover.Of(found, append(gaps, GapOf("settings of topics", err))...)
+			failures[allTopics] = err
+			break
 		}
 		for _, got := range resp.Resources {
 			if err := kerr.ErrorForCode(got.ErrorCode); err != nil {
-				gaps = append(gaps, GapOf("settings of topic "+got.ResourceName, err))
+				failures[got.ResourceName] = err
 				continue
 			}
 			for _, c := range got.Configs {
@@ -169,7 +188,7 @@ func (r *Reader) TopicSettings(ctx context.Context, topics []string, names ...st
 			}
 		}
 	}
-	return cover.Of(found, gaps...)
+	return found, failures
 }
 
 // Subscriptions returns the sorted names of the subscriptions to metrics of clients (KIP-714).

@@ -58,7 +58,9 @@ type Application struct {
 	Role  Role
 	// Tied are its existing internal topics that must have as many partitions as the input.
 	Tied []string
-	// Unseen tells why there may be some although Tied is empty.
+	// OtherInputs are the other topics that it reads, sorted. It may join them with this one.
+	OtherInputs []string
+	// Unseen tells why there may be some in Tied although Tied is empty.
 	Unseen cover.Gaps
 }
 
@@ -68,11 +70,15 @@ type Effect struct {
 	Text string
 	// Breaks is true if the dependent stops working or gets wrong data.
 	Breaks bool
+	// MayBreak is true if that depends on what only a person knows.
+	MayBreak bool
 }
 
-func breaks(format string, args ...any) Effect { return Effect{fmt.Sprintf(format, args...), true} }
+func breaks(format string, args ...any) Effect {
+	return Effect{Text: fmt.Sprintf(format, args...), Breaks: true}
+}
 
-func touches(format string, args ...any) Effect { return Effect{fmt.Sprintf(format, args...), false} }
+func touches(format string, args ...any) Effect { return Effect{Text: fmt.Sprintf(format, args...)} }
 
 // OfGrowth returns what more partitions do.
 func (s *Set) OfGrowth() (effects []Effect) {
@@ -84,6 +90,10 @@ func (s *Set) OfGrowth() (effects []Effect) {
 		case len(app.Tied) > 0:
 			effects = append(effects, breaks("the streams application %s cannot run with more partitions of %s until it is reset, "+
 				"which deletes its state: %s the old number", app.Group, s.Topic, keeping(app.Tied)))
+		case len(app.OtherInputs) > 0:
+			text := fmt.Sprintf("the streams application %s reads %s and %s: if it joins them, it stops until they have as many "+
+				"partitions, and their keys are in the same ones", app.Group, s.Topic, strings.Join(app.OtherInputs, ", "))
+			effects = append(effects, Effect{Text: text, MayBreak: true})
 		default:
 			effects = append(effects, touches("the streams application %s reads %s: a topic that it joins with it "+
 				"needs as many partitions", app.Group, s.Topic))

@@ -162,6 +162,7 @@ func fromTopology(group string, topology []cluster.Subtopology, topic string) (A
 		case slices.Contains(s.Sources, topic):
 			app.Role = Input
 			app.Tied = slices.Concat(app.Tied, s.Changelogs, s.RepartitionSinks)
+			app.OtherInputs = without(slices.Concat(app.OtherInputs, s.Sources), topic) // a join lies within one subtopology
 		}
 	}
 	return app, app.Role != ""
@@ -183,7 +184,25 @@ func (f *finder) fromNames(g *cluster.Group, topics []string) (Application, bool
 			app.Tied = append(app.Tied, name)
 		}
 	}
+	app.OtherInputs = without(topicsReadBy(g), f.set.Topic)
 	return app, len(app.Tied) > 0 || g.Assignor == streamsAssignor || slices.ContainsFunc(g.Commits, madeByStreams)
+}
+
+// topicsReadBy returns the topics in which a group has a commit, or to which a member subscribes.
+func topicsReadBy(g *cluster.Group) (topics []string) {
+	for _, c := range g.Commits {
+		topics = append(topics, c.Topic)
+	}
+	for _, m := range g.Members {
+		topics = append(topics, m.Subscribed...)
+	}
+	return topics
+}
+
+// without returns the other topics, sorted and each once. It returns nil if there are none.
+func without(topics []string, topic string) []string {
+	others := slices.DeleteFunc(topics, func(name string) bool { return name == topic })
+	return slices.Compact(slices.Sorted(slices.Values(others)))
 }
 
 // madeByStreams reports whether Kafka Streams has made a commit, which shows an application also after it has stopped.

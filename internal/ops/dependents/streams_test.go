@@ -124,3 +124,24 @@ func TestARunningPlainConsumerIsNoStreamsApplication(t *testing.T) {
 		}
 	}
 }
+
+func TestAnApplicationThatMayJoinATopicWithAnotherIsAskedAbout(t *testing.T) {
+	topology := []cluster.Subtopology{{Sources: []string{"orders", "customers"}}, {Sources: []string{"taps"}}}
+	classic := &cluster.Group{Name: "join"}
+	classic.Assignor = streamsAssignor
+	classic.Members = []cluster.Member{{Subscribed: []string{"orders", "customers"}}}
+	f := finder{}
+	f.set.Topic = "orders"
+	byNames, _ := f.fromNames(classic, nil)
+	joining, _ := fromTopology("join", topology, "orders")
+	alone, _ := fromTopology("join", topology, "taps")
+	for i, c := range []struct {
+		app  Application
+		want bool
+	}{{byNames, true}, {joining, true}, {alone, false}} {
+		set := Set{Topic: "orders", Applications: []Application{c.app}}
+		if effect := set.OfGrowth()[0]; effect.MayBreak != c.want || effect.Breaks {
+			t.Errorf("%d: %+v", i, effect)
+		}
+	}
+}

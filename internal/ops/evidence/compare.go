@@ -28,6 +28,8 @@ type Note struct {
 	// check "log" have it.
 	Cut  int64  `json:"cut,omitempty"`
 	Text string `json:"text"`
+	// Fix says what to do, if that depends on more than the check.
+	Fix string `json:"fix,omitempty"`
 
 	cause cover.Cause // of an open note
 }
@@ -247,6 +249,10 @@ func (c comparison) assignment() Check {
 				k.add(Open, "%s/%d was not read after", was.Topic, was.Partition)
 			case is == nil:
 				k.add(Finding, "%s/%d is GONE", was.Topic, was.Partition)
+			case c.after.Topic(is.Topic).Identity().Continues(was.TopicID):
+				k.add(Info, "%s has a new id, and continues the earlier topic", was.Topic)
+			case len(c.after.Topic(is.Topic).Settings) == 0:
+				k.add(Open, "%s has a new id, and its settings, which tell whether it continues the earlier topic, were not read", was.Topic)
 			default:
 				k.add(Finding, "%s was DELETED and created again", was.Topic)
 			}

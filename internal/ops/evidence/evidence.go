@@ -9,6 +9,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/logstate"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
@@ -114,7 +115,18 @@ type Partition struct {
 	Mirror *mirroring.Report `json:"mirror,omitempty"`
 	// Tier has the local start and the tiered end. It is nil unless the topic is tiered, and the leader has told them.
 	Tier *tiering.Report `json:"tiered,omitempty"`
+	// LocalDamage and WrongBucket are those of logstate.Log.
+	LocalDamage string `json:"local_damage,omitempty"`
+	WrongBucket string `json:"wrong_bucket,omitempty"`
 }
+
+// Log returns what the leader has reported on the state of the log.
+func (p *Partition) Log() logstate.Log {
+	return logstate.Log{Mirror: p.Mirror, Tier: p.Tier, LocalDamage: p.LocalDamage, WrongBucket: p.WrongBucket}
+}
+
+// Identity says whether the topic is a mirror, and which earlier topics it continues.
+func (t Topic) Identity() logstate.Identity { return logstate.IdentityOf(t.ID, t.Settings) }
 
 // Place returns the name of the partition.
 func (p *Partition) Place() cluster.TopicPartition {

@@ -16,13 +16,15 @@ import (
 // bounds reads where the logs of the leaders start and end.
 func (t taker) bounds(ctx context.Context) {
 	logs, gaps := t.r.Bounds(ctx, t.e.topicNames()...).Seen()
-	reports, unreported := t.r.MirrorsAmong(ctx, logs).Seen()
-	t.e.Manifest.miss(append(gaps, unreported...)...)
+	states, unreported := t.r.LogStates(ctx, logs).Seen()
+	t.e.Manifest.miss(gaps...)
+	t.e.Manifest.missIn(statesOfLogs, unreported)
 	for _, p := range t.e.led() {
-		if report := reports[p.Place()]; report.State != "" {
-			p.Mirror = &report
-		}
-		p.Tier = logs.Tier(p.Topic, p.Partition)
+		log := states[p.Place()]
+		p.Mirror = log.Mirror
+		p.Tier = log.Tier
+		p.LocalDamage = log.LocalDamage
+		p.WrongBucket = log.WrongBucket
 		if at, err := logs.Find(logs.LogStart, p.Topic, p.Partition); err == nil {
 			p.LogStart = boundary.At(at.Offset)
 		}

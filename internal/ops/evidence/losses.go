@@ -38,6 +38,8 @@ func (c comparison) logs() Check {
 			k.add(Info, "%s: its start has moved from %v to %d, past a commit of before at %d", name, was.LogStart, start, commit)
 		}
 	})
+	c.continuedLogs(&k)
+	c.logStates(&k)
 	k.lacks("before", c.before.Manifest.lacking(firstRecords))
 	k.lacks("after", c.after.Manifest.lacking(firstRecords))
 	return k
@@ -211,6 +213,7 @@ func (c comparison) effects() Check {
 			k.add(Finding, "%s: SET BACK %d, from %v to %v", name, back, was.Effect, is.Effect)
 		}
 	})
+	c.quarantined(&k)
 	c.troubles(&k, func(w line.Word) bool { return w == line.CommitAhead })
 	return k
 }

@@ -16,6 +16,7 @@ const (
 	oneTopic      = "topic "
 	fencedBrokers = "fenced brokers"
 	logEnds       = "log ends on broker "
+	statesOfLogs  = "states of the logs"
 	firstRecords  = "first records"
 )
 

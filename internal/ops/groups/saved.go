@@ -13,7 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
+	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/logstate"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/text/moment"
 	"github.com/tidemark-io/tidemark/internal/text/words"
@@ -163,9 +165,13 @@ func PlanRestore(ctx context.Context, from *cluster.Reader, v View, s Saved, any
 		return nil, nil, cluster.Failed(err, "the ids of the topics")
 	}
 	l, _ := reading.Seen() // a topic that is not described has no id that fits
+	continued := continuedTopics(ctx, from, s, &l)
 	for _, r := range rows {
 		o := saved[cluster.TopicPartition{Topic: r.Topic, Partition: r.Partition}]
-		if !anyTopic && s.isOfOther(o, &l) {
+		// The offset is that of the next record, so it may be the one at which the two topics part.
+		identity, asked := continued[o.Topic]
+		fits := asked && identity.Has(o.TopicID, o.Partition, o.Committed-1)
+		if !anyTopic && !fits && s.isOfOther(o, &l) {
 			return nil, nil, &cluster.Error{What: "topic " + r.Topic, Err: ErrOtherTopic, Fix: "if its records have the same offsets, ignore the ids of topics"}
 		}
 		m, err := Target{Place: moment.Place{Kind: moment.Offset, N: o.Committed}}.move(r, nil)
@@ -178,6 +184,17 @@ func PlanRestore(ctx context.Context, from *cluster.Reader, v View, s Saved, any
 		moves = append(moves, m)
 	}
 	return moves, s.notes(now, saved), nil
+}
+
+// continuedTopics reads the identities of the topics whose ids are not the saved ones.
+func continuedTopics(ctx context.Context, from *cluster.Reader, s Saved, now *cluster.Layout) map[string]logstate.Identity {
+	others := map[string]logbounds.Topic{}
+	for _, o := range s.Offsets {
+		if t := now.Topic(o.Topic); t != nil && o.TopicID != "" && s.isOfOther(o, now) {
+			others[o.Topic] = logbounds.Topic{ID: t.ID}
+		}
+	}
+	return cluster.ReadIdentities(ctx, from, others)
 }
 
 // isOfOther reports whether an offset is known to be from another topic than the one that has its name now.

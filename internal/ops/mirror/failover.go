@@ -17,11 +17,6 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/txns"
 )
 
-// Promote makes a mirror an ordinary topic. Its leaders take writes a moment later, which their reports show.
-func Promote(ctx context.Context, here *cluster.Reader, topic string) error {
-	return here.Alter(ctx, cluster.OfTopic(topic), cluster.Change{Unset: mirroring.SettingNames()}, false)
-}
-
 // Failover promotes mirrors without asking their source. It remembers nothing that it needs again, so it may be killed
 // or run twice.
 type Failover struct {
@@ -312,7 +307,7 @@ func (f *failing) advance(ctx context.Context, t Topic) error {
 	}
 	last, cancelLast := context.WithTimeout(ctx, f.Timeout)
 	defer cancelLast()
-	return cmp.Or(Promote(last, f.Here, t.Name), errNotObeyed)
+	return cmp.Or(promoteAt(last, f.Here, t, f.notes.Promoted), errNotObeyed)
 }
 
 // noteEnds notes where the copy of a stopped topic ends, unless a run has done so before it added markers. A group

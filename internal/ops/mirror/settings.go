@@ -158,6 +158,7 @@ func (p *Pair) planTopic(
 		return planned, nil, err
 	}
 	wanted := firstSettings(source, bare.Settings)
+	p.inheritLineage(ctx, t, wanted)
 	if _, _, err = admin.Create(ctx, p.Here, with(wanted), true); !errors.Is(err, kerr.InvalidConfig) {
 		return with(wanted), nil, err
 	}

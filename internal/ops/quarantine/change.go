@@ -79,8 +79,8 @@ func (c *Contents) Plan(records []*kgo.Record, o Change) []Step {
 			s.Action = "refused: its origin is the quarantine topic itself"
 		case s.Origin.LeftOutBytes > 0:
 			s.Action = fmt.Sprintf("refused: its %d bytes were too large for this topic, and only where it came from is kept", s.Origin.LeftOutBytes)
-		case c.ofDeletedTopic(s.Origin) && !o.ToNewTopic:
-			s.Action = "refused: " + s.Origin.Topic + " was deleted and created again since; see quarantine redrive --to-new-topic"
+		case c.obstacleAt(s.Origin, o.ToNewTopic) != "":
+			s.Action = "refused: " + c.obstacleAt(s.Origin, o.ToNewTopic)
 		case lacking != "":
 			s.Action = "refused: " + lacking
 		case s.Origin.Redrives >= o.MaxRedrives:

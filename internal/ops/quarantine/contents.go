@@ -13,6 +13,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/letter"
+	"github.com/tidemark-io/tidemark/internal/ops/logstate"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/text/words"
@@ -40,8 +41,8 @@ type Contents struct {
 	// old are the handled records that are only marked by the offsets of handledGroup.
 	old []*kgo.Record
 	// originals are set by ReadOriginals, for dead letters.
-	originals map[*kgo.Record]original
-	topicIDs  map[string]string // set by ReadTopicIDs
+	originals  map[*kgo.Record]original
+	identities map[string]logstate.Identity // set by ReadTopicIDs
 }
 
 // maxRecords bounds how many records are loaded.

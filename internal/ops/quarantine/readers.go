@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/text/words"
@@ -86,33 +87,34 @@ func reads(g cluster.Group, topic string) bool {
 		slices.ContainsFunc(g.Members, func(m cluster.Member) bool { return slices.Contains(m.Subscribed, topic) })
 }
 
-// ReadTopicIDs reads the present ids of the topics from which records came. Call it before Plan for a redrive.
+// ReadTopicIDs reads the ids of the topics from which records came, and of those that they continue.
+// Call it before Plan for a redrive.
 // A topic that cannot be read is left out, since the redrive itself then tells why.
 func (c *Contents) ReadTopicIDs(ctx context.Context, r *cluster.Reader) {
 	var topics []string
 	for _, record := range c.Records {
-		if o := c.Entry(record).Origin; o != nil && o.TopicID != "" && !slices.Contains(topics, o.Topic) {
+		if o := c.Entry(record).Origin; o != nil && !slices.Contains(topics, o.Topic) {
 			topics = append(topics, o.Topic)
 		}
 	}
 	if len(topics) == 0 {
 		return
 	}
-	reading, err := r.Layout(ctx, topics)
-	if err != nil {
-		return
-	}
-	layout, _ := reading.Seen()
-	c.topicIDs = map[string]string{}
-	for _, t := range layout.Topics {
-		if !t.ID.IsZero() {
-			c.topicIDs[t.Name] = t.ID.String()
-		}
+	found, err := logbounds.Describe(ctx, r, topics...)
+	if err == nil {
+		c.identities = cluster.ReadIdentities(ctx, r, found)
 	}
 }
 
-// ofDeletedTopic reports whether the topic that has the name of an origin is known to be another one.
-func (c *Contents) ofDeletedTopic(o *Origin) bool {
-	present := c.topicIDs[o.Topic]
-	return o.TopicID != "" && present != "" && present != o.TopicID
+// obstacleAt tells why a record must not go back to the topic that has the name of its origin, or returns "".
+func (c *Contents) obstacleAt(o *Origin, toNewTopic bool) string {
+	switch identity := c.identities[o.Topic]; {
+	case identity.Mirror.IsMirror():
+		return o.Topic + " is a mirror, which takes no records; redrive at its source, or after the cut-over"
+	case toNewTopic || !identity.IsOther(o.TopicID):
+		return ""
+	case identity.Unread != nil:
+		return o.Topic + " has another id, and its settings were not read; see quarantine redrive --to-new-topic"
+	}
+	return o.Topic + " was deleted and created again since; see quarantine redrive --to-new-topic"
 }

@@ -60,7 +60,7 @@ func Keys(ctx context.Context, o Options, cache []*source.Ledger) (res KeysResul
 		return res, err
 	}
 	_, unread := log.unseen()
-	k.Lacks(lacking(res.Ledgers), unread)
+	k.Lacks(lacking(res.Ledgers), unread || log.lags())
 	for _, first := range log.starts {
 		if first > 0 {
 			k.Cut()

@@ -118,6 +118,7 @@ func (c *comparison) search(ctx context.Context, l *match.Ledgers, effects []sou
 		return nil, err
 	}
 	log.mayShrink = c.Seq == nil
+	l.Mirrored(log.upstream())
 	c.takeClosed(l, effects, log)
 	for partition, span := range log.spans {
 		if !known || !span.Unread && ends[partition] > span.High {

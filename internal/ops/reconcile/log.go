@@ -13,8 +13,10 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/client/logread"
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/logstate"
 	"github.com/tidemark-io/tidemark/internal/ops/reconcile/match"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
@@ -35,6 +37,9 @@ type log struct {
 	starts map[int32]int64
 	// mayShrink means that what retention removes during the search counts like what it has removed before.
 	mayShrink bool
+	// states tells which partitions are mirrors, and unstated that this was not read for all.
+	states   cluster.LogStates
+	unstated bool
 }
 
 // open determines which part of the log to search. That part ends at the last stable
@@ -52,6 +57,9 @@ func (c *comparison) open(ctx context.Context, topic string, from start) (*log, 
 		times = bounds.At(ctx, c.cluster, from.sinceMs)
 	}
 	l := &log{topic: topic, spans: map[int32]match.Span{}, starts: map[int32]int64{}}
+	l.states, gaps = c.cluster.LogStates(ctx, bounds).Seen()
+	l.unstated = len(gaps) > 0
+	c.lacks(gaps...)
 	for _, partition := range bounds.Topics[topic].Partitions {
 		first, err := bounds.Find(bounds.LogStart, topic, partition)
 		end, endErr := bounds.Find(bounds.LastStable, topic, partition)
@@ -96,6 +104,35 @@ func (c *comparison) since(span match.Span, ms int64, bounds *logbounds.Bounds, 
 	return span
 }
 
+// upstream tells what the source of a mirror may have that the log lacks. It returns the zero value for other topics.
+func (l *log) upstream() match.Upstream {
+	var found match.Upstream
+	if l.unstated {
+		found.Why = "it is not known whether the topic is a mirror that has not copied it yet"
+	}
+	for _, at := range l.states.Partitions() {
+		log := l.states[at]
+		if log.Mirror == nil || found.Diverged {
+			continue
+		}
+		if found.Why == "" || !log.Mirror.CaughtUp() {
+			found.Why = fmt.Sprintf("%s %s, so look for it at the source", at, log.MirrorState().Text)
+		}
+		found.Diverged = log.Mirror.Hold == mirroring.Diverged
+	}
+	return found
+}
+
+// lags reports whether the log may be a mirror whose source is known to have, or may have, later records.
+func (l *log) lags() bool {
+	for _, log := range l.states {
+		if log.Mirror != nil && !log.Mirror.CaughtUp() {
+			return true
+		}
+	}
+	return l.unstated
+}
+
 func (l *log) list() []Span {
 	var out []Span
 	for _, p := range slices.Sorted(maps.Keys(l.spans)) {
@@ -136,6 +173,9 @@ func (c *comparison) lacksRemoved(l *log) {
 func (c *comparison) lacksPartition(l *log, partition int32, gap cover.Gap) {
 	span := l.spans[partition]
 	span.Unread = true
+	if state := l.states.Of(l.topic, partition).State(); state.Condition == logstate.Damaged {
+		gap.Why += "; it " + state.Text
+	}
 	l.spans[partition] = span
 	c.lacks(gap)
 }

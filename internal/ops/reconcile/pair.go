@@ -60,7 +60,7 @@ func Pair(ctx context.Context, o Options, newer string) (res PairResult, err err
 	if err != nil {
 		return res, err
 	}
-	if removed, unread := newLog.unseen(); removed > 0 || unread {
+	if removed, unread := newLog.unseen(); removed > 0 || unread || newLog.lags() {
 		p.NewIsPartial()
 	}
 	res.PairReport, res.Earlier = p.Report(), a.early

@@ -8,6 +8,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/logstate"
 )
 
 // start says where the search of a log begins; see Options.
@@ -44,21 +45,29 @@ func (c *comparison) checkPosition(ctx context.Context) error {
 		c.From = nil
 		return nil
 	}
+	identity := logstate.Identity{ID: logs.Topics[c.Topic].ID}
+	if slices.ContainsFunc(points, func(p boundary.Point) bool { return identity.IsOther(p.TopicID.String()) }) {
+		identity = cluster.ReadIdentities(ctx, c.cluster, logs.Topics)[c.Topic]
+	}
 	var epochs []cluster.Epoch
 	for _, p := range points {
-		if p.LeaderEpoch >= 0 && slices.Contains(logs.Topics[c.Topic].Partitions, p.Partition) {
+		if p.LeaderEpoch >= 0 && !identity.Continues(p.TopicID) && slices.Contains(logs.Topics[c.Topic].Partitions, p.Partition) {
 			epochs = append(epochs, epochOf(p))
 		}
 	}
 	ends, gaps := c.cluster.EpochEnds(ctx, epochs).Seen()
 	for _, p := range points {
 		at, known := p.Next.Get()
-		id := logs.Topics[c.Topic].ID
+		shared, related := identity.Shared(p.TopicID, p.Partition)
 		var why string
 		end, err := logs.Find(logs.HighWatermark, c.Topic, p.Partition)
 		switch epoch, asked := ends[epochOf(p)]; {
-		case !p.TopicID.IsZero() && !id.IsZero() && p.TopicID != id, !slices.Contains(logs.Topics[c.Topic].Partitions, p.Partition):
+		case !related && identity.Unread != nil:
+			why = "the topic has another id, and its settings were not read"
+		case !related, !slices.Contains(logs.Topics[c.Topic].Partitions, p.Partition):
 			why = "the topic was deleted and created again"
+		case known && at > shared.End:
+			why = fmt.Sprintf("it is %d in partition %d, which continues the earlier topic only up to %d", at, p.Partition, shared.End)
 		case known && err == nil && at > end.Offset:
 			why = fmt.Sprintf("it is %d in partition %d, whose log ends at %d", at, p.Partition, end.Offset)
 		case known && asked && epoch.End >= 0 && epoch.End < at:

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/tidemark-io/tidemark/internal/extension/lineage"
 	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
@@ -245,7 +246,14 @@ func (r *Restore) create(ctx context.Context, dry bool) (admin.NewTopic, error) 
 	defer cancel()
 	t := admin.NewTopic{Name: r.Topic, Partitions: r.Source.Partitions, Replicas: r.Replicas, Settings: maps.Clone(r.Settings)}
 	t.Settings[tiering.RestoreSetting] = tiering.Restore{ID: r.target.ID, Epoch: r.epoch}.String()
+	if predecessors := r.lineage().String(); predecessors != "" {
+		t.Settings[lineage.Setting] = predecessors
+	}
 	got, _, err := admin.Create(ctx, r.here, t, dry)
+	if errors.Is(err, kerr.InvalidConfig) && t.Settings[lineage.Setting] != "" { // a controller of release 0.4.0 knows no lineage
+		delete(t.Settings, lineage.Setting)
+		got, _, err = admin.Create(ctx, r.here, t, dry)
+	}
 	if errors.Is(err, kerr.TopicAlreadyExists) {
 		return got, &RefusedError{Why: "topic " + r.Topic + " exists in this cluster", Fix: "restore under another name with --as"}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/logstate"
 )
 
 // Check judges a replay of a topic from a position.
@@ -30,6 +31,7 @@ func Check(ctx context.Context, r *cluster.Reader, topic string, b boundary.Boun
 	c := checker{r: r, topic: topic, points: points(topic, b, found.Topics[topic].Partitions)}
 	c.readBounds(found)
 	c.readSettings(ctx)
+	c.readStates(ctx, found)
 	c.readEpochs(ctx)
 	c.readRecords(ctx)
 	out := make([]Verdict, len(c.points))
@@ -79,7 +81,7 @@ func (c *checker) readBounds(found *logbounds.Bounds) {
 	c.logs = make([]Log, len(c.points))
 	for i, p := range c.points {
 		l := &c.logs[i]
-		l.TopicID = found.Topics[c.topic].ID
+		l.Identity.ID = found.Topics[c.topic].ID
 		start, startErr := found.Find(found.LogStart, c.topic, p.Partition)
 		end, endErr := found.Find(found.HighWatermark, c.topic, p.Partition)
 		if err := cmp.Or(startErr, endErr); err != nil {
@@ -92,9 +94,19 @@ func (c *checker) readBounds(found *logbounds.Bounds) {
 
 func (c *checker) readSettings(ctx context.Context) {
 	settings, gaps := c.r.TopicSettings(ctx, []string{c.topic}).Seen()
+	values := map[string]string{}
+	for _, s := range settings[c.topic] {
+		if s.Value != nil {
+			values[s.Name] = *s.Value
+		}
+	}
 	for i := range c.logs {
 		l := &c.logs[i]
 		l.lacks(gaps...)
+		l.Identity = logstate.IdentityOf(l.Identity.ID, values)
+		if len(gaps) > 0 {
+			l.Identity.Unread = errors.New(gaps.String())
+		}
 		for _, s := range settings[c.topic] {
 			n, notNumber := strconv.ParseInt(s.Text(), 10, 64)
 			switch {
@@ -110,10 +122,19 @@ func (c *checker) readSettings(ctx context.Context) {
 	}
 }
 
+func (c *checker) readStates(ctx context.Context, found *logbounds.Bounds) {
+	states, gaps := c.r.LogStates(ctx, found).Seen()
+	for i := range c.logs {
+		c.logs[i].Reports = states[c.at(i)]
+		c.logs[i].ReportsUnread = len(gaps) > 0
+		c.logs[i].lacks(gaps...)
+	}
+}
+
 func (c *checker) readEpochs(ctx context.Context) {
 	var ask []cluster.Epoch
 	for i, p := range c.points {
-		if p.LeaderEpoch >= 0 && c.logs[i].End.Present() {
+		if p.LeaderEpoch >= 0 && c.logs[i].End.Present() && !c.logs[i].Identity.Continues(p.TopicID) {
 			ask = append(ask, cluster.Epoch{TopicPartition: c.at(i), Epoch: p.LeaderEpoch})
 		}
 	}

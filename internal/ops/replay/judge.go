@@ -6,9 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/ops/logstate"
 )
 
 // Word says what a replay from a position would be.
@@ -25,6 +26,8 @@ const (
 	BeyondEnd Word = "BEYOND-END"
 	// Gone n: the first n offsets were deleted.
 	Gone Word = "GONE"
+	// Damaged: records after the position cannot be read, or a restore has left them out.
+	Damaged Word = "DAMAGED"
 	// DeletesMissing: the log is compacted, and some deletes since the position may have
 	// been removed. Keys that were deleted would stay.
 	DeletesMissing Word = "DELETES MISSING"
@@ -47,7 +50,11 @@ type Offset = boundary.Offset
 
 // Log is what Judge needs to know about a partition.
 type Log struct {
-	TopicID    types.UUID
+	Identity logstate.Identity
+	// Reports is what the leader tells about the state of the log, unless ReportsUnread is true.
+	Reports       logstate.Log
+	ReportsUnread bool
+
 	Start, End Offset
 	// EpochEnd is where the leader epoch of the position, and all older ones, end now. It is
 	// absent if the position has no epoch or the cluster does not know it.
@@ -82,6 +89,9 @@ type Verdict struct {
 	// known, or has no limit.
 	LeftMs  Offset `json:"left_ms"`
 	Problem string `json:"problem,omitempty"`
+	// Note tells what a verdict that is no fault does not cover, and Fix what to do about damage.
+	Note string `json:"note,omitempty"`
+	Fix  string `json:"fix,omitempty"`
 
 	cause cover.Cause
 }
@@ -119,33 +129,60 @@ func (v Verdict) unknown(why string) Verdict {
 // Judge decides about a position that was taken at takenMs.
 func Judge(p boundary.Point, takenMs int64, l Log, nowMs int64) Verdict {
 	v := Verdict{Partition: p.Partition, From: p.Next, Start: l.Start, End: l.End, Problem: l.Problem, cause: l.Cause}
+	shared, related := l.Identity.Shared(p.TopicID, p.Partition)
+	if l.Identity.Continues(p.TopicID) {
+		p, l = asOfThisTopic(p, l)
+	}
 	next, placed := p.Next.Get()
 	beyond, ended := p.Next.Minus(l.End)
 	replaced, epochs := p.Next.Minus(l.EpochEnd)
 	gone, started := l.Start.Minus(p.Next)
+	state := l.Reports.StateFrom(next)
+	isMirror := l.Reports.Mirror != nil || l.Identity.Mirror.IsMirror()
 	switch {
-	case !p.TopicID.IsZero() && !l.TopicID.IsZero() && p.TopicID != l.TopicID:
+	case !related && l.Identity.Unread != nil:
+		return v.unknown("the topic has another id, and it is not known whether it continues that of the position")
+	case !related:
 		return v.is(OtherTopic, 0)
 	case !placed:
 		return v.unknown("the position is not known: the partition had no leader then, or the records around it are deleted")
+	case next > shared.End: // the earlier topic had records that were never copied or uploaded
+		return v.is(Replaced, next-shared.End)
 	case !ended || !started:
 		return v.unknown("an offset is not known")
-	case epochs && replaced > 0 && gone < 0: // below the log start it does not matter any more
+	case epochs && replaced > 0 && gone < 0 && !(isMirror && beyond > 0): // below the log start it does not matter any more
 		return v.is(Replaced, replaced)
 	case p.Mark != nil && l.Before != nil && l.Before.Replaces(*p.Mark):
 		v.AtLeast = true
 		return v.is(Replaced, next-p.Mark.Offset)
+	case beyond > 0 && isMirror:
+		return v.unknown("the topic is a mirror that has not copied up to the position")
+	case beyond > 0 && l.ReportsUnread && l.Identity.Unread != nil:
+		return v.unknown("it is not known whether the topic is a mirror that has not copied up to the position")
 	case beyond > 0:
 		return v.is(BeyondEnd, beyond)
 	case gone > 0:
 		return v.is(Gone, gone)
-	case p.TopicID != l.TopicID && next > 0 && (p.Mark == nil || l.Before == nil || *l.Before != *p.Mark):
+	case next < shared.GapEnd:
+		v.Problem = fmt.Sprintf("the restore of the topic has left out records below offset %d", shared.GapEnd)
+		return v.is(Damaged, 0)
+	case state.Condition == logstate.Damaged && beyond < 0:
+		v.Problem = "the log " + state.Text
+		v.Fix = state.Fix
+		return v.is(Damaged, 0)
+	case state.Condition == logstate.Held, state.Condition == logstate.Unavailable:
+		v.Problem = "the log " + state.Text + "; " + state.Fix
+		return v.unknown("")
+	case l.ReportsUnread:
+		return v.unknown("the leader did not tell the state of the log")
+	case p.TopicID != l.Identity.ID && next > 0 && (p.Mark == nil || l.Before == nil || *l.Before != *p.Mark):
 		return v.unknown("neither an id nor a record shows that the position is one of this very topic")
 	case gone < 0 && (!epochs && p.LeaderEpoch >= 0 || l.MarkUnread):
 		return v.unknown("the broker did not tell whether records before the position were replaced")
 	case l.Cleanup == "":
 		return v.unknown("cleanup.policy is not known")
 	}
+	v.Note = uncovered(l.Reports, next)
 	if retention, limited := l.RetentionMs.Get(); l.After != nil && limited && retention >= 0 && strings.Contains(l.Cleanup, "delete") {
 		v.LeftMs = boundary.At(max(0, l.After.TimeMs+retention-nowMs))
 	}
@@ -153,6 +190,37 @@ func Judge(p boundary.Point, takenMs int64, l Log, nowMs int64) Verdict {
 		return v.is(Whole, 0)
 	}
 	return v.compacted(p, takenMs, l, nowMs)
+}
+
+// asOfThisTopic rewrites a point of a topic that the log continues. That topic had its own leader epochs, and a mirror
+// marks the producer ids that it copies. So only the record before the point can show that the logs differ.
+func asOfThisTopic(p boundary.Point, l Log) (boundary.Point, Log) {
+	unmarked := func(m *boundary.Mark) *boundary.Mark {
+		if m == nil || m.ProducerID < 0 {
+			return m
+		}
+		plain := *m
+		plain.ProducerID &^= mirroring.ProducerIDBit
+		return &plain
+	}
+	p.TopicID = l.Identity.ID
+	p.LeaderEpoch = -1
+	p.Mark = unmarked(p.Mark)
+	l.EpochEnd = Offset{}
+	l.Before = unmarked(l.Before)
+	return p, l
+}
+
+// uncovered names the part of a replay from an offset that was not looked at, or returns "".
+func uncovered(log logstate.Log, next int64) string {
+	var notes []string
+	if log.InBucket(next) {
+		notes = append(notes, "the records that only the bucket has were not checked: \"tidemark remote check URL TOPIC\" does that")
+	}
+	if mirror := log.MirrorState(); mirror.Condition == logstate.Copying {
+		notes = append(notes, "the log "+mirror.Text+", so the source may have later records")
+	}
+	return strings.Join(notes, "; ")
 }
 
 // compacted decides whether a compacted log still has every delete since the position. A delete

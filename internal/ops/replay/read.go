@@ -15,7 +15,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
-	"github.com/tidemark-io/tidemark/internal/ops/survey"
+	"github.com/tidemark-io/tidemark/internal/ops/source"
 )
 
 func bounds(ctx context.Context, cl logbounds.Client, topic string) (*logbounds.Bounds, error) {
@@ -126,27 +126,31 @@ func untouched(logs *logbounds.Bounds, p *boundary.Point) error {
 
 // Effects returns where the effects in a source end. If source is a copy of a database,
 // the position is that of the copy, even if the original has more effects by now.
-func Effects(ctx context.Context, r *cluster.Reader, topic, group string, source survey.EffectSource) (boundary.Boundary, error) {
+// The gaps are the records below the position of which the source says nothing.
+func Effects(ctx context.Context, r *cluster.Reader, topic, group string, effects *source.Effects) (cover.Reading[boundary.Boundary], error) {
 	logs, err := bounds(ctx, r, topic)
 	if err != nil {
-		return boundary.Boundary{}, err
+		return cover.Reading[boundary.Boundary]{}, err
 	}
 	var want []kadm.Offset
 	for _, partition := range logs.Topics[topic].Partitions {
 		want = append(want, kadm.Offset{Topic: topic, Partition: partition, At: -1})
 	}
-	marks, err := source.Watermarks(ctx, group, want)
+	found, err := effects.Search(ctx, group, want)
 	if err != nil {
-		return boundary.Boundary{}, err
+		return cover.Reading[boundary.Boundary]{}, err
 	}
-	return build(ctx, r, topic, func(logs *logbounds.Bounds, p *boundary.Point) error {
-		m, ok := marks.Lookup(topic, p.Partition)
+	var gaps cover.Gaps
+	b, err := build(ctx, r, topic, func(logs *logbounds.Bounds, p *boundary.Point) error {
+		progress, ok := found[topic][p.Partition]
 		if !ok {
 			return untouched(logs, p)
 		}
-		p.Next = boundary.At(m.Offset)
-		return m.Err
+		p.Next = boundary.At(progress.Watermark)
+		gaps = append(gaps, progress.GapsBelowBegin()...)
+		return progress.Err
 	})
+	return cover.Of(b, gaps...), err
 }
 
 // Anchor prepares a position to be saved. It notes a record before each point, and whether the

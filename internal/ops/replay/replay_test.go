@@ -7,7 +7,10 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/tidemark-io/tidemark/internal/extension/lineage"
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/logstate"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
@@ -26,7 +29,7 @@ func TestJudge(t *testing.T) {
 		"kept for ever":          {func(_ *boundary.Point, l *Log) { l.RetentionMs = at(-1) }, Whole, Offset{}, Offset{}},
 		"nothing came since":     {func(_ *boundary.Point, l *Log) { l.End, l.After = at(90), nil }, Whole, Offset{}, Offset{}},
 		"retention was faster":   {func(_ *boundary.Point, l *Log) { l.Start = at(120) }, Gone, at(30), Offset{}},
-		"deleted and made again": {func(_ *boundary.Point, l *Log) { l.TopicID = types.UUID{2} }, OtherTopic, Offset{}, Offset{}},
+		"deleted and made again": {func(_ *boundary.Point, l *Log) { l.Identity.ID = types.UUID{2} }, OtherTopic, Offset{}, Offset{}},
 		"only its name is known": {func(p *boundary.Point, _ *Log) { p.TopicID = types.UUID{} }, Unknown, Offset{}, Offset{}},
 		"a record stands in for the id": {func(p *boundary.Point, l *Log) {
 			p.TopicID, p.Mark, l.Before = types.UUID{}, &boundary.Mark{Offset: 89, TimeMs: 1}, &boundary.Mark{Offset: 89, TimeMs: 1}
@@ -58,7 +61,7 @@ func TestJudge(t *testing.T) {
 	} {
 		p := point
 		l := Log{
-			TopicID: types.UUID{1}, Start: at(0), End: at(200), EpochEnd: at(200), After: &boundary.Mark{Offset: 90, TimeMs: taken},
+			Identity: logstate.Identity{ID: types.UUID{1}}, Start: at(0), End: at(200), EpochEnd: at(200), After: &boundary.Mark{Offset: 90, TimeMs: taken},
 			Cleanup: "delete", RetentionMs: at(72 * hour), DeleteRetentionMs: at(24 * hour),
 		}
 		c.change(&p, &l)
@@ -133,4 +136,28 @@ func FuzzPosition(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestAPositionOfAnEarlierTopicCountsAsFarAsTheLogContinuesIt(t *testing.T) {
+	at := boundary.At
+	earlier := types.UUID{1}
+	for name, c := range map[string]struct {
+		shared     lineage.Shared
+		producerID int64
+		want       Word
+	}{
+		"copied beyond it":           {lineage.Shared{End: 100}, 7 | mirroring.ProducerIDBit, Whole},
+		"copied just up to it":       {lineage.Shared{End: 90}, 7, Whole},
+		"not copied up to it":        {lineage.Shared{End: 89}, 7, Replaced},
+		"another record before it":   {lineage.Shared{End: 100}, 8, Replaced},
+		"restored with a gap above":  {lineage.Shared{End: 100, GapEnd: 91}, 7, Damaged},
+		"restored with a gap before": {lineage.Shared{End: 100, GapEnd: 90}, 7, Whole},
+	} {
+		p := boundary.Point{TopicID: earlier, Next: at(90), LeaderEpoch: 7, Mark: &boundary.Mark{Offset: 89, ProducerID: 7}}
+		l := Log{Start: at(0), End: at(200), Cleanup: "delete", Before: &boundary.Mark{Offset: 89, ProducerID: c.producerID}}
+		l.Identity = logstate.Identity{ID: types.UUID{2}, Predecessors: []lineage.Predecessor{{ID: earlier, Partitions: []lineage.Shared{c.shared}}}}
+		if v := Judge(p, 0, l, 0); v.Word != c.want {
+			t.Errorf("%s: %+v, want %s", name, v, c.want)
+		}
+	}
 }

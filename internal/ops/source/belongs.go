@@ -24,6 +24,9 @@ import (
 // errForeign is wrapped by the error for a partition whose source is about other records.
 var errForeign = errors.New("their source is about other records, as after the topic was created again")
 
+// ErrNotCopied is wrapped by the error for a mirror whose source of effects is ahead of the copy.
+var ErrNotCopied = errors.New("their records are not here yet")
+
 // sample is a line whose id is compared with the record at its offset.
 type sample struct {
 	id     string
@@ -102,14 +105,20 @@ func hasNumber(r *kgo.Record, id string) bool {
 
 // refuseForeign ends the walks whose source has effects beyond the end of the log, or other ids than
 // the log. The source was read before logs.
-func (ws walks) refuseForeign(ctx context.Context, s *Effects, logs *logbounds.Bounds) {
+func (ws walks) refuseForeign(ctx context.Context, s *Effects, logs *logbounds.Bounds, known identities) {
 	var positions []Position
 	for _, w := range ws {
 		end, err := logs.Find(logs.HighWatermark, w.Topic, w.Partition)
 		if w.Err != nil || err != nil {
 			continue
 		}
-		if reach := w.source.reach(); reach > end.Offset {
+		reach := w.source.reach()
+		if reach > end.Offset && known[w.Topic].Mirror.IsMirror() {
+			w.Err = fmt.Errorf("%w: they reach up to offset %d, and the topic is a mirror that has copied only up to %d",
+				ErrNotCopied, reach, end.Offset)
+			continue
+		}
+		if reach > end.Offset {
 			w.Err = fmt.Errorf("%w: it reaches up to offset %d, and the log ends at %d", errForeign, reach, end.Offset)
 			continue
 		}

@@ -17,12 +17,13 @@ import (
 const inboxQuery = `SELECT CASE WHEN i.event_id NOT LIKE '%% from %%' THEN i.event_id
 		WHEN EXISTS (SELECT 1 FROM tidemark_inbox f WHERE f.scope = i.scope AND f.event_id = %[1]s AND f.topic = i.topic)
 		THEN i.event_id ELSE %[1]s END AS id,
-	topic, part AS "partition", CASE WHEN %[2]s THEN off END AS "offset", applied_ms AS at_ms, scope AS "group"
+	topic, part AS "partition", CASE WHEN off < %[2]s THEN off END AS "offset", applied_ms AS at_ms, scope AS "group"
 	FROM tidemark_inbox i WHERE ($1 = '' OR topic = $1) AND scope = $2`
 
 // closedQuery reads what an inbox has closed without a row.
-const closedQuery = `SELECT part AS "partition", first_off AS "offset", last_off AS "last"
-	FROM tidemark_closed i WHERE topic = $1 AND scope = $2 AND %s`
+const closedQuery = `SELECT part AS "partition", first_off AS "offset",
+	CASE WHEN last_off < %[1]s THEN last_off ELSE %[1]s - 1 END AS "last"
+	FROM tidemark_closed i WHERE topic = $1 AND scope = $2 AND first_off < %[1]s`
 
 // errNeedsQuery means that a database cannot have the tables that are read by default.
 var errNeedsQuery = errors.New("give a query with --sent-query or --effects-query: the consumer library keeps no outbox and no inbox in MySQL")
@@ -57,14 +58,14 @@ func (l *Ledger) readInbox(ctx context.Context, d database, t *counter, each Eac
 	if err != nil {
 		return err
 	}
-	var topicIDs map[string]string
+	var known identities
 	if l.o.Topic != "" && l.o.Client != nil {
-		if topicIDs, err = readTopicIDs(ctx, l.o.Client, l.o.Timeout, []string{l.o.Topic}); err != nil {
+		if known, err = readIdentities(ctx, l.o.Client, l.o.Timeout, []string{l.o.Topic}); err != nil {
 			return err
 		}
 	}
-	ofTopic := schema.ofTopic(quoted(topicIDs[l.o.Topic]))
-	err = d.entries(ctx, l.shape, each, fmt.Sprintf(inboxQuery, schema.eventID(), ofTopic), l.o.Topic, group)
+	sharedEnd := schema.sharedEnd(known)
+	err = d.entries(ctx, l.shape, each, fmt.Sprintf(inboxQuery, schema.eventID(), sharedEnd), l.o.Topic, group)
 	if err != nil || !schema.hasClosed {
 		return err
 	}
@@ -76,7 +77,7 @@ func (l *Ledger) readInbox(ctx context.Context, d database, t *counter, each Eac
 		t.Closed = append(t.Closed, Range{Partition: e.Partition, First: e.Offset, Last: e.Last})
 		t.mayBeEmpty = true
 		return nil
-	}, fmt.Sprintf(closedQuery, ofTopic), l.o.Topic, group)
+	}, fmt.Sprintf(closedQuery, sharedEnd), l.o.Topic, group)
 }
 
 // inboxGroup returns the group whose effects are read: the given one, or else the only one

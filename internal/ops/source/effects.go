@@ -24,8 +24,8 @@ type request struct {
 	want  []kadm.Offset // the group's commits
 	// from contains the known watermarks. Rows below them are not needed.
 	from Found
-	// topicIDs has the ids of the topics of want, as far as the cluster tells them.
-	topicIDs map[string]string
+	// identities are those of the topics of want.
+	identities identities
 }
 
 // loader adds the rows of a place that match the request.
@@ -123,7 +123,7 @@ func (s *Effects) fromTopic(at Place) loader {
 				delete(waiting, place{partition, offset}) // a mark follows its record
 				return nil
 			}
-			if origin, ok, _ := letter.Origin(r); ok && !sameTopic(origin.TopicID, asked.topicIDs[origin.Topic]) {
+			if origin, ok, _ := letter.Origin(r); ok && !asked.identities[origin.Topic].Has(origin.TopicID, origin.Partition, origin.Offset) {
 				return nil // it came from an earlier topic of that name
 			}
 			e, quarantined, err := entryOfRecord(r, format, nil)
@@ -148,9 +148,6 @@ func (s *Effects) fromTopic(at Place) loader {
 	}
 }
 
-// sameTopic reports whether two ids may be those of one topic. An empty id is not known.
-func sameTopic(a, b string) bool { return a == "" || b == "" || a == b }
-
 // closings collects which records the places have closed for a group.
 type closings struct {
 	group      string
@@ -163,7 +160,7 @@ type partitionState struct {
 	mark       int64 // everything below is closed, -1 if the source has no line with an effect
 	low        int64 // lowest offset in the source, -1 if there is none
 	unowned    bool  // a line names no group
-	hasTopicID bool  // an inbox has a row with the id that the topic has
+	hasTopicID bool  // an inbox has a row with the id of the topic, or of one that it continues
 	aside      setAside
 	samples    samples
 }
@@ -255,21 +252,21 @@ func (s *Effects) Watermarks(ctx context.Context, group string, want []kadm.Offs
 //
 // The search begins at the commit or at the lowest offset in the source, whichever is lower.
 func (s *Effects) Search(ctx context.Context, group string, want []kadm.Offset) (Found, error) {
-	topicIDs, err := readTopicIDs(ctx, s.o.Client, s.o.Timeout, topicsOf(want))
+	known, err := readIdentities(ctx, s.o.Client, s.o.Timeout, topicsOf(want))
 	if err != nil {
 		return nil, err
 	}
-	whole := request{group: group, want: want, topicIDs: topicIDs}
+	whole := request{group: group, want: want, identities: known}
 	if s.memory == nil {
 		return s.search(ctx, whole)
 	}
 	onward := whole
-	onward.from = s.memory.of(group, topicIDs)
+	onward.from = s.memory.of(group, known)
 	found, err := s.search(ctx, onward)
 	if onward.from != nil && (err != nil || ahead(want, found)) {
 		found, err = s.search(ctx, whole) // check the whole source before reporting a problem
 	}
-	s.memory.keep(group, topicIDs, found)
+	s.memory.keep(group, known, found)
 	return found, err
 }
 
@@ -322,6 +319,6 @@ func (s *Effects) search(ctx context.Context, r request) (Found, error) {
 		}
 		w[cluster.TopicPartition{Topic: o.Topic, Partition: o.Partition}] = walk
 	}
-	w.refuseForeign(ctx, s, logs)
+	w.refuseForeign(ctx, s, logs, r.identities)
 	return w.run(ctx, s, r), nil
 }

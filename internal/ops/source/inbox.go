@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -54,24 +53,20 @@ func (s inboxSchema) eventID() string {
 		THEN substr(i.event_id, 1, length(i.event_id) - length(%[1]s) - 6) ELSE i.event_id END`, s.source)
 }
 
-// ofTopic returns the SQL for "the row i may be of the topic with this id".
-func (s inboxSchema) ofTopic(id string) string {
-	return fmt.Sprintf(`(%[1]s = '' OR %[2]s = '' OR %[1]s = %[2]s)`, s.topicID, id)
-}
-
-// In these queries, %[1]s is a list of topic, partition, first offset to read and topic id, and %[2]s
-// keeps out the rows of an earlier topic with the same name.
+// In these queries, %[1]s is a list of topic, partition and first offset to read. %[2]s is the result of
+// sharedEnd, which keeps out the rows of an earlier topic with the same name.
 const (
 	// inboxRangesQuery returns effects as ranges of offsets, because there are far fewer ranges than events.
 	inboxRangesQuery = `SELECT topic, part AS "partition", min(off) AS "offset", max(off) AS "last"
 	FROM (SELECT i.topic, i.part, i.off, i.off - dense_rank() OVER (PARTITION BY i.topic, i.part ORDER BY i.off) AS island
 		FROM (VALUES %[1]s) AS w JOIN tidemark_inbox i
-		ON i.scope = $1 AND i.topic = w.column1 AND i.part = w.column2 AND i.off >= w.column3 AND %[2]s) AS x
+		ON i.scope = $1 AND i.topic = w.column1 AND i.part = w.column2 AND i.off >= w.column3 AND i.off < %[2]s) AS x
 	GROUP BY topic, part, island`
 
 	// closedRangesQuery is added if the inbox has that table.
-	closedRangesQuery = ` UNION ALL SELECT i.topic, i.part, i.first_off, i.last_off FROM (VALUES %[1]s) AS w
-	JOIN tidemark_closed i ON i.scope = $1 AND i.topic = w.column1 AND i.part = w.column2 AND %[2]s`
+	closedRangesQuery = ` UNION ALL SELECT i.topic, i.part, i.first_off,
+		CASE WHEN i.last_off < %[2]s THEN i.last_off ELSE %[2]s - 1 END FROM (VALUES %[1]s) AS w
+	JOIN tidemark_closed i ON i.scope = $1 AND i.topic = w.column1 AND i.part = w.column2 AND i.first_off < %[2]s`
 
 	// inboxSamplesQuery returns the first and the last row of each partition. Here %[2]s is the id of the event,
 	// %[3]s that of the topic, and %[4]s the source.
@@ -106,7 +101,7 @@ func (b *inbox) load(ctx context.Context, r request, into *closings) error {
 	var rows []string
 	for _, o := range r.want {
 		from := r.from[o.Topic][o.Partition].Watermark
-		rows = append(rows, fmt.Sprintf("(%s, %d, %d, %s)", quoted(o.Topic), o.Partition, from, quoted(r.topicIDs[o.Topic])))
+		rows = append(rows, fmt.Sprintf("(%s, %d, %d)", quoted(o.Topic), o.Partition, from))
 	}
 	wanted := strings.Join(rows, ", ")
 	query := inboxRangesQuery
@@ -114,12 +109,12 @@ func (b *inbox) load(ctx context.Context, r request, into *closings) error {
 		query += closedRangesQuery
 	}
 	shape := effectsShape(b.db.at)
-	if err := b.db.entries(ctx, shape, into.addOwn, fmt.Sprintf(query, wanted, schema.ofTopic("w.column4")), group); err != nil {
+	if err := b.db.entries(ctx, shape, into.addOwn, fmt.Sprintf(query, wanted, schema.sharedEnd(r.identities)), group); err != nil {
 		return err
 	}
 	return b.db.query(ctx, func(found batch) error {
 		for _, row := range found.rows {
-			if err := takeSample(row, r.topicIDs, into); err != nil {
+			if err := takeSample(row, r.identities, into); err != nil {
 				return err
 			}
 		}
@@ -129,7 +124,7 @@ func (b *inbox) load(ctx context.Context, r request, into *closings) error {
 
 // takeSample takes a row of inboxSamplesQuery. A log that has lost its end keeps its topic id, so rows with the right
 // one are compared too, if they have a source and so most likely their record's own id.
-func takeSample(row []*string, topicIDs map[string]string, into *closings) error {
+func takeSample(row []*string, known identities, into *closings) error {
 	if slices.Contains(row, nil) {
 		return errors.New("its tables are not those of the consumer library")
 	}
@@ -141,10 +136,10 @@ func takeSample(row []*string, topicIDs map[string]string, into *closings) error
 		return fmt.Errorf("the row of event %.60q: %w", id, err)
 	}
 	p := into.partitions[topic][int32(partition)]
-	if p == nil || !sameTopic(topicID, topicIDs[topic]) {
+	if p == nil || !known[topic].Has(topicID, int32(partition), offset) {
 		return nil
 	}
-	identified := topicID != "" && topicID == topicIDs[topic]
+	identified := topicID != "" && !known[topic].ID.IsZero()
 	p.hasTopicID = p.hasTopicID || identified
 	if !identified || source != "" {
 		p.samples.offer(sample{id: id, offset: offset, ofInbox: true, appliedMs: appliedMs})
@@ -181,21 +176,21 @@ type memory struct {
 
 // remembered are the watermarks of a group, and the topics in which they were found.
 type remembered struct {
-	found    Found
-	topicIDs map[string]string
+	found      Found
+	identities identities
 }
 
 // of returns the watermarks of a group, or nil if its topics are not the same any more.
-func (m *memory) of(group string, topicIDs map[string]string) Found {
+func (m *memory) of(group string, known identities) Found {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if !maps.Equal(m.groups[group].topicIDs, topicIDs) {
+	if m.groups[group].identities.String() != known.String() {
 		return nil
 	}
 	return m.groups[group].found
 }
 
-func (m *memory) keep(group string, topicIDs map[string]string, found Found) {
+func (m *memory) keep(group string, known identities, found Found) {
 	kept := Found{}
 	for _, partitions := range found {
 		for _, p := range partitions {
@@ -208,6 +203,6 @@ func (m *memory) keep(group string, topicIDs map[string]string, found Found) {
 	defer m.mu.Unlock()
 	delete(m.groups, group)
 	if len(kept) > 0 {
-		m.groups[group] = remembered{kept, topicIDs}
+		m.groups[group] = remembered{kept, known}
 	}
 }

@@ -60,10 +60,14 @@ func (p Progress) Gaps() cover.Gaps {
 			Why: "removed by retention, and no effect is known",
 		})
 	}
-	if p.Unchecked {
-		gaps = append(gaps, cover.Gap{
-			Cause: cover.NotRead, What: fmt.Sprintf("the effects in %s below offset %d", at, p.Begin), Why: "their source begins there",
-		})
+	return append(gaps, p.GapsBelowBegin()...)
+}
+
+// GapsBelowBegin returns a gap if the log has records below the start of the search.
+func (p Progress) GapsBelowBegin() cover.Gaps {
+	if p.Err != nil || !p.Unchecked {
+		return nil
 	}
-	return gaps
+	what := fmt.Sprintf("the effects in %s/%d below offset %d", p.Topic, p.Partition, p.Begin)
+	return cover.Gaps{{Cause: cover.NotRead, What: what, Why: "their source begins there"}}
 }

@@ -77,9 +77,15 @@ func (s *Effects) repeatsAmong(ctx context.Context, b *inbox, asked request, rec
 		if !found || row.source != "" && row.source != key.Source {
 			continue
 		}
-		if row.at.Topic == r.Topic && !sameTopic(row.topicID, asked.topicIDs[r.Topic]) {
+		identity := asked.identities[r.Topic]
+		if row.at.Topic == r.Topic && !identity.Has(row.topicID, row.at.Partition, row.at.Offset) {
+			if identity.Unread != nil {
+				return nil, fmt.Errorf("the inbox has rows with another id of %s, and its settings, which tell whether it continues "+
+					"that topic, were not read: %w", r.Topic, identity.Unread)
+			}
 			return nil, fmt.Errorf("the inbox has the id %.60q of %s/%d offset %d from an earlier topic of that name, and nothing shows "+
-				"whether that was the same event", key.ID, r.Topic, r.Partition, r.Offset)
+				"whether that was the same event. If this topic has the records of that one at the same offsets, set its "+
+				"mirror.lineage (docs/formats/lineage.md)", key.ID, r.Topic, r.Partition, r.Offset)
 		}
 		if original := originals[row.at]; original == nil || isRepeat(r, original) {
 			repeats = append(repeats, r)

@@ -88,23 +88,6 @@ func readBounds(ctx context.Context, cl logread.Client, timeout time.Duration, t
 	return logbounds.Read(ctx, cl, topics...)
 }
 
-// readTopicIDs returns the ids of those topics that the cluster has, if it tells them.
-func readTopicIDs(ctx context.Context, cl logread.Client, timeout time.Duration, topics []string) (map[string]string, error) {
-	if len(topics) == 0 {
-		return nil, nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, 2*timeout)
-	defer cancel()
-	found, err := logbounds.Describe(ctx, cl, topics...)
-	ids := map[string]string{}
-	for name, topic := range found {
-		if !topic.ID.IsZero() {
-			ids[name] = topic.ID.String()
-		}
-	}
-	return ids, err
-}
-
 // entryOfRecord returns the origin of a quarantined record or a dead letter, or else the line in
 // the value of the record. id may be nil.
 func entryOfRecord(r *kgo.Record, format ledger.Format, id ID) (e ledger.Entry, quarantined bool, err error) {

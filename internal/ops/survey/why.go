@@ -177,7 +177,7 @@ func (v *View) find(topic string, partition int32) (int, error) {
 func (s *Surveyor) readBlocking(ctx context.Context, b *Blocking, l *line.Line, nowMs int64) {
 	r, err := Record(ctx, s.from, l.Topic, l.Partition, b.Offset)
 	if err != nil {
-		b.Note = "the record was not read: " + err.Error()
+		b.Note = "the record was not read: " + strings.ReplaceAll(err.Error(), "\n", "; ")
 		if errors.Is(err, ErrNoRecord) {
 			b.Note = "there is no record at this offset or after it"
 		}

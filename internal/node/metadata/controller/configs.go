@@ -420,7 +420,7 @@ func (c *Core) replaceResource(r image.Resource, rr *kmsg.AlterConfigsRequestRes
 		return nil, err
 	}
 	for _, key := range slices.Sorted(maps.Keys(existing)) {
-		if !wanted[key] && !isMirrorSetting(r, key) && !isTieringSetting(r, key) {
+		if !wanted[key] && !isMirrorSetting(r, key) && !isTieringSetting(r, key) && !isLineageSetting(r, key) {
 			records = append(records, &recordschema.ConfigRecord{ResourceType: int8(r.Type), ResourceName: r.Name, Name: key})
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/extension/formats"
+	"github.com/tidemark-io/tidemark/internal/extension/lineage"
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
@@ -12,6 +13,12 @@ import (
 
 func isMirrorSetting(r image.Resource, key string) bool {
 	return r.Type == image.ResourceTopic && mirroring.IsSetting(key)
+}
+
+// isLineageSetting reports whether a setting names the predecessors of a topic. AlterConfigs keeps it, because a program
+// that declares the settings of its topics has not heard of it.
+func isLineageSetting(r image.Resource, key string) bool {
+	return r.Type == image.ResourceTopic && key == lineage.Setting
 }
 
 // storedValue returns what is stored for a setting that is given a value. An ordinary topic has none of the settings

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/extension/strayreport"
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
@@ -42,6 +43,7 @@ type markerState struct {
 
 	mu      sync.Mutex
 	missing string // the key that the last check has not found, or ""
+	failure error  // of the last check, if the store has not answered it
 }
 
 // markerKey returns "" if the cluster has no marker. A setting that was copied from another cluster does not count.
@@ -71,10 +73,16 @@ func (s *Service) checkMarker(ctx context.Context) error {
 	case errors.Is(err, objstore.ErrNotFound):
 		missing = key
 	case err != nil && !errors.Is(err, objstore.ErrTooLarge):
+		if ctx.Err() == nil { // a caller that has given up says nothing about the store
+			s.marker.mu.Lock()
+			s.marker.failure = err
+			s.marker.mu.Unlock()
+		}
 		return err
 	}
 	s.marker.mu.Lock()
 	before := s.marker.missing
+	s.marker.failure = nil
 	s.marker.missing = missing
 	s.marker.mu.Unlock()
 	if missing == "" {
@@ -87,6 +95,21 @@ func (s *Service) checkMarker(ctx context.Context) error {
 		s.logger.Warn("this broker does not have the bucket of its cluster", "error", wrongBucket(key))
 	}
 	return wrongBucket(key)
+}
+
+// BucketFault returns why the last look for the marker has failed, or false if it has not. It asks no store.
+func (s *Service) BucketFault() (strayreport.BucketFault, bool) {
+	key := s.markerKey()
+	s.marker.mu.Lock()
+	defer s.marker.mu.Unlock()
+	switch {
+	case key == "":
+	case s.marker.missing == key:
+		return strayreport.BucketFault{Wrong: true, Cause: wrongBucket(key).Error()}, true
+	case s.marker.failure != nil:
+		return strayreport.BucketFault{Cause: s.marker.failure.Error()}, true
+	}
+	return strayreport.BucketFault{}, false
 }
 
 // recheckMarker is checkMarker if the marker was missing the last time. Otherwise it makes no request.

@@ -9,7 +9,7 @@ import (
 
 func TestHiddenTopicsHoldUpOnlyWhatTheyCouldChange(t *testing.T) {
 	hidden := cover.Gaps{{Cause: cover.Permission, What: "topics" + cover.Undescribed}}
-	r := &Reading{Deletable: 5, DependentGaps: hidden, Dependents: dependents.Set{UnlistedTopics: hidden}}
+	r := &Reading{Now: state(), Deletable: 5, DependentGaps: hidden, Dependents: dependents.Set{UnlistedTopics: hidden}}
 	if _, gaps := plan(Retention).dependentsAtRisk(r); len(gaps) > 0 {
 		t.Errorf("a shorter retention waits for %v", gaps)
 	}

@@ -67,6 +67,9 @@ func (p *Plan) compareSources(r *Reading) (paired bool, apart string) {
 
 // vetDualPublish tells of the header while the senders can still be written to set it.
 func (p *Plan) vetDualPublish(r *Reading) (notes []string, gaps cover.Gaps, err error) {
+	if source := mirrorSource(r.Now, p.Topic); source != "" {
+		return nil, nil, fmt.Errorf("%s is a mirror of %s, so senders cannot write to it. Make this change after the cut-over", p.Topic, source)
+	}
 	paired, apart := p.compareSources(r)
 	lacking := slices.Contains(slices.Collect(maps.Values(r.Sources[p.Topic])), ownSource(p.Topic))
 	if apart != "" || !paired && lacking {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/dependents"
+	"github.com/tidemark-io/tidemark/internal/ops/logstate"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/text/moment"
@@ -71,6 +72,9 @@ func (p *Plan) vetPartitions(r *Reading) (notes []string, gaps cover.Gaps, err e
 // canGrow returns an error if more partitions would break something that depends on the topic. Otherwise it returns
 // what would have to be seen to be sure of that.
 func (p *Plan) canGrow(r *Reading) (cover.Gaps, error) {
+	if source := mirrorSource(r.Now, p.Topic); source != "" {
+		return nil, fmt.Errorf("%s cannot grow. %s", p.Topic, logstate.WhyMirrorCannotGrow(source))
+	}
 	if broken := dependents.Broken(r.Dependents.OfGrowth()); len(broken) > 0 {
 		return nil, errors.New(strings.Join(broken, "; ") + ". Move to a new topic with dual-publish instead")
 	}

@@ -133,9 +133,12 @@ func (p *Plan) validateSettings(allowed []string) error {
 // to be seen to be sure. The notes are about what does not stand in the way.
 func (p *Plan) Vet(r *Reading) (notes []string, gaps cover.Gaps, err error) {
 	if vet := p.Kind.Rules().vet; vet != nil {
-		return vet(p, r)
+		notes, gaps, err = vet(p, r)
 	}
-	return nil, nil, nil
+	if err == nil && r.Now != nil {
+		notes = append(notes, p.logNotes(r.Now)...)
+	}
+	return notes, gaps, err
 }
 
 const minISR = "min.insync.replicas"

@@ -109,6 +109,9 @@ func (p *Plan) Thresholds(o line.Options) line.Options {
 
 // CanStop returns an error for a stop condition whose word none of the plan's groups can get.
 func (p *Plan) CanStop(now *evidence.Evidence) error {
+	if err := p.topicCanStop(now); err != nil {
+		return err
+	}
 	if len(p.groupGaps(now)) > 0 {
 		return nil // the steps will name what is not seen
 	}
@@ -123,6 +126,24 @@ func (p *Plan) CanStop(now *evidence.Evidence) error {
 		possible := func(l *line.Line) bool { return shows(l) || !committed[l.Group] }
 		if needs != "" && len(lines) > 0 && !slices.ContainsFunc(lines, possible) {
 			return fmt.Errorf("--stop-if %s would never stop the change: it needs %s, and %s has none", c.Word, needs, p.Topic)
+		}
+	}
+	return nil
+}
+
+// topicCanStop returns an error for a stop condition that only a mirror or a tiered topic can meet, if the plan's topic
+// is known to be neither.
+func (p *Plan) topicCanStop(now *evidence.Evidence) error {
+	partitions := now.PartitionsOf(p.Topic)
+	if len(partitions) == 0 || len(now.Topic(p.Topic).Settings) == 0 {
+		return nil
+	}
+	for _, c := range p.StopIf {
+		switch {
+		case c.Word == line.Upstream && mirrorSource(now, p.Topic) == "":
+			return fmt.Errorf("--stop-if %s would never stop the change: it needs a mirror, and %s is none", c.Word, p.Topic)
+		case c.Word == line.Remote && !slices.ContainsFunc(partitions, now.IsTiered):
+			return fmt.Errorf("--stop-if %s would never stop the change: it needs a tiered topic, and %s is none", c.Word, p.Topic)
 		}
 	}
 	return nil

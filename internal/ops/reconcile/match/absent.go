@@ -142,6 +142,8 @@ func (l *Ledgers) excuse(at place, e *ledger.Entry) string {
 		return "that partition could not be read"
 	case at == missing && l.anyUnread():
 		return "its position is not known, and a partition could not be read"
+	case l.upstream.Why != "" && (at == beyond || at == missing || l.upstream.Diverged):
+		return l.upstream.Why
 	case at == pending:
 		return "a transaction is still open there"
 	case at == searched && (l.nameless.mayHave(e.Partition, e.Offset) || l.abortedNameless.mayHave(e.Partition, e.Offset)):
@@ -199,12 +201,15 @@ func (l *Ledgers) account(e *ledger.Entry) {
 	if !l.o.Effects || l.locate(e.Partition, e.Offset) != removed {
 		return
 	}
-	var key [12]byte
-	binary.BigEndian.PutUint32(key[:], uint32(e.Partition))
-	binary.BigEndian.PutUint64(key[4:], uint64(e.Offset))
 	before := l.accounted.count
-	_, _ = l.accounted.add(key[:], used) // if the table is full, the offset stays unaccounted
+	_, _ = l.accounted.add(positionKey(e.Partition, e.Offset), used) // if the table is full, the offset stays unaccounted
 	l.report.Unaccounted -= int64(l.accounted.count - before)
+}
+
+// positionKey returns the key of a record in a table of positions.
+func positionKey(partition int32, offset int64) []byte {
+	key := binary.BigEndian.AppendUint32(make([]byte, 0, 12), uint32(partition))
+	return binary.BigEndian.AppendUint64(key, uint64(offset))
 }
 
 // SentAgain decides about the ids of the sender's ledger that are not in the log.

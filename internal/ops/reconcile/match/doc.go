@@ -21,6 +21,7 @@
 //   - A line is refused after the append if its error has that name in any spelling, or the text of Java or
 //     librdkafka. A later refusal does not change that. It counts as unknown, and as refused_after_append. While a
 //     leader has records above a high watermark that waits for a replica, no record without an answer is NOT SENT.
+//   - In a mirror, an event at or beyond the log end, or without a position, is UNDECIDED: the source may have it.
 //   - Below the log start, an acknowledged event without an effect is UNDECIDED if there is no consumer's ledger, if
 //     that begins later, or if the topic is compacted or has transactions. Offsets there of which no line tells are
 //     a gap of "at most" so many records, because markers have offsets too.

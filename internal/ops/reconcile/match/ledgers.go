@@ -77,6 +77,7 @@ type Ledgers struct {
 	numbers  sequences
 	unsure   bool
 	withheld bool
+	upstream Upstream
 
 	// Where the searched records are that have no id, that are aborted, or both; and on a
 	// compacted topic, where there are records at all.
@@ -93,6 +94,7 @@ type Ledgers struct {
 	prunedBelow map[int32]int64   // an inbox has closed all offsets below, and forgotten their events
 	closed      []Spot            // single offsets that it has closed as repeats
 	aside       *table            // the ids that were quarantined, each with the position of its last such record
+	asideAt     *table            // the positions of the quarantined records
 	inHand      map[string]held   // the first MaxFollowed events of the class InHand, by the id of their effects
 	otherNames  map[string]string // further ids that an effect may have, each with its key in inHand
 	repeats     []Repeat          // the first MaxFollowed records that share an effect with an earlier one
@@ -174,7 +176,8 @@ func NewLedgers(o Options) *Ledgers {
 	l := &Ledgers{
 		o: o, ids: newTable(), entities: newTable(), accounted: newTable(),
 		began: map[int32]int64{}, firstDone: map[int32]int64{}, oldBelow: map[int32]int64{},
-		prunedBelow: map[int32]int64{}, aside: newTable(), inHand: map[string]held{}, otherNames: map[string]string{},
+		prunedBelow: map[int32]int64{}, aside: newTable(), asideAt: newTable(),
+		inHand: map[string]held{}, otherNames: map[string]string{},
 		classes: newClasses(o.Items, Lost, Refused, Recovered, Appended, NotSent, Aborted, Poison, InOutbox, Twice,
 			OutOfOrder, Skipped, SameNumber, Split, Moved, NoEffect, GivenUp, Quarantined, InHand, NoRecord, SecondEffect, Disorder, Undecided),
 	}
@@ -253,6 +256,17 @@ func (l *Ledgers) Unsure() bool { return l.unsure }
 
 // Withheld tells that a leader may have records above its high watermark, which stands still.
 func (l *Ledgers) Withheld() { l.withheld = true }
+
+// Upstream tells that the log is a mirror. The ledgers may then be about records that only its source has.
+type Upstream struct {
+	// Why is the reason for which such an event is undecided. It is "" for a log that is no mirror.
+	Why string
+	// Diverged means that the source has other records also at offsets below the end of the log.
+	Diverged bool
+}
+
+// Mirrored tells what the source of the log may have. Call it before Settle.
+func (l *Ledgers) Mirrored(u Upstream) { l.upstream = u }
 
 // old reports whether a line was written before the search begins, with a margin in
 // milliseconds.

@@ -20,7 +20,7 @@ func (l *Ledgers) repeat(id string, s *slot, at Spot) {
 		s.state |= twice
 		l.found(Twice, id, "%v and %v", r.First, at)
 	}
-	r.applied = s.state&(done|doneTwice|quarantined) == done
+	r.applied = s.state&(done|doneTwice) == done
 	if event, inHand := l.inHand[id]; !r.applied && (!inHand || event.redriven) {
 		return
 	}
@@ -46,6 +46,9 @@ func (l *Ledgers) AnotherEvent(r Repeat, firstID, laterID string) {
 	if r.counted {
 		l.classes.withdraw(Twice, r.ID)
 	}
+	if l.quarantinedBeside(r, r.At, r.First) || l.quarantinedBeside(r, r.First, r.At) {
+		return
+	}
 	class, _ := l.noEffect(r.At.Partition, r.At.Offset)
 	note := fmt.Sprintf("%v and %v differ in source or value", r.First, r.At)
 	if r.applied {
@@ -56,6 +59,23 @@ func (l *Ledgers) AnotherEvent(r Repeat, firstID, laterID string) {
 	}
 	l.foundUnapplied(class, laterID, held{Item: Item{ID: r.ID, Note: note, At: r.At}})
 	l.otherNames[firstID] = laterID
+}
+
+// quarantinedBeside reports whether the record at, one of two different events with the same id, is accounted for by the
+// quarantine. The lines of a quarantine topic are known by the id alone, so the effect of the other event has hidden it.
+func (l *Ledgers) quarantinedBeside(r Repeat, at, other Spot) bool {
+	s := l.asideAt.get(positionKey(at.Partition, at.Offset))
+	if s == nil || !r.applied {
+		return false
+	}
+	if s.state&followed == 0 {
+		s.state |= followed
+		l.report.Quarantined++
+		if s.state&waits != 0 {
+			l.found(Quarantined, r.ID, "%v; the event at %v has the same id, and another source or value", at, other)
+		}
+	}
+	return true
 }
 
 // HasEffect reports whether the consumer's ledger has applied an event. Call it before Settle.

@@ -34,10 +34,10 @@ func (l *Ledgers) Closed(partition int32, first, last int64) {
 	l.closed = append(l.closed, Spot{Partition: partition, Offset: first})
 }
 
-// States of an id in Ledgers.aside.
+// States of an id in Ledgers.aside, and of a position in Ledgers.asideAt.
 const (
 	waits    = used << (iota + 1) // nobody has redriven or dropped one of its records
-	followed                      // its redriven record is in a class
+	followed                      // its redriven record, or the record at the position, is in a class
 )
 
 func (l *Ledgers) noteQuarantined(e *ledger.Entry) error {
@@ -51,7 +51,11 @@ func (l *Ledgers) noteQuarantined(e *ledger.Entry) error {
 	if partition, offset, _ := s.position(); partition != e.Partition || offset < e.Offset {
 		s.put(e.Partition, e.Offset)
 	}
-	return nil
+	at, err := l.asideAt.add(positionKey(e.Partition, e.Offset), used)
+	if err == nil && !e.Handled {
+		at.state |= waits
+	}
+	return err
 }
 
 // foundQuarantined reports an event that was quarantined and not applied, unless somebody has handled it.

@@ -129,3 +129,21 @@ func TestAnEventOfASecondSourceIsAwaited(t *testing.T) {
 		}
 	}
 }
+
+func TestAQuarantinedEventIsNoRepeatOfAnAppliedOneWithItsID(t *testing.T) {
+	for _, quarantinedAt := range []int64{0, 1} {
+		for handled, want := range map[bool]map[Word]int64{false: {Quarantined: 1}, true: {}} {
+			aside := entry("e", ledger.Quarantined, Spot{"orders", 0, quarantinedAt})
+			aside.Handled = handled
+			l := searchedLog(t, 2, 2, entry("e", ledger.Done, Spot{"orders", 0, 1 - quarantinedAt}), aside)
+			repeats, _ := l.Repeats()
+			for _, r := range repeats {
+				l.AnotherEvent(r, "e from /shop", "e from /app")
+			}
+			report := l.Report()
+			if diff := cmp.Diff(want, unfinished(l)); diff != "" || report.Count(Twice) > 0 || report.Quarantined != 1 {
+				t.Errorf("quarantined at %d, handled %v: %+v\n%s", quarantinedAt, handled, report, diff)
+			}
+		}
+	}
+}

@@ -37,6 +37,8 @@
 //   - Ages come from the timestamps of records, and are never estimated. A timestamp may be that of an old event. So
 //     a single reading confirms STALLED after ten seconds, unless the consumer reports its oldest record, and a view
 //     does not believe a timestamp from before it saw nothing waiting.
+//   - With a beacon, STALLED goes by the first unfinished record. One that has only waited in the queue of a consumer
+//     whose commit moves does not count.
 //   - Without a beacon, STALLED means that no commit has moved although records wait and the group has members.
 //     Tidemark tells since when; on Apache Kafka a view has to watch. A partition whose consumer makes progress in
 //     others gets thirty times as long.

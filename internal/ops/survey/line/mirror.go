@@ -5,6 +5,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/logstate"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
@@ -22,17 +23,9 @@ func MirrorOf(r mirroring.Report) *Mirror {
 	if r.State == "" {
 		return nil
 	}
-	m := &Mirror{Source: r.Source}
+	m := &Mirror{Source: r.Source, Obstacle: logstate.MirrorObstacle(r)}
 	if n, known := r.Lag(); known {
 		m.Lag = boundary.At(n)
-	}
-	switch {
-	case r.Hold != "":
-		m.Obstacle = "is held as " + r.HoldText()
-	case r.State == mirroring.Stopped:
-		m.Obstacle = "is stopped"
-	case r.Link != mirroring.LinkUp:
-		m.Obstacle = fmt.Sprintf("is not copied (%s)", r.Link)
 	}
 	return m
 }

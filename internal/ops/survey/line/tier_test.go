@@ -53,7 +53,7 @@ func TestTroubleWithTheStoreIsNamedAndWorkIsNot(t *testing.T) {
 		{tiering.Report{}, ""},
 		{tiering.Report{Cause: tiering.Busy, OverdueMs: minute}, ""},
 		{tiering.Report{Cause: tiering.OpenTransaction, OverdueMs: minute - 1}, ""},
-		{tiering.Report{Cause: tiering.OpenTransaction, OverdueMs: minute}, "an open transaction has held up the uploads for 1m0s"},
+		{tiering.Report{Cause: tiering.OpenTransaction, OverdueMs: minute}, "an open transaction has held up the uploads for 60 s"},
 		{tiering.Report{Cause: tiering.StoreFails}, "the store fails"},
 		{tiering.Report{Cause: tiering.Fenced}, "a higher leader epoch"},
 		{tiering.Report{Cause: tiering.Disagrees}, "other records than the log"},

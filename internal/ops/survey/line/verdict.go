@@ -276,6 +276,8 @@ const patience = 30
 func (l *Line) stalled(o Options) (at Offset, ageMs int64) {
 	behind, _ := l.EffectBehind.Get()
 	switch f := l.InFlight; {
+	case f != nil && f.Oldest.Present() && l.worksOffQueue(o):
+		return Offset{}, -1
 	case f != nil && f.Oldest.Present():
 		return f.Oldest, f.OldestMs
 	case f != nil && behind == 0, l.Stopped():
@@ -291,6 +293,21 @@ func (l *Line) stalled(o Options) (at Offset, ageMs int64) {
 		return l.LogStart, age
 	}
 	return l.Committed, age
+}
+
+// worksOffQueue reports whether the first unfinished record is old only because it has waited for its turn: it has not
+// failed, no handler has run for long, and either the commit has moved lately or a handler has begun lately. Such a
+// consumer falls behind, and does not stand still.
+func (l *Line) worksOffQueue(o Options) bool {
+	f := l.InFlight
+	if f.Attempts > 1 || f.LastError != "" || f.RetryWait > 0 || f.RunningMs >= o.StalledMs {
+		return false
+	}
+	unchangedMs, told := l.UnchangedMs.Get()
+	if told {
+		return unchangedMs < o.StalledMs
+	}
+	return f.Running > 0 && f.RunningMs > 0
 }
 
 // open returns how many offsets are neither committed nor known to be finished, up to the

@@ -1,0 +1,29 @@
+package remote
+
+import (
+	"github.com/tidemark-io/tidemark/internal/extension/lineage"
+	"github.com/tidemark-io/tidemark/internal/ops/logstate"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+)
+
+// lineage returns the earlier topics that the restored topic continues. It has none if the bucket does not tell the id
+// of the topic that wrote it.
+func (r *Restore) lineage() lineage.Lineage {
+	described := r.Source.described
+	id, err := types.ParseUUID(described.TopicID)
+	owner, ownerErr := types.ParseUUID(r.target.ID)
+	if err != nil || ownerErr != nil || id.IsZero() {
+		return lineage.Lineage{}
+	}
+	parent := lineage.Predecessor{ID: id}
+	for _, p := range r.partitions {
+		shared := lineage.Shared{End: p.extent().End}
+		for _, gap := range r.Damage {
+			if gap.Partition == p.number {
+				shared.GapEnd = min(max(shared.GapEnd, gap.End), shared.End)
+			}
+		}
+		parent.Partitions = append(parent.Partitions, shared)
+	}
+	return lineage.Continuing(owner, parent, logstate.IdentityOf(id, described.Settings).Predecessors)
+}
