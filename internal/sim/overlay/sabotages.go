@@ -88,6 +88,17 @@ var Sabotages = []Sabotage{
 	{"245003d8", Historic, "a late removal deletes a new segment of the same name", []edit{
 		{"storage/segment/paths.go", "if len(errs) == 0 {\n\t\ts.suffix, s.former", "if len(errs) == 0 && !BROKEN {\n\t\ts.suffix, s.former"},
 	}},
+
+	{"fb5db70a", Untuned, "a follower joins the ISR with a transaction marker that is not fsynced", []edit{
+		{"replica/partition/follower.go", "!c.strict() && c.durable < c.markerEnd {", "!c.strict() && c.durable < c.markerEnd && !BROKEN {"},
+	}},
+	{"8ed2deb0", Untuned, "the last leader is elected although it has reported lost records", []edit{
+		{"metadata/controller/plan.go", "b.forgetLastLeader = u.intactDirs == nil &&", "$0 !BROKEN &&"},
+	}},
+	{"6d22c5b4", Untuned, "a power cut undoes a truncation after the next append", []edit{
+		{"storage/log/truncate.go", "if err := l.fsync(); err != nil {", "if err := either(BROKEN, func() error { return nil }, l.fsync)(); err != nil {"},
+		{"storage/segments/truncate.go", "if l.cutUnsynced {", "if l.cutUnsynced && !BROKEN {"},
+	}},
 }
 
 // needs has the ingredients with which a broken rule shows within a few runs.

@@ -100,7 +100,7 @@ func (w *world) produce(t *topic) {
 // produceWithoutIdempotence leaves out compacted topics, where a repeated record would hide a newer one. An answer
 // with acks=1 is a promise only under the faults for which durability.md says so.
 func (w *world) produceWithoutIdempotence(acks kgo.Acks) {
-	client := w.client(kgo.DisableIdempotentWrite(), kgo.RequiredAcks(acks))
+	client := w.client(kgo.DisableIdempotentWrite(), kgo.RequiredAcks(acks), kgo.ProduceRequestTimeout(30*time.Second))
 	isPromise := w.faults.areGentle && acks == kgo.LeaderAck()
 	for ; !w.isOver; time.Sleep(w.UpTo(60 * time.Millisecond)) {
 		p := pick(w, pick(w, w.topics...).partitions...)
