@@ -107,7 +107,12 @@ var needs = map[string]string{
 	"page-cache":       "nodes=3 disk-latency=10ms network-latency=100µs",
 	"serve-early":      "nodes=3 tail-reader",
 	"old-epoch":        "kill",
-	"cut-to-watermark": "nodes=3 kill elect aim:append",
+	"cut-to-watermark": "theme=diverging-logs nodes=3",
+	"pending-isr":      "theme=mixed nodes=5 pause isolate aim:isr-join",
+	"trust-page-cache": "theme=outages",
+	"trust-old-copy":   "theme=outages nodes=5",
+	"miss-tombstones":  "theme=outages calm-start=6s compaction-lag-ms-1=0 compaction-lag-ms-2=0 compaction-lag-ms-3=0",
+	"no-lease":         "theme=gentle nodes=3 topic:ledger",
 }
 
 // Needs returns the ingredients with which a broken rule shows within a few runs.

@@ -2,6 +2,7 @@ package world
 
 import (
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -181,18 +182,27 @@ func (w *world) takeDownReplicas(p *partition, spared *node) {
 	}
 }
 
-// isolate cuts a node off from the other nodes. Clients still reach it.
+// isolate cuts a node off from the other nodes. Clients still reach it. Some links come back later than others, as after
+// the backoff of TCP.
 func isolate(w *world, f fault) func() {
 	var heals []func()
 	for _, other := range w.nodes {
 		if other != f.node {
-			heals = append(heals, f.node.host.Cut(other.host), other.host.Cut(f.node.host))
+			there := f.node.host.Cut(other.host)
+			back := other.host.Cut(f.node.host)
+			heals = append(heals, func() {
+				time.Sleep(w.UpTo(pick(w, 0, 3*time.Second)))
+				there()
+				back()
+			})
 		}
 	}
 	return func() {
+		var healing sync.WaitGroup
 		for _, heal := range heals {
-			heal()
+			healing.Go(heal)
 		}
+		healing.Wait()
 	}
 }
 

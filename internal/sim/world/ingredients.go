@@ -22,7 +22,7 @@ func (w *world) draw(name string, n int) int {
 var themes = map[string]string{
 	"diverging-logs": "isolate-and-kill full-disk no-descriptors aim:truncation transactions",
 	"new-replicas":   "topic:table topic:purged reassign reassign-and-back elect kill aim:catch-up",
-	"deleted-starts": "topic:purged kill stall-connections elect full-disk aim:start aim:new-log-start",
+	"deleted-starts": "topic:purged kill isolate-and-kill full-disk aim:start aim:new-log-start",
 	"power":          "power-cut full-disk transactions aim:start aim:failed-write aim:new-segment",
 	"outages":        "topic:table outage-of-replicas slip:old-copy",
 	gentle:           "stop pause elect reassign acks-1",
