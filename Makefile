@@ -45,8 +45,10 @@ UNIT_JOBS ?= 4
 SUITE_JOBS ?= 3
 # Modules of their own: clients that must not be in the broker's go.mod.
 NESTED := bench/natsclient bench/rabbitclient test/conformance/clients
+# The one test of the suites that "make test" runs.
+KILLS := '^TestKills$$'
 # What "make test" runs, and what "make test-all" adds, in this order.
-test: STAGES := lint tidy cores unit simulator
+test: STAGES := lint tidy cores unit simulator kills
 test-all: STAGES := needs nested fuzz platforms suites
 
 .PHONY: help
@@ -88,7 +90,7 @@ run: build ## build and start a node of its own in ./data (DATA=, LISTEN=, ADMIN
 	  --set admin.console=$(or $(TIDEMARK_ADMIN_CONSOLE),local-change)
 
 .PHONY: test test-all
-test: ## the linter, the house rules and the unit tests; STAGES="lint unit" for some
+test: ## the linter, the unit tests, the simulator and a real cluster under kills; STAGES="lint unit" for some
 test-all: ## the rest of what CI runs: fuzzing, and the suites with other programs, which it installs
 test test-all:
 	@MAKE="$(MAKE)" scripts/stages.sh $(STAGES)
@@ -140,6 +142,10 @@ unit: build ## unit, property and crash tests of all else, with the race detecto
 simulator: ## whole clusters of the real node under seeded faults, in virtual time
 	@$(PLAIN) $(GO) test $(TEST_FLAGS) -count=1 -timeout 20m ./internal/sim
 
+.PHONY: kills
+kills: build ## three real nodes and a real client, while the nodes are killed
+	@TESTKIT_BIN=$(CURDIR)/bin/tidemark $(PLAIN) $(GO) test $(TEST_FLAGS) -count=1 ./test/cluster -run $(KILLS)
+
 .PHONY: sim-power
 sim-power: ## how soon the simulator finds each fault that can be switched on (SIM_FLAGS=)
 	@$(GO) run ./internal/sim/cmd/sim power $(SIM_FLAGS)
@@ -149,7 +155,7 @@ soak: build ## not in the gate: SOAK_CHECKS (20000) new cases of each property, 
 	SOAK_CHECKS=$(SOAK_CHECKS) SOAK_ROUNDS=$(SOAK_ROUNDS) TESTKIT_BIN=$(CURDIR)/bin/tidemark scripts/soak.sh
 
 .PHONY: fuzz
-fuzz: ## every fuzz target, FUZZ_TIME (3s) each, FUZZ_JOBS (2) at once; "make soak" gives them longer
+fuzz: ## every fuzz target, FUZZ_TIME (1s) each, FUZZ_JOBS (2) at once; "make soak" gives them longer
 	scripts/fuzz.sh
 
 .PHONY: fuzz-corpus
@@ -162,7 +168,7 @@ platforms: ## check the types for a platform that the tests do not run on
 
 .PHONY: suites
 suites: build ## the suites with real processes, peers and faults, SUITE_JOBS (3) side by side
-	TESTKIT_BIN=$(CURDIR)/bin/tidemark $(PLAIN) $(GO) test $(TEST_FLAGS) -count=1 -p $(SUITE_JOBS) -timeout 30m $(SUITES:%=./test/%)
+	TESTKIT_BIN=$(CURDIR)/bin/tidemark $(PLAIN) $(GO) test $(TEST_FLAGS) -count=1 -p $(SUITE_JOBS) -timeout 30m -skip $(KILLS) $(SUITES:%=./test/%)
 
 .PHONY: $(SUITES)
 $(SUITES): build # "make help" lists them

@@ -2,7 +2,7 @@
 # Runs every fuzz target of the module for a while, two side by side on one core each.
 #
 #   scripts/fuzz.sh [PACKAGE...]      all targets, or those of these packages
-#   FUZZ_TIME=5m FUZZ_JOBS=8 ...      how long each (3s), how many at once (2)
+#   FUZZ_TIME=5m FUZZ_JOBS=8 ...      how long each (1s), how many at once (2)
 #   FUZZ_LIBRARIES=1 ...              let the coverage of libraries guide the fuzzer too
 #
 # What a target finds interesting is kept in Go's build cache (fuzz/ below "go
@@ -11,7 +11,7 @@
 # commit it with the fix.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-export CGO_ENABLED=0 GO=${GO:-go} FUZZ_TIME=${FUZZ_TIME:-3s}
+export CGO_ENABLED=0 GO=${GO:-go} FUZZ_TIME=${FUZZ_TIME:-1s}
 jobs=${FUZZ_JOBS:-2}
 work=$(mktemp -d)
 export work

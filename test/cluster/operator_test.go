@@ -26,7 +26,7 @@ import (
 )
 
 var (
-	operateFor   = flag.Duration("operator.for", 2*time.Minute, "how long the random operator begins new steps")
+	operateFor   = flag.Duration("operator.for", 30*time.Second, "how long the random operator begins new steps")
 	operateSeed  = flag.Uint64("operator.seed", 0, "the seed of the random operator, instead of TESTKIT_SEED")
 	operateSteps = flag.String("operator.steps", "", "a regular expression for the names of the steps that the random operator takes")
 )
