@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tidemark-io/tidemark/internal/extension/lineage"
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/security/tlsconf"
 )
@@ -44,6 +45,7 @@ func settingsRead(t *testing.T) map[string]bool {
 	if _, err := c.Import(module + "/cmd/tidemark"); err != nil {
 		t.Fatal(err)
 	}
+	c.read[lineage.Setting] = slices.ContainsFunc(files, readsLineage)
 	for _, key := range tlsconf.ServerKeys {
 		c.read[key] = true
 	}
@@ -54,6 +56,19 @@ func settingsRead(t *testing.T) map[string]bool {
 		}
 	}
 	return c.read
+}
+
+// readsLineage reports whether a file of the tools looks up the lineage of a topic. Nodes only store that setting.
+func readsLineage(f *file) (found bool) {
+	if f.test || sideOf(f.dir) != tools {
+		return false
+	}
+	ast.Inspect(f.tree, func(n ast.Node) bool {
+		call, ok := n.(*ast.CallExpr)
+		found = found || ok && types.ExprString(call.Fun) == "lineage.Parse"
+		return !found
+	})
+	return found
 }
 
 // checker finds out which settings code reads. It knows the types of this module only:
