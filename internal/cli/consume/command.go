@@ -58,8 +58,8 @@ a formula; such rows cannot be written back.
 A condition is NAME=VALUE, or has one of != ~ (contains) < <= > >= in place of =,
 or is only a NAME that must be there. The name of a field is its path, as in
 customer.city or items.0.name; with key: before it, the field is in the key. In an
-array, and among headers of one name, any one counts. " && " (and) and " || " (or) join
-up to 32 conditions, and && binds tighter. Put a value in quotes if it contains either.
+array, and among headers of one name, any one counts. " && " joins up to 32 conditions,
+which must all hold.
 
 Avro, Protobuf and JSON Schema are decoded with the registry of --schema-registry or of
 --command-config. If neither names one, plain text on a terminal is decoded with the
@@ -147,10 +147,10 @@ func (o *options) isolationLevel() kgo.IsolationLevel {
 }
 
 func (o *options) check(a *app.App) (err error) {
-	if o.filter.Headers, err = messages.ParseConditions(o.byHeader...); err != nil {
+	if o.filter.Headers, err = messages.ParseFlagConditions(o.byHeader...); err != nil {
 		return app.Usage("--header: %v", err)
 	}
-	if o.filter.Fields, err = messages.ParseConditions(o.byField...); err != nil {
+	if o.filter.Fields, err = messages.ParseFlagConditions(o.byField...); err != nil {
 		return app.Usage("--field: %v", err)
 	}
 	if columns := o.layout != "" || o.keys || o.headers || o.timestamps || o.offsets; o.export && (o.csv || columns) || o.csv && (a.JSON() || columns) {

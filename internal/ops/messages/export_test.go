@@ -103,6 +103,10 @@ func TestConditions(t *testing.T) {
 	check(headers, true, "via=post || via=till")
 	check(headers, false, "via=post || try<9")
 	// Each flag is a condition of its own, so an alternative does not reach into the next one.
+	literal := &Message{Record: kgo.Record{Headers: []kgo.RecordHeader{{Key: "run", Value: []byte("a || b")}}}}
+	if flag, err := ParseFlagConditions("run=a || b && run"); err != nil || !(&Filter{Headers: flag}).Match(literal) {
+		t.Errorf("a flag does not find a value with || in it: %v", err)
+	}
 	if both, err := ParseConditions("city || nope", "nope"); err != nil || (&Filter{Fields: both}).Match(m) {
 		t.Errorf("a record passes that meets only the first of two conditions: %v", err)
 	}

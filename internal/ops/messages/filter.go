@@ -107,6 +107,29 @@ func ParseConditions(texts ...string) ([]Condition, error) {
 	return out, nil
 }
 
+// ParseFlagConditions is ParseConditions for the command line. It knows only " && ", because scripts may rely on " || "
+// being a part of a value.
+func ParseFlagConditions(texts ...string) ([]Condition, error) {
+	var all []comparison
+	for text := range strings.SplitSeq(strings.Join(texts, and), and) {
+		if text = strings.TrimSpace(text); text == "" {
+			continue
+		}
+		one, err := parseComparison(text)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, one)
+		if len(all) > maxComparisons {
+			return nil, fmt.Errorf("there are more than %d conditions", maxComparisons)
+		}
+	}
+	if len(all) == 0 {
+		return nil, nil
+	}
+	return []Condition{{alternatives: [][]comparison{all}}}, nil
+}
+
 // cutComparison cuts a text at its first joiner, which is "" if there is none. A value in quotes may contain joiners.
 func cutComparison(text string) (first, joiner, rest string) {
 	if m := quotedForm().FindStringSubmatch(text); m != nil {
