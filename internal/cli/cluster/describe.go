@@ -59,13 +59,14 @@ func describeCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "describe",
 		Short: "Show nodes, quorum, partitions, moves and disks, and check their health",
-		Long: "Shows the nodes, the metadata quorum, the features, the partitions that lack replicas, the moves under way and\n" +
-			"the disks. A controller answers too, with what it knows of the quorum.\n\n" +
-			"With --check, the exit code is 0 only if all is well. It is 2 if a broker is down, a voter is behind, a replica is\n" +
-			"not in sync or lacks its log or records, a disk is offline or full, a broker does not have the bucket of the\n" +
-			"cluster, a bucket is damaged or fails, or a mirror is on hold. It is 3 if something could not be seen. Moves\n" +
-			"and warnings do not count. Without --check, it is 2 only if the quorum has no leader or no broker can be reached,\n" +
-			"and what the user may not see is only a note.",
+		Long: "Shows the nodes, the KRaft metadata quorum, the feature levels, under-replicated partitions, running reassignments\n" +
+			"and the disks. With --bootstrap-controller it asks a controller, which reports what it knows of the quorum.\n\n" +
+			"With --check, the exit code is 0 only if the cluster is healthy. It is 2 if a broker is down, a voter is behind, a\n" +
+			"replica is out of the ISR or lacks its log or records, a disk is offline or full, a broker does not have the bucket\n" +
+			"of the cluster, a bucket is damaged or fails, or a mirror is on hold. It is 3 if something could not be read.\n" +
+			"Reassignments and warnings do not count.\n\n" +
+			"Without --check, the exit code is 2 only if the quorum has no leader or no broker can be reached, and what ACLs hide\n" +
+			"from the user is only a note.",
 		Example: "  tidemark cluster describe --check\n  tidemark cluster describe --bootstrap-controller node1:9093,node2:9093",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -76,7 +77,7 @@ func describeCommand(a *app.App) *cobra.Command {
 			return conclude(a, d, check)
 		},
 	}
-	cmd.Flags().BoolVar(&check, "check", false, "end with 2 if the cluster has a problem")
+	cmd.Flags().BoolVar(&check, "check", false, "exit with code 2 if the cluster has a problem")
 	cmd.Flags().StringSliceVar(&controllers, "bootstrap-controller", nil, "`HOST:PORT` of controllers to ask instead of a broker, comma separated")
 	return cmd
 }

@@ -14,12 +14,12 @@ func diffCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "diff BEFORE AFTER",
 		Short: "Check a recovery, from the cluster id down to the effects",
-		Long: "Compares two evidences in the order in which a recovery is checked. It prints all ten checks, also those that\n" +
-			"are in order. It needs no cluster. A recovery is complete if nothing was lost in between, all nodes and replicas are\n" +
-			"back, no group needs attention, and no setting protects less than before.\n\n" +
+		Long: "Compares two snapshots of \"tidemark evidence take\", such as one from an outage and one after the recovery. It prints\n" +
+			"all ten checks, also those that pass. It needs no cluster. A recovery is complete if nothing was lost in between,\n" +
+			"all nodes and replicas are back, no group needs attention, and no setting protects less than before.\n\n" +
 			"  CUT n         the log of the new leader lacks n records that were committed\n" +
 			"  BEYOND-END n  a group has committed n offsets more than the log has, and would skip the next n records\n" +
-			"  SET BACK n    a commit, or the effects, stand n offsets lower than before\n" +
+			"  SET BACK n    a committed offset or a done offset is n lower than before\n" +
 			"  WEAKER        a setting, or the number of replicas or voters, protects less than before: a lower\n" +
 			"                min.insync.replicas or durability, unclean elections, a shorter retention, rarer flushes, or a\n" +
 			"                cleanup.policy that removes more\n" +
@@ -28,8 +28,8 @@ func diffCommand(a *app.App) *cobra.Command {
 			"  a damaged log or bucket, or a mirror on hold, as its leader reports it\n" +
 			"  DOWN, GONE, UNDER-REPLICATED: a broker or a replica is not back\n" +
 			"  oldest unfinished record: its age before and after, if one of them is ten seconds or more\n" +
-			"  ?             a value is missing, so the check is open\n\n" +
-			"The exit code is 2 if something was lost or does not work, else 3 if a check is open.",
+			"  ?             a value is missing, so the check is undecided\n\n" +
+			"The exit code is 2 if something was lost or does not work. Otherwise it is 3 if a check is undecided.",
 		Example: "  tidemark evidence diff before after",
 		Args:    cobra.ExactArgs(2),
 		RunE:    func(_ *cobra.Command, args []string) error { return diff(a, args[0], args[1]) },

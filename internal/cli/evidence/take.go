@@ -23,7 +23,7 @@ import (
 
 // Command returns the evidence command.
 func Command(a *app.App) *cobra.Command {
-	cmd := &cobra.Command{Use: "evidence", Short: "Save what a cluster looks like now, and compare it after a recovery"}
+	cmd := &cobra.Command{Use: "evidence", Short: "Save a snapshot of a cluster's state, and compare it after a recovery"}
 	cmd.AddCommand(takeCommand(a), diffCommand(a))
 	return cmd
 }
@@ -40,10 +40,11 @@ func takeCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "take DIR",
 		Short: "Save the state of the cluster in a new directory",
-		Long: "Saves quorum, partitions (leader, epoch, replicas in sync and eligible, all offsets), groups, producers and\n" +
-			"settings, and copies of the ledgers that you name. Do this first in an outage: leaders, log ends and producers\n" +
-			"are soon others. It only reads, and the files contain no keys or values of records. If old records wait for a\n" +
-			"running group, it then watches that group for ten seconds.\n\n" +
+		Long: "Saves a snapshot of the cluster's state: the KRaft quorum, the partitions (leader, leader epoch, ISR, ELR and all\n" +
+			"offsets), groups, producers and settings. It also copies the ledgers that you name, which are an application's lists\n" +
+			"of what it has sent or processed. Do this first in an outage, because leaders, log end offsets and producers soon\n" +
+			"change. It only reads, and the files contain no keys or values of records. If old records wait for a running group,\n" +
+			"it then watches that group for ten seconds.\n\n" +
 			"The exit code is 0, or 3 if something could not be read; manifest.json lists it.",
 		Example: "  tidemark evidence take before --why \"broker 2 lost power\"\n" +
 			"  tidemark evidence take before --sent sends.ndjson --effects sqlite:billing.db --group billing",
@@ -55,7 +56,7 @@ func takeCommand(a *app.App) *cobra.Command {
 	f.Lookup("effects-query").Usage = "`SQL` of a database with --effects: columns id, topic, partition and offset, $1 is the group; default: the inbox of consumer/effect"
 	f.StringArrayVar(&o.sent, "sent", nil, "`SOURCE` of a sender's ledger to copy: "+source.Forms+"; may be repeated")
 	f.StringVar(&o.sentQuery, "sent-query", "", "`SQL` of a database with --sent: columns id, topic, partition, offset, outcome and at_ms; default: the outbox of consumer/outbox")
-	f.StringVar(&o.why, "why", "", "the reason, for those who read it later")
+	f.StringVar(&o.why, "why", "", "the reason for the snapshot, which is saved with it")
 	f.StringSliceVar(&o.topics, "topic", nil, "only these topics")
 	f.StringSliceVar(&o.groups, "group", nil, "only these groups")
 	return cmd

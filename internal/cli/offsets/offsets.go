@@ -25,11 +25,12 @@ func Command(a *app.App) *cobra.Command {
 	var p position
 	cmd := &cobra.Command{
 		Use:   "offsets TOPIC",
-		Short: "Show the first and next offset of each partition, save a position, or judge a replay",
-		Long: "Shows the first and the next offset of each partition, and with --at the offset of a time. For a tiered\n" +
-			"topic on Tidemark it adds where the leader's disk begins (LOCAL-START), and where the bucket ends (TIERED-END).\n\n" +
-			"--save stores a position together with a snapshot or a copy of a database. --from says whether everything\n" +
-			"since that position is still there:\n\n" +
+		Short: "Show the start and end offsets of partitions, save them, or check a replay",
+		Long: "Shows the log start offset and the high watermark of each partition, and with --at the offset for a timestamp. For a\n" +
+			"tiered topic on Tidemark it adds where the leader's disk begins (LOCAL-START), and where the bucket ends\n" +
+			"(TIERED-END).\n\n" +
+			"--save writes a position file: the offsets that belong to a snapshot or a backup of a database. Later, --from says\n" +
+			"whether the topic still has all records since those offsets, so that a replay would be complete:\n\n" +
 			"  WHOLE            every record is there\n" +
 			"  LATEST ONLY      compacted: enough to restore a state, no history\n" +
 			"  DELETES MISSING  compacted, and the position is older than delete.retention.ms: deleted keys would stay.\n" +

@@ -29,9 +29,10 @@ func Command(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "quarantine",
 		Short: "List, show, redrive and drop quarantined records and dead letters",
-		Long: "Works on a quarantine topic of the consumer library, or on the dead-letter topic of a share group. Such a record is\n" +
-			"not a success: it waits here until somebody redrives it to where it came from, or drops it. Both only mark it as\n" +
-			"handled; retention of the topic removes it. Nothing is changed without --yes.\n\n" +
+		Long: "Works on a quarantine topic of the consumer library, or on the dead-letter topic of a share group. A record there\n" +
+			"has failed, and waits until somebody redrives it (sends it back to its original topic) or drops it. Both actions\n" +
+			"only mark the record as handled; the retention of the quarantine topic removes it later. Nothing is changed without\n" +
+			"--yes.\n\n" +
 			"The exit code is 3 if a part of the topic could not be read, or if retention has removed records of which it is not\n" +
 			"known whether anybody handled them.",
 	}
@@ -130,7 +131,7 @@ func clip(s string, n int) string {
 func showCommand(a *app.App) *cobra.Command {
 	var registry []string
 	cmd := &cobra.Command{
-		Use: "show TOPIC PARTITION:OFFSET", Short: "Show one quarantined record whole",
+		Use: "show TOPIC PARTITION:OFFSET", Short: "Show one quarantined record in full",
 		Example: "  tidemark quarantine show orders.quarantine 0:17",
 		Args:    cobra.ExactArgs(2), ValidArgsFunction: a.CompleteTopics,
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -21,9 +21,9 @@ func growCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "grow NAME --partitions N",
 		Short: "Add partitions to a topic, up to N in all",
-		Long: "It first looks at what depends on the topic. If more partitions would break a Kafka Streams application or a\n" +
-			"compacted topic, it shows that and asks for the topic's name. Otherwise it acts at once. An application\n" +
-			"that reads several topics counts, because it may join them. A mirror is refused: grow its source.",
+		Long: "Adds partitions to a topic. It first looks at what depends on the topic. If more partitions would break a Kafka\n" +
+			"Streams application or a compacted topic, it shows that and asks for the topic's name. Otherwise it acts at once. An\n" +
+			"application that reads several topics counts, because it may join them. A mirror is refused: grow its source.",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.CompleteTopics,
 		RunE: func(cmd *cobra.Command, args []string) error {
