@@ -40,7 +40,7 @@ func translateImported(ctx context.Context, a *app.App, s groups.Saved, exports 
 				"otherwise import into an empty topic with the same partitions, or choose the offsets with \"tidemark group reset\"")
 		}
 		if err != nil {
-			return s, app.Explain(err, "", "compare "+topic+" with its export")
+			return s, app.Explain(err, "", "compare %s with its export", topic)
 		}
 	}
 	asking, cancel := a.Request(ctx)
