@@ -38,16 +38,21 @@ func (o Outcome) String() string {
 // Play plays one run. story gets the faults and the logs of all nodes, unless it is nil. gcPercent is the player's GOGC,
 // which must not change the history.
 func (p Player) Play(ctx context.Context, spec run.Spec, story io.Writer, gcPercent int) (Outcome, error) {
+	dir, err := os.MkdirTemp("", "sim-run") // for the keys and client files of the run
+	if err != nil {
+		return Outcome{}, err
+	}
+	defer os.RemoveAll(dir)
 	limited, cancel := context.WithTimeout(ctx, longestPlay)
 	defer cancel()
 	cmd := exec.CommandContext(limited, string(p), append(spec.Args(), fmt.Sprint("-story=", story != nil))...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGQUIT) } // which prints the goroutines
-	cmd.Dir = os.TempDir()
+	cmd.Dir = dir
 	cmd.Env = []string{"GOMAXPROCS=1", fmt.Sprint("GOGC=", gcPercent)}
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout = &stdout
 	cmd.Stderr = &stderr
-	err := cmd.Run()
+	err = cmd.Run()
 	if ctx.Err() != nil || cmd.ProcessState == nil {
 		return Outcome{}, fmt.Errorf("play seed %d: %w", spec.Seed, err)
 	}

@@ -59,8 +59,11 @@ func (w *world) startCluster() {
 		n := &node{w: w, id: id + 1, host: w.NewHost(byte(id + 1)), isController: id < 3}
 		w.nodes = append(w.nodes, n)
 	}
+	if w.has("secured", 9) {
+		w.secure()
+	}
 	for _, n := range w.nodes {
-		n.prepare(w.clusterSettings())
+		n.prepare(slices.Concat(w.clusterSettings(), w.workloadSettings(n)))
 	}
 	for _, n := range w.nodes {
 		n.start()
@@ -108,8 +111,15 @@ func (w *world) bootstrap() []string {
 
 // client returns a franz-go client of the calling process, which retries for ever.
 func (w *world) client(options ...kgo.Opt) *kgo.Client {
+	if w.security != nil {
+		options = slices.Concat(options, w.security.options(workloadLogin()))
+	}
+	return w.clientOf(w.bootstrap(), options...)
+}
+
+func (w *world) clientOf(bootstrap []string, options ...kgo.Opt) *kgo.Client {
 	client, err := kgo.NewClient(slices.Concat([]kgo.Opt{
-		kgo.SeedBrokers(w.bootstrap()...),
+		kgo.SeedBrokers(bootstrap...),
 		kgo.AlwaysRetryEOF(),
 		kgo.DisableClientMetrics(),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),

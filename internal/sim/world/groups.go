@@ -15,8 +15,8 @@ import (
 func consumeInGroup(w *world) {
 	handled := map[*write]bool{}
 	w.checkInTheEnd("a group gets every record", func(context.Context) error {
-		for _, wr := range w.writes {
-			if wr.isPromised() && wr.partition.topic.keepsAll() && !handled[wr] {
+		for _, t := range w.topics {
+			if wr := t.firstUnhandled(handled); wr != nil {
 				return fmt.Errorf("the group has not got %v", wr)
 			}
 		}
@@ -30,18 +30,27 @@ func consumeInGroup(w *world) {
 		kgo.SessionTimeout(6 * time.Second),
 		kgo.RebalanceTimeout(6 * time.Second),
 		kgo.HeartbeatInterval(time.Second),
+		kgo.MetadataMaxAge(noticeGrowthWithin),
+		kgo.ConsumeTopics(w.topicNames()...),
 	}
-	var names []string
-	for _, t := range w.topics {
-		names = append(names, t.name)
-	}
-	options = append(options, kgo.ConsumeTopics(names...))
 	if choose(w, "group-protocol", "classic", "consumer") == "consumer" {
 		options = append(options, kgo.ServerSideBalancer())
 	}
 	for range choose(w, "group-members", 1, 1, 2) {
 		go w.keepMember(options, handled)
 	}
+}
+
+// firstUnhandled returns a record that the topic still owes to a group, or nil.
+func (t *topic) firstUnhandled(handled map[*write]bool) *write {
+	for _, p := range t.partitions {
+		for _, wr := range p.writes {
+			if wr.isPromised() && t.keepsAll() && !handled[wr] {
+				return wr
+			}
+		}
+	}
+	return nil
 }
 
 func (w *world) keepMember(options []kgo.Opt, handled map[*write]bool) {
@@ -64,11 +73,7 @@ func (w *world) keepMember(options []kgo.Opt, handled map[*write]bool) {
 
 // followTails reads every partition with read_uncommitted, which must still end at the high watermark.
 func followTails(w *world) {
-	var names []string
-	for _, t := range w.topics {
-		names = append(names, t.name)
-	}
-	for client := w.client(kgo.ConsumeTopics(names...), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart())); ; {
+	for client := w.client(kgo.ConsumeTopics(w.topicNames()...), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart())); ; {
 		client.PollFetches(context.Background()).EachRecord(func(r *kgo.Record) { w.fetched(w.partitionOf(r.Topic, r.Partition), r) })
 	}
 }

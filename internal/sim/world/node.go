@@ -33,8 +33,8 @@ type node struct {
 	whileDown func()
 	// onRefusal, unless it is nil, is what the operator does if the next start fails.
 	onRefusal func()
-	// needsFormat is set while the node has a disk that is new.
-	needsFormat bool
+	// needsFormat is set while the node has a disk that is new, and needsJoin while all its disks are.
+	needsFormat, needsJoin bool
 	// needsRestart is set if the present process has started on a disk without any space, which took that disk offline.
 	// That is the one state of a node for which disks.md asks for a person.
 	needsRestart bool
@@ -57,6 +57,10 @@ func (n *node) prepare(clusterSettings []string) {
 	w := n.w
 	roles := "broker"
 	listeners := "PLAINTEXT://" + n.address(clientPort)
+	if w.security != nil {
+		listeners = "CLIENT://" + n.address(clientPort)
+		clusterSettings = slices.Concat(clusterSettings, w.security.settings)
+	}
 	if n.isController {
 		roles += ",controller"
 		listeners += ",CONTROLLER://" + n.address(controllerPort)
@@ -93,7 +97,7 @@ func (n *node) start() {
 	n.process = n.host.Start(func() {
 		process := w.Current()
 		logger := slog.New(slog.NewTextHandler(nodeLog{n, process}, &slog.HandlerOptions{ReplaceAttr: withoutTime}))
-		err := n.run(ctx, server.Options{Logger: logger, Version: "simulated", Started: func() {
+		err := n.run(ctx, server.Options{Logger: logger, Version: "simulated", OpenMirrorSource: openMirrorSource, Started: func() {
 			if !process.IsDead() {
 				n.isServing = true
 				n.onRefusal = nil
@@ -106,8 +110,11 @@ func (n *node) start() {
 	})
 }
 
-// run is "tidemark server", after "tidemark cluster format" if a disk is new.
+// run is "tidemark server", after "tidemark cluster format" or "tidemark cluster join" if disks are new.
 func (n *node) run(ctx context.Context, o server.Options) error {
+	if n.needsJoin && !n.join(ctx) {
+		return nil
+	}
 	if n.needsFormat {
 		if _, err := server.Format(n.config, config.Format{ClusterID: clusterID}); err != nil {
 			return err
@@ -160,6 +167,8 @@ func (n *node) cutPower(downFor time.Duration) {
 	n.w.excusePowerCut(n, percent)
 	n.crash(downFor, func() { n.host.CutPower(percent) })
 }
+
+func (w *world) crashes() int { return w.result.Counts[run.Crashes] }
 
 func (n *node) crash(downFor time.Duration, how func()) {
 	n.w.look() // for the last time at what this process has committed

@@ -2,6 +2,8 @@ package world
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -76,9 +78,31 @@ func (w *world) lookAtMetadata() {
 			}
 		}
 	}
+	for _, t := range w.topics {
+		w.noticeGrowth(t)
+	}
 	if w.metadata.Epoch != before.Epoch {
 		w.happen(newController, w.activeController(), nil)
 	}
+}
+
+// holdsEverywhere reports whether the newest metadata, and that of each node that serves, meets a condition.
+func (w *world) holdsEverywhere(condition func(*image.Image) bool) bool {
+	for _, n := range w.nodes {
+		if inside, ok := n.inside(); ok && n.isServing && !condition(inside.Image()) {
+			return false
+		}
+	}
+	return condition(w.metadata)
+}
+
+func (w *world) awaitEverywhere(condition func(*image.Image) bool) {
+	w.await("all nodes learn of a change", func(context.Context) error {
+		if !w.holdsEverywhere(condition) {
+			return errors.New("some node lacks it")
+		}
+		return nil
+	})
 }
 
 // activeController returns any node while there is none.

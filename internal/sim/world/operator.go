@@ -25,15 +25,26 @@ var operatorSteps = []faultKind{
 	{name: "elect", percent: 35, isGentle: true, work: electNode},
 	{name: "move-between-disks", percent: 20, isGentle: true, work: moveBetweenDisks},
 	{name: "change-settings", percent: 10, isGentle: true, work: changeSettings},
+	{name: "grow-topic", percent: 8, isGentle: true, work: growTopic},
+	{name: "recreate-topic", percent: 8, isGentle: true, work: recreateTopic},
+	{name: "change-min-isr", percent: 8, work: changeMinISR},
+	{name: "tiering-off-and-on", percent: 8, work: turnTieringOffAndOn},
+	{name: "remove-voters", percent: 6, work: removeVoters},
+	{name: "replace-node", percent: 6, work: replaceNode},
+	{name: "quota", percent: 4, isGentle: true, work: throttleClients},
 }
 
 // command runs the command line in a process of its own, and returns its exit code and all that it has printed.
 func (w *world) command(ctx context.Context, args ...string) (exitCode int, output string) {
 	var out bytes.Buffer
+	connection := []string{"--bootstrap-server", strings.Join(w.bootstrap(), ",")}
+	if w.security != nil {
+		connection = append(connection, "--command-config", w.security.clientFile)
+	}
 	done := make(chan int)
 	process := w.office.Start(func() {
 		streams := cli.Streams{In: strings.NewReader(""), Out: &out, Err: &out}
-		done <- cli.Main(ctx, append(args, "--bootstrap-server", strings.Join(w.bootstrap(), ",")), streams, nil)
+		done <- cli.Main(ctx, slices.Concat(args, connection), streams, nil)
 	})
 	exitCode = <-done
 	process.Kill()
@@ -51,12 +62,30 @@ func (w *world) try(step func(context.Context) error) {
 	}
 }
 
-// tryCommand runs a command that may fail.
-func (w *world) tryCommand(args ...string) {
-	w.try(func(ctx context.Context) error {
-		w.command(ctx, args...)
+// tryCommand runs a command that may fail, and reports whether it has succeeded.
+func (w *world) tryCommand(args ...string) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), stepTimeout)
+	defer cancel()
+	exitCode, _ := w.command(ctx, args...)
+	return exitCode == 0
+}
+
+// insist repeats a command until it succeeds.
+func (w *world) insist(args ...string) {
+	w.await("a command succeeds in the end", func(ctx context.Context) error {
+		if exitCode, output := w.command(ctx, args...); exitCode != 0 {
+			time.Sleep(time.Second) // a command costs much more than a request
+			return fmt.Errorf("tidemark %s has the exit code %d: %s", strings.Join(args, " "), exitCode, output)
+		}
 		return nil
 	})
+}
+
+// succeed runs a command that must succeed at once, because the faults have ended.
+func (w *world) succeed(promise string, args ...string) {
+	if exitCode, output := w.command(context.Background(), args...); exitCode != 0 {
+		w.fail(promise, "tidemark %s has the exit code %d: %s", strings.Join(args, " "), exitCode, output)
+	}
 }
 
 // reassign moves the partition of the fault, and each other one of its topic by chance.

@@ -20,7 +20,7 @@ const completePromise = "an electable replica is complete"
 // checkRecovery copies the disk of a node as a power cut would leave it, and opens the logs as a start does. Each
 // electable replica must have all that is committed. The node goes on, and notices nothing.
 func (w *world) checkRecovery(n *node, survivingPercent int) {
-	if n.onRefusal != nil || n.whileDown != nil || n.needsFormat {
+	if n.onRefusal != nil || n.whileDown != nil || n.needsFormat || n.needsJoin {
 		return // its disk has had a slip, and it may refuse to start
 	}
 	w.count(run.Recoveries)

@@ -137,6 +137,7 @@ func restoreOldCopy(w *world, f fault) {
 	n := f.node
 	w.look()
 	snapshot := n.host.Disk.AfterPowerCut(100)
+	voterChanges := w.voterChanges
 	var unsafe []*partition
 	for _, p := range w.partitions {
 		if p.replicas[n.id].end > p.committed {
@@ -145,6 +146,9 @@ func restoreOldCopy(w *world, f fault) {
 	}
 	time.Sleep(w.UpTo(6 * time.Second))
 	w.slip(f, func(files *vfs.Mem) {
+		if w.isChangingVoters || w.voterChanges != voterChanges {
+			return // voters.md forbids a backup from before a change of the voters
+		}
 		w.tell("node %d is restored from a snapshot", n.id)
 		w.excuseAll(n)
 		dirs := slices.Clone(n.config.DataDirs)

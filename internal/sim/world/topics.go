@@ -67,7 +67,7 @@ func (w *world) createTopics() {
 	}
 	for _, kind := range kinds {
 		for _, suffix := range []string{"a", "b"} {
-			w.createTopic(kind, kind.name+"-"+suffix, max(1, 3/len(kinds)))
+			w.topics = append(w.topics, w.createTopic(kind, kind.name+"-"+suffix, max(1, 3/len(kinds))))
 		}
 	}
 }
@@ -111,8 +111,14 @@ func (w *world) createTopic(kind topicKind, name string, partitions int) *topic 
 	for range partitions {
 		w.addPartition(t)
 	}
-	w.topics = append(w.topics, t)
 	return t
+}
+
+func (w *world) topicNames() (names []string) {
+	for _, t := range w.topics {
+		names = append(names, t.name)
+	}
+	return names
 }
 
 // someNodes returns the ids of count nodes, or of all if there are fewer, in a random order.

@@ -41,9 +41,20 @@ func (w *world) judge() {
 	for _, check := range w.lastChecks {
 		w.await(check.promise, check.try)
 	}
+	w.isJudged = true
+	for _, end := range w.endings {
+		end()
+	}
+	w.checkVerdict()
+	if w.has("restore-in-the-end", 50) {
+		w.restoreFromBucket()
+	}
 	if w.has("other-leaders-in-the-end", 25) {
 		w.electOtherLeaders()
 		w.readEverything()
+	}
+	if w.has("one-stays-down", 20) {
+		w.loseNodeForGood()
 	}
 }
 
@@ -127,15 +138,17 @@ func (w *world) electOtherLeaders() {
 	}
 }
 
-// readEverything writes a last record to each partition, and reads up to it with read_committed.
-func (w *world) readEverything() {
+func (w *world) readEverything() { w.readPartitions(func(*partition) bool { return true }) }
+
+// readPartitions writes a last record to each chosen partition, and reads up to it with read_committed.
+func (w *world) readPartitions(isChosen func(*partition) bool) {
 	producer := w.client()
 	defer producer.Close()
 	done := make(chan struct{})
 	running := 0
-	for _, t := range w.topics {
+	for _, t := range slices.Concat(w.topics, w.sideTopics) {
 		for _, p := range t.partitions {
-			if p.isForfeited {
+			if p.isForfeited || !isChosen(p) {
 				continue
 			}
 			running++
@@ -170,7 +183,7 @@ func (w *world) writeLast(producer *kgo.Client, p *partition) *write {
 func (w *world) readToTheEnd(p *partition, last *write) {
 	var missing error
 	for range 3 {
-		if missing = p.missing(w.readUpTo(p, last)); missing == nil {
+		if missing = p.missing(w.readUpTo(p.Topic, last)); missing == nil {
 			return
 		}
 		time.Sleep(time.Second)
@@ -178,12 +191,14 @@ func (w *world) readToTheEnd(p *partition, last *write) {
 	w.fail("an acknowledged record is never lost", "%v", missing)
 }
 
-func (w *world) readUpTo(p *partition, last *write) *reading {
+// readUpTo reads the partition of a record, in its own topic or in a copy of that.
+func (w *world) readUpTo(topic string, last *write) *reading {
+	p := last.partition
 	start := kgo.NewOffset().AtStart()
 	client := w.client(
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.ConsumeResetOffset(start),
-		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{p.Topic: {p.Partition: start}}),
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {p.Partition: start}}),
 	)
 	defer client.Close()
 	r := newReading(0, last.offset)

@@ -15,13 +15,29 @@ var workloads = []struct {
 	name    string
 	percent int // of the runs that have it
 	main    func(w *world)
+	// settings are those that the workload needs on a node, and prepare runs before the faults. Both may be nil.
+	settings func(n *node) []string
+	prepare  func(w *world)
 }{
-	{"transactions", 55, transact},
-	{"acks-1", 20, func(w *world) { w.produceWithoutIdempotence(kgo.LeaderAck()) }},
-	{"acks-0", 8, func(w *world) { w.produceWithoutIdempotence(kgo.NoAck()) }},
-	{"tail-reader", 40, followTails},
-	{"group", 30, consumeInGroup},
-	{"commits", 20, commitOffsets},
+	{name: "transactions", percent: 55, main: transact},
+	{name: "acks-1", percent: 20, main: func(w *world) { w.produceWithoutIdempotence(kgo.LeaderAck()) }},
+	{name: "acks-0", percent: 8, main: func(w *world) { w.produceWithoutIdempotence(kgo.NoAck()) }},
+	{name: "tail-reader", percent: 40, main: followTails},
+	{name: "group", percent: 30, main: consumeInGroup},
+	{name: "commits", percent: 20, main: commitOffsets},
+	{name: "share-group", percent: 12, main: workQueue, settings: shareSettings, prepare: prepareShareGroup},
+	{name: "schemas", percent: 9, main: registerSchemas, settings: registrySettings},
+	{name: "streams-group", percent: 9, main: runStreams, settings: streamsSettings},
+	{name: "mirror", percent: 12, main: feedMirror, settings: mirrorSettings, prepare: prepareMirror},
+}
+
+func (w *world) workloadSettings(n *node) (settings []string) {
+	for _, load := range workloads {
+		if load.settings != nil && w.has(load.name, load.percent) {
+			settings = append(settings, load.settings(n)...)
+		}
+	}
+	return settings
 }
 
 // lastCheck is a promise that a workload checks after the faults.
@@ -35,8 +51,16 @@ func (w *world) checkInTheEnd(promise string, try func(context.Context) error) {
 }
 
 func (w *world) startWorkloads() {
+	for _, load := range workloads {
+		if load.prepare != nil && w.has(load.name, load.percent) {
+			load.prepare(w)
+		}
+	}
 	for _, t := range w.topics {
-		w.office.Start(func() { w.produce(t) })
+		w.office.Start(func() { w.produce(t, t.partitions...) })
+	}
+	if w.security != nil {
+		w.office.Start(w.changeAccess)
 	}
 	for _, load := range workloads {
 		if w.has(load.name, load.percent) {
@@ -66,6 +90,7 @@ func (w *world) send(client *kgo.Client, wr *write, done func(error)) {
 			w.requireCommitted(wr.partition, r.Offset, "a producer with acks=all is told")
 			w.place(wr, r.Offset, "the answer to its producer")
 		}
+		w.requireAdmitted(err)
 		done(err)
 	})
 }
@@ -75,10 +100,10 @@ const maxUnanswered = 15
 
 // produce is an idempotent producer. Its partitions fall silent now and then, because some faults show only in a log
 // that stands still.
-func (w *world) produce(t *topic) {
+func (w *world) produce(t *topic, partitions ...*partition) {
 	client := w.client(kgo.ProducerOnDataLossDetected(func(string, int32) { t.mayRepeat = true }))
 	pace := choose(w, t.name+".pace", 60*time.Millisecond, 300*time.Millisecond, 300*time.Millisecond, time.Second, 3*time.Second)
-	for _, p := range t.partitions {
+	for _, p := range partitions {
 		if t.isPurged {
 			go w.keepPurging(p)
 		}

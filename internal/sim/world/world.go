@@ -38,6 +38,10 @@ type world struct {
 	nodes  []*node
 	inside map[*machine.Process]hooks.Node
 
+	// security and mirror are nil in most runs.
+	security *security
+	mirror   *mirror
+
 	operator *kgo.Client
 	admin    *kadm.Client
 
@@ -46,15 +50,23 @@ type world struct {
 	topics     []*topic
 	partitions []*partition // of the topics, and then those that the cluster has made for itself
 	writes     []*write     // by id
+	// sideTopics are read in the end like topics, but the workloads do not know them.
+	sideTopics []*topic
+	scratch    scratch
 
 	faults faults
-	// isCalm is set while there may be no faults, and isOver once the workloads must end.
-	isCalm, isOver bool
+	// isCalm is set while there may be no faults, isOver once the workloads must end, and isJudged after their checks.
+	isCalm, isOver, isJudged bool
+	// isThrottling and isChangingVoters are set during those steps. voterChanges counts the latter when they end.
+	isThrottling, isChangingVoters bool
+	voterChanges                   int
 	// isSlipping is set from a slip until the cluster is whole again. oldCopy is the node that it has restored, or nil.
 	isSlipping bool
 	oldCopy    *node
 	// lastChecks are those of the workloads. Each must return nil in the end.
 	lastChecks []lastCheck
+	// endings are the last steps of workloads, which run once after those checks.
+	endings []func()
 }
 
 // Play plays one run, and calls report with its result. report must end the process. story may be nil.
@@ -88,6 +100,9 @@ func (w *world) play() {
 	w.chooseFaults()
 	w.startCluster()
 	w.office.Start(w.observe)
+	if w.security != nil {
+		w.admitWorkloads()
+	}
 	w.createTopics()
 	w.startWorkloads()
 	time.Sleep(choose(w, "calm-start", time.Second, 6*time.Second))

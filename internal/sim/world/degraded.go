@@ -1,0 +1,58 @@
+package world
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+)
+
+const verdictPromise = "cluster describe --check is right"
+
+// awaitVerdict repeats "cluster describe --check" until it has an exit code.
+func (w *world) awaitVerdict(want int) {
+	w.await(verdictPromise, func(context.Context) error {
+		if exitCode, output := w.command(context.Background(), "cluster", "describe", "--check"); exitCode != want {
+			return fmt.Errorf("it has the exit code %d, and not %d: %s", exitCode, want, output)
+		}
+		return nil
+	})
+}
+
+// checkVerdict leaves out a cluster with a forfeited partition, whose followers may never get in sync.
+func (w *world) checkVerdict() {
+	if !slices.ContainsFunc(w.partitions, func(p *partition) bool { return p.isForfeited }) {
+		w.awaitVerdict(app.ExitPass)
+	}
+}
+
+// loseNodeForGood requires that each partition with enough other replicas takes acks=all, and has all its records.
+func (w *world) loseNodeForGood() {
+	if len(w.nodes) == 1 {
+		return
+	}
+	if w.voterChanges > 0 {
+		w.restoreVotes()
+	}
+	w.awaitRecovery()
+	n := pick(w, w.nodes...)
+	w.count("nodes that stay down")
+	pick(w, n.stop, n.kill, n.cutPower)(longestRun)
+	w.readPartitions(func(p *partition) bool {
+		return !p.state.HasReplica(n.id) || len(p.state.Replicas) > w.minISROf(p.topic)
+	})
+	w.awaitVerdict(app.ExitFinding)
+}
+
+func (w *world) minISROf(t *topic) int {
+	value, isSet := w.metadata.Configs.Value(image.ResourceTopic, t.name, "min.insync.replicas")
+	if !isSet {
+		return t.minISR
+	}
+	minISR, err := strconv.Atoi(value)
+	w.must(err)
+	return minISR
+}

@@ -1,0 +1,184 @@
+package world
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tidemark-io/tidemark/internal/client/mirrorsource"
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/node/replica/mirrorfetch"
+	"github.com/tidemark-io/tidemark/internal/node/server"
+	"github.com/tidemark-io/tidemark/internal/sim/machine"
+)
+
+const (
+	sourceName    = "old"
+	mirroredTopic = "copied"
+	mirrorPromise = "a mirror has what its source has"
+)
+
+func mirrorSettings(*node) []string { return []string{mirroring.SourcesDirSetting + "=" + realFiles} }
+
+func openMirrorSource(path string) (mirrorfetch.Client, error) {
+	client, err := mirrorsource.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	return client, nil
+}
+
+// mirror is a second cluster of one node, the source, and the copy of its topic. The model has only the copy, in which
+// a record must get the offset that the source has acknowledged.
+type mirror struct {
+	*world
+	source  *machine.Host
+	server  *machine.Process
+	copy    *partition
+	stopRun context.CancelFunc // ends "mirror run"
+}
+
+func (m *mirror) address(port int) string { return fmt.Sprintf("%v:%d", m.source.IP, port) }
+
+// prepareMirror returns when the copy has caught up once.
+func prepareMirror(w *world) {
+	m := &mirror{world: w, source: w.NewHost(50)}
+	w.mirror = m
+	m.startSource()
+	w.writeRealFile(mirroring.ClientFile(sourceName), "bootstrap.servers="+m.address(clientPort))
+	client := w.clientOf([]string{m.address(clientPort)})
+	defer client.Close()
+	w.await("simulator", func(ctx context.Context) error {
+		_, err := kadm.NewClient(client).CreateTopic(ctx, 1, 1, map[string]*string{"retention.ms": new("-1")}, mirroredTopic)
+		if errors.Is(err, kerr.TopicAlreadyExists) {
+			return nil
+		}
+		return err
+	})
+	var running context.Context
+	running, m.stopRun = context.WithCancel(context.Background())
+	go func() {
+		for ; running.Err() == nil; time.Sleep(time.Second) {
+			w.command(running, "mirror", "run", sourceName, "--topics", mirroredTopic, "--interval", "3s")
+		}
+	}()
+	w.awaitEverywhere(func(im *image.Image) bool {
+		state, _ := im.Configs.Value(image.ResourceTopic, mirroredTopic, mirroring.StateSetting)
+		return state == string(mirroring.Following)
+	})
+	w.insist("config", "set", "--topic", mirroredTopic, "internal.segment.bytes=1024")
+	made, _ := w.metadata.Topics.ByName(mirroredTopic)
+	m.copy = w.addPartition(&topic{name: mirroredTopic, id: made.ID, isStrict: true, minISR: 2})
+}
+
+func (m *mirror) startSource() {
+	settings := slices.Concat(strings.Split(commonSettings, "\n"), []string{
+		"node.id=1", "process.roles=broker,controller", "log.dirs=" + dataDisks[0], "log.journal.bytes=0",
+		"listeners=PLAINTEXT://" + m.address(clientPort) + ",CONTROLLER://" + m.address(controllerPort),
+		"controller.quorum.voters=1@" + m.address(controllerPort), "offsets.topic.replication.factor=1",
+	})
+	cfg, err := config.LoadServer(config.ServerSources{Set: settings})
+	m.must(err)
+	m.server = m.source.Start(func() {
+		_, err := server.Format(cfg, config.Format{ClusterID: "c291cmNlLW9mLW1pcnJvcg"})
+		if err == nil {
+			err = server.Run(context.Background(), cfg, server.Options{Logger: slog.New(slog.DiscardHandler), Version: "simulated"})
+		}
+		if !m.Current().IsDead() {
+			m.fail("a node ends only for a reason", "the source of the mirror has ended with: %v", err)
+		}
+	})
+}
+
+// feedMirror writes to the source, and troubles the source and its link while the run has faults.
+func feedMirror(w *world) {
+	m := w.mirror
+	client := w.clientOf([]string{m.address(clientPort)})
+	w.endings = append(w.endings, func() { m.end(client) })
+	go func() {
+		for ; !w.isOver; time.Sleep(w.UpTo(6 * time.Second)) {
+			if !w.isCalm {
+				m.trouble()
+			}
+		}
+	}()
+	for ; !w.isOver; time.Sleep(w.UpTo(400 * time.Millisecond)) {
+		if client.BufferedProduceRecords() < maxUnanswered {
+			m.write(client)
+		}
+	}
+}
+
+func (m *mirror) write(client *kgo.Client) *write {
+	wr := m.newWrite(m.copy, nil)
+	client.Produce(context.Background(), wr.record(), func(r *kgo.Record, err error) {
+		if err == nil && r.Offset >= 0 {
+			m.count("records at the source of a mirror")
+			m.place(wr, r.Offset, "the source of the mirror")
+		}
+	})
+	return wr
+}
+
+func (m *mirror) trouble() {
+	how := pick(m.world, "is killed", "is cut off", "stalls", "resets connections")
+	lasts := m.drawLength()
+	m.tell("FAULT the source of the mirror %s, for %v", how, lasts)
+	heals := []func(){}
+	switch how {
+	case "is killed":
+		m.server.Kill()
+		heals = append(heals, m.startSource)
+	case "is cut off":
+		for _, id := range m.someNodes(pick(m.world, 1, len(m.nodes))) {
+			heals = append(heals, m.source.Cut(m.node(id).host))
+		}
+	case "stalls":
+		heals = append(heals, m.source.StallConnections())
+	default:
+		m.source.ResetConnections()
+	}
+	time.Sleep(time.Millisecond + lasts)
+	for _, heal := range heals {
+		heal()
+	}
+}
+
+// end compares the copy with the model and with the source. Then it promotes the copy, which must take records.
+func (m *mirror) end(client *kgo.Client) {
+	defer m.stopRun()
+	if m.copy.isForfeited {
+		return
+	}
+	last := m.write(client)
+	m.await(mirrorPromise, func(context.Context) error {
+		if last.offset < 0 || m.copy.committed <= last.offset {
+			return fmt.Errorf("%v is not copied: %s", last, m.copy.describe())
+		}
+		return nil
+	})
+	m.readToTheEnd(m.copy, last)
+	m.succeed(mirrorPromise, "mirror", "verify", sourceName, "--full")
+	const promise = "a mirror can be promoted"
+	if choose(m.world, "promotion", "failover", "cutover") == "failover" {
+		m.server.Kill()
+		m.succeed(promise, "mirror", "failover", sourceName, "--yes")
+	} else {
+		m.succeed(promise, "change", "plan", "cutover", mirroredTopic, "--mirror", sourceName,
+			"--why", "simulated", "--loss", "none", "--quiet", "1s", "--watch", "1s")
+		m.succeed(promise, "change", "run", "change-cutover-"+mirroredTopic, "--all")
+	}
+	m.count("promoted mirrors")
+	m.sideTopics = append(m.sideTopics, m.copy.topic)
+	m.readPartitions(func(p *partition) bool { return p == m.copy })
+}

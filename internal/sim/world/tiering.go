@@ -1,0 +1,88 @@
+package world
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/extension/tiering"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/ops/remote"
+)
+
+const (
+	bucketURL     = "file:///bucket"
+	bucketPromise = "the bucket alone has a tiered topic"
+)
+
+// anyTieredTopic returns nil if the run has none.
+func (w *world) anyTieredTopic() *topic {
+	tiered := slices.DeleteFunc(slices.Clone(w.topics), func(t *topic) bool { return !strings.Contains(t.settings, tiering.EnableSetting) })
+	if len(tiered) == 0 {
+		return nil
+	}
+	return pick(w, tiered...)
+}
+
+// turnTieringOffAndOn follows tiered.md: the log of each replica may then start at its own first local record.
+func turnTieringOffAndOn(w *world, f fault) {
+	t := w.anyTieredTopic()
+	if t == nil {
+		return
+	}
+	t.hasRetention = true
+	t.mayRepeat = true
+	w.tryCommand("config", "set", "--topic", t.name, tiering.EnableSetting+"=false", "remote.log.delete.on.disable=true")
+	time.Sleep(f.lasts)
+	w.insist("config", "set", "--topic", t.name, tiering.EnableSetting+"=true")
+}
+
+// restoreFromBucket makes a second topic from the objects of a tiered one, and compares that with the model.
+func (w *world) restoreFromBucket() {
+	t := w.anyTieredTopic()
+	if t == nil || slices.ContainsFunc(t.partitions, func(p *partition) bool { return p.isForfeited }) {
+		return
+	}
+	id, isTiered := w.metadata.Configs.Value(image.ResourceTopic, t.name, tiering.IDSetting)
+	if !isTiered {
+		return // a request to turn it off has arrived late
+	}
+	prefix := clusterID + "/" + id
+	producer := w.client()
+	defer producer.Close()
+	var lasts []*write
+	for _, p := range t.partitions {
+		lasts = append(lasts, w.writeLast(producer, p))
+	}
+	w.await(bucketPromise, func(ctx context.Context) error {
+		time.Sleep(time.Second)
+		return w.checkBucket(ctx, prefix, lasts)
+	})
+	const restored = "restored"
+	w.succeed(bucketPromise, "remote", "restore", bucketURL, prefix, "--as", restored, "--yes")
+	for _, last := range lasts {
+		if err := last.partition.missing(w.readUpTo(restored, last)); err != nil {
+			w.fail(bucketPromise, "after a restore, %v", err)
+		}
+	}
+	w.count("restored topics")
+}
+
+// checkBucket returns nil if "remote check" finds no fault, and the bucket has come as far as the given records.
+func (w *world) checkBucket(ctx context.Context, prefix string, lasts []*write) error {
+	exitCode, output := w.command(ctx, "remote", "check", bucketURL, prefix, "--full", "--format", "json")
+	var checked struct{ Ranges []remote.Range }
+	if exitCode != 0 || json.Unmarshal([]byte(output), &checked) != nil {
+		return fmt.Errorf("remote check has the exit code %d: %s", exitCode, output)
+	}
+	for _, last := range lasts {
+		hasLast := func(r remote.Range) bool { return r.Partition == last.partition.Partition && r.End > last.offset }
+		if !slices.ContainsFunc(checked.Ranges, hasLast) {
+			return fmt.Errorf("the bucket has %+v, and lacks %v", checked.Ranges, last)
+		}
+	}
+	return nil
+}

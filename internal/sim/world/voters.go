@@ -1,0 +1,81 @@
+package world
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/server"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+)
+
+// changeVoters makes the quorum dynamic, and runs one change at a time. All controllers vote before and after it.
+func (w *world) changeVoters(change func()) {
+	if len(w.nodes) == 1 || w.isSlipping || w.isChangingVoters {
+		return
+	}
+	w.isChangingVoters = true
+	w.insist("cluster", "voters", "upgrade")
+	w.restoreVotes()
+	change()
+	w.restoreVotes()
+	w.voterChanges++
+	w.count("changes of voters")
+	w.isChangingVoters = false
+}
+
+// restoreVotes also undoes a removal that has arrived late.
+func (w *world) restoreVotes() {
+	for _, n := range w.nodes {
+		if n.isController {
+			w.insist("cluster", "voters", "add", fmt.Sprint(n.id))
+		}
+	}
+}
+
+// removeVoters leaves one voter or two for a while.
+func removeVoters(w *world, f fault) {
+	w.changeVoters(func() {
+		for _, i := range w.Random.Perm(3)[:pick(w, 1, 1, 2)] {
+			w.tryCommand("cluster", "voters", "remove", fmt.Sprint(w.nodes[i].id))
+		}
+		time.Sleep(f.lasts)
+	})
+}
+
+// replaceNode empties all disks of a node, which then takes its old place by "cluster join --replace".
+func replaceNode(w *world, f fault) {
+	n := f.node
+	w.changeVoters(func() {
+		w.slip(f, func(files *vfs.Mem) {
+			w.tell("node %d is replaced", n.id)
+			w.count("replaced nodes")
+			for _, dir := range n.config.DataDirs {
+				w.must(files.RemoveAll(dir))
+			}
+			w.must(files.RemoveAll(metadataDisk))
+			n.needsJoin = true
+			w.excuseAll(n)
+		})
+	})
+}
+
+// join repeats "cluster join --replace" until it succeeds, and returns false after SIGTERM.
+func (n *node) join(ctx context.Context) bool {
+	w := n.w
+	n.onRefusal = nil // the old files are of no use once the cluster has heard of the new ones
+	for ; ctx.Err() == nil; time.Sleep(500 * time.Millisecond) {
+		_, outcome, err := server.Join(ctx, n.config, config.Join{
+			Replace: true,
+			Waiting: func(reason string) { w.tell("the join of node %d waits: %s", n.id, reason) },
+			Losing:  func(_ int, names []string) { w.tell("the join of node %d loses %v", n.id, names) },
+		})
+		w.tell("the join of node %d has ended: %s, %v", n.id, outcome, err)
+		if err == nil && !w.Current().IsDead() {
+			n.needsJoin = false
+			return true
+		}
+	}
+	return false
+}
