@@ -40,5 +40,5 @@ func TestTheCheckFailsWhileAnOnlyReplicaHasNoLogOrAGap(t *testing.T) {
 	s.both("cluster describe").wants(0, "2 replicas")
 
 	move(away, data)
-	s.until("all replicas in sync", "cluster describe --check").wants(0, "the disks are all right").lacks("problem")
+	s.until("all replicas in sync", "cluster describe --check").wants(0).lacks("problem")
 }

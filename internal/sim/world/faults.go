@@ -20,6 +20,8 @@ type faults struct {
 	running, limit int
 	// areGentle is set in the theme gentle.
 	areGentle bool
+	// isolatedAt is when a node was last cut off from the others.
+	isolatedAt time.Duration
 }
 
 // faultKind is a fault of a machine, or a step of the operator.
@@ -51,7 +53,7 @@ var machineFaults = []faultKind{
 	{name: "outage-of-replicas", percent: 25, begin: func(w *world, f fault) func() { w.takeDownReplicas(f.partition, nil); return nil }},
 	{name: "stop", percent: 15, isGentle: true, begin: func(_ *world, f fault) func() { f.node.stop(f.lasts); return nil }},
 	{name: "pause", percent: 30, isGentle: true, begin: func(_ *world, f fault) func() { return f.node.process.Pause() }},
-	{name: "isolate", percent: 25, begin: isolate},
+	{name: "isolate", percent: 25, isGentle: true, begin: isolate},
 	{name: "isolate-and-kill", percent: 45, begin: isolateAndKill},
 	{name: "stall-connections", percent: 30, begin: stallConnections},
 	{name: "cut-one-way", percent: 15, begin: cutOneWay},
@@ -185,6 +187,7 @@ func (w *world) takeDownReplicas(p *partition, spared *node) {
 // isolate cuts a node off from the other nodes. Clients still reach it. Some links come back later than others, as after
 // the backoff of TCP.
 func isolate(w *world, f fault) func() {
+	w.faults.isolatedAt = machine.Now()
 	var heals []func()
 	for _, other := range w.nodes {
 		if other != f.node {

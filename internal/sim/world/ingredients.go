@@ -25,12 +25,12 @@ var themes = map[string]string{
 	"deleted-starts": "topic:purged kill isolate-and-kill full-disk aim:start aim:new-log-start",
 	"power":          "power-cut full-disk transactions aim:start aim:failed-write aim:new-segment",
 	"outages":        "topic:table outage-of-replicas slip:old-copy",
-	gentle:           "stop pause elect reassign acks-1",
+	gentle:           "stop pause isolate elect acks-1",
 }
 
 const (
 	mixed = "mixed"
-	// gentle has one fault at a time, of the kinds under which acks=1 loses nothing.
+	// gentle has one fault at a time, of the kinds for which durability.md says what acks=1 may lose.
 	gentle = "gentle"
 )
 

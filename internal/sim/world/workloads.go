@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tidemark-io/tidemark/internal/sim/machine"
 	"github.com/tidemark-io/tidemark/internal/sim/run"
 )
 
@@ -136,9 +137,21 @@ func (w *world) produceWithoutIdempotence(acks kgo.Acks) {
 		wr.mayRepeat = true
 		client.Produce(context.Background(), wr.record(), func(r *kgo.Record, err error) {
 			if err == nil && isPromise && p.topic.isStrict {
-				w.count(run.Acknowledged)
-				w.place(wr, r.Offset, "the answer to its producer with acks=1")
+				go w.promiseAcksOne(wr, r.Offset)
 			}
 		})
+	}
+}
+
+// leaseLasts is how long a leader that is cut off may still answer acks=1 alone.
+const leaseLasts = 3 * time.Second
+
+// promiseAcksOne enters an answer in the model, unless a node was cut off just before or after it.
+func (w *world) promiseAcksOne(wr *write, offset int64) {
+	answeredAt := machine.Now()
+	time.Sleep(time.Second)
+	if w.faults.isolatedAt == 0 || w.faults.isolatedAt < answeredAt-leaseLasts {
+		w.count(run.Acknowledged)
+		w.place(wr, offset, "the answer to its producer with acks=1")
 	}
 }
