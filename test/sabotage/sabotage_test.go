@@ -46,6 +46,11 @@ var sabotages = []sabotage{
 		by: guard{"node/server", "TestAnAppendAtAnOldOffsetIsRefused"}, complaint: "has not seen the last record gets NONE",
 	},
 	{
+		name: "elect a restarted replica on its own word", file: "node/metadata/controller/restarted.go",
+		right: "return leader, complete == 1 || len(ends) == complete || neverReports", wrong: "return leader, complete > 0 || neverReports",
+		by: guard{"node/metadata/controller", "TestScripts"}, complaint: "FAIL: TestScripts/elections_old_copy",
+	},
+	{
 		name: "send markers for any Prepare record in the log", file: "node/coordinator/txn/markers.go",
 		right: "return s.prepare(now, id, st)", wrong: "return s.deliver(now, id, st)",
 		by: guard{"node/coordinator/txn", "TestTxnTrap01_.*"}, complaint: "markers while the high watermark stands",

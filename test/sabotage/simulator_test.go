@@ -23,7 +23,7 @@ func TestTheSimulatorFindsBrokenRules(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, s := range overlay.Sabotages {
-		if s.Kind != overlay.Rule {
+		if len(s.Needs()) == 0 {
 			continue
 		}
 		t.Run(s.Name, func(t *testing.T) {

@@ -101,7 +101,7 @@ var Sabotages = []Sabotage{
 	}},
 }
 
-// needs has the ingredients with which a broken rule shows within a few runs.
+// needs has the ingredients with which a broken rule shows within a few runs. test/sabotage tries these rules.
 var needs = map[string]string{
 	"ack-early":        "nodes=3",
 	"page-cache":       "nodes=3 disk-latency=10ms network-latency=100µs",
@@ -110,10 +110,9 @@ var needs = map[string]string{
 	"cut-to-watermark": "theme=diverging-logs nodes=3",
 	"pending-isr":      "theme=mixed nodes=5 pause isolate aim:isr-join",
 	"trust-page-cache": "theme=outages",
-	"trust-old-copy":   "theme=outages nodes=5",
 	"miss-tombstones":  "theme=outages calm-start=6s compaction-lag-ms-1=0 compaction-lag-ms-2=0 compaction-lag-ms-3=0",
-	"no-lease":         "theme=gentle nodes=3 topic:ledger",
+	"no-lease":         "theme=gentle nodes=3",
 }
 
-// Needs returns the ingredients with which a broken rule shows within a few runs.
+// Needs returns the ingredients with which a broken rule shows within a few runs, or none.
 func (s Sabotage) Needs() []string { return strings.Fields(needs[s.Name]) }
