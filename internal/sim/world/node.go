@@ -133,6 +133,7 @@ func (n *node) ended(err error) {
 	case n.onRefusal != nil:
 		n.whileDown = n.onRefusal
 		n.onRefusal = nil
+	case n.needsRestart: // its stop reports the disk that has been offline since its start
 	case n.diskFailedAt == 0 || machine.Now() > n.diskFailedAt+10*time.Second:
 		w.fail("a node ends only for a reason", "node %d has a sound disk, and has ended with: %v", n.id, err)
 	}
