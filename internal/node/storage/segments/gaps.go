@@ -48,6 +48,9 @@ func (l *List) FindGaps(want Expected) error {
 			continue
 		}
 		gap, err := gapOf(s, seg, end, i == len(v)-1)
+		if err == nil && gap.Start >= gap.End && i < len(v)-1 {
+			gap, err = l.gapAtOrphan(seg, end, want.Start)
+		}
 		if err != nil {
 			return err
 		}
@@ -114,6 +117,25 @@ func gapOf(s *Summary, seg *segment.Segment, end int64, active bool) (Gap, error
 		return whole, unlessCorrupt(err)
 	}
 	return s.lostPart(Gap{Start: next, End: end}), nil
+}
+
+// gapAtOrphan returns the hole between seg and end, if an index without its segment has lain there. That shows a lost
+// segment also while a compaction has removed the summary, or a crash has kept it from being written.
+func (l *List) gapAtOrphan(seg *segment.Segment, end, start int64) (Gap, error) {
+	var last int64
+	for _, base := range l.orphanBases {
+		if base > seg.BaseOffset() && base >= start && base < end {
+			last = max(last, base)
+		}
+	}
+	if last == 0 {
+		return Gap{}, nil
+	}
+	next, err := seg.NextOffset()
+	if err != nil || next > last { // a compaction has merged that segment into seg
+		return Gap{}, unlessCorrupt(err)
+	}
+	return Gap{Start: next, End: end, MayHaveAborts: true}, nil
 }
 
 func unlessCorrupt(err error) error {

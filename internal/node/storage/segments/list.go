@@ -25,6 +25,8 @@ type List struct {
 	fs      vfs.FS
 	dir     *segment.Directory
 	logger  *slog.Logger
+	// orphanBases are the base offsets of the indexes that the start has found without their segments.
+	orphanBases []int64
 
 	view atomic.Pointer[View]
 	gaps atomic.Pointer[[]Gap]

@@ -162,6 +162,7 @@ func (l *List) load(names []string) (View, error) {
 		base, suffix, ok := segment.ParseName(name)
 		if ok && segment.IsFile(suffix) && !logs[base] {
 			l.logger.Warn("removing an index without a log file", "file", l.Path(name))
+			l.orphanBases = append(l.orphanBases, base)
 			if err := l.fs.Remove(l.Path(name)); err != nil {
 				return nil, err
 			}
