@@ -275,7 +275,7 @@ func (w *world) noteEvents(p *partition, n *node, before *image.Partition) {
 	r.isCompared = r.isCompared && !isLeader && end == r.end
 	switch {
 	case end < r.end && r.Log == r.lastSeen:
-		r.isCompared = end > start
+		r.isCompared = end > r.Log.LocalStartOffset() // an empty log may be in the middle of a new start
 		defer w.happen(truncates, n, p)
 	case isLeader && !r.wasLeader:
 		defer w.happen(elected, n, p)
