@@ -38,7 +38,7 @@ func TestFailOverWithoutTheSourceAndReverse(t *testing.T) {
 	s.awaitEnd(s.fresh, "payments", 5)
 	s.tm("mirror failover old").wants(0, "still answers", "commits were last copied .* ago", "nothing was changed")
 	s.tm("mirror failover odl --yes").wants(1, "no topic here is a mirror of odl")
-	s.tm("mirror run new --context old --reverse --topics orders").wants(4, "it is a mirror at the source")
+	s.tm("mirror run new --context old --reverse --topics orders").wants(4, "it is a mirror at the source", "may be the original")
 	run.Kill()
 
 	s.fresh.Kill(1)

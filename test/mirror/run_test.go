@@ -121,6 +121,7 @@ func TestATopicThatHasMovedAndIsDeletedDoesNotComeBack(t *testing.T) {
 		return said.matches("jobs: it has moved here and was deleted") &&
 			said.matches("mails: it has moved .* config unset --group tidemark.mirror.old/moved/mails mirror.moved.from")
 	})
+	s.tm("mirror check old --topics jobs").wants(2, "jobs: it has moved here and was deleted")
 	s.tm("topic create jobs").wants(0)
 	s.tm("config unset --group tidemark.mirror.old/moved/mails mirror.moved.from").wants(0)
 	s.awaitFollowing("mails")
@@ -160,6 +161,9 @@ func TestOnlyChosenMirrorsAndRepartitionTopicsFollowTheLogStart(t *testing.T) {
 	s.tm("topic empty people --yes --context old").wants(0)
 	s.send(s.old, "people", "later")
 	s.fresh.Up(1)
+	s.until("GONE 5", "mirror status old")
+	s.awaitStart("people", 6) // nothing shows that the source has deleted these records, and not lost them
+	s.untilCode(0, "mirror skip old people --yes")
 	s.awaitEnd(s.fresh, "people", 16)
 	s.awaitStart("people", 15)
 	s.awaitStart("archive", 0)

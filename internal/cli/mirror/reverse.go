@@ -22,7 +22,8 @@ func reverse(ctx context.Context, a *app.App, pair *mirror.Pair, chosen mirror.S
 			a.Note("%s", text)
 		}
 		return app.Refused("not every log here is a prefix of that in %s, so no topic was reversed", pair.Name).
-			Fix("in %s, \"tidemark mirror verify\" lists what only this cluster has. Save it, and delete that topic here: it is then copied anew", pair.Name)
+			Fix("check that this command ran against the cluster that is to become the copy, because a topic here may be the " +
+				"original. If it did, see \"When the old site returns\" in docs/mirror.md")
 	}
 	whole, gaps := reading.Whole()
 	if whole == nil {
@@ -35,7 +36,7 @@ func reverse(ctx context.Context, a *app.App, pair *mirror.Pair, chosen mirror.S
 		if err != nil {
 			return app.From(err)
 		}
-		a.Logger().Info(topic + ": it is a prefix of the source's, and is following")
+		a.Logger().Info(topic + ": it is a mirror now; \"tidemark mirror status\" shows whether its leaders can continue the copy")
 	}
 	return nil
 }

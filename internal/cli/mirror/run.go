@@ -129,6 +129,9 @@ func (l *roundLog) write(r mirror.Round, failed error) {
 	for _, text := range r.Remarks {
 		once(slog.LevelInfo, text, "")
 	}
+	for _, text := range r.Warnings {
+		once(slog.LevelWarn, text, "")
+	}
 	for _, err := range r.Errors {
 		explained := app.From(err)
 		once(slog.LevelError, explained.Message, explained.Hint)

@@ -89,6 +89,9 @@ type Report struct {
 	// Compared means that the leader has compared its last batch with the source's since the last error or election,
 	// or has found that one side no longer has it. It appends nothing before that.
 	Compared bool `json:"compared"`
+	// UncomparedBelow is the last log end at which this leader has gone on without that comparison, because the source
+	// started exactly there. The source may have lost the records below it, and never deleted them.
+	UncomparedBelow int64 `json:"uncompared_below,omitempty"`
 
 	// The offsets of the copy. End is the log end of the leader. LastStable is below HighWatermark while a
 	// transaction is open.

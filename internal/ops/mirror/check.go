@@ -39,7 +39,7 @@ type CheckedTopic struct {
 	Partitions int    `json:"partitions"`
 	// SizeBytes is that of one replica at the source, with what only its bucket has. It is absent if the source does not tell.
 	SizeBytes boundary.Offset `json:"size_bytes"`
-	// Here is "new", "ordinary", "other mirror", or the state of its mirror.
+	// Here is "new", "moved" (and deleted since), "ordinary", "other mirror", or the state of its mirror.
 	Here string `json:"here"`
 }
 
@@ -159,6 +159,8 @@ func (c *checker) checkTopics(ctx context.Context, names []string, here []Topic,
 		}
 		if i := slices.IndexFunc(here, func(ours Topic) bool { return ours.Name == name }); i >= 0 {
 			row.Here = c.checkExisting(ctx, here[i], valuesOf(theirs[name]))
+		} else if c.checkMoved(ctx, t) {
+			row.Here = "moved"
 		} else if mayCreate && theirs[name] != nil {
 			c.checkNew(ctx, t, valuesOf(theirs[name]))
 		}

@@ -8,78 +8,138 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 )
 
-// partitionWith returns a mirror with one partition, and a group at the source for each committed offset.
-func partitionWith(name string, state mirroring.State, r mirroring.Report, commits []int64) (Topic, []Group) {
-	at := cluster.TopicPartition{Topic: name}
-	var groups []Group
+// groupsAt returns a group for each committed offset in the partition 0 of a topic.
+func groupsAt(topic string, commits []int64) []cluster.Group {
+	var groups []cluster.Group
 	for _, offset := range commits {
-		groups = append(groups, Group{Source: cluster.Group{Commits: []cluster.Commit{{TopicPartition: at, Offset: offset}}}})
+		groups = append(groups, cluster.Group{Commits: []cluster.Commit{{TopicPartition: cluster.TopicPartition{Topic: topic}, Offset: offset}}})
 	}
-	return Topic{Name: name, Mirror: mirroring.Settings{State: state}, Partitions: []Partition{{TopicPartition: at, Report: &r}}}, groups
+	return groups
 }
 
-func TestOnlyChosenOrFinishedRecordsAreSkippedWithoutAPerson(t *testing.T) {
-	gone := mirroring.Report{Hold: mirroring.Gone, End: 5, HoldNumber: 4}
-	for _, c := range []struct {
-		topic   string
-		chosen  bool
-		state   mirroring.State
-		commits []int64
-		earlier mirroring.Hold
-		want    bool
-	}{
-		{"a-repartition", false, mirroring.Following, []int64{9, 12}, "", true},
-		{"a-repartition", false, mirroring.Following, []int64{9, 8}, "", false},
-		{"a-repartition", false, mirroring.Following, nil, "", false},
-		{"a-repartition", false, mirroring.Switching, []int64{9}, "", false},
-		{"orders", false, mirroring.Following, []int64{9}, "", false},
-		{"orders", true, mirroring.Following, nil, "", true},
-		{"orders", true, mirroring.Following, nil, mirroring.Ahead, false},
-		{"orders", true, mirroring.Following, nil, mirroring.Diverged, false},
+// startCase is a mirror with one partition. A Runner has seen it agree with the source, then earlier, and then a report.
+type startCase struct {
+	topic        string
+	chosen       bool
+	source, here []int64 // the commits of the groups
+	groupsUnread bool
+	elected      bool // the source has had an election since the logs agreed
+	earlier      mirroring.Report
+	change       func(*mirroring.Report)
+}
+
+func (c startCase) rule(r mirroring.Report) startRule {
+	if c.change != nil {
+		c.change(&r)
+	}
+	at := cluster.TopicPartition{Topic: c.topic}
+	source := &cluster.Topic{Name: c.topic, Partitions: []cluster.Partition{{}}}
+	var note Note
+	for _, seen := range []mirroring.Report{{Link: mirroring.LinkUp, Compared: true}, c.earlier, r} {
+		note = note.withHistory(Partition{TopicPartition: at, Report: &seen}, source).next(seen, 1, 1000)
+		if c.elected {
+			source.Partitions[0].LeaderEpoch = 1
+		}
+	}
+	mirror := Topic{Name: c.topic, Mirror: mirroring.Settings{State: r.State}, Partitions: []Partition{{TopicPartition: at, Report: &r}}}
+	rule := startRule{mirror: mirror, source: source, chosen: c.chosen, notes: Notes{Progress: map[cluster.TopicPartition]Note{at: note}}}
+	if !c.groupsUnread {
+		rule.readers = &readers{source: groupsAt(c.topic, c.source), here: groupsAt(c.topic, c.here)}
+	}
+	return rule
+}
+
+func TestAGapIsPassedWithoutAPersonOnlyIfNothingIsDroppedOnAGuess(t *testing.T) {
+	const streams = "a-repartition"
+	empty := func(r *mirroring.Report) { r.Start = r.End }
+	switching := func(r *mirroring.Report) { r.State = mirroring.Switching }
+	done := []int64{9}
+	for want, cases := range map[bool]map[string]startCase{
+		true: {
+			"finished":              {topic: streams, source: []int64{9, 12}, here: []int64{5}},
+			"finished and chosen":   {topic: streams, chosen: true, source: done},
+			"empty and an election": {topic: streams, source: done, elected: true, change: empty},
+			"chosen and empty":      {topic: "orders", chosen: true, change: empty},
+		},
+		false: {
+			"a group lags":        {topic: streams, source: []int64{9, 8}},
+			"a group here lags":   {topic: streams, source: done, here: []int64{5, 3}},
+			"no group":            {topic: streams},
+			"an election":         {topic: streams, source: done, elected: true},
+			"switching":           {topic: streams, source: done, change: switching},
+			"not chosen":          {topic: "orders", source: done, change: empty},
+			"chosen with records": {topic: "orders", chosen: true, source: done},
+			"it was ahead":        {topic: streams, source: done, earlier: mirroring.Report{Hold: mirroring.Ahead}},
+			"it had diverged":     {topic: streams, source: done, earlier: mirroring.Report{Hold: mirroring.Diverged}},
+		},
 	} {
-		topic, groups := partitionWith(c.topic, c.state, gone, c.commits)
-		note := Note{}.next(mirroring.Report{Hold: c.earlier}, 1, 1000).next(gone, 2, 1000)
-		notes := Notes{Progress: map[cluster.TopicPartition]Note{{Topic: c.topic}: note}}
-		limit := startLimitOf(topic, c.chosen, groups, true)
-		if got := limit != nil && maySkip(topic, limit, notes); got != c.want {
-			t.Errorf("%+v: %v", c, got)
+		for what, c := range cases {
+			gone := mirroring.Report{State: mirroring.Following, Hold: mirroring.Gone, End: 5, HoldNumber: 4}
+			if got := c.rule(gone).maySkip(); got != want {
+				t.Errorf("%s: maySkip is %v", what, got)
+			}
 		}
 	}
 }
 
 func TestTheLogStartRisesOnlyWhereTheSourceContinuesTheCopy(t *testing.T) {
-	const keeps = 0
-	for what, c := range map[string]struct {
-		topic        string
-		chosen       bool
-		commits      []int64
-		groupsUnread bool
-		change       func(*mirroring.Report)
-		want         int64
-	}{
-		"by default":            {topic: "orders", commits: []int64{9}, want: keeps},
-		"chosen":                {topic: "orders", chosen: true, commits: []int64{2}, want: 7},
-		"an open transaction":   {topic: "orders", chosen: true, change: func(r *mirroring.Report) { r.LastStable = 4 }, want: 4},
-		"held":                  {topic: "orders", chosen: true, change: func(r *mirroring.Report) { r.Hold = mirroring.Diverged }, want: keeps},
-		"not compared":          {topic: "orders", chosen: true, change: func(r *mirroring.Report) { r.Compared = false }, want: keeps},
-		"a silent source":       {topic: "orders", chosen: true, change: func(r *mirroring.Report) { r.Link = mirroring.LinkSilent }, want: keeps},
-		"purged":                {topic: "a-repartition", commits: []int64{9}, want: 7},
-		"a group lags":          {topic: "a-repartition", commits: []int64{9, 3}, want: 3},
-		"no group":              {topic: "a-repartition", want: keeps},
-		"a group may be unseen": {topic: "a-repartition", commits: []int64{9}, groupsUnread: true, want: keeps},
+	const keeps, streams = 0, "a-repartition"
+	uncompared := mirroring.Report{UncomparedBelow: 5}
+	done := []int64{9}
+	for want, cases := range map[int64]map[string]startCase{
+		7: {
+			"chosen":                     {topic: "orders", chosen: true, source: []int64{2}},
+			"purged":                     {topic: streams, source: done},
+			"purged in a break":          {topic: streams, source: done, earlier: uncompared},
+			"a person has deleted those": {topic: "orders", chosen: true, earlier: uncompared, change: func(r *mirroring.Report) { r.Start = 5 }},
+		},
+		3: {
+			"an open transaction": {topic: "orders", chosen: true, change: func(r *mirroring.Report) { r.LastStable = 3 }},
+			"a group lags":        {topic: streams, source: []int64{9, 3}},
+			"a group here lags":   {topic: streams, source: done, here: []int64{9, 3}},
+		},
+		keeps: {
+			"by default":               {topic: "orders", source: done},
+			"held":                     {topic: "orders", chosen: true, change: func(r *mirroring.Report) { r.Hold = mirroring.Diverged }},
+			"not compared":             {topic: "orders", chosen: true, change: func(r *mirroring.Report) { r.Compared = false }},
+			"a silent source":          {topic: "orders", chosen: true, change: func(r *mirroring.Report) { r.Link = mirroring.LinkSilent }},
+			"deleted in a break":       {topic: "orders", chosen: true, earlier: uncompared},
+			"a break with an election": {topic: streams, source: done, earlier: uncompared, elected: true},
+			"no group":                 {topic: streams, here: done},
+			"a group may be unseen":    {topic: streams, source: done, groupsUnread: true},
+		},
 	} {
-		report := mirroring.Report{Link: mirroring.LinkUp, Compared: true, Start: 1, LastStable: 10, SourceStart: 7}
-		if c.change != nil {
-			c.change(&report)
+		for what, c := range cases {
+			starts, _ := c.rule(mirroring.Report{Link: mirroring.LinkUp, Compared: true, Start: 1, LastStable: 10, SourceStart: 7}).dueStarts()
+			if got := starts[c.topic][0].At; got != want {
+				t.Errorf("%s: the log starts at %d, want %d", what, got, want)
+			}
 		}
-		topic, groups := partitionWith(c.topic, mirroring.Following, report, c.commits)
-		var got int64
-		if limit := startLimitOf(topic, c.chosen, groups, !c.groupsUnread); limit != nil {
-			got = dueStarts(topic, limit)[c.topic][0].At
-		}
-		if got != c.want {
-			t.Errorf("%s: the log starts at %d, want %d", what, got, c.want)
-		}
+	}
+}
+
+func selected(t *testing.T, patterns ...string) Selection {
+	t.Helper()
+	s, err := Select(patterns)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func TestTheLogStartIsFollowedOnlyWithinTheSelectedTopics(t *testing.T) {
+	source := cluster.Layout{Topics: []cluster.Topic{{Name: "ledger"}, {Name: "logs"}}}
+	r := Runner{FollowLogStart: selected(t, "ledger", "logs")}
+	if !r.follows(source.Topic("ledger")) {
+		t.Error("ledger does not follow without --topics")
+	}
+	r.Topics = selected(t, "logs")
+	if r.follows(source.Topic("ledger")) || !r.follows(source.Topic("logs")) {
+		t.Error("with --topics logs, exactly logs must follow")
+	}
+	const want = `--follow-log-start "ledger" matches no mirror that --topics selects`
+	if got := r.idlePatterns(&source, []string{"ledger", "logs"}); len(got) != 1 || got[0] != want {
+		t.Errorf("the warnings are %q", got)
 	}
 }
 

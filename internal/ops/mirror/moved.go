@@ -48,21 +48,43 @@ func refusesNote(err error) bool {
 	return errors.Is(err, kerr.GroupAuthorizationFailed) || errors.Is(err, kerr.InvalidConfig)
 }
 
+// hasMoved reports whether a topic of the source has moved here before.
+func (p *Pair) hasMoved(ctx context.Context, source *cluster.Layout, t *cluster.Topic) (bool, error) {
+	found, err := p.Here.Settings(ctx, movedResource(p.Name, t.Name), mirroring.MovedSetting)
+	return err == nil && valuesOf(found)[mirroring.MovedSetting] == sourceID(source, t).String(), err
+}
+
+// movedAdvice says why a topic that has moved here and was deleted gets no mirror, and how it gets one.
+func movedAdvice(source, topic string) Advice {
+	return Advice{
+		Text: topic + ": it has moved here and was deleted, so it is not copied again",
+		Fix:  fmt.Sprintf("to copy it, run \"tidemark config unset --group %s %s\"", MovedGroup(source, topic), mirroring.MovedSetting),
+	}
+}
+
 // mayCopy reports whether a topic of the source that this cluster lacks gets a mirror now.
 func (c *round) mayCopy(ctx context.Context, t *cluster.Topic) bool {
-	found, err := c.Here.Settings(ctx, movedResource(c.Name, t.Name), mirroring.MovedSetting)
+	moved, err := c.hasMoved(ctx, &c.source, t)
 	if errors.Is(err, kerr.GroupAuthorizationFailed) {
 		c.Remarks = append(c.Remarks, "a topic that has moved here is copied again if it is deleted, because your user here lacks "+
 			"DescribeConfigs on the groups whose names begin with "+mirroring.NotesGroup(c.Name))
 		return true
 	}
-	if c.failed(err) {
-		return false
+	if moved {
+		advice := movedAdvice(c.Name, t.Name)
+		c.Remarks = append(c.Remarks, advice.Text+"; "+advice.Fix)
 	}
-	if valuesOf(found)[mirroring.MovedSetting] != sourceID(&c.source, t).String() {
-		return true
+	return !c.failed(err) && !moved
+}
+
+// checkMoved reports whether a topic that this cluster lacks has moved here before, which is an obstacle.
+func (c *checker) checkMoved(ctx context.Context, t *cluster.Topic) bool {
+	moved, err := c.hasMoved(ctx, &c.source, t)
+	if err != nil && !errors.Is(err, kerr.GroupAuthorizationFailed) { // a Runner with that user copies the topic
+		c.gaps = append(c.gaps, cluster.GapOf("whether "+t.Name+" has moved here before", err))
 	}
-	c.Remarks = append(c.Remarks, fmt.Sprintf("%s: it has moved here and was deleted, so it is not copied again; to copy it, run "+
-		"\"tidemark config unset --group %s %s\"", t.Name, MovedGroup(c.Name, t.Name), mirroring.MovedSetting))
-	return false
+	if moved {
+		c.Obstacles = append(c.Obstacles, movedAdvice(c.Name, t.Name))
+	}
+	return moved
 }

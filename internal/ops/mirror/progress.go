@@ -23,6 +23,11 @@ type Note struct {
 	// SourceLostRecords is true from a hold as AHEAD or DIVERGED until the source continues the copy again. A new leader
 	// does not know of that hold, and calls it GONE once the source's retention has passed the copy.
 	SourceLostRecords bool `json:"source_lost_records,omitempty"`
+	// SourceEpoch is the leader epoch of the source, plus one, when the source last continued the copy. 0 is unknown.
+	SourceEpoch int32 `json:"source_epoch,omitempty"`
+	// UncomparedBelow is the offset below which the copy has records that could not be compared with the source's after
+	// a break. It outlasts the leader that has reported it.
+	UncomparedBelow int64 `json:"uncompared_below,omitempty"`
 	// FailingMs is since when every round has left some commits or partitions uncopied, or 0.
 	FailingMs int64 `json:"failing_ms,omitempty"`
 }

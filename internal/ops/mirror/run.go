@@ -23,7 +23,8 @@ type Runner struct {
 	// Topics are those of the source that get a mirror. The mirrors that exist are kept up, whether they are among
 	// them or not.
 	Topics Selection
-	// FollowLogStart are the topics whose mirrors keep no record below the log start offset of the source.
+	// FollowLogStart are the topics whose mirrors keep no record below the log start offset of the source. If Topics
+	// has a pattern, they must be among those too.
 	FollowLogStart Selection
 }
 
@@ -35,10 +36,12 @@ type Round struct {
 	Commits int
 	// Remarks are sentences on what is left as it is on purpose. Every round has them again.
 	Remarks []string
+	// Warnings are sentences on what the operator has asked for in vain. Every round has them again.
+	Warnings []string
 	// Errors are the changes that failed, and Gaps what could not be read. The next round tries again.
 	Errors []error
 	Gaps   cover.Gaps
-	// Mirrors is how the mirrors go that existed when the round began.
+	// Mirrors is how the mirrors go that existed when the round began, but for those that it has let pass a gap.
 	Mirrors []Status
 }
 
@@ -76,12 +79,18 @@ func (r *Runner) Round(ctx context.Context) (Round, error) {
 	c.Commits, err = c.CopyCommits(ctx, groups, running)
 	failing := c.failed(err) || len(unread) > 0
 	notes := c.note(ctx, running, failing)
+	readers := c.repartitionReaders(ctx, running, groups, len(unread) == 0)
+	skipped := map[string]bool{}
 	for _, t := range running {
 		c.keepUp(ctx, t, notes)
-		chosen := r.FollowLogStart.Has(c.source.Topic(t.Name))
-		if limit := startLimitOf(t, chosen, groups, len(unread) == 0); limit != nil {
-			c.followStart(ctx, t, limit, notes)
+		if c.theirs[t.Name] == nil {
+			continue // its notes are not of this round
 		}
+		source := c.source.Topic(t.Name)
+		skipped[t.Name] = c.followStart(ctx, startRule{mirror: t, source: source, chosen: r.follows(source), readers: readers, notes: notes})
+	}
+	if len(c.Gaps) == 0 {
+		c.Warnings = r.idlePatterns(&c.source, slices.Concat(Names(mirrors), absent))
 	}
 	for _, name := range absent {
 		if t := c.source.Topic(name); c.mayCopy(ctx, t) {
@@ -89,7 +98,9 @@ func (r *Runner) Round(ctx context.Context) (Round, error) {
 		}
 	}
 	for _, t := range mirrors {
-		c.Mirrors = append(c.Mirrors, statusOf(t, notes, time.Now().UnixMilli()))
+		if !skipped[t.Name] { // its reports still say GONE
+			c.Mirrors = append(c.Mirrors, statusOf(t, notes, time.Now().UnixMilli()))
+		}
 	}
 	return c.Round, nil
 }
@@ -159,6 +170,7 @@ func (c *round) note(ctx context.Context, mirrors []Topic, failing bool) Notes {
 		for _, p := range t.Partitions {
 			if p.Report != nil {
 				last := notes.Progress[p.TopicPartition].verified(notes.Verified[p.TopicPartition].Offset)
+				last = last.withHistory(p, c.source.Topic(t.Name))
 				fresh[p.TopicPartition] = last.next(*p.Report, nowMs, keepsDeletesMs).failed(failing || lacksPartitions)
 				notes.Progress[p.TopicPartition] = fresh[p.TopicPartition]
 			}

@@ -151,6 +151,14 @@ func (s Selection) Has(t *cluster.Topic) bool {
 	return isUsers(t) && slices.ContainsFunc(s.patterns, matches)
 }
 
+// textOf returns a pattern of a Selection as it was given to Select.
+func textOf(pattern *regexp.Regexp) string {
+	return strings.TrimSuffix(strings.TrimPrefix(pattern.String(), "^(?:"), ")$")
+}
+
+// isEmpty reports whether the selection has no pattern.
+func (s Selection) isEmpty() bool { return len(s.patterns) == 0 }
+
 // isUsers reports whether a topic could be read, and holds records of users. Tiered storage and vendors keep state in
 // topics that begin with two underscores, and do not mark them as internal.
 func isUsers(t *cluster.Topic) bool {

@@ -266,6 +266,9 @@ func (c *Copy) Bounded(nowMs, start, end int64, l Local) Step {
 	case c.doubted:
 		return c.beyondComparison(nowMs, l)
 	case start == l.End:
+		if !l.empty() {
+			c.uncomparedBelow = l.End
+		}
 		c.goesOn(l.End) // the source no longer has the last batch
 		c.notBeforeMs = nowMs + minPauseMs
 	case l.State == mirroring.Starting && (c.mayDrop || l.empty()):

@@ -28,6 +28,8 @@ func (l Local) empty() bool { return l.Start >= l.End }
 type Copy struct {
 	// comparedEnd is the log end at which both logs are known to agree, or mirroring.Unknown.
 	comparedEnd int64
+	// uncomparedBelow is the last log end at which the copy went on although the source no longer had its last batch.
+	uncomparedBelow int64
 	// doubted is set once the source has shown that it lacks records of this log. It may have given their offsets to
 	// others, so only a comparison that succeeds lets the copy go on.
 	doubted bool

@@ -59,6 +59,7 @@ func (c *Copy) Describe(r *mirroring.Report, nowMs, wallMs int64) {
 	r.Hold = c.hold
 	r.HoldNumber = c.holdNumber
 	r.Compared = c.comparedEnd != mirroring.Unknown
+	r.UncomparedBelow = c.uncomparedBelow
 	r.Detail = c.holdReason
 	if r.State.Copies() {
 		r.Link = c.link
