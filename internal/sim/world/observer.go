@@ -239,7 +239,8 @@ func (w *world) checkStable(p *partition, n *node) {
 	if i == len(p.holds) || p.holds[i].stable <= p.highestStart || p.topic.isInternal {
 		return
 	}
-	if l.LastStableOffset() > p.holds[i].stable {
+	isEmpty := l.LocalStartOffset() >= l.LogEndOffset() // and so may be in the middle of a new start
+	if !isEmpty && l.LastStableOffset() > p.holds[i].stable {
 		w.fail("an open transaction is hidden", "node %d shows the transaction that begins at %d: %s", n.id, p.holds[i].stable, p.describe())
 	}
 }
@@ -275,7 +276,7 @@ func (w *world) noteEvents(p *partition, n *node, before *image.Partition) {
 	r.isCompared = r.isCompared && !isLeader && end == r.end
 	switch {
 	case end < r.end && r.Log == r.lastSeen:
-		r.isCompared = end > r.Log.LocalStartOffset() // an empty log may be in the middle of a new start
+		r.isCompared = true
 		defer w.happen(truncates, n, p)
 	case isLeader && !r.wasLeader:
 		defer w.happen(elected, n, p)
