@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app/contexts"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 const envContext = "TIDEMARK_CONTEXT"
@@ -123,6 +124,21 @@ func (a *App) Beside(name string) (*App, error) {
 		other.Timeout = a.Timeout
 	}
 	return other, err
+}
+
+// ClusterFlags returns the flags with which another command in the same environment reaches the same cluster. They
+// begin with a space, or are "".
+func (a *App) ClusterFlags() (flags string) {
+	if a.Context.Name != "" {
+		return " --context " + words.Shell(a.Context.Name)
+	}
+	if a.gave("bootstrap-server") {
+		flags += " --bootstrap-server " + words.Shell(strings.Join(a.Bootstrap, ","))
+	}
+	if a.gave("command-config") {
+		flags += " --command-config " + words.Shell(a.CommandConfig)
+	}
+	return flags
 }
 
 // CompleteContexts suggests the names of contexts for shell completion.

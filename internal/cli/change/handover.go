@@ -60,6 +60,7 @@ func toolsOfPair(ctx context.Context, a *app.App, p *staged.Plan) (change.Tools,
 	}
 	t := change.NewTools(pair.Here, a.Timeout, nil)
 	t.Source = pair.Source
+	t.ClusterFlags = a.ClusterFlags()
 	return t, pair.Close, nil
 }
 

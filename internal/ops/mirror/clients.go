@@ -101,11 +101,11 @@ func entityFlags(e admin.Entity) (args []string) {
 	return args
 }
 
-// MissingACLs returns the ACLs of the source that let a principal read or write some resources, and that this cluster
-// lacks. It returns none if one of the clusters has no authorizer.
-func (p *Pair) MissingACLs(ctx context.Context, resources []acl.Resource) ([]acl.Entry, error) {
-	theirs, err := access.ReadACLs(ctx, p.Source)
-	theirs = slices.DeleteFunc(theirs, func(e acl.Entry) bool {
+// CompareACLs returns the ACLs of the source that let a principal read or write some resources, and that this cluster
+// lacks, and the denials here that take such a right away. It returns none if one of the clusters has no authorizer.
+func (p *Pair) CompareACLs(ctx context.Context, resources []acl.Resource) (missing, denials []acl.Entry, err error) {
+	all, err := access.ReadACLs(ctx, p.Source)
+	theirs := slices.DeleteFunc(slices.Clone(all), func(e acl.Entry) bool {
 		forClients := e.Operation == acl.Read || e.Operation == acl.Write || e.Operation == acl.All
 		return e.Permission != acl.Allow || !forClients || !slices.ContainsFunc(resources, e.Covers)
 	})
@@ -114,12 +114,12 @@ func (p *Pair) MissingACLs(ctx context.Context, resources []acl.Resource) ([]acl
 		ours, err = access.ReadACLs(ctx, p.Here)
 	}
 	if errors.Is(err, kerr.SecurityDisabled) {
-		return nil, nil
+		return nil, nil, nil
 	}
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return access.Without(theirs, ours), nil
+	return access.Without(theirs, ours), access.Obstacles(all, ours, resources), nil
 }
 
 // refusals are the ways in which a hosted service says that it does not serve a request to its customers.

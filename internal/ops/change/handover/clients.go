@@ -30,12 +30,12 @@ func someOf(all []string, separator string) string {
 	return strings.Join(all, separator)
 }
 
-// inTarget returns the flag that lets a command work on the cluster that takes over.
+// inTarget returns the flags that let a command work on the cluster that takes over.
 func (h *Engine) inTarget() string {
 	if h.toSource() {
 		return " --context " + h.pair.Name
 	}
-	return ""
+	return h.t.ClusterFlags
 }
 
 // ofLeft marks gaps as those of the cluster that is left.
@@ -140,21 +140,45 @@ func (h *Engine) readACLs(ctx context.Context, r *staged.HandoverReading) {
 	for _, g := range r.Groups {
 		resources = append(resources, acl.Group.Named(g.Name))
 	}
-	missing, err := h.sides().MissingACLs(ctx, resources)
+	missing, denials, err := h.sides().CompareACLs(ctx, resources)
 	if !h.compared(r, "ACLs", err) {
 		return
 	}
-	var sentences []string
+	ofLogin := func(e acl.Entry) bool { return e.Principal == h.plan.Handover.Login } // that user only copies
+	if missing = slices.DeleteFunc(missing, ofLogin); len(missing) > 0 {
+		r.Differences = append(r.Differences, h.lacksACLs(missing))
+	}
+	denials = access.Without(denials, h.plan.Handover.Denials) // the change lifts the fence itself
+	if denials = slices.DeleteFunc(denials, ofLogin); len(denials) > 0 {
+		left, target := h.names()
+		r.Differences = append(r.Differences, fmt.Sprintf("ACLS: %s denies what clients of these topics may do in %s: %s. Remove or "+
+			"narrow each such ACL; \"tidemark acl list%s\" shows them", target, left, someACLs(denials), h.inTarget()))
+	}
+}
+
+// lacksACLs returns the sentence on ACLs that the cluster that takes over does not have.
+func (h *Engine) lacksACLs(missing []acl.Entry) string {
+	var commands []string
 	for _, e := range missing {
-		if e.Principal != h.plan.Handover.Login { // that user only copies
-			sentences = append(sentences, access.Sentence(e))
+		if line, ok := access.Line(e); ok {
+			commands = append(commands, "\"tidemark acl "+line+h.inTarget()+"\"")
 		}
 	}
-	if len(sentences) > 0 {
-		left, target := h.names()
-		r.Differences = append(r.Differences, fmt.Sprintf("ACLS: %s lacks %s that clients of these topics have in %s: %s. Add "+
-			"them with \"tidemark acl allow%s\"", target, words.Of(len(sentences), "ACL"), left, someOf(sentences, "; "), h.inTarget()))
+	remedy := "Add them there"
+	if len(commands) == len(missing) {
+		remedy = "Add them with " + someOf(commands, ", ")
 	}
+	left, target := h.names()
+	return fmt.Sprintf("ACLS: %s lacks %s that clients of these topics have in %s: %s. %s",
+		target, words.Of(len(missing), "ACL"), left, someACLs(missing), remedy)
+}
+
+func someACLs(entries []acl.Entry) string {
+	var sentences []string
+	for _, e := range entries {
+		sentences = append(sentences, access.Sentence(e))
+	}
+	return someOf(sentences, "; ")
 }
 
 // compared reports whether quotas or ACLs could be read. If a cluster refuses that, the plan says so, and nothing stops:

@@ -284,7 +284,7 @@ func (h *Engine) readWayBack(ctx context.Context, r *staged.HandoverReading) {
 func deletesMissing(at cluster.TopicPartition, keys *back.Keys, old string) string {
 	const shown = 10
 	return fmt.Sprintf("%s: %v has lost the tombstones of %s before they went back, and %s still has values for them, first at "+
-		"the offsets %v. \"tidemark change status --format json\" lists more. Delete those keys here again",
+		"the offsets %v. \"tidemark change status DIR --format json\" lists more. Delete those keys here again",
 		mirror.DeletesMissing, at, words.Of(keys.Undeleted, "key"), old, keys.Offsets[:min(len(keys.Offsets), shown)])
 }
 

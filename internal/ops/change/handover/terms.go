@@ -81,7 +81,7 @@ func (h *Engine) readErased(ctx context.Context, r *staged.HandoverReading, topi
 		return nil
 	}
 	firstSince := firstOffsets(ctx, h.sides().Here, topic, sinceMs)
-	var places []string
+	var commands []string
 	for _, l := range r.Logs {
 		if l.At.Topic != topic || l.Kept >= l.Start {
 			continue
@@ -96,14 +96,15 @@ func (h *Engine) readErased(ctx context.Context, r *staged.HandoverReading, topi
 		}
 		if erased, both := start.Minus(first); both && erased > 0 {
 			before, _ := start.Get()
-			places = append(places, fmt.Sprintf("--partition %d --before %d", l.At.Partition, before))
+			commands = append(commands, fmt.Sprintf("\"tidemark topic empty %s --partition %d --before %d%s\"",
+				topic, l.At.Partition, before, h.inTarget()))
 		}
 	}
-	if len(places) > 0 {
+	if len(commands) > 0 {
 		left, target := h.names()
 		r.Differences = append(r.Differences, fmt.Sprintf("ERASED: %s has deleted records of %s before their retention was over, "+
-			"and %s would serve them again. Delete them in %s with \"tidemark topic empty %s\" and %s",
-			left, topic, target, target, topic, strings.Join(places, ", then ")))
+			"and %s would serve them again. Delete them in %s with %s",
+			left, topic, target, target, strings.Join(commands, ", then ")))
 	}
 	return nil
 }

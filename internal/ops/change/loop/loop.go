@@ -46,6 +46,8 @@ type Tools struct {
 	// Source is the other cluster of a change that hands topics over, and Moved names further groups that it leaves alone.
 	Source *cluster.Reader
 	Moved  []string
+	// ClusterFlags name Cluster in the commands that a stop advises. They begin with a space, or are "".
+	ClusterFlags string
 	// FromStart are the groups that begin a partition without a commit at its start.
 	FromStart []string
 	Timeout   time.Duration

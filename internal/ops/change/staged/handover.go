@@ -319,10 +319,14 @@ func (p *Plan) fitToStop(s *State, r *HandoverReading) (Order, bool) {
 	if o, ok := beginsKnown(s, r); !ok {
 		return o, false
 	}
+	inLeft := ""
+	if p.Kind.Rules().Direction == FromSource {
+		inLeft = " --context " + p.Handover.Mirror
+	}
 	for _, l := range r.Logs {
 		if l.Stuck {
 			return order(Waits, "a transaction is open in %v from offset %d on, and the drain would wait for it while producers "+
-				"stand still: let it end, or see \"tidemark txn list\"", l.At, l.Stable), false
+				"stand still: let it end, or see \"tidemark txn list%s\"", l.At, l.Stable, inLeft), false
 		}
 	}
 	return Order{}, true

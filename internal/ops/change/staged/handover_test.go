@@ -236,6 +236,7 @@ func TestWhatHoldsUpAHandover(t *testing.T) {
 		{Cutover, Stop, func(r *HandoverReading) { r.Logs[1].Copy = nil }, Waits, "first copy"},
 		{Cutover, Stop, func(r *HandoverReading) { r.Logs[0].Copy.BehindMs = closeMs + 1 }, Waits, "9 records behind"},
 		{Cutover, Stop, func(r *HandoverReading) { r.Logs[1].Copy.Link = mirroring.LinkSilent }, Waits, "silent"},
+		{Cutover, Stop, func(r *HandoverReading) { r.Logs[0].Stuck = true }, Waits, `"tidemark txn list --context old"`},
 		{Cutover, Stop, func(r *HandoverReading) { r.Proof.Fault = "a record" }, Halt, "differ"},
 		{Cutover, Drain, func(r *HandoverReading) { r.Logs[1].Copy.Hold = mirroring.Diverged }, Halt, "DIVERGED"},
 		{Cutover, Drain, func(r *HandoverReading) { r.Logs[1].Copy.State = "" }, Halt, "somebody else"},
