@@ -90,6 +90,9 @@ func (c *Change) Begin(ctx context.Context, t Tools) error {
 	if c.Plan.Kind.OfCluster() { // the plan has where the replicas were
 		return nil
 	}
+	if c.isElsewhere(ctx, t) {
+		return loop.ErrOtherCluster
+	}
 	dir := c.Plan.Before
 	if dir == "" {
 		dir = filepath.Join(c.Dir, beforeDir)
@@ -114,6 +117,15 @@ func (c *Change) Begin(ctx context.Context, t Tools) error {
 		return loop.ErrOtherCluster
 	}
 	return nil
+}
+
+// isElsewhere reports whether the cluster is known not to be that of the plan. A step would take its topics for ones that
+// were created again. If no broker answers, the step reports that.
+func (c *Change) isElsewhere(ctx context.Context, t Tools) bool {
+	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
+	defer cancel()
+	nodes, err := t.Cluster.Nodes(ctx)
+	return err == nil && c.Plan.Cluster != "" && nodes.ID != c.Plan.Cluster
 }
 
 func save(ctx context.Context, dir string, e *evidence.Evidence) error {

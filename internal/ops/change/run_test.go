@@ -105,6 +105,9 @@ func TestAbortSetsBackOnlyItsOwnCluster(t *testing.T) {
 	must(t, tools.Cluster.Alter(t.Context(), cluster.OfTopic("orders"), cluster.Change{Set: map[string]string{"retention.bytes": "5000"}}, false))
 	dir := planned(t, staged.Plan{Kind: staged.Retention, Settings: map[string]string{"retention.ms": "-1", "retention.bytes": "-1"}})
 	c := runUntil(t, dir, tools, staged.Reconcile)
+	if err := c.Begin(t.Context(), other); !errors.Is(err, loop.ErrOtherCluster) {
+		t.Errorf("a later run in another cluster: %v", err)
+	}
 	if _, err := c.Step(t.Context(), other); !errors.Is(err, loop.ErrOtherCluster) {
 		t.Errorf("a step in another cluster: %v", err)
 	}
