@@ -182,6 +182,8 @@ func (o restoreOptions) restore(ctx context.Context, a *app.App, group string, s
 		switch {
 		case errors.Is(err, groups.ErrOtherTopic):
 			return nil, app.Refused("%w", err).Fix("if its records have the same offsets, add --ignore-topic-ids")
+		case errors.Is(err, groups.ErrNotContinued):
+			return nil, app.Refused("%w", err).Fix("%s", app.From(err).Hint)
 		case errors.Is(err, kerr.UnknownTopicOrPartition):
 			return nil, app.From(err).Fix("create the topic, or name the others with --topic")
 		case err != nil:

@@ -140,6 +140,22 @@ func (s Saved) CSV() (text []byte) {
 // ErrOtherTopic says that offsets were saved from another topic of the same name.
 var ErrOtherTopic = errors.New("the offsets are from another topic of this name: it was created again, or this is another cluster")
 
+// ErrNotContinued says that a saved offset is of an earlier topic, and lies beyond what the present one has of that.
+var ErrNotContinued = errors.New("the saved offset is beyond the records that this topic has of the earlier one")
+
+// notContinued returns the refusal of such an offset.
+func notContinued(group string, o SavedOffset, identity logstate.Identity) error {
+	id, _ := types.ParseUUID(o.TopicID) // the identity knows it
+	shared, _ := identity.Shared(id, o.Partition)
+	return &cluster.Error{
+		What: fmt.Sprintf("%s/%d", o.Topic, o.Partition),
+		Err: fmt.Errorf("%w: it is %d, and what was restored or copied ends at %d, so the group would skip new records",
+			ErrNotContinued, o.Committed, shared.End),
+		Fix: fmt.Sprintf("let the group go on at that end with \"tidemark group reset %s --topic %s:%d --to %d\", and restore "+
+			"the other partitions with --topic", words.Shell(group), o.Topic, o.Partition, shared.End),
+	}
+}
+
 // PlanRestore computes the moves that give a group saved commits, and notes on them. anyTopic lets
 // them be those of another topic with the same name.
 func PlanRestore(ctx context.Context, from *cluster.Reader, v View, s Saved, anyTopic bool) (moves []Move, notes []string, err error) {
@@ -172,6 +188,9 @@ func PlanRestore(ctx context.Context, from *cluster.Reader, v View, s Saved, any
 		identity, asked := continued[o.Topic]
 		fits := asked && identity.Has(o.TopicID, o.Partition, o.Committed-1)
 		if !anyTopic && !fits && s.isOfOther(o, &l) {
+			if asked && !identity.IsOther(o.TopicID) {
+				return nil, nil, notContinued(v.Group, o, identity)
+			}
 			return nil, nil, &cluster.Error{What: "topic " + r.Topic, Err: ErrOtherTopic, Fix: "if its records have the same offsets, ignore the ids of topics"}
 		}
 		m, err := Target{Place: moment.Place{Kind: moment.Offset, N: o.Committed}}.move(r, nil)
