@@ -18,15 +18,21 @@ import (
 
 // Check judges a replay of a topic from a position.
 func Check(ctx context.Context, r *cluster.Reader, topic string, b boundary.Boundary) (cover.Reading[[]Verdict], error) {
-	if !slices.ContainsFunc(b.Points, func(p boundary.Point) bool { return p.Topic == topic }) {
-		return cover.Reading[[]Verdict]{}, errors.New("the position is not one of this topic")
-	}
 	found, err := bounds(ctx, r, topic)
 	if err != nil {
 		if gap := cluster.GapOf("topic "+topic, err); gap.Cause != cover.NotRead {
 			return cover.Of([]Verdict{}, gap), nil
 		}
 		return cover.Reading[[]Verdict]{}, err
+	}
+	if !slices.ContainsFunc(b.Points, func(p boundary.Point) bool { return p.Topic == topic }) {
+		identity := r.Identity(ctx, &cluster.Topic{Name: topic, ID: found.Topics[topic].ID})
+		if identity.Unread != nil {
+			return cover.Of([]Verdict{}, cluster.GapOf("whether "+topic+" continues the topic of the position", identity.Unread)), nil
+		}
+		if b.Points = inherited(topic, identity, b.Points); len(b.Points) == 0 {
+			return cover.Reading[[]Verdict]{}, errors.New("the position is not one of this topic")
+		}
 	}
 	c := checker{r: r, topic: topic, points: points(topic, b, found.Topics[topic].Partitions)}
 	c.readBounds(found)
@@ -39,6 +45,22 @@ func Check(ctx context.Context, r *cluster.Reader, topic string, b boundary.Boun
 		out[i] = Judge(p, b.AtMs, c.logs[i], time.Now().UnixMilli())
 	}
 	return Covered(topic, out), nil
+}
+
+// inherited returns the points of the newest earlier topic that a topic continues, under the name of that topic.
+func inherited(topic string, identity logstate.Identity, all []boundary.Point) (found []boundary.Point) {
+	for _, earlier := range identity.Predecessors {
+		for _, p := range all {
+			if p.TopicID == earlier.ID {
+				p.Topic = topic
+				found = append(found, p)
+			}
+		}
+		if len(found) > 0 {
+			break
+		}
+	}
+	return found
 }
 
 // points returns the points of a topic. A partition that was added later begins at 0.
