@@ -164,6 +164,9 @@ func showPlan(a *app.App, plan *remote.Restore) {
 	for _, note := range plan.Notes {
 		a.Printf("%s\n", note)
 	}
+	if offsets == 0 {
+		a.Printf("WARNING: There are no records to restore, so the topic will be empty. The bucket has only what was uploaded.\n")
+	}
 	showWarnings(a, plan.Warnings)
 	showDamage(a, plan.Damage)
 }
@@ -213,6 +216,9 @@ func showOutcome(a *app.App, plan *remote.Restore, served remote.Served, outcome
 		copied, _ := sum(plan.Ranges)
 		offsets, _ := sum(served.Ranges)
 		a.Printf("\nrestored topic %s in %s: its leaders show %s\n", plan.Topic, plan.Target(), words.Of(offsets, "offset"))
+		if copied == 0 {
+			a.Printf("WARNING: No record was restored.\n")
+		}
 		if offsets < copied {
 			a.Printf("WARNING: retention has deleted %s already. The source still has them.\n", words.Of(copied-offsets, "offset"))
 		}

@@ -1,0 +1,19 @@
+package remote
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/remote"
+)
+
+func TestThePlanOfARestoreWarnsThatTheTopicWillBeEmpty(t *testing.T) {
+	for _, end := range []int64{0, 5} {
+		var out strings.Builder
+		showPlan(&app.App{Out: &out}, &remote.Restore{Source: &remote.Prefix{}, Ranges: []remote.Range{{End: end}}})
+		if warns := strings.Contains(out.String(), "WARNING: There are no records"); warns != (end == 0) {
+			t.Errorf("with %d offsets: %s", end, out.String())
+		}
+	}
+}
