@@ -146,7 +146,8 @@ func show(a *app.App, dir, sum string, e *evidence.Evidence) {
 	row := func(name, text string) { a.Printf("  %-10s  %s\n", name, text) }
 	row("quorum", quorumText(e.Cluster.Quorum, m.ToMs))
 	var bad []string
-	for _, p := range e.Partitions {
+	byUrgency := func(x, y evidence.Partition) int { return cmp.Compare(rank(&x), rank(&y)) }
+	for _, p := range slices.SortedStableFunc(slices.Values(e.Partitions), byUrgency) {
 		if text := trouble(&p); text != "" {
 			bad = append(bad, fmt.Sprintf("%s/%d %s", p.Topic, p.Partition, text))
 		}
@@ -185,6 +186,22 @@ func quorumText(q *evidence.Quorum, nowMs int64) string {
 		text += "; " + b.String()
 	}
 	return text
+}
+
+// rank orders the partitions of the summary: those without a leader, those below min ISR, and the others. In each class
+// the internal topics come last, because their many partitions would hide the rest.
+func rank(p *evidence.Partition) int {
+	n := 4
+	switch {
+	case p.Leader < 0:
+		n = 0
+	case p.BelowMinISR():
+		n = 2
+	}
+	if strings.HasPrefix(p.Topic, "__") {
+		n++
+	}
+	return n
 }
 
 // trouble says what is wrong with a partition, or nothing.
