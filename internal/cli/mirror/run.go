@@ -45,7 +45,7 @@ func runCommand(a *app.App) *cobra.Command {
 	}
 	bindTopics(cmd, &o.topics)
 	cmd.Flags().StringArrayVar(&o.followLogStart, "follow-log-start", nil,
-		"`REGEX` for the mirrors that delete what the source has deleted, by retention or DeleteRecords; may be repeated")
+		"`REGEX` for those of the topics that delete what the source has deleted, by retention or DeleteRecords; may be repeated")
 	cmd.Flags().DurationVar(&o.every, "interval", defaultEvery, "time between two rounds, at most 10s")
 	cmd.Flags().BoolVar(&o.reverse, "reverse", false,
 		"first turn the ordinary topics that match into mirrors, if they have only records that the source has too, at the same offsets")
