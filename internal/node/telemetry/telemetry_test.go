@@ -143,17 +143,17 @@ func TestValues(t *testing.T) {
 # HELP kafka_brokers Brokers that are registered and not fenced.
 # TYPE kafka_brokers gauge
 kafka_brokers 1
-# HELP kafka_broker_info Always 1; one series a broker.
+# HELP kafka_broker_info Always 1; one series for each broker.
 # TYPE kafka_broker_info gauge
 kafka_broker_info{address="127.0.0.1:9092",id="1",rack=""} 1
 # HELP kafka_topic_partitions Partitions of the topic.
 # TYPE kafka_topic_partitions gauge
 kafka_topic_partitions{topic="orders"} 2
 kafka_topic_partitions{topic="payments"} 1
-# HELP kafka_topic_partition_current_offset High watermark: the next offset consumers cannot read yet.
+# HELP kafka_topic_partition_current_offset High watermark: the first offset that consumers cannot read yet.
 # TYPE kafka_topic_partition_current_offset gauge
 kafka_topic_partition_current_offset{partition="0",topic="orders"} 10
-# HELP kafka_topic_partition_under_replicated_partition 1 if fewer replicas are in sync than assigned.
+# HELP kafka_topic_partition_under_replicated_partition 1 if the ISR is smaller than the list of assigned replicas.
 # TYPE kafka_topic_partition_under_replicated_partition gauge
 kafka_topic_partition_under_replicated_partition{partition="0",topic="orders"} 1
 kafka_topic_partition_under_replicated_partition{partition="0",topic="payments"} 0
