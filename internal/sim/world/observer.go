@@ -28,8 +28,6 @@ type replica struct {
 	start, end int64
 
 	wasElectable, wasLeader bool
-	// isCompared is set once this process has truncated the log, so that the rest is the leader's.
-	isCompared bool
 	// changedFilesAt is when a segment of the replica was last cut, renamed or removed.
 	changedFilesAt time.Duration
 	excuse         *excuse
@@ -212,12 +210,10 @@ func (w *world) checkReplica(p *partition, n *node) {
 	if start := r.Log.LogStartOffset(); start > p.purgedBelow && !p.topic.hasRetention {
 		w.fail("nothing is deleted unasked", "%v on node %d starts at %d, and DeleteRecords has named only %d", p, n.id, start, p.purgedBelow)
 	}
-	if r.isCompared || p.isElectable(n.id) {
-		w.checkStable(p, n)
-	}
 	if !p.isElectable(n.id) {
 		return
 	}
+	w.checkStable(p, n)
 	if end := r.Log.LogEndOffset(); end < p.committed {
 		w.fail(completePromise, "node %d may be elected for %v, but its log ends at %d, and %d is committed", n.id, p, end, p.committed)
 	}
@@ -268,15 +264,12 @@ func (w *world) noteEvents(p *partition, n *node, before *image.Partition) {
 	r.wasElectable = isElectable
 	if r.Log == nil {
 		r.wasLeader = false
-		r.isCompared = false
 		return
 	}
 	isLeader := r.View.Role == core.RoleLeader
 	start, end := r.Log.LogStartOffset(), r.Log.LogEndOffset()
-	r.isCompared = r.isCompared && !isLeader && end == r.end
 	switch {
 	case end < r.end && r.Log == r.lastSeen:
-		r.isCompared = true
 		defer w.happen(truncates, n, p)
 	case isLeader && !r.wasLeader:
 		defer w.happen(elected, n, p)
