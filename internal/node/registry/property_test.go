@@ -177,6 +177,9 @@ func FuzzBody(f *testing.F) {
 		if d, err := ParseDraft([]byte(body)); err == nil {
 			v, records, err := p.Register(subject, d, anybody)
 			settled(records, err)
+			if err == nil && d.Text == "" { // a registration keeps the newest text, but a lookup must name it
+				d.Type, d.Text, d.References = v.Type, v.Text, v.References
+			}
 			if stored, _ := p.Lookup(subject, d, Live); err == nil && (stored == nil || stored.ID != v.ID || stored.GUID != v.GUID) {
 				t.Fatalf("%+v is stored as %+v", v, stored)
 			}
