@@ -13,23 +13,45 @@ const (
 	HistoricBudget = 10 * time.Minute
 )
 
-// Find plays seeds with the sabotage of first until one fails, or until they have used cpuLimit. It returns that
-// failure, or a zero Outcome, and the CPU time. A seed that also fails without the sabotage does not count.
-func (p Player) Find(ctx context.Context, first run.Spec, jobs int, cpuLimit time.Duration) (found Outcome, cpu time.Duration, err error) {
-	searchErr := p.Search(ctx, first, jobs, func(o Outcome) bool {
-		cpu += o.CPU
+// Finding is the result of the search for one sabotage.
+type Finding struct {
+	// Outcome is the run that has failed because of the sabotage, or zero.
+	Outcome Outcome
+	// Totals has all runs up to that one.
+	Totals Totals
+	// Unrelated are runs that fail without the sabotage too. Each shows a fault of the product or of the simulator.
+	Unrelated []Outcome
+}
+
+// Find plays seeds with the sabotage of first until one fails because of it, or until they have used cpuLimit.
+func (p Player) Find(ctx context.Context, first run.Spec, jobs int, cpuLimit time.Duration) (Finding, error) {
+	var finding Finding
+	var controlErr error
+	err := p.Search(ctx, first, jobs, func(o Outcome) bool {
+		finding.Totals.Add(o)
 		if o.Failed() {
-			sound := o.Spec
-			sound.Sabotage = ""
-			var control Outcome
-			if control, err = p.Play(ctx, sound, nil, UsualGC); err == nil && !control.Failed() {
-				found = o
-			}
+			controlErr = p.blame(ctx, o, &finding)
 		}
-		return err == nil && !found.Failed() && cpu < cpuLimit
+		return controlErr == nil && !finding.Outcome.Failed() && finding.Totals.CPU < cpuLimit
 	})
-	if err == nil {
-		err = searchErr
+	if controlErr != nil {
+		return finding, controlErr
 	}
-	return found, cpu, err
+	return finding, err
+}
+
+// blame plays a failed run again without its sabotage, and enters it in the finding.
+func (p Player) blame(ctx context.Context, failed Outcome, finding *Finding) error {
+	sound := failed.Spec
+	sound.Sabotage = ""
+	control, err := p.Play(ctx, sound, nil, UsualGC)
+	if err != nil {
+		return err
+	}
+	if control.Failed() {
+		finding.Unrelated = append(finding.Unrelated, control)
+	} else {
+		finding.Outcome = failed
+	}
+	return nil
 }

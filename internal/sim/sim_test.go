@@ -77,7 +77,8 @@ func TestTheSameSeedGivesTheSameHistory(t *testing.T) {
 
 func TestAFailureCanBeReplayedWithTheLogsOfAllNodes(t *testing.T) {
 	p := player(t)
-	found, _, err := p.Find(t.Context(), run.Spec{Seed: 1, Sabotage: "ack-early", With: []string{"nodes=3"}}, 1, sim.RuleBudget)
+	finding, err := p.Find(t.Context(), run.Spec{Seed: 1, Sabotage: "ack-early", With: []string{"nodes=3"}}, 1, sim.RuleBudget)
+	found := finding.Outcome
 	if err != nil || !found.Failed() {
 		t.Fatalf("an early acknowledgement is not found: %v", err)
 	}

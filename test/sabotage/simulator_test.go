@@ -27,11 +27,12 @@ func TestTheSimulatorFindsBrokenRules(t *testing.T) {
 			continue
 		}
 		t.Run(s.Name, func(t *testing.T) {
-			found, cpu, err := player.Find(t.Context(), run.Spec{Seed: 1, Sabotage: s.Name, With: s.Needs()}, 1, sim.HistoricBudget)
+			finding, err := player.Find(t.Context(), run.Spec{Seed: 1, Sabotage: s.Name, With: s.Needs()}, 1, sim.HistoricBudget)
+			found := finding.Outcome
 			if err != nil || !found.Failed() {
 				t.Fatalf("the simulator does not notice that nodes %s: %v", s.What, err)
 			}
-			t.Logf("after %v: %s: %s", cpu, found.Violated, found.Why)
+			t.Logf("after %v: %s: %s", finding.Totals.CPU, found.Violated, found.Why)
 		})
 	}
 }

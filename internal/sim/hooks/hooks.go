@@ -18,6 +18,8 @@ var (
 	Install   func(Surroundings)
 	// EpochAt is Log.EpochForOffset without its lock.
 	EpochAt func(l *log.Log, offset int64) (int32, bool)
+	// IsChanging reports whether somebody holds the lock of a log.
+	IsChanging func(l *log.Log) bool
 )
 
 // Runtime is what the overlay adds to Go's scheduler. A process is a number that goroutines and timers inherit.
@@ -43,6 +45,8 @@ type Surroundings struct {
 	Listen func(address string) (net.Listener, error)
 	// Disk returns the file system of the calling process.
 	Disk func() vfs.FS
+	// Descriptors is the limit by which a node sizes its cache of open files.
+	Descriptors uint64
 	// Bucket returns the store that a file:// URL names.
 	Bucket func(dir string) objstore.Store
 	// NodeCreated is called by a process that is about to run a node, or to format its disks.

@@ -22,6 +22,7 @@ const (
 	joinsISR      event = "isr-join"
 	leftISR       event = "isr-leave"
 	appended      event = "append"
+	marked        event = "transaction-marker"
 	startRose     event = "new-log-start"
 	catchesUp     event = "catch-up"
 	truncates     event = "truncation"
@@ -48,6 +49,7 @@ var events = []struct {
 	{joinsISR, 30, false},
 	{leftISR, 25, false},
 	{appended, 25, false},
+	{marked, 25, false},
 	{startRose, 30, true},
 	{catchesUp, 50, false},
 	{truncates, 80, true},

@@ -127,7 +127,7 @@ func (w *world) partitionOn(n *node) (p *partition) {
 // drawLength often gives a fault that is shorter than every timeout, and sometimes one that is longer.
 func (w *world) drawLength() time.Duration {
 	if w.faults.areGentle {
-		return w.UpTo(6 * time.Second)
+		return pick(w, 0, 4*time.Second) + w.UpTo(4*time.Second)
 	}
 	return w.UpTo(pick(w, 50*time.Millisecond, 500*time.Millisecond, 2*time.Second, 6*time.Second))
 }
@@ -217,7 +217,7 @@ func isolateAndKill(w *world, f fault) func() {
 	}
 	heal := pick(w, isolate, stallConnections)(w, f)
 	return func() {
-		f.node.kill(w.UpTo(3 * time.Second))
+		pick(w, f.node.kill, f.node.kill, f.node.stop)(w.UpTo(pick(w, 3*time.Second, 8*time.Second)))
 		heal()
 	}
 }

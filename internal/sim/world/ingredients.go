@@ -20,9 +20,9 @@ func (w *world) draw(name string, n int) int {
 // themes let the ingredients of one mechanism meet far more often than chance would. A run with a theme has most of its
 // ingredients, and fewer others. A run of the theme "mixed" has each ingredient with its usual chance.
 var themes = map[string]string{
-	"diverging-logs": "isolate-and-kill full-disk no-descriptors aim:truncation transactions",
+	"diverging-logs": "isolate-and-kill full-disk no-descriptors aim:truncation aim:transaction-marker transactions",
 	"new-replicas":   "topic:table topic:purged reassign reassign-and-back elect kill aim:catch-up",
-	"deleted-starts": "topic:purged kill isolate-and-kill full-disk aim:start aim:new-log-start",
+	"deleted-starts": "topic:purged quiet-partitions delete-records kill isolate-and-kill full-disk aim:start aim:new-log-start",
 	"power":          "power-cut full-disk transactions aim:start aim:failed-write aim:new-segment",
 	"outages":        "topic:table outage-of-replicas slip:old-copy",
 	gentle:           "stop pause isolate elect acks-1",

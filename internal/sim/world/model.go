@@ -22,6 +22,8 @@ type partition struct {
 	epochAt map[int64]int32
 	// purgedBelow is the highest offset that DeleteRecords has named.
 	purgedBelow int64
+	// awaitsMarker is set from the request that ends a transaction in this partition until the next append.
+	awaitsMarker bool
 
 	// The observer keeps these.
 	state          *image.Partition // in the newest metadata, or nil

@@ -210,10 +210,12 @@ func (w *world) checkReplica(p *partition, n *node) {
 	if start := r.Log.LogStartOffset(); start > p.purgedBelow && !p.topic.hasRetention {
 		w.fail("nothing is deleted unasked", "%v on node %d starts at %d, and DeleteRecords has named only %d", p, n.id, start, p.purgedBelow)
 	}
+	if p.isElectable(n.id) || p.isCommittedPrefix(r.Log) {
+		w.checkStable(p, n)
+	}
 	if !p.isElectable(n.id) {
 		return
 	}
-	w.checkStable(p, n)
 	if end := r.Log.LogEndOffset(); end < p.committed {
 		w.fail(completePromise, "node %d may be elected for %v, but its log ends at %d, and %d is committed", n.id, p, end, p.committed)
 	}
@@ -222,6 +224,19 @@ func (w *world) checkReplica(p *partition, n *node) {
 			w.placeEpoch(p, last, epoch, "an electable replica")
 		}
 	}
+}
+
+// isCommittedPrefix reports whether a log has only committed records, so that it may join the ISR as it is. It is false
+// in the middle of a change, during which the offsets of a log need not fit each other, and for a compacted log, whose
+// copy may lack a whole transaction.
+func (p *partition) isCommittedPrefix(l *log.Log) bool {
+	last := l.LogEndOffset() - 1
+	committedEpoch, isKnown := p.epochAt[last]
+	if !isKnown || p.topic.isCompacted || last < l.LocalStartOffset() || hooks.IsChanging(l) {
+		return false
+	}
+	epoch, ok := hooks.EpochAt(l, last)
+	return ok && epoch == committedEpoch
 }
 
 // hold says that a leader has had an open transaction from the offset stable on, when its high watermark was at.
@@ -273,6 +288,9 @@ func (w *world) noteEvents(p *partition, n *node, before *image.Partition) {
 		defer w.happen(truncates, n, p)
 	case isLeader && !r.wasLeader:
 		defer w.happen(elected, n, p)
+	case isLeader && end > r.end && end > p.committed && p.awaitsMarker:
+		p.awaitsMarker = false
+		defer w.happen(marked, n, p)
 	case isLeader && end > r.end && end > p.committed:
 		defer w.happen(appended, n, p)
 	case isLeader && start > r.start:

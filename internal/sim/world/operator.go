@@ -23,6 +23,7 @@ var operatorSteps = []faultKind{
 	{name: "reassign", percent: 45, isGentle: true, work: reassign},
 	{name: "reassign-and-back", percent: 25, isGentle: true, work: reassignAndBack},
 	{name: "elect", percent: 35, isGentle: true, work: electNode},
+	{name: "delete-records", percent: 20, isGentle: true, work: deleteAllRecords},
 	{name: "move-between-disks", percent: 20, isGentle: true, work: moveBetweenDisks},
 	{name: "change-settings", percent: 10, isGentle: true, work: changeSettings},
 	{name: "grow-topic", percent: 8, isGentle: true, work: growTopic},
@@ -159,25 +160,39 @@ func changeSettings(w *world, f fault) {
 	w.tryCommand("config", "set", "--topic", f.partition.Topic, setting)
 }
 
-// keepPurging deletes records of a partition again and again, as Kafka Streams does.
-func (w *world) keepPurging(p *partition) {
-	pause := choose(w, p.Topic+".purge-every", 500*time.Millisecond, 2*time.Second, 6*time.Second)
+// keepPurging deletes records of some partitions of a topic again and again, as Kafka Streams does.
+func (w *world) keepPurging(t *topic, partitions []*partition) {
+	pause := choose(w, t.name+".purge-every", 500*time.Millisecond, 2*time.Second, 6*time.Second)
 	for !w.isOver {
-		go w.purge(p)
+		go w.purge(partitions, w.drawPurgeOffset)
 		time.Sleep(w.UpTo(pause))
 	}
 }
 
-// purge prefers the offsets at which a batch or a replica ends, and those next to them.
-func (w *world) purge(p *partition) {
-	offset := pick(w, p.committed, p.committed, p.committed-1, p.committed-w.Random.Int64N(20), pick(w, p.replicas[1:]...).end)
-	if offset <= p.highestStart || offset > p.committed {
+// drawPurgeOffset prefers the offsets at which a batch or a replica ends, and those next to them.
+func (w *world) drawPurgeOffset(p *partition) int64 {
+	return pick(w, p.committed, p.committed, p.committed-1, p.committed-w.Random.Int64N(20), pick(w, p.replicas[1:]...).end)
+}
+
+// deleteAllRecords empties the topics that may be purged.
+func deleteAllRecords(w *world, _ fault) {
+	w.purge(w.partitions, func(p *partition) int64 { return p.committed })
+}
+
+// purge sends one DeleteRecords request for the partitions that may be purged.
+func (w *world) purge(partitions []*partition, offsetOf func(*partition) int64) {
+	var below kadm.Offsets
+	for _, p := range partitions {
+		offset := offsetOf(p)
+		if p.topic.isPurged && offset > p.highestStart && offset <= p.committed {
+			p.purgedBelow = max(p.purgedBelow, offset)
+			w.tell("the records of %v below %d are deleted", p, offset)
+			below.AddOffset(p.Topic, p.Partition, offset, -1)
+		}
+	}
+	if len(below) == 0 {
 		return
 	}
-	p.purgedBelow = max(p.purgedBelow, offset)
-	w.tell("the records of %v below %d are deleted", p, offset)
-	var below kadm.Offsets
-	below.AddOffset(p.Topic, p.Partition, offset, -1)
 	w.try(func(ctx context.Context) error {
 		// A broker answers a connection in order, and this answer may take long.
 		client := w.client()

@@ -65,12 +65,20 @@ func (w *world) createTopics() {
 	if len(kinds) == 0 {
 		kinds = append(kinds, topicKinds[w.draw("only-topic", 3)])
 	}
+	partitions := 3
+	if w.hasQuietPartitions() {
+		partitions = 12
+	}
 	for _, kind := range kinds {
 		for _, suffix := range []string{"a", "b"} {
-			w.topics = append(w.topics, w.createTopic(kind, kind.name+"-"+suffix, max(1, 3/len(kinds))))
+			w.topics = append(w.topics, w.createTopic(kind, kind.name+"-"+suffix, max(1, partitions/len(kinds))))
 		}
 	}
 }
+
+// hasQuietPartitions reports whether the run has many partitions with few records each. One fault of a node then meets
+// its logs in many different states.
+func (w *world) hasQuietPartitions() bool { return w.has("quiet-partitions", 25) }
 
 func (w *world) createTopic(kind topicKind, name string, partitions int) *topic {
 	durability := choose(w, name+".durability", "strict", "strict", "strict", "strict", "replicated", "relaxed")

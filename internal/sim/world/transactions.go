@@ -58,8 +58,10 @@ func (w *world) runTransaction(client *kgo.Client, t *transaction, pace time.Dur
 		return err
 	}
 	var refused error
+	var written []*partition
 	for range 1 + w.Random.IntN(4) {
 		wr := w.newWrite(pick(w, pick(w, w.topics...).partitions...), t)
+		written = append(written, wr.partition)
 		w.send(client, wr, func(err error) { refused = errors.Join(refused, err) })
 		time.Sleep(w.UpTo(pace))
 	}
@@ -70,6 +72,9 @@ func (w *world) runTransaction(client *kgo.Client, t *transaction, pace time.Dur
 		if err := w.commitPosition(ctx, client, t); err != nil {
 			return err
 		}
+	}
+	for _, p := range written {
+		p.awaitsMarker = true
 	}
 	t.mayCommit = w.Chance(60)
 	if err := client.EndTransaction(ctx, kgo.TransactionEndTry(t.mayCommit)); err != nil {

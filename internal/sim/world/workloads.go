@@ -104,13 +104,20 @@ const maxUnanswered = 15
 func (w *world) produce(t *topic, partitions ...*partition) {
 	client := w.client(kgo.ProducerOnDataLossDetected(func(string, int32) { t.mayRepeat = true }))
 	pace := choose(w, t.name+".pace", 60*time.Millisecond, 300*time.Millisecond, 300*time.Millisecond, time.Second, 3*time.Second)
+	if w.hasQuietPartitions() {
+		pace *= 4
+	}
+	waitsForAnswers := choose(w, t.name+".waits-for-answers", false, true)
+	if t.isPurged {
+		go w.keepPurging(t, partitions)
+	}
 	for _, p := range partitions {
-		if t.isPurged {
-			go w.keepPurging(p)
-		}
 		go func() {
 			unanswered := 0
 			for ; !w.isOver; time.Sleep(w.UpTo(pace)) {
+				if waitsForAnswers && unanswered > 0 {
+					continue
+				}
 				for range min(1+w.Random.IntN(5), maxUnanswered-unanswered) {
 					unanswered++
 					w.send(client, w.newWrite(p, nil), func(error) { unanswered-- })
