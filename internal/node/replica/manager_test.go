@@ -11,6 +11,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/node/wire"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
@@ -694,5 +695,40 @@ func TestDescribeProducersCutsLongNames(t *testing.T) {
 	got := r.m.DescribeProducers([]types.TopicPartition{{Topic: strings.Repeat("x", 32_000)}})[0]
 	if got.Code != kerrors.UnknownTopicOrPartition || len(got.Message) > 1000 {
 		t.Fatalf("%v with a message of %d bytes", got.Code, len(got.Message))
+	}
+}
+
+// The node record has a new partition's id only after a checkpoint. Without that, nothing on the disk contradicts a
+// damaged id, and the log must not pass for that of a deleted topic.
+func TestALogWhoseTopicIDHasAFlippedBitKeepsItsRecords(t *testing.T) {
+	id := types.UUID{0x40, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15}
+	damaged := id
+	damaged[7] ^= 1
+	for _, isRecorded := range []bool{false, true} {
+		disk := vfs.NewMem()
+		r := newRig(t, disk).start()
+		r.topic("t", id, 1, 0)
+		tp := tpID("t", id, 0)
+		r.mustProduce(-1, tp, batchOf(t, 1, "one"))
+		r.mustProduce(-1, tp, batchOf(t, 1, "two"))
+		r.fs = disk.CrashClone(vfs.CrashOptions{})
+		r.stop(true)
+		if isRecorded {
+			r.fs = disk
+		}
+		if err := logdir.WritePartitionMetadata(r.fs, "/data/t-0", damaged); err != nil {
+			t.Fatal(err)
+		}
+
+		r.start()
+		r.replayAll()
+		r.m.SetStraysAside()
+		if got := r.readAll(tp); !cmp.Equal(got, []string{"one", "two"}) {
+			t.Errorf("recorded %v: the partition has %q, and %v are set aside", isRecorded, got, r.logs.Strays())
+		}
+		r.stop(true)
+		if got, _, err := logdir.ReadPartitionMetadata(r.fs, "/data/t-0"); got != id {
+			t.Errorf("recorded %v: the file has the id %v: %v", isRecorded, got, err)
+		}
 	}
 }

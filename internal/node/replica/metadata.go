@@ -56,7 +56,7 @@ func (m *Manager) SetStraysAside() {
 	for _, l := range m.logs.All() {
 		tp := l.TopicPartition()
 		id, part := m.assigned(im, tp)
-		if part != nil && (l.TopicID() == id || l.TopicID().IsZero()) {
+		if part != nil && l.TopicID().MayBe(id) {
 			continue
 		}
 		m.opts.Logger.Warn("the metadata does not give this log to this broker: its topic was deleted, made anew or moved away while the broker was down, "+

@@ -31,6 +31,25 @@ func (u UUID) String() string { return base64.RawURLEncoding.EncodeToString(u[:]
 // IsZero reports whether the id is all zero.
 func (u UUID) IsZero() bool { return u == UUID{} }
 
+// sameBytesOfOneID is how many bytes two ids must share to count as one id and a damaged copy of it. Fewer than one in
+// 10^20 pairs of random ids do.
+const sameBytesOfOneID = 10
+
+// MayBe reports whether two ids may name the same thing: they are equal, one is unknown, or one is a damaged copy of the
+// other. Bytes of zero prove nothing, because ids that were not drawn at random have many.
+func (u UUID) MayBe(other UUID) bool {
+	if u == other || u.IsZero() || other.IsZero() {
+		return true
+	}
+	same := 0
+	for i := range u {
+		if u[i] == other[i] && u[i] != 0 {
+			same++
+		}
+	}
+	return same >= sameBytesOfOneID
+}
+
 // Reserved reports whether u must not be used as a new id. Kafka reserves the first
 // hundred values (DirectoryId.java).
 func (u UUID) Reserved() bool {

@@ -47,3 +47,22 @@ func TestReservedUUIDs(t *testing.T) {
 		t.Errorf("metadata topic id prints %s", got)
 	}
 }
+
+func TestMayBeTellsADamagedIDFromAnotherOne(t *testing.T) {
+	id := UUID{0x40, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15}
+	for bit := range 8 * len(id) {
+		damaged := id
+		damaged[bit/8] ^= 1 << (bit % 8)
+		if !id.MayBe(damaged) || !damaged.MayBe(id) {
+			t.Errorf("%v is not taken for a damaged copy of %v", damaged, id)
+		}
+	}
+	if !id.MayBe(UUID{}) || !(UUID{}).MayBe(id) {
+		t.Error("an unknown id may be any")
+	}
+	halfOther := id
+	copy(halfOther[:], "another")
+	if id.MayBe(halfOther) || (UUID{15: 1}).MayBe(UUID{15: 2}) {
+		t.Error("another id is taken for a damaged copy")
+	}
+}

@@ -94,9 +94,8 @@ func slipOfOneFile(w *world, f fault) {
 	})
 }
 
-// rebuiltFiles are those in a partition's directory whose loss costs nothing (durability.md). partition.metadata is not
-// among them, because a node that crashes right after it has created a partition has not recorded the topic id yet.
-var rebuiltFiles = []string{".index", ".timeindex", ".txnindex", ".snapshot", "leader-epoch-checkpoint"}
+// rebuiltFiles are those in a partition's directory whose loss costs nothing (durability.md).
+var rebuiltFiles = []string{".index", ".timeindex", ".txnindex", ".snapshot", "leader-epoch-checkpoint", "partition.metadata"}
 
 func (w *world) excuseSlipOf(path string, n *node) {
 	isRebuilt := slices.ContainsFunc(rebuiltFiles, func(suffix string) bool { return strings.HasSuffix(path, suffix) })

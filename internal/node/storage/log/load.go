@@ -35,7 +35,7 @@ type source struct {
 // tails returns what the journal has for this log, and not for another topic of the same name.
 func (s *source) tails() (tails []segment.Tail) {
 	for _, e := range s.journaled {
-		if e.TopicID == s.topicID || e.TopicID.IsZero() || s.topicID.IsZero() {
+		if e.TopicID.MayBe(s.topicID) {
 			tails = append(tails, e.Tail)
 		}
 	}

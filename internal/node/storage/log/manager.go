@@ -281,14 +281,17 @@ func (d *dataDir) setAsideLeftover(tp types.TopicPartition, path string) error {
 	return nil
 }
 
-// identify gives a log its topic id. It fails if the log has a different one.
+// identify gives a log its topic id, also in place of a damaged one. It fails if the log belongs to another topic.
 func (d *dataDir) identify(l *Log, id types.UUID) error {
 	have := l.TopicID()
 	switch {
 	case id.IsZero() || id == have:
 		return nil
-	case !have.IsZero():
+	case !have.MayBe(id):
 		return kerrors.New(kerrors.InconsistentTopicID, "the log of %s has topic id %s, not %s", l.tp, have, id)
+	case !have.IsZero():
+		d.logger.Warn("the topic id in partition.metadata is damaged, and is written again",
+			"partition", l.tp.String(), "found", have.String(), "topicID", id.String())
 	}
 	if err := l.writeID(id); err != nil {
 		return err
@@ -302,7 +305,7 @@ func (d *dataDir) identify(l *Log, id types.UUID) error {
 	return nil
 }
 
-// writeID stores the topic id of a log that has none. The next Sync fsyncs it.
+// writeID stores the topic id of a log that has none, or a damaged one. The next Sync fsyncs it.
 func (l *Log) writeID(id types.UUID) error {
 	if id.IsZero() {
 		return nil

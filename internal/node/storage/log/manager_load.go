@@ -213,7 +213,7 @@ func (d *dataDir) loadOne(src source, scans chan struct{}) error {
 	}
 	if !d.m.attach(l) {
 		l.abandon()
-		if other, ok := d.m.Get(src.tp); ok && mayBeOneTopic(l.TopicID(), other.TopicID()) {
+		if other, ok := d.m.Get(src.tp); ok && l.TopicID().MayBe(other.TopicID()) {
 			return fmt.Errorf("%w: %s, and %s. If files were moved by hand, put them back. Otherwise move the directory away whose disk was missing",
 				errTwoLogs, l.describeCopy(), other.describeCopy())
 		}
@@ -221,9 +221,6 @@ func (d *dataDir) loadOne(src source, scans chan struct{}) error {
 	}
 	return nil
 }
-
-// mayBeOneTopic reports whether two topic ids are equal, or one of them is unknown.
-func mayBeOneTopic(a, b types.UUID) bool { return a == b || a.IsZero() || b.IsZero() }
 
 // describeCopy says what tells a log from another one of its partition.
 func (l *Log) describeCopy() string {

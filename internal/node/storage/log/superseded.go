@@ -111,7 +111,7 @@ func (inv *inventory) supersedes(src *source, older *inventory) bool {
 		inv.d.logger.Warn("a file that tells two logs of a partition apart cannot be read", "error", err)
 	}
 	which, listed := rows[noderecord.Stamp(older.d.dir.ID, older.known.Generation)]
-	return listed && (which == anyLog || !mayBeOneTopic(src.topicID, oldID))
+	return listed && (which == anyLog || !src.topicID.MayBe(oldID))
 }
 
 // setSupersededAside renames those logs to strays. After an error the data directory must stay offline, even for a

@@ -110,9 +110,7 @@ type Partition struct {
 }
 
 // mayBe reports whether the row may be that of a log with this topic id.
-func (p Partition) mayBe(topicID types.UUID) bool {
-	return p.TopicID == topicID || p.TopicID.IsZero() || topicID.IsZero()
-}
+func (p Partition) mayBe(topicID types.UUID) bool { return p.TopicID.MayBe(topicID) }
 
 // Partitions has a row for each log, sorted. The zero value is empty. It is not safe for concurrent use.
 type Partitions struct {
