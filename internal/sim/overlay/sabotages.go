@@ -110,7 +110,7 @@ var needs = map[string]string{
 	"cut-to-watermark": "theme=diverging-logs nodes=3",
 	"pending-isr":      "theme=mixed nodes=5 pause isolate aim:isr-join",
 	"trust-page-cache": "theme=outages",
-	"miss-tombstones":  "theme=outages calm-start=6s compaction-lag-ms-1=0 compaction-lag-ms-2=0 compaction-lag-ms-3=0",
+	"miss-tombstones":  "theme=outages calm-start=6s",
 	"no-lease":         "theme=gentle nodes=3",
 }
 

@@ -24,6 +24,7 @@ const (
 	appended      event = "append"
 	marked        event = "transaction-marker"
 	startRose     event = "new-log-start"
+	copyBegins    event = "new-copy"
 	catchesUp     event = "catch-up"
 	truncates     event = "truncation"
 	faultEnds     event = "end-of-fault"
@@ -51,7 +52,8 @@ var events = []struct {
 	{appended, 25, false},
 	{marked, 25, false},
 	{startRose, 30, true},
-	{catchesUp, 50, false},
+	{copyBegins, 50, false},
+	{catchesUp, 40, false},
 	{truncates, 80, true},
 	{faultEnds, 20, false},
 	{cutsFile, 15, true},
@@ -103,7 +105,11 @@ func (w *world) strikeAfter(e event, n *node, p *partition) {
 		other = w.node(p.state.Leader)
 	}
 	lasts := w.drawLength()
-	for _, target := range slices.Compact(pick(w, []*node{n}, []*node{n}, []*node{other}, []*node{n, other}, []*node{n, other})) {
+	targets := pick(w, []*node{n}, []*node{n}, []*node{other}, []*node{n, other}, []*node{n, other})
+	if !w.faults.aims[e].changesFiles && w.Chance(40) {
+		targets = []*node{other} // so that the node of the event goes on with what it has begun
+	}
+	for _, target := range slices.Compact(targets) {
 		f := w.drawFault(target, p)
 		for tries := 0; tries < 4 && w.faults.aims[e].changesFiles && target == n && !f.kind.hitsDisk; tries++ {
 			f.kind = pick(w, w.faults.kinds...)

@@ -94,10 +94,13 @@ func (w *world) clusterSettings() []string {
 		fmt.Sprint("replica.fetch.max.bytes=", choose(w, "replica-fetch-bytes", 200, 1<<20)),
 		fmt.Sprint("replica.fetch.backoff.ms=", choose(w, "replica-backoff-ms", 100, 1000)),
 		fmt.Sprint("replica.high.watermark.checkpoint.interval.ms=", choose(w, "watermark-checkpoint-ms", 300, 5000)),
-		fmt.Sprint("replication.move.rate=", choose(w, "move-rate", 4000, 0)),
+		fmt.Sprint("replication.move.rate=", w.moveRate()),
 		fmt.Sprint("log.segment.delete.delay.ms=", choose(w, "delete-delay-ms", 300, 5000)),
 	)
 }
+
+// moveRate is the limit for new replicas in bytes a second, or 0.
+func (w *world) moveRate() int { return choose(w, "move-rate", 4000, 0) }
 
 func (w *world) node(id int32) *node { return w.nodes[id-1] }
 

@@ -68,7 +68,7 @@ var machineFaults = []faultKind{
 
 func (w *world) chooseFaults() {
 	f := &w.faults
-	f.areGentle = w.theme() == gentle
+	f.areGentle = w.theme == gentle
 	for _, table := range [][]faultKind{machineFaults, operatorSteps, slips} {
 		for i, kind := range table {
 			if (kind.isGentle || !f.areGentle) && w.has(kind.name, kind.percent) {

@@ -20,11 +20,13 @@ func (w *world) draw(name string, n int) int {
 // themes let the ingredients of one mechanism meet far more often than chance would. A run with a theme has most of its
 // ingredients, and fewer others. A run of the theme "mixed" has each ingredient with its usual chance.
 var themes = map[string]string{
-	"diverging-logs": "isolate-and-kill full-disk no-descriptors aim:truncation aim:transaction-marker transactions",
-	"new-replicas":   "topic:table topic:purged reassign reassign-and-back elect kill aim:catch-up",
+	"diverging-logs": `isolate-and-kill full-disk no-descriptors aim:truncation aim:transaction-marker transactions
+		descriptors=32 delete-delay-ms=5000`,
+	"new-replicas": `topic:table topic:purged reassign-and-back slip:new-disk elect kill stop aim:new-copy
+		uneven-compaction calm-start=6s table-a.replicas=3 table-b.replicas=3`,
 	"deleted-starts": "topic:purged quiet-partitions delete-records kill isolate-and-kill full-disk aim:start aim:new-log-start",
 	"power":          "power-cut full-disk transactions aim:start aim:failed-write aim:new-segment",
-	"outages":        "topic:table outage-of-replicas slip:old-copy",
+	"outages":        "topic:table outage-of-replicas slip:old-copy calm-start=6s",
 	gentle:           "stop pause isolate elect acks-1",
 }
 
@@ -34,16 +36,25 @@ const (
 	gentle = "gentle"
 )
 
-func (w *world) theme() string {
-	return choose(w, "theme", append(slices.Sorted(maps.Keys(themes)), mixed, mixed, mixed)...)
+// percentInTheme is the chance that a run has an ingredient of its theme.
+const percentInTheme = 85
+
+// chooseTheme lets the themes take turns, so that a few seeds in a row have them all.
+func (w *world) chooseTheme() {
+	names := append(slices.Sorted(maps.Keys(themes)), mixed, mixed)
+	w.theme = settle(w, "theme", names[w.spec.Seed%uint64(len(names))], names)
+}
+
+func (w *world) themeHas(ingredient string) bool {
+	return slices.Contains(strings.Fields(themes[w.theme]), ingredient)
 }
 
 // has reports whether the run has an ingredient, which percent of the runs without a theme do.
 func (w *world) has(name string, percent int) bool {
-	switch theme := w.theme(); {
-	case slices.Contains(strings.Fields(themes[theme]), name):
-		percent = 85
-	case theme != mixed:
+	switch {
+	case w.themeHas(name):
+		percent = percentInTheme
+	case w.theme != mixed:
 		percent /= 3
 	}
 	isIn := slices.Contains(w.spec.With, name) || w.draw(name, 100) < percent
@@ -59,6 +70,17 @@ func (w *world) has(name string, percent int) bool {
 // choose returns the value of an ingredient in this run.
 func choose[T comparable](w *world, name string, values ...T) T {
 	chosen := values[w.draw(name, len(values))]
+	for _, value := range values {
+		setting := fmt.Sprint(name, "=", value)
+		if w.themeHas(setting) && w.draw(setting, 100) < percentInTheme {
+			chosen = value
+		}
+	}
+	return settle(w, name, chosen, values)
+}
+
+// settle returns chosen, unless the command line has asked for another of the values, and enters that in the result.
+func settle[T comparable](w *world, name string, chosen T, values []T) T {
 	for _, value := range values {
 		if slices.Contains(w.spec.With, fmt.Sprint(name, "=", value)) {
 			chosen = value

@@ -52,7 +52,7 @@ func (n *node) inside() (hooks.Node, bool) {
 	return inside, ok && n.isUp()
 }
 
-// prepare configures the node and formats its disks. Each node cleans at its own pace.
+// prepare configures the node and formats its disks.
 func (n *node) prepare(clusterSettings []string) {
 	w := n.w
 	roles := "broker"
@@ -71,7 +71,7 @@ func (n *node) prepare(clusterSettings []string) {
 		"listeners=" + listeners,
 		"metadata.log.dir=" + metadataDisk,
 		"log.dirs=" + strings.Join(dataDisks[:choose(w, "data-disks", 1, 1, 2)], ","),
-		fmt.Sprint("log.cleaner.min.compaction.lag.ms=", choose(w, fmt.Sprintf("compaction-lag-ms-%d", n.id), 0, 0, 15000)),
+		fmt.Sprint("log.cleaner.min.compaction.lag.ms=", n.compactionLagMs()),
 	}
 	var err error
 	if n.config, err = config.LoadServer(config.ServerSources{Set: slices.Concat(clusterSettings, own)}); err != nil {
@@ -81,6 +81,14 @@ func (n *node) prepare(clusterSettings []string) {
 	n.host.SetClock(w.UpTo(choose(w, "clock-skew", 0, 2*time.Second)))
 	n.needsFormat = true
 	n.watchDisk()
+}
+
+// compactionLagMs lets some cleaners be far behind the others.
+func (n *node) compactionLagMs() int {
+	if !n.w.has("uneven-compaction", 50) {
+		return 0
+	}
+	return choose(n.w, fmt.Sprintf("compaction-lag-ms-%d", n.id), 0, 0, 15_000, 3_600_000, 3_600_000)
 }
 
 const metadataDisk = "/metadata"

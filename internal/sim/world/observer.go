@@ -295,6 +295,8 @@ func (w *world) noteEvents(p *partition, n *node, before *image.Partition) {
 		defer w.happen(appended, n, p)
 	case isLeader && start > r.start:
 		defer w.happen(startRose, n, p)
+	case !isElectable && end > r.end && end < p.committed && r.end <= r.start:
+		defer w.happen(copyBegins, n, p)
 	case !isElectable && end > r.end && end < p.committed:
 		defer w.happen(catchesUp, n, p)
 	}

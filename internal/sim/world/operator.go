@@ -121,7 +121,7 @@ func (w *world) move(p *partition, replicas []int32) {
 // electNode gives the partition another leader: the node of the fault, unless that leads or is not in sync.
 func electNode(w *world, f fault) {
 	p := f.partition
-	if p.state == nil || p.isMoving() && !w.Chance(50) {
+	if p.state == nil {
 		return
 	}
 	leader := f.node.id

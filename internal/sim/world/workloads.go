@@ -115,7 +115,7 @@ func (w *world) produce(t *topic, partitions ...*partition) {
 		go func() {
 			unanswered := 0
 			for ; !w.isOver; time.Sleep(w.UpTo(pace)) {
-				if waitsForAnswers && unanswered > 0 {
+				if waitsForAnswers && unanswered > 0 || w.awaitsSlowMove(p) {
 					continue
 				}
 				for range min(1+w.Random.IntN(5), maxUnanswered-unanswered) {
@@ -128,6 +128,12 @@ func (w *world) produce(t *topic, partitions ...*partition) {
 			}
 		}()
 	}
+}
+
+// awaitsSlowMove reports whether the recovery waits for a move of the partition, which could never finish if its producer
+// wrote more than the limit for moves.
+func (w *world) awaitsSlowMove(p *partition) bool {
+	return w.isCalm && p.state != nil && p.isMoving() && w.moveRate() > 0
 }
 
 // produceWithoutIdempotence leaves out compacted topics, where a repeated record would hide a newer one. An answer

@@ -29,6 +29,7 @@ const (
 type world struct {
 	*machine.Lab
 	spec   run.Spec
+	theme  string
 	result run.Result
 	report func(run.Result) // does not return
 
@@ -73,6 +74,7 @@ type world struct {
 func Play(spec run.Spec, story *bufio.Writer, report func(run.Result)) {
 	w := &world{spec: spec, report: report, inside: map[*machine.Process]hooks.Node{}, metadata: image.Empty(), isCalm: true}
 	w.result.Counts = map[string]int{}
+	w.chooseTheme()
 	w.Lab = machine.NewLab(rand.New(rand.NewPCG(spec.Seed, spec.Schedule)), story)
 	w.Latency = choose(w, "network-latency", 100*time.Microsecond, time.Millisecond, 10*time.Millisecond)
 	w.SocketBufferBytes = choose(w, "socket-buffer", 2<<10, 1<<20, 1<<20)
