@@ -188,6 +188,7 @@ const combined = "broker,controller"
 // TestThreeCombinedNodes stops the active controller twice. Its broker says no goodbye and its
 // session never ends, so only a probe can get it fenced.
 func TestThreeCombinedNodes(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, combined, combined, combined)
 	c.set = []string{c.staticVoters(0, 1, 2), "broker.session.timeout.ms=3600000"}
 	c.format(config.Format{}, 0, 1, 2)
@@ -236,6 +237,7 @@ func TestElectedWhileDataDiskHangs(t *testing.T) {
 // TestSeparateRoles (KIP-853): three controllers, and brokers that know one address. The
 // second broker comes when the start of the log is deleted, and needs a snapshot (KIP-630).
 func TestSeparateRoles(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, "controller", "controller", "controller", "broker", "broker")
 	c.set = []string{
 		"metadata.log.max.record.bytes.between.snapshots=500", "metadata.max.retention.bytes=1", "controller.quorum.fetch.snapshot.max.bytes=300",
@@ -270,6 +272,7 @@ func TestSeparateRoles(t *testing.T) {
 // TestNoSecondCluster: neither an empty disk nor changed settings make a node begin a cluster
 // beside the one that exists.
 func TestNoSecondCluster(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, "controller", "controller", "controller")
 	c.start(2) // a cluster of one
 	c.stop(2)

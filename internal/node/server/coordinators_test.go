@@ -98,6 +98,7 @@ func TestNewCoordinatorNeverAnswersWithAnOldOffset(t *testing.T) {
 
 // A broker that cannot write its metadata log is replaced, and does not learn of it.
 func TestDeposedCoordinatorDoesNotAnswer(t *testing.T) {
+	t.Parallel()
 	c := newCoordinators(t)
 	var full [3]atomic.Bool
 	for id := range c.disks {

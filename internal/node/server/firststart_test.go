@@ -23,6 +23,7 @@ func (c *cluster) startWithID(clusterID string, ids ...int) {
 }
 
 func TestNodesWithAClusterIDFormatThemselves(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, "broker,controller", "broker,controller", "controller", "broker")
 	c.set = []string{c.staticVoters(0, 1, 2)}
 	c.startWithID("shop", 0, 1, 2, 3)

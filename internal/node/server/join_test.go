@@ -135,6 +135,7 @@ func TestFormatDoesNotPretendToAddAUser(t *testing.T) {
 }
 
 func TestJoinFoundsAddsAndReplaces(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, combined, combined, combined, "broker")
 	c.set = []string{"broker.session.timeout.ms=4000", "broker.heartbeat.interval.ms=500"}
 	c.listControllers(0, 1, 2)
@@ -206,6 +207,7 @@ func TestJoinFoundsAddsAndReplaces(t *testing.T) {
 }
 
 func TestJoinLogsInAtTheControllers(t *testing.T) {
+	t.Parallel()
 	for _, between := range []rig.Protocol{rig.SSL, rig.SASLPlaintext} {
 		t.Run(string(between), func(t *testing.T) {
 			c := newClusterOf(t, rig.Spec{
@@ -252,6 +254,7 @@ func TestJoinSurvivesPowerCuts(t *testing.T) {
 }
 
 func TestAutoJoinTakesThePlaceOfADeadVoter(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, "controller", "controller", "controller")
 	c.set = []string{"controller.quorum.auto.join.enable=true"}
 	c.listControllers(0, 1, 2)
@@ -311,6 +314,7 @@ func (c *cluster) numbers(via int) (producerID int64, leaderEpoch int32) {
 
 // Voter 0 and broker 3 survive. The broker has followed the lost voters further than node 0.
 func TestRecoverFromTheLastVoter(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, combined, combined, combined, "broker")
 	c.set = []string{c.staticVoters(0, 1, 2), "default.replication.factor=4", "broker.session.timeout.ms=4000", "broker.heartbeat.interval.ms=500"}
 	c.format(config.Format{}, 0, 1, 2, 3)

@@ -10,8 +10,10 @@ import (
 // One node is down for maintenance while a topic is created. Then another loses its disk, and
 // the third stops. The first two must wait for the third, which alone knows the topic.
 func TestFormatAndStartReplacesAControllersDisk(t *testing.T) {
+	t.Parallel()
 	for _, quorum := range []string{"static voters", "initial controllers"} {
 		t.Run(quorum, func(t *testing.T) {
+			t.Parallel()
 			c := newCluster(t, combined, combined, combined)
 			c.set = []string{c.staticVoters(0, 1, 2)}
 			var f config.Format
@@ -56,6 +58,7 @@ func TestFormatAndStartReplacesAControllersDisk(t *testing.T) {
 }
 
 func TestNewClusterBeginsWithAMajorityOnTheOperatorsWord(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, "controller", "controller", "controller")
 	c.set = []string{c.staticVoters(0, 1, 2)}
 	c.format(config.Format{NewCluster: true}, 0, 1)

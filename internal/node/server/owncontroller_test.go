@@ -36,6 +36,7 @@ func servesWithoutLogin(t *testing.T, addr string) bool {
 }
 
 func TestOnlyASecuredSingleNodeDemandsALoginAtItsOwnController(t *testing.T) {
+	t.Parallel()
 	const controllers = `controllers +(\S+)`
 	open := startNode(t, t.TempDir())
 	if !servesWithoutLogin(t, open.out.find(t, controllers)) {

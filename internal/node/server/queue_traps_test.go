@@ -74,6 +74,7 @@ func (q *queueNode) restartWithLog(other *vfs.Mem) *vfs.Mem {
 
 // One leader lacks b, and the group finishes c at its offset. The next has b, and nothing of that leader's epoch.
 func TestQueueTrap02_OlderRecordReturnsToAFinishedOffset(t *testing.T) {
+	t.Parallel()
 	for _, begun := range []bool{false, true} {
 		t.Run(fmt.Sprint("begun=", begun), func(t *testing.T) {
 			q := newQueueNode(t)

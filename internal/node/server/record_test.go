@@ -34,6 +34,7 @@ func (c *cluster) failsToRegister(id int) {
 
 // Broker 2 is the last in-sync replica when it comes back from a copy of its disk.
 func TestOnlyACopyThatHasMissedARunIsDistrusted(t *testing.T) {
+	t.Parallel()
 	for name, tc := range map[string]struct {
 		// stopAndCopy stops broker 2.
 		stopAndCopy func(*cluster) vfs.FS
@@ -82,6 +83,7 @@ func TestOnlyACopyThatHasMissedARunIsDistrusted(t *testing.T) {
 }
 
 func TestAMountPointThatWasOnceFormattedDoesNotPassForItsDisk(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, combined)
 	c.set = []string{"log.dirs=/a,/b"}
 	c.startWithID(testClusterID, 0)

@@ -217,6 +217,7 @@ func TestUnregisterBroker(t *testing.T) {
 // TestUnregisterTheLiveBroker: the only broker of a cluster is unregistered while it
 // runs. It registers again, leads its partitions, and still has all records.
 func TestUnregisterTheLiveBroker(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, t.TempDir(), "broker.heartbeat.interval.ms=100")
 	defer n.end(t)
 	cl, err := kgo.NewClient(kgo.SeedBrokers(n.out.find(t, `clients +(\S+)`)), kgo.DefaultProduceTopic("t"), kgo.AllowAutoTopicCreation())
@@ -243,6 +244,7 @@ func TestUnregisterTheLiveBroker(t *testing.T) {
 // TestOwnTopicStaysSmall commits the same offsets until 12 MB are written. The broker must
 // clean its own topic at once, because a coordinator reads all of it before it serves.
 func TestOwnTopicStaysSmall(t *testing.T) {
+	t.Parallel()
 	const partitions, commits = 20, 150
 	dir := t.TempDir()
 	n := startNode(t, dir)
@@ -293,6 +295,7 @@ func TestOwnTopicStaysSmall(t *testing.T) {
 // TestNotReadyWhileNothingCommits: while the disk does not fsync the metadata log, the
 // node is not ready although the process runs. Afterwards it is ready again.
 func TestNotReadyWhileNothingCommits(t *testing.T) {
+	t.Parallel()
 	var stall sync.RWMutex // held while the disk does not respond
 	fsys := errfs.Wrap(vfs.OS(), errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
 		if op.Kind == errfs.Sync && strings.Contains(op.Path, "__cluster_metadata-0") {

@@ -91,6 +91,7 @@ func TestTLSListener(t *testing.T) {
 // TestTLSReload: new connections use a new certificate file. A bad file changes
 // nothing, and existing connections stay open.
 func TestTLSReload(t *testing.T) {
+	t.Parallel()
 	ca := testkit.NewCA(t)
 	first, second := ca.Issue(testkit.Leaf{}), ca.Issue(testkit.Leaf{})
 	path := testkit.WriteFile(t, "own.pem", first.PEM())
