@@ -60,8 +60,9 @@ func (fakeServer) Run(_ context.Context, c config.ServerConfig, _ bool) error {
 
 // TestScripts runs the command line in a separate process. $BROKER is a cluster with one
 // broker with id 0, which runs as long as the script. It has a topic "seeded" with three
-// partitions. Every script runs on an in-process cluster and on Tidemark. In a soak, those of
-// docs/evidence.md also run on Apache Kafka, whose broker has the id 1.
+// partitions. Every script that names $BROKER runs on an in-process cluster and on Tidemark, and
+// the others run once. In a soak, those of docs/evidence.md also run on Apache Kafka, whose broker
+// has the id 1.
 func TestScripts(t *testing.T) {
 	all, err := filepath.Glob("testdata/script/*.txtar")
 	if err != nil {
@@ -77,7 +78,7 @@ func TestScripts(t *testing.T) {
 			return c.ListenAddrs()[0], nil
 		})
 	})
-	t.Run("tidemark", func(t *testing.T) { runScripts(t, "tidemark", all, startTidemark) })
+	t.Run("tidemark", func(t *testing.T) { runScripts(t, "tidemark", withBroker(t, all), startTidemark) })
 	for _, name := range []string{"change", "daily", "evidence", "position", "reconcile"} {
 		t.Run("kafka-"+name, func(t *testing.T) {
 			addr := testkit.SoakKafka(t)
@@ -86,10 +87,33 @@ func TestScripts(t *testing.T) {
 	}
 }
 
+// withBroker returns the scripts that name $BROKER.
+func withBroker(t *testing.T, files []string) (found []string) {
+	t.Helper()
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if strings.Contains(string(text), "BROKER") {
+			found = append(found, file)
+		}
+	}
+	return found
+}
+
+// scriptSlots lets three scripts run at a time. A script starts one process after another and hardly waits, so more
+// of them would only take the CPU from the tests of other packages.
+var scriptSlots = make(chan struct{}, 3)
+
 func runScripts(t *testing.T, broker string, files []string, start func(*testscript.Env) (string, error)) {
 	testscript.Run(t, testscript.Params{
 		Files: files,
 		Setup: func(e *testscript.Env) error {
+			scriptSlots <- struct{}{}
+			e.Defer(func() { <-scriptSlots })
+			// Under the race detector, each of the hundreds of commands would sleep for a second before it exits.
+			e.Setenv("GORACE", "atexit_sleep_ms=0 "+e.Getenv("GORACE"))
 			addr, err := start(e)
 			e.Setenv("BROKER", addr)
 			return err
