@@ -37,11 +37,34 @@ UNWATCHED := -gcflags=modernc.org/sqlite/lib=-race=false
 UNIT = $(shell $(GO) list ./... | grep -v -e '/test/' -e '/internal/tidy$$' -e '/internal/sim')
 # The packages in which nothing can race. The race detector would make their property tests several times slower.
 CORES = $(shell $(PLAIN) $(GO) run ./internal/tidy/cores)
+# The packages that take longest. "go test" starts packages in the order given, so these do not run alone at the end.
+SLOW := $(addprefix ./,examples/orders internal/node/server consumer internal/cli internal/console internal/ops/drill \
+	consumer/outbox internal/node/metadata/quorum internal/node/storage/log)
+# Tests of "make unit" that run without the race detector. Those in the first line count allocations, to which the
+# detector adds its own. The others start one log thousands of times from one goroutine, on disks that have crashed or
+# are damaged, and the detector would make them several times slower.
+WITHOUT_RACE := TestProduceAllocations TestProduceAllocationsWithACLs \
+	TestAPartitionThatIsMovedByHandKeepsItsOffsetsAndItsJournal \
+	TestDamagedIndexes \
+	TestFlippedBitInABatchIsNeverServedAndIsCopiedAgain \
+	TestFlippedBitInAnIndexHidesNoAbortedTransaction \
+	TestInterruptedSwap \
+	TestJournalSurvivesAPowerCutAfterEveryOperation \
+	TestKIP113_PowerCutAfterEveryOperationOfAMove \
+	TestNoCrashLowersTheEndOfALogThatDeletesAllItsRecords \
+	TestNoPowerCutContradictsTheRecord \
+	TestNoSlipOfAFileBesideTheSegmentsChangesWhatIsServed \
+	TestOneSlipOfASideFileCostsNoRecordAndBringsNoneBack \
+	TestTieredLogSurvivesAPowerCutAfterEveryOperation
+WITHOUT_RACE_PATTERN = ($(shell echo $(WITHOUT_RACE) | tr ' ' '|'))
+# Their packages are looked up, so that a test which moves, or has the same name, is not skipped in both runs.
+WITHOUT_RACE_PACKAGES = $(addprefix ./,$(filter-out test/%,$(sort $(dir \
+	$(shell grep -rlwE --include='*_test.go' '^func $(WITHOUT_RACE_PATTERN)' *)))))
 # Suites that start servers and peers as processes: every package right below test/.
 SUITES := $(notdir $(patsubst %/,%,$(dir $(wildcard test/*/doc.go))))
 # How many packages are tested side by side: many tests wait for sessions, restarts
 # and peers much of the time.
-UNIT_JOBS ?= 4
+UNIT_JOBS ?= 6
 SUITE_JOBS ?= 3
 # Modules of their own: clients that must not be in the broker's go.mod.
 NESTED := bench/natsclient bench/rabbitclient test/conformance/clients
@@ -133,10 +156,10 @@ cores: ## unit and property tests of formats and pure cores
 	@$(PLAIN) $(GO) test $(TEST_FLAGS) -timeout 20m $(CORES)
 
 .PHONY: unit
-unit: build ## unit, property and crash tests of all else, with the race detector
+unit: build ## unit, property and crash tests of all else, nearly all with the race detector
 	@TESTKIT_BIN=$(CURDIR)/bin/tidemark $(GO) test $(TEST_FLAGS) $(RACE) $(UNWATCHED) -p $(UNIT_JOBS) -parallel 8 -timeout 30m \
-		$(filter-out $(shell $(GO) list $(CORES)),$(UNIT))
-	@$(PLAIN) $(GO) test $(TEST_FLAGS) -run '^TestProduceAllocations' ./internal/node/server
+		-skip '^$(WITHOUT_RACE_PATTERN)$$' $(SLOW) $(filter-out $(shell $(GO) list $(CORES) $(SLOW)),$(UNIT))
+	@$(PLAIN) $(GO) test $(TEST_FLAGS) -run '^$(WITHOUT_RACE_PATTERN)$$' $(WITHOUT_RACE_PACKAGES)
 
 .PHONY: simulator
 simulator: ## whole clusters of the real node under seeded faults, in virtual time
