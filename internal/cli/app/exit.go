@@ -114,7 +114,7 @@ var hints = map[*kerr.Error]string{
 	kerr.UnknownTopicID:             "the topic was deleted meanwhile; see \"tidemark topic list\"",
 	kerr.TopicAlreadyExists:         "use \"tidemark topic describe\" to see it, or pass --if-not-exists",
 	kerr.InvalidReplicationFactor:   "the cluster has fewer brokers than that; see \"tidemark cluster describe\"",
-	kerr.NotEnoughReplicas:          "fewer replicas are in sync than min.insync.replicas asks for; see \"tidemark topic describe\"",
+	kerr.NotEnoughReplicas:          "fewer replicas are in sync than min.insync.replicas asks for, or the topic is a mirror in a cut-over; see \"tidemark topic describe\"",
 	kerr.TopicAuthorizationFailed:   "ask for the right to do this on the topic; \"tidemark acl why\" tells which",
 	kerr.MessageTooLarge:            "raise max.message.bytes of the topic with \"tidemark topic alter NAME --set max.message.bytes=N\", or send smaller records",
 	kerr.OffsetOutOfRange:           "see \"tidemark offsets TOPIC\" for what is there",
@@ -125,11 +125,11 @@ var hints = map[*kerr.Error]string{
 	kerr.InvalidConfig:              "see the names and values with \"tidemark config describe --all --docs\" and --topic, --broker, --cluster or --group",
 	kerr.InvalidTopicException:      "a name has letters, digits, dots, underscores and dashes, at most 249, and is not . or ..",
 	kerr.RequestTimedOut:            "the cluster is up but did not finish in time; look at its log, or whether a disk is full",
-	kerr.LeaderNotAvailable:         "an election is on; try again",
+	kerr.LeaderNotAvailable:         "the partition has no leader; try again, and see \"tidemark cluster describe\" if that lasts",
 	kerr.GroupIDNotFound:            "see \"tidemark group list\"",
 	kerr.TransactionalIDNotFound:    "see \"tidemark txn list --ids\"",
 	kerr.GroupAuthorizationFailed:   "ask for the right to do this on the group; \"tidemark acl why\" tells which",
-	kerr.CoordinatorNotAvailable:    "the coordinator is being elected; try again",
+	kerr.CoordinatorNotAvailable:    "the coordinator's partition has no leader; try again, and see \"tidemark cluster describe\" if that lasts",
 	kerr.ClusterAuthorizationFailed: "ask for the right to do this on the cluster, or as a producer for --produce on the topic; \"tidemark acl why\" tells which",
 }
 

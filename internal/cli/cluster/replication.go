@@ -112,7 +112,7 @@ func showPartitions(a *app.App, p *partitions, unserved int) {
 		a.Printf("all replicas in sync\n")
 		return
 	}
-	a.Printf("lacking replicas %d, below min ISR %d, without a leader %d\n", len(p.Lacking), p.BelowMinISR, p.Leaderless)
+	a.Printf("under-replicated %d, below min ISR %d, without a leader %d\n", len(p.Lacking), p.BelowMinISR, p.Leaderless)
 	t := app.NewTable("PARTITION", ">LEADER", "ISR", "BEHIND", "ELR", "STATE")
 	for _, l := range p.Lacking[:min(len(p.Lacking), shownPartitions)] {
 		leader := "-"

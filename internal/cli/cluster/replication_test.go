@@ -29,7 +29,7 @@ NODE ADDRESS RACK ROLES METADATA-LAG
 1 a:1 - broker, active controller 0
 2 b:1 - fenced broker 6
 9 c:2 - controller that does not follow -
-1 topic with 5 partitions, internal ones included: lacking replicas 3, below min ISR 1, without a leader 1
+1 topic with 5 partitions, internal ones included: under-replicated 3, below min ISR 1, without a leader 1
 PARTITION LEADER ISR BEHIND ELR STATE
 t/3 - - 1,2,3 2,3 no leader
 t/2 1 1 2,3 2 below min ISR

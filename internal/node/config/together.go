@@ -52,7 +52,7 @@ func checkCordoned(r Resolved) error {
 			return r.refuse("cordoned.log.dirs", "has * beside other directories")
 		}
 		if d != "*" && !slices.Contains(dirs, d) {
-			return r.refuse("cordoned.log.dirs", "names %s, which is not in log.dirs", d)
+			return r.refuse("cordoned.log.dirs", "names %s, which is not in log.dirs; if that disk was removed, unset cordoned.log.dirs", d)
 		}
 	}
 	return nil

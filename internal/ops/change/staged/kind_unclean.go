@@ -150,14 +150,14 @@ func (p *Plan) predict(_ *State, r *Reading) Decision {
 	return d
 }
 
-// elected waits until every partition has a leader.
+// elected waits until every partition of the topic has a leader.
 func (p *Plan) elected(_ *State, r *Reading) Decision {
 	for _, at := range r.Now.PartitionsOf(p.Topic) {
 		if at.Leader < 0 {
 			return is(Waits, "%s/%d has no leader", at.Topic, at.Partition)
 		}
 	}
-	return is(Holds, "every partition has a leader")
+	return is(Holds, "every partition of %s has a leader", p.Topic)
 }
 
 // lossCounted sets what the logs lack against the prediction.
