@@ -1,9 +1,11 @@
 package machine
 
 import (
+	"fmt"
 	"io"
 	"io/fs"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
@@ -124,11 +126,28 @@ func (m *mount) before(op errfs.Op) *errfs.Fault {
 		m.user.stopIfDead()
 	}
 	fault := m.fault(op)
+	m.show(op, fault)
 	if fault != nil && d.OnFailure != nil {
 		d.OnFailure(op)
 		m.user.stopIfDead()
 	}
 	return fault
+}
+
+// show prints a change of a file, if the lab asks for that.
+func (m *mount) show(op errfs.Op, fault *errfs.Fault) {
+	lab := m.disk.lab
+	if lab.ShownFiles == "" || !op.Kind.Changes() || !strings.Contains(op.Path, lab.ShownFiles) {
+		return
+	}
+	line := fmt.Sprintf("  disk of %v: %v %s", m.user.Host.IP, op.Kind, op.Path)
+	if op.Kind == errfs.Write || op.Kind == errfs.Truncate {
+		line += fmt.Sprintf(" at %d, %d bytes", op.Offset, op.SizeBytes)
+	}
+	if fault != nil {
+		line += fmt.Sprint(": ", fault.Err)
+	}
+	lab.print(line)
 }
 
 func (m *mount) fault(op errfs.Op) *errfs.Fault {

@@ -18,6 +18,8 @@ type Lab struct {
 	// Latency is the longest usual delay of a packet, and SocketBufferBytes how much a sender may be ahead of its reader.
 	Latency           time.Duration
 	SocketBufferBytes int
+	// ShownFiles, unless it is empty, adds to the story each change of a file whose path contains it.
+	ShownFiles string
 
 	story   *bufio.Writer // nil if nobody reads it
 	history uint64
@@ -71,6 +73,10 @@ func (l *Lab) record(b []byte) {
 // Tell adds a line to the story.
 func (l *Lab) Tell(line string) {
 	l.record([]byte(line))
+	l.print(line)
+}
+
+func (l *Lab) print(line string) {
 	if l.story != nil {
 		fmt.Fprintln(l.story, strconv.FormatFloat(Now().Seconds(), 'f', 6, 64), line)
 	}

@@ -17,6 +17,8 @@ type Spec struct {
 	With, Without []string
 	// Sabotage names a fault that is switched on, or is empty.
 	Sabotage string
+	// Files adds to the story each change of a file whose path contains this text. It does not change the history.
+	Files string
 }
 
 // Flags lets a command line set the fields.
@@ -26,6 +28,7 @@ func (s *Spec) Flags(f *flag.FlagSet) {
 	f.Func("with", "ingredients that the run must have, with commas between them", appendTo(&s.With))
 	f.Func("without", "ingredients that it must not have", appendTo(&s.Without))
 	f.StringVar(&s.Sabotage, "sabotage", "", "a fault to switch on, from internal/sim/overlay/sabotages.go")
+	f.StringVar(&s.Files, "files", "", "replay: also print each change of a file whose path contains this text")
 }
 
 func appendTo(list *[]string) func(string) error {
@@ -49,6 +52,9 @@ func (s Spec) Args() []string {
 	}
 	if s.Sabotage != "" {
 		args = append(args, "-sabotage", s.Sabotage)
+	}
+	if s.Files != "" {
+		args = append(args, "-files", s.Files)
 	}
 	return args
 }

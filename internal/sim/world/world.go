@@ -76,6 +76,7 @@ func Play(spec run.Spec, story *bufio.Writer, report func(run.Result)) {
 	w.result.Counts = map[string]int{}
 	w.chooseTheme()
 	w.Lab = machine.NewLab(rand.New(rand.NewPCG(spec.Seed, spec.Schedule)), story)
+	w.ShownFiles = spec.Files
 	w.Latency = choose(w, "network-latency", 100*time.Microsecond, time.Millisecond, 10*time.Millisecond)
 	w.SocketBufferBytes = choose(w, "socket-buffer", 2<<10, 1<<20, 1<<20)
 	run.Broken = func(name string) bool {
