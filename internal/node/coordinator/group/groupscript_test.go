@@ -29,7 +29,7 @@ import (
 //	delete-offset topic=a p=0                                             OffsetDelete
 //	delete | expire | stats | grow NAME N                                   the topic has N partitions now, and the shard is told
 //	resolve [slow]                                                        regular expressions are matched; slow: it takes too long
-//	pass MS | topic NAME N | move | lose-next-write | late-next-write | describe | list [state=] [type=] | records
+//	pass MS | set-clock-back MS | topic NAME N | move | lose-next-write | late-next-write | describe | list [state=] [type=] | records
 //
 // The output of a command is its response, followed by the responses to parked requests.
 func TestGroupScripts(t *testing.T) {
@@ -160,6 +160,9 @@ func (s *script) run() string {
 	case "pass":
 		ms, _ := strconv.ParseInt(s.d.CmdArgs[0].Key, 10, 64)
 		s.w.pass(ms)
+	case "set-clock-back":
+		ms, _ := strconv.ParseInt(s.d.CmdArgs[0].Key, 10, 64)
+		s.w.now -= ms
 	case "topic":
 		n, _ := strconv.Atoi(s.d.CmdArgs[1].Key)
 		s.w.c.setAt(s.d.CmdArgs[0].Key, int32(n), s.w.now)

@@ -159,7 +159,8 @@ func (c *change) targetOf(id string) (assignor.Assignment, bool) {
 func (c *change) due(groupEpoch int32) bool {
 	last := c.g.targetAt(latest)
 	interval := c.g.env.Config.Of(c.g.id).AssignmentIntervalMs
-	return last.epoch < groupEpoch && (last.timestampMs == 0 || interval == 0 || c.now.WallMs >= last.timestampMs+interval)
+	age := c.now.WallMs - last.timestampMs // negative if the clock was set back, or was ahead on the last coordinator
+	return last.epoch < groupEpoch && (last.timestampMs == 0 || age < 0 || age >= interval)
 }
 
 // retarget computes a new target assignment if one is due. It returns the assignment
