@@ -86,7 +86,7 @@ var Sabotages = []Sabotage{
 		{"storage/log/truncate.go", "if l.end.Load() < offset {\n\t\tif err = restart(", "if l.end.Load() < offset || l.end.Load() == offset && BROKEN {\n\t\tif err = restart("},
 	}},
 	{"245003d8", Historic, "a late removal deletes a new segment of the same name", []edit{
-		{"storage/segment/paths.go", "if len(errs) == 0 {\n\t\ts.suffix, s.former", "if len(errs) == 0 && !BROKEN {\n\t\ts.suffix, s.former"},
+		{"storage/segment/paths.go", "if len(errs) == 0 {\n\t\ts.suffix, s.mixed", "if len(errs) == 0 && !BROKEN {\n\t\ts.suffix, s.mixed"},
 	}},
 
 	{"fb5db70a", Untuned, "a follower joins the ISR with a transaction marker that is not fsynced", []edit{

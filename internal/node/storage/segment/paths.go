@@ -12,14 +12,14 @@ import (
 func (s *Segment) WithPath(kind uint8, use func(path string) error) error {
 	s.naming.RLock()
 	defer s.naming.RUnlock()
-	return use(s.path(kind, s.suffix))
+	return use(s.path(kind, s.suffixOf(kind)))
 }
 
 // FilePath returns the current path of a file.
 func (s *Segment) FilePath(kind uint8) string {
 	s.naming.RLock()
 	defer s.naming.RUnlock()
-	return s.path(kind, s.suffix)
+	return s.path(kind, s.suffixOf(kind))
 }
 
 // LogPath returns the current path of the .log.
@@ -30,38 +30,38 @@ func (s *Segment) path(kind uint8, suffix string) string {
 }
 
 // Rename gives the files another suffix: CleanedSuffix, SwapSuffix, DeletedSuffix or
-// none. Readers notice nothing. The .log is renamed first, and decides if there is an
-// error later.
+// none. Readers notice nothing, also if only some of the files could be renamed. The .log
+// is renamed first, and decides if there is an error later.
 func (s *Segment) Rename(suffix string) error {
 	s.naming.Lock()
 	defer s.naming.Unlock()
-	from := s.suffixesLeft()
-	s.former = &from[0]
-	for kind := range uint8(len(suffixes)) {
-		for _, old := range from {
-			if old == suffix {
-				continue
-			}
-			if err := s.syncBeforeLosing(kind, old); err != nil {
-				return err
-			}
-			if err := s.cache.FS().Rename(s.path(kind, old), s.path(kind, suffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-				return err
-			}
-		}
-		s.suffix = suffix
+	var now [len(suffixes)]string
+	for kind := range uint8(len(now)) {
+		now[kind] = s.suffixOf(kind)
 	}
-	s.former = nil
+	s.mixed = &now
+	for kind := range uint8(len(now)) {
+		if now[kind] == suffix {
+			continue
+		}
+		if err := s.syncBeforeLosing(kind, now[kind]); err != nil {
+			return err
+		}
+		if err := s.cache.FS().Rename(s.path(kind, now[kind]), s.path(kind, suffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		now[kind] = suffix
+	}
+	s.suffix, s.mixed = suffix, nil
 	return nil
 }
 
-// suffixesLeft returns the suffixes that the files have: one, or two after a Rename that
-// failed. The caller holds s.naming.
-func (s *Segment) suffixesLeft() []string {
-	if s.former != nil {
-		return []string{*s.former, s.suffix}
+// suffixOf returns the suffix that a file has now. The caller holds s.naming.
+func (s *Segment) suffixOf(kind uint8) string {
+	if s.mixed != nil {
+		return s.mixed[kind]
 	}
-	return []string{s.suffix}
+	return s.suffix
 }
 
 // MarkDeleted renames the files to .deleted. Readers can go on reading.
@@ -94,18 +94,17 @@ func (s *Segment) removeFiles() error {
 	s.naming.Lock()
 	defer s.naming.Unlock()
 	var errs []error
-	for _, suffix := range s.suffixesLeft() {
-		for kind := range uint8(len(suffixes)) {
-			if err := s.syncBeforeLosing(kind, suffix); err != nil {
-				return errors.Join(append(errs, err)...)
-			}
-			if err := s.cache.FS().Remove(s.path(kind, suffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-				errs = append(errs, err)
-			}
+	for kind := range uint8(len(suffixes)) {
+		suffix := s.suffixOf(kind)
+		if err := s.syncBeforeLosing(kind, suffix); err != nil {
+			return errors.Join(append(errs, err)...)
+		}
+		if err := s.cache.FS().Remove(s.path(kind, suffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			errs = append(errs, err)
 		}
 	}
 	if len(errs) == 0 {
-		s.suffix, s.former = DeletedSuffix, nil // no segment of a log has such names
+		s.suffix, s.mixed = DeletedSuffix, nil // no segment of a log has such names
 	}
 	return errors.Join(errs...)
 }

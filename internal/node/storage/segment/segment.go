@@ -129,7 +129,8 @@ type Segment struct {
 
 	naming sync.RWMutex // held for reading while a file is opened, so that nobody renames it
 	suffix string       // follows the names of all files; guarded by naming
-	former *string      // the suffix before, if a failed Rename left some files with it
+	// mixed takes the place of suffix after a Rename that has failed. It has the suffix of each kind of file.
+	mixed *[len(suffixes)]string
 
 	log     filecache.Slot
 	mu      sync.RWMutex
