@@ -103,6 +103,11 @@ func (e *epochs) settle(segs *segments.List, summary *segments.Summary, start, l
 		return err
 	}
 	e.TruncateFromStart(start)
+	if start == end {
+		// The file may lack the epoch of the last deleted records, and no batch is left to show that. With an older
+		// epoch, a leader would have this log truncated below offsets that are committed.
+		e.Clear()
+	}
 	if e.LatestEpoch() >= 0 && end > local && (summary == nil || summary.EpochsCRC != e.crcBelow(end)) {
 		fits, err := e.fitBatches(segs.View(), local, end, changed)
 		if err != nil {

@@ -81,10 +81,15 @@ func (l *Log) followerLocked(records []byte, leaderEpoch int32) (AppendInfo, err
 		}
 		return info, nil
 	}
-	if err := l.epochs.assign(first.PartitionLeaderEpoch(), first.BaseOffset()); err != nil {
-		return info, l.storage(err, "leader epoch")
+	err = l.storage(l.epochs.assign(first.PartitionLeaderEpoch(), first.BaseOffset()), "leader epoch")
+	if err == nil {
+		err = l.write(info.set(set, false), update, nowMs)
 	}
-	return info, l.write(info.set(set, false), update, nowMs)
+	if err != nil {
+		// In a compacted log, the epoch may begin beyond the log end. The next leader may have older records there.
+		l.epochs.drop(l.end.Load() + 1)
+	}
+	return info, err
 }
 
 func spansEpochs(set []byte) bool {

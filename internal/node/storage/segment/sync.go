@@ -72,6 +72,19 @@ func (s *Segment) syncLog(h *filecache.Handle) error {
 	return err
 }
 
+// MarkUnsynced lets the next Sync fsync the .log, although this process has not changed it.
+func (s *Segment) MarkUnsynced() error {
+	h, err := s.log.Acquire(false)
+	if err != nil {
+		return err
+	}
+	defer h.Release()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.keepOpen(h)
+	return nil
+}
+
 // Unsynced reports whether the .log has changed since the last Sync began.
 func (s *Segment) Unsynced() bool {
 	s.mu.RLock()

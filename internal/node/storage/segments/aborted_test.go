@@ -2,12 +2,17 @@ package segments_test
 
 import (
 	"errors"
+	"io/fs"
+	"strings"
+	"syscall"
 	"testing"
 
+	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
 	"github.com/tidemark-io/tidemark/internal/node/storage/index"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segments"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/errfs"
 )
 
 // withAbort returns a log of the offsets below end, whose first segment has a durable note of an abort at offset 2.
@@ -75,5 +80,48 @@ func TestAbortWhoseMarkerWasLostStaysAwayAfterASecondPowerCut(t *testing.T) {
 	}
 	if n := abortsIn(t, list.Active()); n != 0 {
 		t.Errorf("%d aborts are back", n)
+	}
+}
+
+// On a full disk, a rename may end after any of the files of a segment.
+func TestSegmentHasItsAbortsAfterAFailedRename(t *testing.T) {
+	mem := vfs.NewMem()
+	withAbort(t, mem, 6).Close()
+	full := true
+	list, _, err := open(errfs.Wrap(mem, errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
+		if full && op.Kind == errfs.Rename && strings.Contains(op.Path, segment.TxnIndexSuffix) {
+			return &errfs.Fault{Err: syscall.ENOSPC}
+		}
+		return nil
+	}}), segments.Start{RecoveryPoint: 6, HolesFrom: 6})
+	if err != nil {
+		t.Fatal(err)
+	}
+	oldest := list.View()[0]
+	for _, suffix := range []string{segment.SwapSuffix, segment.DeletedSuffix} {
+		if err := oldest.Rename(suffix); !vfs.IsFull(err) || abortsIn(t, oldest) != 1 {
+			t.Fatalf("the segment has lost its abort in a rename to %s that has ended with %v", suffix, err)
+		}
+	}
+	full = false
+	if err := oldest.Rename(""); err != nil || abortsIn(t, oldest) != 1 {
+		t.Fatalf("the segment has lost its abort in a rename that has ended with %v", err)
+	}
+}
+
+// The next summary would be written into that file without an fsync, and a power cut would bring its old content back.
+func TestStartRemovesTheTemporaryFileOfASummary(t *testing.T) {
+	mem := vfs.NewMem()
+	list := withAbort(t, mem, 6)
+	temporary := list.Path("09223372036854775807.summary.deleted" + checkpoint.TempSuffix)
+	list.Close()
+	if err := checkpoint.WriteFile(mem, temporary, []byte("an old summary")); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := open(mem, segments.Start{RecoveryPoint: 6, HolesFrom: 6}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := mem.Stat(temporary); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("the file is still there: %v", err)
 	}
 }

@@ -60,6 +60,12 @@ func (l *List) Roll(base int64) (bool, error) {
 			return false, err
 		}
 	}
+	if old == l.inherited {
+		if err := old.MarkUnsynced(); err != nil {
+			return false, err
+		}
+		l.inherited = nil
+	}
 	// A kill must not leave a hole before the next segment.
 	if err := old.Spill(); err != nil {
 		return false, err

@@ -121,6 +121,7 @@ func Open(options func() segment.Options, from Start) (*List, Opened, error) {
 		l.Close()
 		return nil, Opened{}, err
 	}
+	l.inherited = l.Active()
 	opened.First = max(l.View()[0].BaseOffset(), deleted.end)
 	return l, opened, nil
 }
@@ -254,7 +255,7 @@ func (l *List) recover(from Start) (Opened, error) {
 				return out, err
 			}
 		}
-		if out.End > point || i+1 < len(v) {
+		if out.End != point || i+1 < len(v) { // below the point, a truncation may lack its fsync
 			l.unsettled = append(l.unsettled, unsettled{seg, r.Unproven})
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 )
 
@@ -41,6 +42,9 @@ func (l *List) sweep(names []string) ([]string, error) {
 		switch {
 		case name == summaryFile:
 			l.summary.exists = true
+		case name == summaryFile+checkpoint.TempSuffix:
+			// The next summary must get a new file. It is not fsynced, so a power cut could bring back what this one has.
+			left.deleted = append(left.deleted, name)
 		case ok && strings.HasSuffix(suffix, segment.DeletedSuffix):
 			left.deleted = append(left.deleted, name)
 		case ok && strings.HasSuffix(suffix, segment.CleanedSuffix):

@@ -106,12 +106,12 @@ func (m *Mem) touch(n *memNode) {
 
 // DropDirty does what Linux does with the pages of a file that cannot be written to the
 // disk: it marks them as clean. What was written since the last sync can still be read,
-// but no later sync writes it. Only writing it again does.
+// but no later sync writes it. Only writing it again does. A truncation is no page, and stays.
 func (m *Mem) DropDirty(name string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if n := m.find(name); n != nil {
-		n.pending = nil
+		n.pending = slices.DeleteFunc(n.pending, func(op dataOp) bool { return op.data != nil })
 	}
 }
 
