@@ -40,6 +40,9 @@ func transact(w *world) {
 					return
 				}
 				time.Sleep(w.UpTo(pace))
+				for w.awaitsSlowMove() {
+					time.Sleep(pace)
+				}
 			}
 		})
 		select {

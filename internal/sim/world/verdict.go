@@ -170,7 +170,7 @@ func (w *world) writeLast(producer *kgo.Client, p *partition) *write {
 	var refused error
 	w.send(producer, last, func(err error) { refused = err })
 	w.await(servicePromise, func(context.Context) error {
-		if last.offset < 0 {
+		if last.offset < 0 && !p.isForfeited {
 			return errors.Join(fmt.Errorf("%v takes no record", p), refused)
 		}
 		return nil
@@ -183,6 +183,9 @@ func (w *world) writeLast(producer *kgo.Client, p *partition) *write {
 func (w *world) readToTheEnd(p *partition, last *write) {
 	var missing error
 	for range 3 {
+		if p.isForfeited {
+			return
+		}
 		if missing = p.missing(w.readUpTo(p.Topic, last)); missing == nil {
 			return
 		}

@@ -3,6 +3,7 @@ package world
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -115,7 +116,7 @@ func (w *world) produce(t *topic, partitions ...*partition) {
 		go func() {
 			unanswered := 0
 			for ; !w.isOver; time.Sleep(w.UpTo(pace)) {
-				if waitsForAnswers && unanswered > 0 || w.awaitsSlowMove(p) {
+				if waitsForAnswers && unanswered > 0 || w.awaitsSlowMove() {
 					continue
 				}
 				for range min(1+w.Random.IntN(5), maxUnanswered-unanswered) {
@@ -130,10 +131,11 @@ func (w *world) produce(t *topic, partitions ...*partition) {
 	}
 }
 
-// awaitsSlowMove reports whether the recovery waits for a move of the partition, which could never finish if its producer
-// wrote more than the limit for moves.
-func (w *world) awaitsSlowMove(p *partition) bool {
-	return w.isCalm && p.state != nil && p.isMoving() && w.moveRate() > 0
+// awaitsSlowMove reports whether the recovery waits for a move, which could never finish if the producers wrote more than
+// the limit for moves.
+func (w *world) awaitsSlowMove() bool {
+	isMoving := func(p *partition) bool { return p.state != nil && p.isMoving() }
+	return w.isCalm && slices.ContainsFunc(w.partitions, isMoving) && w.moveRate() > 0
 }
 
 // produceWithoutIdempotence leaves out compacted topics, where a repeated record would hide a newer one. An answer
@@ -143,14 +145,15 @@ func (w *world) produceWithoutIdempotence(acks kgo.Acks) {
 	isPromise := w.faults.areGentle && acks == kgo.LeaderAck()
 	for ; !w.isOver; time.Sleep(w.UpTo(60 * time.Millisecond)) {
 		p := pick(w, pick(w, w.topics...).partitions...)
-		if p.topic.isCompacted || client.BufferedProduceRecords() > 4*maxUnanswered {
+		if p.topic.isCompacted || client.BufferedProduceRecords() > 4*maxUnanswered || w.awaitsSlowMove() {
 			continue
 		}
 		wr := w.newWrite(p, nil)
 		wr.mayRepeat = true
+		sentAt := machine.Now()
 		client.Produce(context.Background(), wr.record(), func(r *kgo.Record, err error) {
 			if err == nil && isPromise && p.topic.isStrict {
-				go w.promiseAcksOne(wr, r.Offset)
+				go w.promiseAcksOne(wr, r.Offset, sentAt)
 			}
 		})
 	}
@@ -159,11 +162,11 @@ func (w *world) produceWithoutIdempotence(acks kgo.Acks) {
 // leaseLasts is how long a leader that is cut off may still answer acks=1 alone.
 const leaseLasts = 3 * time.Second
 
-// promiseAcksOne enters an answer in the model, unless a node was cut off just before or after it.
-func (w *world) promiseAcksOne(wr *write, offset int64) {
-	answeredAt := machine.Now()
+// promiseAcksOne enters an answer in the model, unless a node was cut off just before the record was sent, or
+// since. The leader decides at once, but its answer may wait for that of another partition in the same request.
+func (w *world) promiseAcksOne(wr *write, offset int64, sentAt time.Duration) {
 	time.Sleep(time.Second)
-	if w.faults.isolatedAt == 0 || w.faults.isolatedAt < answeredAt-leaseLasts {
+	if w.faults.isolatedAt == 0 || w.faults.isolatedAt < sentAt-leaseLasts {
 		w.count(run.Acknowledged)
 		w.place(wr, offset, "the answer to its producer with acks=1")
 	}
