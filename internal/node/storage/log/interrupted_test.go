@@ -124,3 +124,29 @@ func TestAFailedAppendOfAFollowerBeginsNoEpoch(t *testing.T) {
 		t.Errorf("offset 1 is taken for one of epoch %d, want 2", epoch)
 	}
 }
+
+// A consumer may read from a follower while a truncation takes the marker of an aborted transaction.
+func TestTransactionIsHiddenAtEveryStepOfItsTruncation(t *testing.T) {
+	var truncating atomic.Pointer[Log]
+	steps := 0
+	h := mustStart(t, errfs.Wrap(vfs.NewMem(), errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
+		if l := truncating.Load(); l != nil && op.Kind == errfs.Truncate {
+			steps++
+			if stable := l.LastStableOffset(); stable > 1 {
+				t.Errorf("the last stable offset is %d before the truncation of %s", stable, op.Path)
+			}
+		}
+		return nil
+	}}), crashConfig())
+	defer h.stop(false)
+	h.quiet()
+	l := h.log(t)
+	follow(t, l, keyed(0, 0, 0, false, "a=1"), keyed(1, 10, 0, true, "b=1"), marker(2, 10, false))
+	l.SetHighWatermark(3)
+	truncating.Store(l)
+	need(t, l.TruncateTo(2))
+	truncating.Store(nil)
+	if stable := l.LastStableOffset(); steps == 0 || stable != 1 {
+		t.Errorf("the last stable offset is %d after %d steps, want 1", stable, steps)
+	}
+}

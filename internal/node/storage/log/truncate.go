@@ -237,6 +237,9 @@ func (l *Log) changeFiles(change func() error) error {
 // beginCut lets the log end at c.end in memory. The caller holds l.files and l.mu.
 func (l *Log) beginCut(c unfinishedCut) {
 	l.noteCut(c)
+	if !c.all {
+		l.unstable.Store(l.start.Load()) // the marker of any transaction may go; cutSegments finds out which are open
+	}
 	l.end.Store(c.end)
 	l.start.Store(min(l.start.Load(), c.end))
 	l.local.Store(min(l.local.Load(), c.end))

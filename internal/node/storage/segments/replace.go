@@ -112,8 +112,11 @@ func (l *List) finishReplace() error {
 			return err
 		}
 	}
-	l.swapped = nil
-	return l.fs.SyncDir(l.dir.Path())
+	if err := l.fs.SyncDir(l.dir.Path()); err != nil {
+		return err
+	}
+	l.swapped = nil // only now, because a power cut could bring the .swap file back
+	return nil
 }
 
 // removeReplaced takes the third step of Replace, if a shortage has delayed it. It must come before the log end is
