@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 	"unicode"
 
@@ -230,7 +231,11 @@ func (l nodeLog) Write(line []byte) (int, error) {
 		w.fail("no bug", "node %d logs %.500s", l.node.id, line)
 	}
 	if bytes.Contains(line, []byte("a data directory went offline")) && !l.node.isServing {
-		l.node.needsRestart = l.node.host.Disk.Shortage.Err != 0
+		l.node.needsRestart = l.node.needsRestart || namesShortage(line)
 	}
 	return len(line), nil
+}
+
+func namesShortage(line []byte) bool {
+	return bytes.Contains(line, []byte(syscall.ENOSPC.Error())) || bytes.Contains(line, []byte(syscall.EMFILE.Error()))
 }

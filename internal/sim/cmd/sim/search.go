@@ -62,6 +62,9 @@ func repeat(ctx context.Context, o options) error {
 	var again error
 	err := o.player.Search(ctx, o.spec, o.jobs, func(first sim.Outcome) bool {
 		played++
+		if first.Failed() {
+			fmt.Println(first)
+		}
 		if again = o.player.Repeat(ctx, first); again == nil {
 			same++
 		} else {
