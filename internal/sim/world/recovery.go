@@ -39,13 +39,17 @@ func (w *world) checkRecovery(n *node, survivingPercent int) {
 		}
 	})
 	witness := fmt.Sprintf("node %d after a power cut that %d%% of its unsynced writes survive", n.id, survivingPercent)
-	logs, dirs, err := n.openLogs(disk)
+	var warnings recoveryLog
+	logs, dirs, err := n.openLogs(disk, slog.New(&warnings))
 	if err != nil {
 		w.fail("a node starts after a power cut", "%s: %v", witness, err)
 	}
 	for _, p := range slices.Clone(w.partitions) {
 		if end, isOwed := owed[p]; isOwed {
 			if err := w.checkRecovered(p, logs, end, witness); err != nil {
+				for _, line := range warnings.lines {
+					w.tell("  the copy of node %d: %s", n.id, line)
+				}
 				w.fail(completePromise, "%v on %s: %v", p, witness, err)
 			}
 		}
@@ -56,7 +60,7 @@ func (w *world) checkRecovery(n *node, survivingPercent int) {
 	}
 }
 
-func (n *node) openLogs(disk vfs.FS) (*log.Manager, []*logdir.Dir, error) {
+func (n *node) openLogs(disk vfs.FS, logger *slog.Logger) (*log.Manager, []*logdir.Dir, error) {
 	set, err := logdir.OpenAll(logdir.Options{
 		FS: disk, Paths: append(slices.Clone(n.config.DataDirs), metadataDisk), NodeID: n.id, Random: rand.Reader, Now: time.Now(),
 	})
@@ -65,7 +69,7 @@ func (n *node) openLogs(disk vfs.FS) (*log.Manager, []*logdir.Dir, error) {
 	}
 	logs, err := log.OpenManager(log.ManagerOptions{
 		FS: disk, Dirs: set.Dirs[:len(set.Dirs)-1], Config: n.config.Log, Defaults: n.config.TopicDefaults, Alone: n.config.Alone,
-		Logger: slog.New(slog.DiscardHandler),
+		Logger: logger,
 	})
 	return logs, set.Dirs, err
 }
@@ -73,7 +77,8 @@ func (n *node) openLogs(disk vfs.FS) (*log.Manager, []*logdir.Dir, error) {
 // checkRecovered compares the records below end with the model.
 func (w *world) checkRecovered(p *partition, logs *log.Manager, end int64, witness string) error {
 	l, ok := logs.Get(p.TopicPartition)
-	if !ok || l.TopicID() != p.topic.id {
+	// After a failed fsync, the topic id may be only in the page cache. A start writes it again.
+	if !ok || !l.TopicID().MayBe(p.topic.id) {
 		if end <= p.highestStart {
 			return nil // a new replica of a log without records
 		}
