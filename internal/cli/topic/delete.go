@@ -13,7 +13,6 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/preview"
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 type deleteOptions struct {
@@ -79,7 +78,7 @@ func remove(ctx context.Context, a *app.App, names []string, o deleteOptions) er
 	for i, name := range names {
 		ctx, cancel := a.Request(ctx)
 		if o.Yes {
-			err = admin.Delete(ctx, r, name, types.UUID{})
+			err = admin.DeleteCurrent(ctx, r, name)
 		} else {
 			err = plans[i].Apply(ctx)
 		}

@@ -1,11 +1,13 @@
 package admin
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -150,4 +152,41 @@ func FuzzInput(f *testing.F) {
 			t.Errorf("%+v", a)
 		}
 	})
+}
+
+// A script repeats a deletion that has timed out, and creates the topic again. Then the first request arrives.
+func TestALateDeletionSparesANewTopicOfTheSameName(t *testing.T) {
+	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer fake.Close()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(fake.ListenAddrs()...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	r := cluster.New(cl, 0)
+	sent := make(chan kmsg.DeleteTopicsRequest, 1)
+	fake.ControlKey(kmsg.DeleteTopics.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		fake.DropControl()
+		sent <- *req.(*kmsg.DeleteTopicsRequest)
+		return nil, nil, false
+	})
+	if err := DeleteCurrent(t.Context(), r, "orders"); err != nil {
+		t.Fatal(err)
+	}
+	if err := DeleteCurrent(t.Context(), r, "orders"); !errors.Is(err, kerr.UnknownTopicOrPartition) {
+		t.Errorf("the second deletion ends with %v", err)
+	}
+	if _, err := kadm.NewClient(cl).CreateTopic(t.Context(), 1, 1, nil, "orders"); err != nil {
+		t.Fatal(err)
+	}
+	late := <-sent
+	if _, err := late.RequestWith(t.Context(), cl); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := describe(t.Context(), r, "describe", "orders"); err != nil {
+		t.Errorf("the new topic is gone: %v", err)
+	}
 }
