@@ -58,6 +58,8 @@ type List struct {
 	// Replace).
 	swapped  *segment.Segment
 	replaced []*segment.Segment
+	// hasCompacted is set once CreateCleaned has fsynced the directory. The same lock guards it.
+	hasCompacted bool
 
 	summary summaryState
 

@@ -28,6 +28,12 @@ func (l *List) CreateCleaned(old []*segment.Segment) (*segment.Segment, error) {
 	if err := l.finishReplace(); err != nil {
 		return nil, err
 	}
+	if !l.hasCompacted { // an earlier process may have been killed before the last fsync of its replacement
+		if err := l.fs.SyncDir(l.dir.Path()); err != nil {
+			return nil, err
+		}
+		l.hasCompacted = true
+	}
 	o := l.options()
 	o.Suffix = segment.CleanedSuffix
 	// The indexes get an entry for each index.interval.bytes. If the topic's settings were

@@ -14,9 +14,36 @@ import (
 )
 
 // A start that finds a .swap file beside a .cleaned file deletes both. So the last rename of one compaction must be
-// durable before the next compaction begins, also if its fsync has found no descriptor.
+// durable before the next compaction begins, also if its fsync has found no descriptor, or a kill has prevented it.
 func TestNoCompactionBeginsBeforeTheLastRenameIsDurable(t *testing.T) {
-	mem := vfs.NewMem()
+	recovered := segments.Start{RecoveryPoint: 4, HolesFrom: 4}
+	for _, isKilled := range []bool{false, true} {
+		mem := vfs.NewMem()
+		list := compactWithoutLastSync(t, mem)
+		var err error
+		if isKilled {
+			if list, _, err = open(mem, recovered); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if _, err := list.CreateCleaned(list.View()[:1]); err != nil {
+			t.Fatal(err)
+		}
+		for seed := range uint64(50) {
+			after, _, err := open(mem.CrashClone(vfs.CrashOptions{UnsyncedPercent: 50, Seed: seed}), recovered)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got, err := offsets(after); got != "[2 3]" {
+				t.Fatalf("killed %v, seed %d: the log has the offsets %s after a power cut: %v", isKilled, seed, got, err)
+			}
+		}
+	}
+}
+
+// compactWithoutLastSync returns a log of the offsets 2 and 3. The fsync after the last rename of its compaction has failed.
+func compactWithoutLastSync(t *testing.T, mem *vfs.Mem) *segments.List {
+	t.Helper()
 	failsNextSync := false
 	list, _, err := open(errfs.Wrap(mem, errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
 		switch {
@@ -43,16 +70,5 @@ func TestNoCompactionBeginsBeforeTheLastRenameIsDurable(t *testing.T) {
 	if _, err := list.Replace(&sync.Mutex{}, old, fresh); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := list.CreateCleaned(list.View()[:1]); err != nil {
-		t.Fatal(err)
-	}
-	for seed := range uint64(50) {
-		after, _, err := open(mem.CrashClone(vfs.CrashOptions{UnsyncedPercent: 50, Seed: seed}), segments.Start{RecoveryPoint: 4, HolesFrom: 4})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got, err := offsets(after); got != "[2 3]" {
-			t.Fatalf("seed %d: the log has the offsets %s after a power cut: %v", seed, got, err)
-		}
-	}
+	return list
 }
