@@ -80,17 +80,24 @@ func TestUncleanElectionNamesTheBetterReplicaAndTheCommittedLoss(t *testing.T) {
 	}
 }
 
-func TestGroupsThatWereNotSeenAreNotCalledSafe(t *testing.T) {
-	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
+// startFake starts an in-process cluster and a client of it. Both are closed when the test ends.
+func startFake(t *testing.T, opts ...kfake.Opt) (*kfake.Cluster, *kgo.Client) {
+	t.Helper()
+	fake, err := kfake.NewCluster(opts...)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer fake.Close()
+	t.Cleanup(fake.Close)
 	cl, err := kgo.NewClient(kgo.SeedBrokers(fake.ListenAddrs()...))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer cl.Close()
+	t.Cleanup(cl.Close)
+	return fake, cl
+}
+
+func TestGroupsThatWereNotSeenAreNotCalledSafe(t *testing.T) {
+	fake, cl := startFake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
 	for _, hidden := range []bool{false, true} {
 		if hidden {
 			fake.ControlKey(kmsg.ListGroups.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
@@ -156,16 +163,7 @@ func FuzzInput(f *testing.F) {
 
 // A script repeats a deletion that has timed out, and creates the topic again. Then the first request arrives.
 func TestALateDeletionSparesANewTopicOfTheSameName(t *testing.T) {
-	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer fake.Close()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(fake.ListenAddrs()...))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer cl.Close()
+	fake, cl := startFake(t, kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
 	r := cluster.New(cl, 0)
 	sent := make(chan kmsg.DeleteTopicsRequest, 1)
 	fake.ControlKey(kmsg.DeleteTopics.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
