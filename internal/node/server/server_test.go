@@ -163,60 +163,34 @@ func TestDirectoryOfAnotherNodeIsRefused(t *testing.T) {
 }
 
 func TestTakenPortIsRefusedBeforeAnythingIsWritten(t *testing.T) {
-	n := startNode(t, t.TempDir())
-	addr := n.out.find(t, `clients +(\S+)`)
-	cfg, err := config.LoadServer(config.ServerSources{Flags: config.Flags{DataDir: t.TempDir(), Listen: addr, Admin: "none"}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := Run(context.Background(), cfg, Options{}); err == nil || !strings.Contains(err.Error(), "address already in use") {
-		t.Errorf("a taken port: %v", err)
-	}
-	n.end(t)
-}
-
-// TestTakenAdminPort: if a port is in use, the start fails before the data directory is
-// created.
-func TestTakenAdminPort(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer taken.Close()
-	dir := filepath.Join(t.TempDir(), "data")
-	cfg, err := config.LoadServer(config.ServerSources{Flags: config.Flags{DataDir: dir, Listen: "127.0.0.1:0", Admin: taken.Addr().String()}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	err = Run(t.Context(), cfg, Options{})
-	if !errors.Is(err, syscall.EADDRINUSE) || !strings.Contains(err.Error(), "admin listener") {
-		t.Errorf("got %v", err)
-	}
-	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("the data directory was touched: %v", err)
+	addr := taken.Addr().String()
+	for want, flags := range map[string]config.Flags{
+		"address already in use": {Listen: addr, Admin: "none"},
+		"admin listener":         {Listen: "127.0.0.1:0", Admin: addr},
+	} {
+		flags.DataDir = filepath.Join(t.TempDir(), "data")
+		cfg, err := config.LoadServer(config.ServerSources{Flags: flags})
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = Run(t.Context(), cfg, Options{})
+		if !errors.Is(err, syscall.EADDRINUSE) || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want an error with %q", err, want)
+		}
+		if _, err := os.Stat(flags.DataDir); !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("%s: the data directory was touched: %v", want, err)
+		}
 	}
 }
 
-// TestUnregisterBroker (KIP-746): a broker forwards the request to the controller.
+// TestUnregisterBroker (KIP-746): a broker forwards the request to the controller, which refuses an unknown id. If the
+// only broker of a cluster is unregistered while it runs, it registers again, leads its partitions, and has all records.
 func TestUnregisterBroker(t *testing.T) {
-	n := startNode(t, t.TempDir())
-	defer n.end(t)
-	cl, err := kgo.NewClient(kgo.SeedBrokers(n.out.find(t, `clients +(\S+)`)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer cl.Close()
-	req := kmsg.NewPtrUnregisterBrokerRequest()
-	req.BrokerID = 99
-	resp, err := req.RequestWith(t.Context(), cl)
-	if err != nil || resp.ErrorCode != kerr.BrokerIDNotRegistered.Code || *resp.ErrorMessage != "Broker ID 99 is not currently registered" {
-		t.Errorf("%+v, %v", resp, err)
-	}
-}
-
-// TestUnregisterTheLiveBroker: the only broker of a cluster is unregistered while it
-// runs. It registers again, leads its partitions, and still has all records.
-func TestUnregisterTheLiveBroker(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, t.TempDir(), "broker.heartbeat.interval.ms=100")
 	defer n.end(t)
@@ -229,6 +203,11 @@ func TestUnregisterTheLiveBroker(t *testing.T) {
 		t.Fatal(err)
 	}
 	req := kmsg.NewPtrUnregisterBrokerRequest()
+	req.BrokerID = 99
+	refusal, err := req.RequestWith(t.Context(), cl)
+	if err != nil || refusal.ErrorCode != kerr.BrokerIDNotRegistered.Code || *refusal.ErrorMessage != "Broker ID 99 is not currently registered" {
+		t.Errorf("%+v, %v", refusal, err)
+	}
 	req.BrokerID = 1
 	if resp, err := req.RequestWith(t.Context(), cl); err != nil || resp.ErrorCode != 0 {
 		t.Fatalf("%+v, %v", resp, err)
