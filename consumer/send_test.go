@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -65,33 +66,34 @@ func TestSendIsRefused(t *testing.T) {
 		{"not authorized after an answer was lost", kerr.TopicAuthorizationFailed, true, SendUnknown},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			t.Parallel()
-			cl, fk := fake(t)
-			topic := cl.topic(t, 1)
-			fk.ControlKey(int16(kmsg.Produce), func(req kmsg.Request) (kmsg.Response, error, bool) {
-				fk.KeepControl()
-				if c.lose {
-					c.lose = false
-					return nil, errors.New("the connection breaks"), true
+			synctest.Test(t, func(t *testing.T) {
+				cl, fk := fakeInMemory(t)
+				topic := cl.topic(t, 1)
+				fk.ControlKey(int16(kmsg.Produce), func(req kmsg.Request) (kmsg.Response, error, bool) {
+					fk.KeepControl()
+					if c.lose {
+						c.lose = false
+						return nil, errors.New("the connection breaks"), true
+					}
+					return refuseProduce(req, c.answer), nil, true
+				})
+				cfg := cl.config("g", topic)
+				cfg.SendTimeout = 5 * time.Second
+				con, err := Open(cfg)
+				if err != nil {
+					t.Fatal(err)
 				}
-				return refuseProduce(req, c.answer), nil, true
+				defer stop(t, con)
+				ctx, cancel := context.WithTimeout(ctxOf(t), patience)
+				defer cancel()
+				r := con.Send(ctx, "id", &kgo.Record{Topic: topic, Value: []byte("a")})
+				if ctx.Err() != nil {
+					t.Error("SendTimeout did not end Send, which waited as long as its context let it")
+				}
+				if r.Outcome != c.want {
+					t.Errorf("%s/%s, want %s: %v", r.Outcome, r.Append, c.want, r.Err)
+				}
 			})
-			cfg := cl.config("g", topic)
-			cfg.SendTimeout = 5 * time.Second // long enough for one answer on a slow machine
-			con, err := Open(cfg)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer stop(t, con)
-			ctx, cancel := context.WithTimeout(ctxOf(t), patience)
-			defer cancel()
-			r := con.Send(ctx, "id", &kgo.Record{Topic: topic, Value: []byte("a")})
-			if ctx.Err() != nil {
-				t.Error("SendTimeout did not end Send, which waited as long as its context let it")
-			}
-			if r.Outcome != c.want {
-				t.Errorf("%s/%s, want %s: %v", r.Outcome, r.Append, c.want, r.Err)
-			}
 		})
 	}
 }
@@ -116,49 +118,51 @@ func refuseProduce(req kmsg.Request, e *kerr.Error) kmsg.Response {
 // TestSendLedger checks that the results of a cluster that acknowledges, refuses or does
 // not answer are counted separately.
 func TestSendLedger(t *testing.T) {
-	cl, fk := fake(t)
-	topic := cl.topic(t, 1)
-	var mu sync.Mutex
-	var book []SendResult
-	cfg := cl.config("g", topic)
-	cfg.SendTimeout = 10 * time.Second
-	cfg.Ledger = func(r SendResult) { mu.Lock(); defer mu.Unlock(); book = append(book, r) }
-	c, err := Open(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer stop(t, c)
-	ok := c.Send(ctxOf(t), "id-1", &kgo.Record{Topic: topic, Value: []byte("a")})
-	if ok.Outcome != SendAcked || ok.Append != AppendCommitted || ok.Offset != 0 || ok.Partition != 0 || ok.Err != nil {
-		t.Errorf("acked: %+v", ok)
-	}
-	if r := cl.quarantined(t, topic, 1)[0]; (&Record{Headers: r.Headers}).EventID() != "id-1" {
-		t.Errorf("the record does not carry its id: %v", r.Headers)
-	}
-	no := c.Send(ctxOf(t), "id-2", &kgo.Record{Topic: topic, Value: make([]byte, 2<<20)})
-	if no.Outcome != SendRejected || no.Append != AppendNo || no.Offset != Absent || !errors.Is(no.Err, kerr.MessageTooLarge) {
-		t.Errorf("rejected: %+v", no)
-	}
-	silent := make(chan struct{})
-	ctx, cancel := context.WithCancel(ctxOf(t))
-	defer cancel()
-	fk.ControlKey(int16(kmsg.Produce), func(kmsg.Request) (kmsg.Response, error, bool) {
-		cancel() // the record was sent, but nobody waits for the answer
-		fk.SleepControl(func() { <-silent })
-		return nil, nil, false
-	})
-	maybe := c.Send(ctx, "id-3", &kgo.Record{Topic: topic, Value: []byte("c")})
-	if maybe.Outcome != SendUnknown || maybe.Append != AppendUnknown || maybe.Err == nil {
-		t.Errorf("unknown: %+v", maybe)
-	}
-	if c.sends.counts() != (SendCounts{1, 1, 1}) {
-		t.Errorf("counts %+v", c.sends.counts())
-	}
-	close(silent)
-	eventually(t, "the answer that came late is a second line", func() bool {
-		mu.Lock()
-		defer mu.Unlock()
-		return len(book) == 4 && book[3].ID == "id-3" && book[3].Outcome == SendAcked
+	synctest.Test(t, func(t *testing.T) {
+		cl, fk := fakeInMemory(t)
+		topic := cl.topic(t, 1)
+		var mu sync.Mutex
+		var book []SendResult
+		cfg := cl.config("g", topic)
+		cfg.SendTimeout = 10 * time.Second
+		cfg.Ledger = func(r SendResult) { mu.Lock(); defer mu.Unlock(); book = append(book, r) }
+		c, err := Open(cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer stop(t, c)
+		ok := c.Send(ctxOf(t), "id-1", &kgo.Record{Topic: topic, Value: []byte("a")})
+		if ok.Outcome != SendAcked || ok.Append != AppendCommitted || ok.Offset != 0 || ok.Partition != 0 || ok.Err != nil {
+			t.Errorf("acked: %+v", ok)
+		}
+		if r := cl.quarantined(t, topic, 1)[0]; (&Record{Headers: r.Headers}).EventID() != "id-1" {
+			t.Errorf("the record does not carry its id: %v", r.Headers)
+		}
+		no := c.Send(ctxOf(t), "id-2", &kgo.Record{Topic: topic, Value: make([]byte, 2<<20)})
+		if no.Outcome != SendRejected || no.Append != AppendNo || no.Offset != Absent || !errors.Is(no.Err, kerr.MessageTooLarge) {
+			t.Errorf("rejected: %+v", no)
+		}
+		silent := make(chan struct{})
+		ctx, cancel := context.WithCancel(ctxOf(t))
+		defer cancel()
+		fk.ControlKey(int16(kmsg.Produce), func(kmsg.Request) (kmsg.Response, error, bool) {
+			cancel() // the record was sent, but nobody waits for the answer
+			fk.SleepControl(func() { <-silent })
+			return nil, nil, false
+		})
+		maybe := c.Send(ctx, "id-3", &kgo.Record{Topic: topic, Value: []byte("c")})
+		if maybe.Outcome != SendUnknown || maybe.Append != AppendUnknown || maybe.Err == nil {
+			t.Errorf("unknown: %+v", maybe)
+		}
+		if c.sends.counts() != (SendCounts{1, 1, 1}) {
+			t.Errorf("counts %+v", c.sends.counts())
+		}
+		close(silent)
+		eventually(t, "the answer that came late is a second line", func() bool {
+			mu.Lock()
+			defer mu.Unlock()
+			return len(book) == 4 && book[3].ID == "id-3" && book[3].Outcome == SendAcked
+		})
 	})
 }
 

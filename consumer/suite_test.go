@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -28,6 +29,8 @@ type cluster struct {
 	seeds []string
 	// restart stops and starts the broker. It is nil if that is not possible.
 	restart func()
+	// dial has the options without which a client cannot reach the cluster.
+	dial []kgo.Opt
 }
 
 // fake starts an in-process cluster that speaks the protocol.
@@ -39,6 +42,16 @@ func fake(t testing.TB, opts ...kfake.Opt) (*cluster, *kfake.Cluster) {
 	}
 	t.Cleanup(c.Close)
 	return &cluster{name: "kfake", seeds: c.ListenAddrs()}, c
+}
+
+// fakeInMemory is fake without sockets, for a test in virtual time. Such a test must not join a group: franz-go holds
+// a mutex during a rebalance, and virtual time stops while a goroutine waits for a mutex.
+func fakeInMemory(t testing.TB) (*cluster, *kfake.Cluster) {
+	t.Helper()
+	var network kfake.VirtualNetwork
+	cl, fk := fake(t, kfake.ListenFn(network.Listen), kfake.Ports(1))
+	cl.dial = []kgo.Opt{kgo.Dialer(network.DialContext)}
+	return cl, fk
 }
 
 // gate is a handler that can hold records. A held record ignores the end of its context,
@@ -218,7 +231,8 @@ func unique(t testing.TB, kind string) string {
 // client returns a client that the test itself uses.
 func (cl *cluster) client(t testing.TB, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(cl.seeds...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DisableClientMetrics()}, opts...)...)
+	base := []kgo.Opt{kgo.SeedBrokers(cl.seeds...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DisableClientMetrics()}
+	c, err := kgo.NewClient(slices.Concat(base, cl.dial, opts)...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -350,7 +364,7 @@ func (cl *cluster) config(group string, topics ...string) Config {
 		SessionTimeout: 6 * time.Second, RebalanceTimeout: 20 * time.Second, DrainTimeout: 5 * time.Second,
 		RetryBackoff: 10 * time.Millisecond, RetryBackoffMax: 100 * time.Millisecond,
 		Logger:  slog.New(slog.NewTextHandler(io.Discard, nil)),
-		Options: []kgo.Opt{kgo.MetadataMinAge(50 * time.Millisecond), kgo.MetadataMaxAge(time.Second), kgo.DisableClientMetrics()},
+		Options: append([]kgo.Opt{kgo.MetadataMinAge(50 * time.Millisecond), kgo.MetadataMaxAge(time.Second), kgo.DisableClientMetrics()}, cl.dial...),
 	}
 }
 

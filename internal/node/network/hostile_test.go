@@ -508,26 +508,31 @@ func TestB6UnreadAnswersAreBounded(t *testing.T) {
 // exceed the limit together. The server closes those that cost most, and keeps serving
 // a client that reads.
 func TestB6UnreadAnswersOfManyClients(t *testing.T) {
-	const clients, limit, size = 40, 4 << 20, 400 << 10
-	h := handlerFunc(func(_ context.Context, r *Request) { r.RespondPayload(answer(r, make([]byte, size))) })
-	s, w := startServer(t, Options{ResponseMemoryBytes: limit, WriteTimeout: 10 * testTimeout, SendBufferBytes: 16 << 10}, h)
-	good := dial(t, s)
-	for i := range clients {
-		c := dial(t, s)
-		c.Conn.(*net.TCPConn).SetReadBuffer(16 << 10)
-		c.send(1, nil)
-		good.send(int32(i), nil)
-		if corr, _ := good.receive(); corr != int32(i) {
-			t.Fatalf("answer %d in the place of %d", corr, i)
+	synctest.Test(t, func(t *testing.T) {
+		const clients, limit, size = 40, 4 << 20, 400 << 10
+		h := handlerFunc(func(_ context.Context, r *Request) { r.RespondPayload(answer(r, make([]byte, size))) })
+		s, w := pipeServer(t, Options{ResponseMemoryBytes: limit, WriteTimeout: 10 * testTimeout}, h)
+		defer s.Close()
+		good := &client{t: t, Conn: s.connect()}
+		for i := range clients {
+			// The good client's answer is unread too, but only briefly, when the next answer passes the limit.
+			good.send(int32(i), nil)
+			time.Sleep(100 * time.Millisecond)
+			bad := &client{t: t, Conn: s.connect()}
+			bad.send(1, nil)
+			time.Sleep(100 * time.Millisecond)
+			if corr, _ := good.receive(); corr != int32(i) {
+				t.Fatalf("answer %d in the place of %d", corr, i)
+			}
 		}
-	}
-	for _, reason := range w.awaitClosed(t, clients-limit/size) {
-		if reason != string(ReasonUnread) {
-			t.Errorf("closed for %s", reason)
+		for _, reason := range w.awaitClosed(t, clients-limit/size) {
+			if reason != string(ReasonUnread) {
+				t.Errorf("closed for %s", reason)
+			}
 		}
-	}
-	good.send(1, nil)
-	good.receive()
+		good.send(1, nil)
+		good.receive()
+	})
 }
 
 // FuzzConnection sends any bytes to a live connection. The server must not panic and

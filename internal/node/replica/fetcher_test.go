@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -230,38 +231,40 @@ func TestTxnTrap03_FollowerFsyncsAMarkerBeforeItFetchesOn(t *testing.T) {
 // TestCleanedLeaderLosesItsTail: the values that the follower never got must not have replaced
 // the committed one, because they are truncated when the follower takes over.
 func TestCleanedLeaderLosesItsTail(t *testing.T) {
-	l, tp := newFakeLeader(t, vfs.NewMem()), tpID("t", topicID(1), 0)
-	cfg := config.DefaultTopicConfig()
-	cfg.CleanupCompact, cfg.CleanupDelete, cfg.SegmentBytes, cfg.MinCleanableDirtyRatio = true, false, 100, 0 // a segment for each batch
-	l.cfg["t"] = cfg
-	l.addPartition(0, self)
-	for _, value := range []string{"a=committed", "b=old", "b=new", "a=lost", "a=lost too"} {
-		b := record.NewBuilder(record.BuilderOptions{})
-		b.Append(1, []byte(value[:1]), []byte(value))
-		batch, err := b.Build()
-		if err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		l, tp := newFakeLeader(t, vfs.NewMem()), tpID("t", topicID(1), 0)
+		cfg := config.DefaultTopicConfig()
+		cfg.CleanupCompact, cfg.CleanupDelete, cfg.SegmentBytes, cfg.MinCleanableDirtyRatio = true, false, 100, 0 // a segment for each batch
+		l.cfg["t"] = cfg
+		l.addPartition(0, self)
+		for _, value := range []string{"a=committed", "b=old", "b=new", "a=lost", "a=lost too"} {
+			b := record.NewBuilder(record.BuilderOptions{})
+			b.Append(1, []byte(value[:1]), []byte(value))
+			batch, err := b.Build()
+			if err != nil {
+				t.Fatal(err)
+			}
+			l.mustProduce(1, tp, batch)
 		}
-		l.mustProduce(1, tp, batch)
-	}
-	follower := consumerFetch(0, fetchPart(tp, 3))
-	follower.ReplicaID, follower.ReplicaEpoch = 2, 22
-	l.fetchAll(follower)[0].Records.Release()
-	l.logs.StartRetention()
-	l.logs.Reconfigure(config.Defaults().Log, config.Defaults().Cleaner, cfg) // starts the cleaner
-	read := func(at int64) []string { return l.values(&l.fetchAll(consumerFetch(0, fetchPart(tp, at)))[0]) }
-	for end := time.Now().Add(2 * time.Minute); slices.Contains(read(1), "b=old"); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("the log is not cleaned")
+		follower := consumerFetch(0, fetchPart(tp, 3))
+		follower.ReplicaID, follower.ReplicaEpoch = 2, 22
+		l.fetchAll(follower)[0].Records.Release()
+		l.logs.StartRetention()
+		l.logs.Reconfigure(config.Defaults().Log, config.Defaults().Cleaner, cfg) // starts the cleaner
+		read := func(at int64) []string { return l.values(&l.fetchAll(consumerFetch(0, fetchPart(tp, at)))[0]) }
+		for end := time.Now().Add(2 * time.Minute); slices.Contains(read(1), "b=old"); time.Sleep(time.Millisecond) {
+			if time.Now().After(end) {
+				t.Fatal("the log is not cleaned")
+			}
 		}
-	}
 
-	l.changeLeader(tp.TopicID, 0, 2)
-	diverging := kmsg.NewFetchResponseTopicPartition()
-	diverging.DivergingEpoch.Epoch, diverging.DivergingEpoch.EndOffset = 0, 3
-	l.next().answer(diverging)
-	end := l.next().offset()
-	if got := read(0); end != 3 || !slices.Equal(got, []string{"a=committed"}) {
-		t.Errorf("the replica has %q, and goes on at %d", got, end)
-	}
+		l.changeLeader(tp.TopicID, 0, 2)
+		diverging := kmsg.NewFetchResponseTopicPartition()
+		diverging.DivergingEpoch.Epoch, diverging.DivergingEpoch.EndOffset = 0, 3
+		l.next().answer(diverging)
+		end := l.next().offset()
+		if got := read(0); end != 3 || !slices.Equal(got, []string{"a=committed"}) {
+			t.Errorf("the replica has %q, and goes on at %d", got, end)
+		}
+	})
 }

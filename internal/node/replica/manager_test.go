@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -438,59 +439,61 @@ func TestC023_EndOffsetOfAnEpoch(t *testing.T) {
 }
 
 func TestMinISRAndTimeout(t *testing.T) {
-	r := newRig(t, vfs.NewMem()).start()
-	defer r.stop(true)
-	id := topicID(1)
-	cfg := config.DefaultTopicConfig()
-	cfg.MinInsyncReplicas = 2
-	r.cfg["t"] = cfg
-	recs := []recordschema.MetadataRecord{&recordschema.TopicRecord{Name: "t", TopicID: id}}
-	for p, isr := range [][]int32{{self}, {self, 2}} {
-		recs = append(recs, &recordschema.PartitionRecord{
-			PartitionID: int32(p), TopicID: id, Replicas: []int32{self, 2}, ISR: isr, Leader: self,
-			Directories: []types.UUID{types.UnassignedDir, types.UnassignedDir},
-		})
-	}
-	r.apply(recs...)
-	if got := r.produce(-1, tpID("t", id, 0), batchOf(t, 1, "x")); kerrors.CodeOf(got.Err) != kerrors.NotEnoughReplicas {
-		t.Fatalf("below min ISR: %v", got.Err)
-	}
-	if got := r.mustProduce(1, tpID("t", id, 0), batchOf(t, 1, "x")); got.BaseOffset != 0 {
-		t.Fatalf("acks=1 below min ISR: %+v", got)
-	}
-	res := r.fetchAll(consumerFetch(0, fetchPart(tpID("t", id, 0), 0)))[0]
-	if res.HighWatermark != 0 || res.Records.SizeBytes() != 0 {
-		t.Fatalf("data below min ISR is visible: %+v", res)
-	}
-	// The follower never fetches. The append stays in the log and the request times out.
-	got := r.produceAll(&ProduceInput{Acks: -1, TimeoutMs: 1, Version: 9, Partitions: []ProducePartition{{TP: tpID("t", id, 1), Records: batchOf(t, 1, "x")}}})[0]
-	if kerrors.CodeOf(got.Err) != kerrors.RequestTimedOut || got.BaseOffset != -1 {
-		t.Fatalf("no follower: %+v", got)
-	}
-	// A follower's fetch raises the high watermark and completes the waiting produce.
-	ch := make(chan []ProduceResult, 1)
-	r.m.Produce(&ProduceInput{Acks: -1, TimeoutMs: 60_000, Version: 9, Partitions: []ProducePartition{{TP: tpID("t", id, 1), Records: batchOf(t, 1, "y")}}},
-		func(res []ProduceResult) { ch <- res })
-	in := consumerFetch(0, fetchPart(tpID("t", id, 1), 2))
-	in.ReplicaID, in.Partitions[0].LogStartOffset = 2, 0
-	r.apply(&recordschema.RegisterBrokerRecord{BrokerID: 2, BrokerEpoch: 22})
-	for _, in.ReplicaEpoch = range []int64{-1, 21, 23} {
-		if res := r.fetchAll(in)[0]; res.Code() != kerrors.NotLeaderOrFollower {
-			t.Fatalf("fetch with broker epoch %d: %v", in.ReplicaEpoch, res.Code())
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, vfs.NewMem()).start()
+		defer r.stop(true)
+		id := topicID(1)
+		cfg := config.DefaultTopicConfig()
+		cfg.MinInsyncReplicas = 2
+		r.cfg["t"] = cfg
+		recs := []recordschema.MetadataRecord{&recordschema.TopicRecord{Name: "t", TopicID: id}}
+		for p, isr := range [][]int32{{self}, {self, 2}} {
+			recs = append(recs, &recordschema.PartitionRecord{
+				PartitionID: int32(p), TopicID: id, Replicas: []int32{self, 2}, ISR: isr, Leader: self,
+				Directories: []types.UUID{types.UnassignedDir, types.UnassignedDir},
+			})
 		}
-	}
-	in.ReplicaEpoch = 22
-	if res := r.fetchAll(in)[0]; res.ErrorCode != 0 {
-		t.Fatalf("follower fetch: %v", res.Code())
-	}
-	if got := (<-ch)[0]; got.Err != nil {
-		t.Fatalf("after the follower fetched: %v", got.Err)
-	}
-	in = consumerFetch(0, fetchPart(tpID("t", id, 1), 2))
-	in.ReplicaID = 7
-	if res := r.fetchAll(in)[0]; res.Code() != kerrors.NotLeaderOrFollower {
-		t.Fatalf("fetch by a broker that is not assigned: %v", res.Code())
-	}
+		r.apply(recs...)
+		if got := r.produce(-1, tpID("t", id, 0), batchOf(t, 1, "x")); kerrors.CodeOf(got.Err) != kerrors.NotEnoughReplicas {
+			t.Fatalf("below min ISR: %v", got.Err)
+		}
+		if got := r.mustProduce(1, tpID("t", id, 0), batchOf(t, 1, "x")); got.BaseOffset != 0 {
+			t.Fatalf("acks=1 below min ISR: %+v", got)
+		}
+		res := r.fetchAll(consumerFetch(0, fetchPart(tpID("t", id, 0), 0)))[0]
+		if res.HighWatermark != 0 || res.Records.SizeBytes() != 0 {
+			t.Fatalf("data below min ISR is visible: %+v", res)
+		}
+		// The follower never fetches. The append stays in the log and the request times out.
+		got := r.produceAll(&ProduceInput{Acks: -1, TimeoutMs: 1, Version: 9, Partitions: []ProducePartition{{TP: tpID("t", id, 1), Records: batchOf(t, 1, "x")}}})[0]
+		if kerrors.CodeOf(got.Err) != kerrors.RequestTimedOut || got.BaseOffset != -1 {
+			t.Fatalf("no follower: %+v", got)
+		}
+		// A follower's fetch raises the high watermark and completes the waiting produce.
+		ch := make(chan []ProduceResult, 1)
+		r.m.Produce(&ProduceInput{Acks: -1, TimeoutMs: 60_000, Version: 9, Partitions: []ProducePartition{{TP: tpID("t", id, 1), Records: batchOf(t, 1, "y")}}},
+			func(res []ProduceResult) { ch <- res })
+		in := consumerFetch(0, fetchPart(tpID("t", id, 1), 2))
+		in.ReplicaID, in.Partitions[0].LogStartOffset = 2, 0
+		r.apply(&recordschema.RegisterBrokerRecord{BrokerID: 2, BrokerEpoch: 22})
+		for _, in.ReplicaEpoch = range []int64{-1, 21, 23} {
+			if res := r.fetchAll(in)[0]; res.Code() != kerrors.NotLeaderOrFollower {
+				t.Fatalf("fetch with broker epoch %d: %v", in.ReplicaEpoch, res.Code())
+			}
+		}
+		in.ReplicaEpoch = 22
+		if res := r.fetchAll(in)[0]; res.ErrorCode != 0 {
+			t.Fatalf("follower fetch: %v", res.Code())
+		}
+		if got := (<-ch)[0]; got.Err != nil {
+			t.Fatalf("after the follower fetched: %v", got.Err)
+		}
+		in = consumerFetch(0, fetchPart(tpID("t", id, 1), 2))
+		in.ReplicaID = 7
+		if res := r.fetchAll(in)[0]; res.Code() != kerrors.NotLeaderOrFollower {
+			t.Fatalf("fetch by a broker that is not assigned: %v", res.Code())
+		}
+	})
 }
 
 func TestDurabilityModes(t *testing.T) {

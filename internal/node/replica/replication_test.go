@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -202,21 +203,23 @@ func TestFollowerDoesNotJoinWithRecordsThatNobodyCanCompare(t *testing.T) {
 
 // A partition that was strict and had followers is now neither.
 func TestLoneLeaderTakesFsyncedBack(t *testing.T) {
-	r := newRig(t, vfs.NewMem())
-	ctl := &controller{asked: make(chan partition.AlterPartition, 1)}
-	cfg := config.DefaultTopicConfig()
-	cfg.Durability = config.Relaxed
-	r.opts.Controller, r.cfg["t"] = ctl, cfg
-	defer r.start().stop(true)
-	r.apply(&recordschema.TopicRecord{Name: "t", TopicID: topicID(1)}, &recordschema.PartitionRecord{
-		TopicID: topicID(1), Replicas: []int32{self}, ISR: []int32{self}, Leader: self, Fsynced: true, Directories: []types.UUID{types.UnassignedDir},
-	})
-	select {
-	case a := <-ctl.asked:
-		if a.Fsynced {
-			t.Errorf("proposes %+v", a)
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, vfs.NewMem())
+		ctl := &controller{asked: make(chan partition.AlterPartition, 1)}
+		cfg := config.DefaultTopicConfig()
+		cfg.Durability = config.Relaxed
+		r.opts.Controller, r.cfg["t"] = ctl, cfg
+		defer r.start().stop(true)
+		r.apply(&recordschema.TopicRecord{Name: "t", TopicID: topicID(1)}, &recordschema.PartitionRecord{
+			TopicID: topicID(1), Replicas: []int32{self}, ISR: []int32{self}, Leader: self, Fsynced: true, Directories: []types.UUID{types.UnassignedDir},
+		})
+		select {
+		case a := <-ctl.asked:
+			if a.Fsynced {
+				t.Errorf("proposes %+v", a)
+			}
+		case <-time.After(time.Minute):
+			t.Error("the leader goes on waiting for fsyncs")
 		}
-	case <-time.After(time.Minute):
-		t.Error("the leader goes on waiting for fsyncs")
-	}
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -140,18 +141,25 @@ func TestLeaderDoesNotThrottleAFollowerThatHasCaughtUp(t *testing.T) {
 }
 
 func TestThrottledFetchWaitsAlthoughThereAreRecords(t *testing.T) {
-	r := newLeaderRig(t, func(r *rig) { r.opts.Moves.Rate = 1 })
-	r.apply(sharedPartition(0, self, false, true))
-	r.write(3)
-	offset := r.follow(0)
-	answered := make(chan int, 1)
-	op := r.m.Fetch(followerFetch(600_000, fetchPart(first, offset)), func(res []FetchResult) { answered <- res[0].Records.SizeBytes() })
-	if op == nil {
-		t.Error("the follower would spin")
-	}
-	if n := <-answered; n != 0 { // long before its time is up, because the rate may change
-		t.Errorf("%d bytes", n)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		r := newLeaderRig(t, func(r *rig) { r.opts.Moves.Rate = 1 })
+		r.apply(sharedPartition(0, self, false, true))
+		r.write(3)
+		offset := r.follow(0)
+		answered := make(chan int, 1)
+		op := r.m.Fetch(followerFetch(600_000, fetchPart(first, offset)), func(res []FetchResult) { answered <- res[0].Records.SizeBytes() })
+		if op == nil {
+			t.Error("the follower would spin")
+		}
+		select {
+		case n := <-answered:
+			if n != 0 {
+				t.Errorf("%d bytes", n)
+			}
+		case <-time.After(time.Minute):
+			t.Error("the fetch waits until its time is up, although the rate may change")
+		}
+	})
 }
 
 // movingFollower is a follower with a rate of 1 KiB a second, whose clock stands still.
@@ -170,27 +178,29 @@ func (l *fakeLeader) kilobyte(offset, highWatermark int64) kmsg.FetchResponseTop
 }
 
 func TestKIP73_FollowerKeepsItsRateUntilItHasCaughtUp(t *testing.T) {
-	l, now := movingFollower(t)
-	l.apply(sharedPartition(0, 2, false, true))
-	f := l.next()
-	if asked := f.Topics[0].Partitions[0].PartitionMaxBytes; asked > 1<<10 {
-		t.Errorf("asks for %d bytes", asked)
-	}
-	f.answer(l.kilobyte(0, 2))
-	eventually(t, "the append", func() bool { _, fetched, _ := l.m.MovedBytes(); return fetched > 0 })
-	select {
-	case f := <-l.fetches:
-		t.Fatalf("fetches at %d although it is in debt", f.offset())
-	case <-time.After(4 * minBackoff):
-	}
-	now.Add(1000)
-	l.next().answer(l.kilobyte(1, 2))
-	for offset := int64(2); offset < 10; offset++ { // the clock stands still
-		if f = l.next(); f.offset() != offset || f.Topics[0].Partitions[0].PartitionMaxBytes != 1<<20 {
-			t.Fatalf("asks for %+v", f.Topics[0].Partitions[0])
+	synctest.Test(t, func(t *testing.T) {
+		l, now := movingFollower(t)
+		l.apply(sharedPartition(0, 2, false, true))
+		f := l.next()
+		if asked := f.Topics[0].Partitions[0].PartitionMaxBytes; asked > 1<<10 {
+			t.Errorf("asks for %d bytes", asked)
 		}
-		f.answer(l.kilobyte(offset, offset))
-	}
+		f.answer(l.kilobyte(0, 2))
+		eventually(t, "the append", func() bool { _, fetched, _ := l.m.MovedBytes(); return fetched > 0 })
+		select {
+		case f := <-l.fetches:
+			t.Fatalf("fetches at %d although it is in debt", f.offset())
+		case <-time.After(4 * minBackoff):
+		}
+		now.Add(1000)
+		l.next().answer(l.kilobyte(1, 2))
+		for offset := int64(2); offset < 10; offset++ { // the clock stands still
+			if f = l.next(); f.offset() != offset || f.Topics[0].Partitions[0].PartitionMaxBytes != 1<<20 {
+				t.Fatalf("asks for %+v", f.Topics[0].Partitions[0])
+			}
+			f.answer(l.kilobyte(offset, offset))
+		}
+	})
 }
 
 // A response for a move may take long. The replicas that are in sync must not wait for it.

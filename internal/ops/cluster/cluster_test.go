@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -105,44 +106,52 @@ func TestAHealthyNodeIsReadWithoutGaps(t *testing.T) {
 
 // TestASilentBrokerCostsOnlyItsOwnPart lists the silent broker first, and lets it come back.
 func TestASilentBrokerCostsOnlyItsOwnPart(t *testing.T) {
-	fake := must(kfake.NewCluster(kfake.NumBrokers(3), kfake.SeedTopics(3, "orders")))
-	t.Cleanup(fake.Close)
-	var names []string
-	writer := connect(t, fake.ListenAddrs()...)
-	for i := range 9 {
-		names = append(names, fmt.Sprint("g", i))
-		commit(t, writer, names[i], "orders", 0)
-	}
-	for p := range int32(3) {
-		if err := fake.MoveTopicPartition("orders", p, p); err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		var network kfake.VirtualNetwork
+		fake := must(kfake.NewCluster(kfake.ListenFn(network.Listen), kfake.Ports(1, 2, 3), kfake.SeedTopics(3, "orders")))
+		t.Cleanup(fake.Close)
+		newClient := func() *kgo.Client {
+			cl := must(kgo.NewClient(kgo.SeedBrokers(fake.ListenAddrs()...), kgo.Dialer(network.DialContext)))
+			t.Cleanup(cl.Close)
+			return cl
 		}
-	}
-	resume := make(chan struct{})
-	fake.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
-		fake.KeepControl()
-		if fake.CurrentNode() == 0 {
-			fake.SleepControl(func() { <-resume })
+		var names []string
+		writer := newClient()
+		for i := range 9 {
+			names = append(names, fmt.Sprint("g", i))
+			commit(t, writer, names[i], "orders", 0)
 		}
-		return nil, nil, false
+		for p := range int32(3) {
+			if err := fake.MoveTopicPartition("orders", p, p); err != nil {
+				t.Fatal(err)
+			}
+		}
+		resume := make(chan struct{})
+		fake.Control(func(kmsg.Request) (kmsg.Response, error, bool) {
+			fake.KeepControl()
+			if fake.CurrentNode() == 0 {
+				fake.SleepControl(func() { <-resume })
+			}
+			return nil, nil, false
+		})
+		ctx, r := t.Context(), cluster.New(newClient(), 9*time.Second)
+		if _, gaps := must(r.Groups(ctx)).Seen(); len(gaps) != 1 || !hasGap(gaps, cover.Silent, "the groups of broker 0") {
+			t.Errorf("gaps of the list: %v", gaps)
+		}
+		groups, _ := r.ReadGroups(ctx, names).Seen()
+		for _, g := range groups {
+			if silent := fake.CoordinatorFor(g.Name) == 0; silent != (g.Err != nil) || !silent && g.Commits[0].Topic != "orders" {
+				t.Errorf("group %+v", g)
+			}
+		}
+		if gaps := r.Bounds(ctx, "orders").Gaps(); len(gaps) != 1 || !hasGap(gaps, cover.Silent, "the log of orders/0: broker 0") {
+			t.Errorf("gaps of the bounds: %v", gaps)
+		}
+		close(resume)
+		for tick := time.Tick(10 * time.Millisecond); len(r.Bounds(ctx, "orders").Gaps()) > 0; {
+			<-tick
+		}
 	})
-	ctx, r := t.Context(), cluster.New(connect(t, fake.ListenAddrs()...), 9*time.Second)
-	if _, gaps := must(r.Groups(ctx)).Seen(); len(gaps) != 1 || !hasGap(gaps, cover.Silent, "the groups of broker 0") {
-		t.Errorf("gaps of the list: %v", gaps)
-	}
-	groups, _ := r.ReadGroups(ctx, names).Seen()
-	for _, g := range groups {
-		if silent := fake.CoordinatorFor(g.Name) == 0; silent != (g.Err != nil) || !silent && g.Commits[0].Topic != "orders" {
-			t.Errorf("group %+v", g)
-		}
-	}
-	if gaps := r.Bounds(ctx, "orders").Gaps(); len(gaps) != 1 || !hasGap(gaps, cover.Silent, "the log of orders/0: broker 0") {
-		t.Errorf("gaps of the bounds: %v", gaps)
-	}
-	close(resume)
-	for tick := time.Tick(10 * time.Millisecond); len(r.Bounds(ctx, "orders").Gaps()) > 0; {
-		<-tick
-	}
 }
 
 func TestGroupsWithoutACoordinatorAreAGap(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -68,36 +69,38 @@ func (n *node) join(group, memberID string) *kmsg.JoinGroupResponse {
 // TestParkedJoinIsAnswered: a timer of the runtime ends the initial rebalance. When the
 // shard moves to another broker, members that wait get NOT_COORDINATOR.
 func TestParkedJoinIsAnswered(t *testing.T) {
-	n := startNode(t, vfs.NewMem(), 1)
-	defer n.stop(true)
-	first := n.join("g", "")
-	if first.ErrorCode != 0 || first.Generation != 1 || first.LeaderID != first.MemberID {
-		t.Fatalf("%+v", first)
-	}
-	answered := make(chan *kmsg.JoinGroupResponse, 1)
-	n.s.JoinGroup(joinRequest("g", ""), "c", "/h", func(r *kmsg.JoinGroupResponse) { answered <- r })
-	ctx := context.Background()
-	beat := kmsg.NewPtrHeartbeatRequest()
-	beat.Version, beat.Group, beat.MemberID, beat.Generation = 4, "g", first.MemberID, 1
-	for n.s.Heartbeat(ctx, beat).ErrorCode != int16(kerrors.RebalanceInProgress) {
-		time.Sleep(time.Millisecond)
-	}
-	tp, err := n.s.shardOf("g")
-	if err != nil {
-		t.Fatal(err)
-	}
-	n.s.OnResigned(tp)
-	select {
-	case r := <-answered:
-		if r.ErrorCode != int16(kerrors.NotCoordinator) {
-			t.Fatalf("answered %v", kerrors.Code(r.ErrorCode))
+	synctest.Test(t, func(t *testing.T) {
+		n := startNode(t, vfs.NewMem(), 1)
+		defer n.stop(true)
+		first := n.join("g", "")
+		if first.ErrorCode != 0 || first.Generation != 1 || first.LeaderID != first.MemberID {
+			t.Fatalf("%+v", first)
 		}
-	case <-time.After(time.Minute):
-		t.Fatal("the parked member was forgotten")
-	}
-	if code := n.s.Heartbeat(ctx, beat).ErrorCode; code != int16(kerrors.NotCoordinator) {
-		t.Fatalf("heartbeat after the resignation: %v", kerrors.Code(code))
-	}
+		answered := make(chan *kmsg.JoinGroupResponse, 1)
+		n.s.JoinGroup(joinRequest("g", ""), "c", "/h", func(r *kmsg.JoinGroupResponse) { answered <- r })
+		ctx := context.Background()
+		beat := kmsg.NewPtrHeartbeatRequest()
+		beat.Version, beat.Group, beat.MemberID, beat.Generation = 4, "g", first.MemberID, 1
+		for n.s.Heartbeat(ctx, beat).ErrorCode != int16(kerrors.RebalanceInProgress) {
+			time.Sleep(time.Millisecond)
+		}
+		tp, err := n.s.shardOf("g")
+		if err != nil {
+			t.Fatal(err)
+		}
+		n.s.OnResigned(tp)
+		select {
+		case r := <-answered:
+			if r.ErrorCode != int16(kerrors.NotCoordinator) {
+				t.Fatalf("answered %v", kerrors.Code(r.ErrorCode))
+			}
+		case <-time.After(time.Minute):
+			t.Fatal("the parked member was forgotten")
+		}
+		if code := n.s.Heartbeat(ctx, beat).ErrorCode; code != int16(kerrors.NotCoordinator) {
+			t.Fatalf("heartbeat after the resignation: %v", kerrors.Code(code))
+		}
+	})
 }
 
 // TestMemberIDTooLongForItsRecord: the id of a new member contains its instance id or
@@ -262,28 +265,30 @@ func (n *node) beat(member string, epoch int32) *kmsg.ConsumerGroupHeartbeatResp
 // TestRequestFramesAreNotKept: the caller reuses the frame of a JoinGroup or SyncGroup as
 // soon as the service returns, which may be before the shard handles the request.
 func TestRequestFramesAreNotKept(t *testing.T) {
-	n := startNode(t, vfs.NewMem(), 1)
-	defer n.stop(true)
-	n.join("other", "") // waits until the coordinator has loaded
-	joined, synced := make(chan *kmsg.JoinGroupResponse, 1), make(chan *kmsg.SyncGroupResponse, 1)
-	join := joinRequest("g", "")
-	frame := []byte("a subscription")
-	join.Protocols[0].Metadata = frame
-	n.s.JoinGroup(join, "c", "/h", func(r *kmsg.JoinGroupResponse) { joined <- r })
-	clear(frame)
-	member := <-joined
-	if len(member.Members) != 1 || string(member.Members[0].ProtocolMetadata) != "a subscription" {
-		t.Fatalf("the leader is told %+v", member)
-	}
-	sync := kmsg.NewPtrSyncGroupRequest()
-	sync.Version, sync.Group, sync.MemberID, sync.Generation = 3, "g", member.MemberID, member.Generation
-	frame = []byte("an assignment")
-	sync.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: member.MemberID, MemberAssignment: frame}}
-	n.s.SyncGroup(sync, func(r *kmsg.SyncGroupResponse) { synced <- r })
-	clear(frame)
-	if r := <-synced; string(r.MemberAssignment) != "an assignment" {
-		t.Fatalf("the member is told %+v", r)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		n := startNode(t, vfs.NewMem(), 1)
+		defer n.stop(true)
+		n.join("other", "") // waits until the coordinator has loaded
+		joined, synced := make(chan *kmsg.JoinGroupResponse, 1), make(chan *kmsg.SyncGroupResponse, 1)
+		join := joinRequest("g", "")
+		frame := []byte("a subscription")
+		join.Protocols[0].Metadata = frame
+		n.s.JoinGroup(join, "c", "/h", func(r *kmsg.JoinGroupResponse) { joined <- r })
+		clear(frame)
+		member := <-joined
+		if len(member.Members) != 1 || string(member.Members[0].ProtocolMetadata) != "a subscription" {
+			t.Fatalf("the leader is told %+v", member)
+		}
+		sync := kmsg.NewPtrSyncGroupRequest()
+		sync.Version, sync.Group, sync.MemberID, sync.Generation = 3, "g", member.MemberID, member.Generation
+		frame = []byte("an assignment")
+		sync.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: member.MemberID, MemberAssignment: frame}}
+		n.s.SyncGroup(sync, func(r *kmsg.SyncGroupResponse) { synced <- r })
+		clear(frame)
+		if r := <-synced; string(r.MemberAssignment) != "an assignment" {
+			t.Fatalf("the member is told %+v", r)
+		}
+	})
 }
 
 // TestNewPartitionsAreNotSkipped: when a topic gains partitions, offset 0 is committed

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -329,21 +330,23 @@ func TestTopicsMadeAgainWhileNobodyLed(t *testing.T) {
 // TestTopicDeletionIsWrittenLater: if a shard cannot write the tombstones of a deleted
 // topic, the service retries.
 func TestTopicDeletionIsWrittenLater(t *testing.T) {
-	n := startNode(t, vfs.NewMem(), 1, topicRecords("t", types.UUID{1}, 0, 1)...)
-	defer n.stop(true)
-	if code := n.commit("g", "t", 0, 5); code != kerrors.None {
-		t.Fatal(code)
-	}
-	n.full.Store(1)
-	n.publish(2, &recordschema.RemoveTopicRecord{TopicID: types.UUID{1}})
-	for deadline := time.Now().Add(time.Minute); n.fetch("g", "t", 0, false) != -1; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("the offset of a deleted topic stays")
+	synctest.Test(t, func(t *testing.T) {
+		n := startNode(t, vfs.NewMem(), 1, topicRecords("t", types.UUID{1}, 0, 1)...)
+		defer n.stop(true)
+		if code := n.commit("g", "t", 0, 5); code != kerrors.None {
+			t.Fatal(code)
 		}
-	}
-	if n.full.Load() != 0 {
-		t.Fatal("no write was refused")
-	}
+		n.full.Store(1)
+		n.publish(2, &recordschema.RemoveTopicRecord{TopicID: types.UUID{1}})
+		for deadline := time.Now().Add(time.Minute); n.fetch("g", "t", 0, false) != -1; time.Sleep(time.Millisecond) {
+			if time.Now().After(deadline) {
+				t.Fatal("the offset of a deleted topic stays")
+			}
+		}
+		if n.full.Load() != 0 {
+			t.Fatal("no write was refused")
+		}
+	})
 }
 
 // TestRetriesLeaveNothingBehind: a finished retry must not keep memory. A full disk

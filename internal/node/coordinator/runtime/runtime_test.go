@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -366,26 +367,28 @@ func TestWriteTimeout(t *testing.T) {
 // TestPanicFencesTheShardOnly: the request that panics fails, the shard loads again and
 // still has everything that was committed.
 func TestPanicFencesTheShardOnly(t *testing.T) {
-	g := newRig(t, nil).elect()
-	g.mustSet("k1", "a")
-	r := g.write(func(*kv) (coordinator.Result[string], error) { panic("bad request") })
-	if kerrors.CodeOf(r.err) != kerrors.UnknownServerError {
-		t.Fatal(r.err)
-	}
-	g.awaitActive()
-	g.wantState("k1=a")
-	// A panic between two records of a request reverts the first one too.
-	r = g.write(func(s *kv) (coordinator.Result[string], error) {
-		s.boom = "k3"
-		return coordinator.Result[string]{Records: []coordinator.Record{{Key: []byte("k2"), Value: []byte("x")}, {Key: []byte("k3"), Value: []byte("x")}}}, nil
+	synctest.Test(t, func(t *testing.T) {
+		g := newRig(t, nil).elect()
+		g.mustSet("k1", "a")
+		r := g.write(func(*kv) (coordinator.Result[string], error) { panic("bad request") })
+		if kerrors.CodeOf(r.err) != kerrors.UnknownServerError {
+			t.Fatal(r.err)
+		}
+		g.awaitActive()
+		g.wantState("k1=a")
+		// A panic between two records of a request reverts the first one too.
+		r = g.write(func(s *kv) (coordinator.Result[string], error) {
+			s.boom = "k3"
+			return coordinator.Result[string]{Records: []coordinator.Record{{Key: []byte("k2"), Value: []byte("x")}, {Key: []byte("k3"), Value: []byte("x")}}}, nil
+		})
+		if r.err == nil {
+			t.Fatal("no error")
+		}
+		g.awaitActive()
+		g.wantState("k1=a")
+		g.mustSet("k3", "now")
+		g.wantState("k1=a k3=now")
 	})
-	if r.err == nil {
-		t.Fatal("no error")
-	}
-	g.awaitActive()
-	g.wantState("k1=a")
-	g.mustSet("k3", "now")
-	g.wantState("k1=a k3=now")
 }
 
 // TestForeignRecords: when somebody else appends to the partition, the shard notices,
