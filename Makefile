@@ -56,10 +56,17 @@ WITHOUT_RACE := TestProduceAllocations TestProduceAllocationsWithACLs \
 	TestNoSlipOfAFileBesideTheSegmentsChangesWhatIsServed \
 	TestOneSlipOfASideFileCostsNoRecordAndBringsNoneBack \
 	TestTieredLogSurvivesAPowerCutAfterEveryOperation
-WITHOUT_RACE_PATTERN = ($(shell echo $(WITHOUT_RACE) | tr ' ' '|'))
-# Their packages are looked up, so that a test which moves, or has the same name, is not skipped in both runs.
-WITHOUT_RACE_PACKAGES = $(addprefix ./,$(filter-out test/%,$(sort $(dir \
-	$(shell grep -rlwE --include='*_test.go' '^func $(WITHOUT_RACE_PATTERN)' *)))))
+# Tests and subtests outside test/ that need another program, or root. "make test" skips them, and "make suites" runs them.
+WITH_PROGRAMS := TestBesideKafka TestGaps/Kafka TestKafka TestKillPostgresKafka TestValidateAsKafka \
+	TestDatabases/postgres TestForeignDatabases/mysql TestForeignDatabases/postgres TestPostgres TestSQL/Postgres \
+	TestAMissingBucketIsNoMissingObject TestEachStoreKeepsTheContract/s3 TestErrorsOfS3SayWhatIsWrong \
+	TestDiskIsRestoredWhileAnotherNamespaceHasIt TestForeignStores TestHelpStaysText TestManualPagesSayAllOfTheHelp
+# The pattern for -run or -skip that matches a list of tests.
+pattern = '$(shell echo $(patsubst %,'^%$$',$(subst /,$$/^,$1)) | tr ' ' '|')'
+# The packages of a list of tests. They are looked up, so that a test which moves, or has the same name, is not skipped
+# in both runs.
+packages = $(addprefix ./,$(filter-out test/%,$(sort $(dir \
+	$(shell grep -rlw --include='*_test.go' $(foreach test,$1,-e '^func $(firstword $(subst /, ,$(test)))') *)))))
 # Suites that start servers and peers as processes: every package right below test/.
 SUITES := $(notdir $(patsubst %/,%,$(dir $(wildcard test/*/doc.go))))
 # How many packages are tested side by side: many tests wait for sessions, restarts
@@ -120,7 +127,8 @@ test test-all:
 
 .PHONY: test-quick
 test-quick: tidy build ## house rules, and the short unit tests without the race detector
-	@TESTKIT_BIN=$(CURDIR)/bin/tidemark $(PLAIN) $(GO) test -short -p $(UNIT_JOBS) -parallel 8 -timeout 10m $(UNIT)
+	@TESTKIT_BIN=$(CURDIR)/bin/tidemark $(PLAIN) $(GO) test -short -p $(UNIT_JOBS) -parallel 8 -timeout 10m \
+		-skip $(call pattern,$(WITH_PROGRAMS)) $(UNIT)
 
 .PHONY: needs
 needs: ## install what the tests need beside Go, or say what is missing
@@ -153,13 +161,13 @@ tidy: ## house rules: layers, pure cores, sizes, wrapped pages and their links
 
 .PHONY: cores
 cores: ## unit and property tests of formats and pure cores
-	@$(PLAIN) $(GO) test $(TEST_FLAGS) -timeout 20m $(CORES)
+	@$(PLAIN) $(GO) test $(TEST_FLAGS) -timeout 20m -skip $(call pattern,$(WITH_PROGRAMS)) $(CORES)
 
 .PHONY: unit
 unit: build ## unit, property and crash tests of all else, nearly all with the race detector
 	@TESTKIT_BIN=$(CURDIR)/bin/tidemark $(GO) test $(TEST_FLAGS) $(RACE) $(UNWATCHED) -p $(UNIT_JOBS) -parallel 8 -timeout 30m \
-		-skip '^$(WITHOUT_RACE_PATTERN)$$' $(SLOW) $(filter-out $(shell $(GO) list $(CORES) $(SLOW)),$(UNIT))
-	@$(PLAIN) $(GO) test $(TEST_FLAGS) -run '^$(WITHOUT_RACE_PATTERN)$$' $(WITHOUT_RACE_PACKAGES)
+		-skip $(call pattern,$(WITHOUT_RACE) $(WITH_PROGRAMS)) $(SLOW) $(filter-out $(shell $(GO) list $(CORES) $(SLOW)),$(UNIT))
+	@$(PLAIN) $(GO) test $(TEST_FLAGS) -run $(call pattern,$(WITHOUT_RACE)) $(call packages,$(WITHOUT_RACE))
 
 .PHONY: simulator
 simulator: ## whole clusters of the real node under seeded faults, in virtual time
@@ -189,8 +197,11 @@ fuzz-corpus: ## put a small corpus of what fuzzing found into testdata/fuzz
 platforms: ## check the types for a platform that the tests do not run on
 	@cd tools && $(PLAIN) $(GO) run ./typecheck .. darwin/arm64
 
+# The pipe carries nothing. It runs both commands at the same time, and fails if either fails.
 .PHONY: suites
-suites: build ## the suites with real processes, peers and faults, SUITE_JOBS (3) side by side
+suites: build ## the suites with real processes, SUITE_JOBS (3) side by side, and the unit tests that need other programs
+	@TESTKIT_BIN=$(CURDIR)/bin/tidemark $(GO) test $(TEST_FLAGS) $(RACE) $(UNWATCHED) -count=1 -p 1 -parallel 8 -timeout 30m \
+		-run $(call pattern,$(WITH_PROGRAMS)) $(call packages,$(WITH_PROGRAMS)) >&2 | \
 	TESTKIT_BIN=$(CURDIR)/bin/tidemark $(PLAIN) $(GO) test $(TEST_FLAGS) -count=1 -p $(SUITE_JOBS) -timeout 30m -skip $(KILLS) $(SUITES:%=./test/%)
 
 .PHONY: $(SUITES)
