@@ -7,6 +7,7 @@
 //	bench readme FILE.json   put the figures of a run into README.md and docs/performance.md
 //	bench ceiling [flags]    the ceiling server, which the bench starts itself
 //	bench crowd              the clients that connect at once, likewise
+//	bench link DELAY FROM:TO...   the proxy that delays the traffic between nodes, likewise
 package main
 
 import (
@@ -17,11 +18,13 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/tidemark-io/tidemark/bench/internal/ceiling"
+	"github.com/tidemark-io/tidemark/bench/internal/link"
 	"github.com/tidemark-io/tidemark/bench/internal/load"
 	"github.com/tidemark-io/tidemark/bench/internal/report"
 	"github.com/tidemark-io/tidemark/bench/internal/suite"
@@ -40,6 +43,8 @@ func command(args []string) error {
 		return serveCeiling(args[1:])
 	case len(args) == 1 && args[0] == "crowd":
 		return load.ServeCrowd(os.Stdin, os.Stdout)
+	case len(args) > 2 && args[0] == "link":
+		return serveLinks(args[1], args[2:])
 	case len(args) == 2 && args[0] == "render":
 		r, err := report.ReadJSON(args[1])
 		if err != nil {
@@ -81,14 +86,14 @@ func optionFlags(f *flag.FlagSet, o *suite.Options) {
 	f.StringVar(&o.Root, "root", ".", "root directory of the repository")
 	f.StringVar(&o.Binary, "bin", "bin/tidemark", "binary under test")
 	f.BoolVar(&o.Quick, "quick", false, "fewer cases and rounds: eight minutes")
-	f.BoolVar(&o.Brief, "brief", false, "the rows with goals that the pages quote, in 35 minutes")
+	f.BoolVar(&o.Brief, "brief", false, "the rows with goals that the pages quote, in about 42 minutes")
 	f.BoolVar(&o.More, "more", false, "with -brief: the other rows that the pages quote")
 	f.BoolVar(&o.Full, "full", false, "produce over the whole grid of sizes, partitions and codecs")
-	f.StringVar(&o.Case, "case", "", "only the cases of produce, latency and replicas with this in their names")
+	f.StringVar(&o.Case, "case", "", "only the cases of produce, latency, distance and replicas with this in their names")
 	f.IntVar(&o.Pairs, "pairs", 0, "rounds; 0: 5, brief 3, quick 2")
 	f.IntVar(&o.Slow, "slow", 0, "rounds of what takes minutes; 0: 2, quick 1")
-	f.DurationVar(&o.Budget, "budget", 0, "how long the run may take; what does not fit is left out and listed; 0: 1h40m, brief 40m, quick 7m")
-	f.DurationVar(&o.Time, "time", 0, "length of a measure of lasting, same-promise, tail, produce, fetch, latency and many-partitions; 0: their own")
+	f.DurationVar(&o.Budget, "budget", 0, "how long the run may take; what does not fit is left out and listed; 0: 1h40m, brief 55m, quick 7m")
+	f.DurationVar(&o.Time, "time", 0, "length of a measure of lasting, growing, same-promise, tail, produce, fetch, latency, distance and many-partitions; 0: their own")
 	f.Float64Var(&o.TailRate, "tail-rate", 0, "MB/s of the row tail; 0: half of Apache Kafka's lasting rate, or 100 without that")
 	f.StringVar(&o.Other, "other", "", "a second tidemark binary, measured in turn with the one under test")
 	f.StringVar(&o.OtherDurability, "other-durability", "replicated", "durability of the second binary: strict or replicated")
@@ -238,4 +243,26 @@ func serveCeiling(args []string) error {
 	go func() { failed <- ceiling.ServeRaw(q, filepath.Join(*dir, "raw.bin")) }()
 	go func() { failed <- (&ceiling.Server{Dir: *dir, Sync: *sync}).Serve(p) }()
 	return errors.Join(<-failed)
+}
+
+// serveLinks forwards each route, FROM:TO, from one port on loopback to another.
+func serveLinks(delayText string, routes []string) error {
+	delay, err := time.ParseDuration(delayText)
+	if err != nil {
+		return err
+	}
+	runtime.GOMAXPROCS(64) // a thread that wakes up must not wait until another one gives its processor back to Go
+	failed := make(chan error, len(routes))
+	for _, route := range routes {
+		var from, to int
+		if _, err := fmt.Sscanf(route, "%d:%d", &from, &to); err != nil {
+			return fmt.Errorf("the route %q is not two ports, as in 9001:9002: %w", route, err)
+		}
+		l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: from})
+		if err != nil {
+			return err
+		}
+		go func() { failed <- link.Serve(l, to, delay) }()
+	}
+	return <-failed
 }

@@ -12,22 +12,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// DirtyLimits returns how many bytes may wait in the page cache until the kernel begins to write
-// them out, and how many it lets wait at most.
-func DirtyLimits() (background, limit int64, err error) {
+// DirtyBackgroundBytes returns how many bytes may wait in the page cache until the kernel begins to write them out.
+func DirtyBackgroundBytes() (int64, error) {
 	b, err := os.ReadFile("/proc/vmstat")
 	if err != nil {
-		return 0, 0, err
+		return 0, err
 	}
+	var background int64
 	for line := range strings.Lines(string(b)) {
 		_, _ = fmt.Sscanf(line, "nr_dirty_background_threshold %d", &background)
-		_, _ = fmt.Sscanf(line, "nr_dirty_threshold %d", &limit)
 	}
-	if background == 0 || limit == 0 {
-		return 0, 0, errors.New("/proc/vmstat has no limits of dirty pages")
+	if background == 0 {
+		return 0, errors.New("/proc/vmstat has no limit of dirty pages")
 	}
-	page := int64(os.Getpagesize())
-	return background * page, limit * page, nil
+	return background * int64(os.Getpagesize()), nil
 }
 
 // State is what a file system and its device have counted so far, in bytes.

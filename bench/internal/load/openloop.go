@@ -52,7 +52,11 @@ func OpenLoop(o OpenLoopOptions) (*Latencies, error) {
 		return nil, err
 	}
 	defer recv.Close()
-	r := &openLoop{o: o, begin: time.Now().Add(10 * time.Millisecond), total: int64(o.For.Seconds() * float64(o.PerSecond))}
+	end, err := ends(recv, o.Topic, int(o.Partition)+1)
+	if err != nil {
+		return nil, err
+	}
+	r := &openLoop{o: o, firstOffset: end[o.Partition], begin: time.Now().Add(10 * time.Millisecond), total: int64(o.For.Seconds() * float64(o.PerSecond))}
 	received := make(chan error, 1)
 	go func() { received <- r.consume(recv) }()
 	if err := r.produce(send); err != nil {
@@ -73,7 +77,9 @@ type openLoop struct {
 	o     OpenLoopOptions
 	begin time.Time
 	total int64
-	lat   Latencies // Produce belongs to the producer, the rest to the consumer
+	// firstOffset is the end of the partition before the first message.
+	firstOffset int64
+	lat         Latencies // Produce belongs to the producer, the rest to the consumer
 }
 
 func (r *openLoop) produce(c *Conn) error {
@@ -145,7 +151,7 @@ func (r *openLoop) due(sent int64) int64 {
 }
 
 func (r *openLoop) consume(c *Conn) error {
-	next := map[int32]int64{r.o.Partition: 0}
+	next := map[int32]int64{r.o.Partition: r.firstOffset}
 	skip := r.skipped()
 	for r.lat.Received < r.total {
 		resp := kmsg.NewPtrFetchResponse()

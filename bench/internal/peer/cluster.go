@@ -13,14 +13,20 @@ import (
 type Cluster []Peer
 
 // NewCluster returns a cluster of the same system as p.
-func NewCluster(p Peer) (Cluster, error) {
+func NewCluster(p Peer) (Cluster, error) { return newCluster(p, "-cluster", nil) }
+
+// newCluster gives the brokers the listeners, or those of p if there are none.
+func newCluster(p Peer, dirSuffix string, listeners []rig.Listener) (Cluster, error) {
 	single, ok := p.(*broker)
 	if !ok {
 		return nil, fmt.Errorf("%s cannot form a cluster", p.Name())
 	}
 	spec := single.spec
 	spec.Nodes = rig.Combined(3)
-	layout, err := lay(single.dir+"-cluster", spec)
+	if listeners != nil {
+		spec.Listeners = listeners
+	}
+	layout, err := lay(single.dir+dirSuffix, spec)
 	if err != nil {
 		return nil, err
 	}

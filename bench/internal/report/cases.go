@@ -1,5 +1,7 @@
 package report
 
+import "fmt"
+
 // These name cases and metrics that both the rows and the goals know.
 const (
 	LastingLoad = "100 B in 16 KiB, 16 p, 4 a request, with a consumer"
@@ -13,10 +15,16 @@ const (
 	LongestWait = "longest wait of a producer"
 
 	ManyActive = "1,000 of 10,000 partitions active"
+	OneAtATime = "one request at a time to 1,000 of 10,000 partitions"
+	IdleCPU    = "CPU at rest"
+	RoundTrip  = "round trip between nodes " // a quantile follows
 	FirstStart = "exec to first ack, empty directory"
 	CleanStart = "exec to first ack, clean stop"
 	ColdStart  = "exec to first ack, empty directory, program read from the disk"
 )
+
+// AtRate names a case of the rows that send single records.
+func AtRate(perSecond int) string { return fmt.Sprintf("%d msg/s of 100 B", perSecond) }
 
 // key selects the series of one figure, of which each system has its own.
 type key struct{ row, what, metric string }
@@ -27,20 +35,24 @@ func (r *Results) series(k key, system string) *Series {
 
 func burst(what string) key { return key{"produce", "100 B in " + what, "throughput"} }
 
+func distant(perSecond int, metric string) key { return key{"distance", AtRate(perSecond), metric} }
+
 // These are the figures that more than one table has.
 var (
-	lastingRate = key{"lasting", LastingLoad, "throughput"}
-	promiseRate = key{"same-promise", LastingLoad, "throughput"}
-	diskRate    = key{"disk", NewBlocks, "throughput"}
-	fsyncTime   = key{"disk", OneFsync, "p50"}
-	smallBurst  = burst("1 KiB, 1000 p, none, 50 a request")
-	fetchRate   = key{"fetch", "warm, 1024 KiB a partition", "throughput"}
-	slowLatency = key{"latency", "1000 msg/s of 100 B", "p99"}
-	fastLatency = key{"latency", "20000 msg/s of 100 B", "p99"}
-	manyLatency = key{"many-partitions", ManyActive, "produce p99"}
-	idleMemory  = key{"memory", "idle, no topic", "memory"}
-	idleCPU     = key{"idle-partitions", "30000 partitions, idle", "CPU"}
-	firstStart  = key{"start", FirstStart, "time"}
-	queueRate   = key{"queues", "one node, batches of 1, workers: 16", "confirmed accepts"}
-	clusterRate = key{"replicas", "100 B in 16 KiB, 16 p, none", "throughput"}
+	lastingRate   = key{"lasting", LastingLoad, "throughput"}
+	growingRate   = key{"growing", LastingLoad, "throughput"}
+	promiseRate   = key{"same-promise", LastingLoad, "throughput"}
+	diskRate      = key{"disk", NewBlocks, "throughput"}
+	fsyncTime     = key{"disk", OneFsync, "p50"}
+	smallBurst    = burst("1 KiB, 1000 p, none, 50 a request")
+	fetchRate     = key{"fetch", "warm, 1024 KiB a partition", "throughput"}
+	slowLatency   = key{"latency", AtRate(1000), "p99"}
+	fastLatency   = key{"latency", AtRate(20_000), "p99"}
+	manyLatency   = key{"many-partitions", ManyActive, "produce p99"}
+	serialLatency = key{"many-partitions", OneAtATime, "produce p99"}
+	idleMemory    = key{"memory", "idle, no topic", "memory"}
+	idleCPU       = key{"idle-partitions", "30000 partitions, idle", IdleCPU}
+	firstStart    = key{"start", FirstStart, "time"}
+	queueRate     = key{"queues", "one node, batches of 1, workers: 16", "confirmed accepts"}
+	clusterRate   = key{"replicas", "100 B in 16 KiB, 16 p, none", "throughput"}
 )

@@ -2,7 +2,6 @@
 // single value, a Markdown table of medians and ratios, SVG plots, and the figures
 // that README.md and docs/performance.md quote.
 //
-// A ratio compares values of the same round of the same run. The table shows the median
-// of the ratios, with the smallest and the largest. Values of different runs are never
-// compared.
+// A figure is the median of its rounds, and a ratio is that of two such medians, on every page. Values of different
+// runs are never compared.
 package report

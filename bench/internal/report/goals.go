@@ -26,9 +26,9 @@ const (
 	below   bound = "below"
 )
 
-// judge returns the median of the rounds' ratios, and whether it keeps the limit.
-func (g goal) judge() (ratio float64, held, measured bool) {
-	s, measured := Ratio(g.ours, g.base)
+// judge returns the ratio of a goal, and whether it keeps the limit.
+func (r *Results) judge(g goal) (ratio float64, held, measured bool) {
+	s, measured := r.Ratio(g.ours, g.base)
 	switch g.bound {
 	case atLeast:
 		held = s.Median >= g.limit
@@ -78,14 +78,25 @@ func fixedGoal(label string, ours *Series, b bound, amount float64) goal {
 func (r *Results) goals() []goal {
 	both := []string{peer.Replicated, peer.Strict}
 	all := []goal{
-		r.lastingGoal(peer.Strict, 1.3, 0.85),
+		r.timesKafka("lasting rate", lastingRate, peer.Strict, atLeast, 1.3),
 		r.lastingGoal(peer.Replicated, 1.6, 0.9),
+		r.timesKafka("rate of a growing topic", growingRate, peer.Replicated, atLeast, 1.3),
 		r.timesKafka("the same promise", promiseRate, peer.Strict, atLeast, 10),
 	}
 	for _, s := range r.Series {
 		if s.Row == "produce" && s.System == peer.Replicated {
 			all = append(all, r.timesKafka("burst of "+s.Case, key{s.Row, s.Case, s.Metric}, s.System, atLeast, 1.3))
 		}
+	}
+	for _, what := range []string{Undisturbed, Deleting, OldReader} {
+		all = append(all, r.timesKafka("p99 at half of Kafka's lasting rate, "+what, key{"tail", what, "p99"}, peer.Strict, atMost, 1))
+	}
+	for _, rate := range []int{1000, 20_000} {
+		what := "p99 of three nodes with distance, " + AtRate(rate)
+		all = append(all,
+			r.timesKafka(what, distant(rate, "p99"), peer.Replicated, atMost, 0.7),
+			r.timesKafka(what, distant(rate, "p99"), peer.Strict, atMost, 1),
+		)
 	}
 	for _, system := range both {
 		all = append(all, goal{
@@ -95,6 +106,7 @@ func (r *Results) goals() []goal {
 		})
 	}
 	all = append(all,
+		r.timesKafka("p99 of "+OneAtATime, serialLatency, peer.Replicated, atMost, 0.77), // 1.3 times as fast
 		r.timesKafka("p99 with "+ManyActive, manyLatency, peer.Replicated, atMost, 1),
 		goal{
 			label: "the same, `strict`, times Kafka's plus two fsyncs", ours: r.series(manyLatency, peer.Strict),
@@ -102,7 +114,7 @@ func (r *Results) goals() []goal {
 		},
 		r.timesKafka("p99 at 20,000 records a second", fastLatency, peer.Strict, atMost, 1),
 		fixedGoal("memory of an idle node, times 32 MiB", r.series(idleMemory, peer.Strict), atMost, 32),
-		fixedGoal("CPU of an idle node with 30,000 partitions, times 2 % of a core", r.series(idleCPU, peer.Strict), below, 0.02),
+		fixedGoal("CPU of an idle node with 30,000 partitions, times 2 % of a core", r.series(idleCPU, peer.Strict), below, 2),
 	)
 	return append(all, r.leads()...)
 }
@@ -126,18 +138,18 @@ func (r *Results) markdownGoals(b *strings.Builder) {
 	b.WriteString("\n## Goals\n\n| goal | limit | figure | held |\n|---|---|---|---|\n")
 	for _, g := range r.goals() {
 		if g.or == nil {
-			g.writeLine(b, false)
+			r.writeGoal(b, g, false)
 			continue
 		}
-		_, first, _ := g.judge()
-		_, second, _ := g.or.judge()
-		g.writeLine(b, second)
-		g.or.writeLine(b, first)
+		_, first, _ := r.judge(g)
+		_, second, _ := r.judge(*g.or)
+		r.writeGoal(b, g, second)
+		r.writeGoal(b, *g.or, first)
 	}
 }
 
-func (g goal) writeLine(b *strings.Builder, heldOtherwise bool) {
-	ratio, held, measured := g.judge()
+func (r *Results) writeGoal(b *strings.Builder, g goal, heldOtherwise bool) {
+	ratio, held, measured := r.judge(g)
 	figure := Figure(ratio)
 	verdict := "**no**"
 	switch {

@@ -38,13 +38,20 @@ func (r *Results) Markdown() string {
 	for _, f := range r.Failed {
 		fmt.Fprintf(&b, "- failed: %s\n", f)
 	}
-	b.WriteString("\nMedians of n rounds, measured in turn; a ratio is the median of the rounds' ratios with the smallest and the largest. ")
+	b.WriteString("\nMedians of n rounds, measured in turn. " + r.ratioRule() + " In brackets are the smallest and the largest ratio of a round. ")
 	b.WriteString("× Kafka is Tidemark's figure divided by Apache Kafka's. For the ceiling see `bench/README.md`.\n")
 	for _, row := range r.rows() {
 		r.markdownRow(&b, row)
 	}
 	r.markdownGoals(&b)
 	return b.String()
+}
+
+func (r *Results) ratioRule() string {
+	if r.MediansOfRatios {
+		return "A ratio is the median of the rounds' ratios, which is not the ratio of the two medians."
+	}
+	return "A ratio is Tidemark's median divided by Kafka's."
 }
 
 func (r *Results) rows() []string {
@@ -95,9 +102,9 @@ func (r *Results) markdownRow(b *strings.Builder, row string) {
 			n = max(n, len(s.Values))
 			fmt.Fprintf(b, " %s |", Figure(Median(s.Values)))
 		}
-		fmt.Fprintf(b, " %s | %s |", ratio(get(peer.Replicated), get(peer.Kafka)), ratio(get(peer.Strict), get(peer.Kafka)))
+		fmt.Fprintf(b, " %s | %s |", r.ratioCell(get(peer.Replicated), get(peer.Kafka)), r.ratioCell(get(peer.Strict), get(peer.Kafka)))
 		for _, pair := range against {
-			fmt.Fprintf(b, " %s |", ratio(get(pair[0]), get(pair[1])))
+			fmt.Fprintf(b, " %s |", r.ratioCell(get(pair[0]), get(pair[1])))
 		}
 		fmt.Fprintf(b, " %d |\n", n)
 	}
@@ -116,8 +123,8 @@ func measuringSticks(systems []string) (pairs [][2]string) {
 	return pairs
 }
 
-func ratio(a, b *Series) string {
-	s, ok := Ratio(a, b)
+func (r *Results) ratioCell(a, b *Series) string {
+	s, ok := r.Ratio(a, b)
 	if !ok {
 		return ""
 	}

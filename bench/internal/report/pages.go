@@ -73,6 +73,8 @@ type table struct {
 	systems []string
 	// ratios shows the other systems as multiples of Apache Kafka.
 	ratios bool
+	// once is set if its figures take too long for LeastRounds. Other tables mark a figure that has fewer.
+	once   bool
 	quotes []quote
 }
 
@@ -115,10 +117,10 @@ func (t *table) cell(r *Results, q quote, system string) string {
 		against = q.value(kafka)
 	}
 	if t.ratios && system == peer.Kafka {
-		return grouped(figure) + " " + s.Unit
+		return grouped(figure) + " " + s.Unit + t.fewRounds(r, s)
 	}
 	if t.ratios {
-		ratio, ok := Ratio(s, kafka)
+		ratio, ok := r.Ratio(s, kafka)
 		if !ok {
 			return ""
 		}
@@ -126,9 +128,17 @@ func (t *table) cell(r *Results, q quote, system string) string {
 		against = 1
 	}
 	if s.Less && figure > against || !s.Less && figure < against {
-		return "**" + grouped(figure) + "**"
+		return "**" + grouped(figure) + "**" + t.fewRounds(r, s)
 	}
-	return grouped(figure)
+	return grouped(figure) + t.fewRounds(r, s)
+}
+
+// fewRounds returns the mark of a figure with fewer than LeastRounds, or nothing.
+func (t *table) fewRounds(r *Results, s *Series) string {
+	if t.once || r.MediansOfRatios || len(s.Values) >= LeastRounds {
+		return ""
+	}
+	return fmt.Sprintf(" (%d of %d rounds)", len(s.Values), LeastRounds)
 }
 
 func (q quote) value(s *Series) float64 {

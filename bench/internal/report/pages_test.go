@@ -75,11 +75,11 @@ func TestPagesShowWhatARunHasAndNameWhatItLacks(t *testing.T) {
 	put(r, lastingRate, peer.Kafka, 1000, 2000, 4000)
 	put(r, lastingRate, peer.Replicated, 2000, 4000, 8000)
 	put(r, lastingRate, peer.Strict, 500, 1000, 2000)
-	put(r, promiseRate, peer.Kafka, 20)
-	put(r, promiseRate, peer.Strict, 200)
-	put(r, fastLatency, peer.Kafka, 2)
-	put(r, fastLatency, peer.Replicated, 1)
-	put(r, fastLatency, peer.Strict, 3)
+	put(r, promiseRate, peer.Kafka, 20, 20, 20)
+	put(r, promiseRate, peer.Strict, 200, 200, 200)
+	put(r, fastLatency, peer.Kafka, 2, 2, 2)
+	put(r, fastLatency, peer.Replicated, 1, 1, 1)
+	put(r, fastLatency, peer.Strict, 3, 3, 3)
 	put(r, diskRate, peer.Disk, 300)
 	for i, want := range [][]string{
 		{"reads | 2,000 u | 2.00 | **0.50** |", "| 20.0 u |  | 10.0 |", "| 2.00 u | 0.50 | **1.50** |", "(" + runPage + ")", "300 MB/s"},
@@ -96,6 +96,38 @@ func TestPagesShowWhatARunHasAndNameWhatItLacks(t *testing.T) {
 	}
 }
 
+func fillAll(t *testing.T, r *Results) (texts []string) {
+	t.Helper()
+	for _, page := range Pages {
+		text, _, err := page.Fill(readFile(t, page.Path), runPage, r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		texts = append(texts, text)
+	}
+	return texts
+}
+
+// TestPagesAndGoalsAgree: by the median of the rounds' ratios, which is 2, Kafka would win on one page only.
+func TestPagesAndGoalsAgree(t *testing.T) {
+	r := &Results{}
+	put(r, fastLatency, peer.Kafka, 1, 8, 10)
+	put(r, fastLatency, peer.Strict, 2, 4, 20)
+	texts := fillAll(t, r)
+	wantLines(t, texts[0], "| 8.00 u |  | 0.50 |")
+	wantLines(t, texts[1], "| 8.00 |  | 4.00 |")
+	wantLines(t, r.Markdown(), "| 0.50 (0.50–2.00) |", "20,000 records a second, `strict`, times Kafka | at most 1 | 0.50 | yes |")
+}
+
+func TestPagesMarkAFigureOfTooFewRounds(t *testing.T) {
+	r := &Results{}
+	put(r, fastLatency, peer.Kafka, 2, 2, 2)
+	put(r, fastLatency, peer.Strict, 4, 4)
+	texts := fillAll(t, r)
+	wantLines(t, texts[0], "| 2.00 u |  | **2.00** (2 of 3 rounds) |")
+	wantLines(t, texts[1], "| 2.00 |  | **4.00** (2 of 3 rounds) |")
+}
+
 func TestPageWithoutItsMarksIsRefused(t *testing.T) {
 	page := Pages[1]
 	for _, text := range []string{"no marks", strings.Replace(readFile(t, page.Path), endMark, "", 1)} {
@@ -109,7 +141,7 @@ func TestRunEndsWithItsGoals(t *testing.T) {
 	r := &Results{}
 	put(r, lastingRate, peer.Kafka, 200)
 	put(r, lastingRate, peer.Strict, 220)
-	put(r, lastingRate, peer.Replicated, 210)
+	put(r, lastingRate, peer.Replicated, 230)
 	put(r, diskRate, peer.Disk, 250)
 	put(r, key{"tail", Undisturbed, LongestWait}, peer.Strict, 10)
 	put(r, key{"tail", Deleting, LongestWait}, peer.Strict, 30)
@@ -117,11 +149,19 @@ func TestRunEndsWithItsGoals(t *testing.T) {
 	put(r, manyLatency, peer.Strict, 3)
 	put(r, fsyncTime, peer.Disk, 0.5)
 	put(r, idleMemory, peer.Strict, 16)
-	put(r, idleCPU, peer.Strict, 0.02)
+	put(r, idleCPU, peer.Strict, 2)
+	for _, k := range []key{distant(1000, "p99"), {"tail", OldReader, "p99"}} {
+		put(r, k, peer.Kafka, 10)
+		put(r, k, peer.Replicated, 8)
+		put(r, k, peer.Strict, 10)
+	}
 	_, goals, _ := strings.Cut(r.Markdown(), "\n## Goals\n")
 	wantLines(t, goals,
-		"`strict`, times Kafka | at least 1.3 | 1.10 | the other way |\n| or times the disk | at least 0.85 | 0.88 | yes |",
-		"| at least 1.6 | 1.05 | **no** |\n| or times the disk | at least 0.9 | 0.84 | **no** |",
+		"`strict`, times Kafka | at least 1.3 | 1.10 | **no** |",
+		"| at least 1.6 | 1.15 | the other way |\n| or times the disk | at least 0.9 | 0.92 | yes |",
+		"1000 msg/s of 100 B, `replicated`, times Kafka | at most 0.7 | 0.80 | **no** |",
+		"1000 msg/s of 100 B, `strict`, times Kafka | at most 1 | 1.00 | yes |",
+		"old records, `strict`, times Kafka | at most 1 | 1.00 | yes |",
 		"| at least 10 |  | not measured |",
 		"`strict`, times that without | at most 3 | 3.00 | yes |",
 		"two fsyncs | at most 1 | 1.50 | **no** |",

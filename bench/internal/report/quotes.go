@@ -15,6 +15,7 @@ var Pages = []Page{
 		{name: "lasting", table: &lastingTable, text: func(r *Results, _ string) string { return r.diskSentences() }},
 		{name: "tail", table: &tailTable},
 		{name: "latency", table: &latencyTable},
+		{name: "distance", table: &distanceTable},
 		{name: "bursts", table: &burstTable},
 		{name: "memory", table: &memoryTable},
 		{name: "starts", table: &startTable},
@@ -38,10 +39,16 @@ func ofTwo(corner string, quotes ...quote) table {
 	return table{head: "| " + corner + " | Kafka | Tidemark |", systems: []string{peer.Kafka, peer.Strict}, quotes: quotes}
 }
 
+func once(t table) table {
+	t.once = true
+	return t
+}
+
 var summary = table{
 	head: "| load | Apache Kafka | `replicated` × Kafka | `strict` × Kafka |", systems: threeSystems, ratios: true,
 	quotes: []quote{
 		quoted("lasting rate of producers, while retention deletes and a consumer reads", lastingRate),
+		quoted("the same for a topic that is still growing", growingRate),
 		quoted("the same promise: Kafka fsyncs too, with `flush.messages=1`", promiseRate),
 		quoted("p99 from producer to consumer at half of Kafka's lasting rate, while retention deletes", key{"tail", Deleting, "p99"}),
 		quoted("p99.9 of the same", key{"tail", Deleting, "p99.9"}),
@@ -49,6 +56,8 @@ var summary = table{
 		quoted("p99.9 of the same", key{"tail", OldReader, "p99.9"}),
 		quoted("p99 from producer to consumer at 1,000 records a second", slowLatency),
 		quoted("the same at 20,000 a second", fastLatency),
+		quoted("p99 at 1,000 a second on three nodes, with 1 ms each way between them", distant(1000, "p99")),
+		quoted("the same at 20,000 a second", distant(20_000, "p99")),
 		quoted("fetch, 1 MiB a partition", fetchRate),
 	},
 }
@@ -56,6 +65,7 @@ var summary = table{
 var lastingTable = ofThree("one node",
 	quoted("lasting rate, MB/s", lastingRate),
 	quoted("CPU of the broker for that, seconds a GB", key{"lasting", LastingLoad, "CPU"}),
+	quoted("a topic that is still growing, MB/s", growingRate),
 	quoted("the same promise, MB/s", promiseRate),
 )
 
@@ -74,6 +84,15 @@ var latencyTable = ofThree("p99 of single records, ms",
 	quoted("from producer to consumer, at 1,000 a second", slowLatency),
 	quoted("the same at 20,000 a second", fastLatency),
 	quoted("until the acknowledgement, with 1,000 of 10,000 partitions active", manyLatency),
+	quoted("the same for a producer that waits for each record", serialLatency),
+)
+
+var distanceTable = ofThree("three nodes, from producer to consumer, ms",
+	quoted("p50 at 1,000 records a second", distant(1000, "p50")),
+	quoted("p99 of the same", distant(1000, "p99")),
+	quoted("p50 at 20,000 records a second", distant(20_000, "p50")),
+	quoted("p99 of the same", distant(20_000, "p99")),
+	quoted("p50 of a round trip between the nodes, measured meanwhile", distant(20_000, RoundTrip+"p50")),
 )
 
 var burstTable = ofThree("one node, MB/s",
@@ -85,41 +104,42 @@ var burstTable = ofThree("one node, MB/s",
 	quoted("fetch from the page cache", fetchRate),
 )
 
-var replicasTable = ofThree("three nodes, three replicas",
+var replicasTable = once(ofThree("three nodes, three replicas",
 	quoted("produce 16 KiB batches, one in each request, MB/s", clusterRate),
 	quoted("CPU of all nodes for that, seconds a GB", key{"replicas", clusterRate.what, "CPU"}),
 	quoted("the same for 1 KiB batches to 1,000 partitions", key{"replicas", smallBurst.what, "CPU"}),
-)
+))
 
-var memoryTable = ofTwo("memory",
+var memoryTable = once(ofTwo("memory",
 	quoted("an idle node, MiB", idleMemory),
 	quoted("with 10,000 idle partitions", key{"memory", "10,000 partitions, idle", "memory"}),
 	quoted("with 30,000, as one of three replicas", key{"idle-partitions", idleCPU.what, "memory"}),
-)
+	quoted("the CPU of that node, % of a core", idleCPU),
+))
 
-var startTable = ofTwo("seconds until a node serves, after",
+var startTable = once(ofTwo("seconds until a node serves, after",
 	quoted("a first start, which creates the data directory and a topic", firstStart),
 	quoted("the same, if the program must be read from the disk", key{"start", ColdStart, "time"}),
 	quoted("a start after kill -9, with 1 GB in 200 partitions", key{"start", "kill -9 with 1 GB, 200 p, first ack", "time"}),
 	quoted("asking for 10,000 new partitions", key{"many-partitions", "create 10,000 partitions", "time"}),
-)
+))
 
-var failureTable = ofTwo("seconds until the next acknowledgement, after",
+var failureTable = once(ofTwo("seconds until the next acknowledgement, after",
 	quote{label: "kill -9 of a leader; for Tidemark the longest of six", key: key{"failover", "each kill", "pause"}, longest: true},
 	quoted("the silence of a node, with [short timeouts](cluster.md#a-silent-machine)", key{"silence", "another node", "pause"}),
 	quoted("the silence of the active controller", key{"silence", "the active controller", "pause"}),
-)
+))
 
-var otherTable = ofTwo("work",
+var otherTable = once(ofTwo("work",
 	quoted("thousand accepts a second in a share group, 16 workers, one record at a time", queueRate),
 	quoted("the same with batches of 500", key{"queues", "one node, batches of 500, workers: 16", queueRate.metric}),
 	quoted("the same with 200 workers, one at a time, if one record in 1,000 takes 10 s",
 		key{"queues", "one node, one record in 1,000 takes 10 s, workers: 200", queueRate.metric}),
 	quoted("memory for a connected client, KiB", key{"clients", "10000 clients", "memory"}),
 	quoted("the same with TLS, after a batch of 16 KiB", key{"clients", "2500 clients with TLS", "memory"}),
-)
+))
 
-var toolsTable = table{head: "| what | figure |", systems: []string{peer.Replicated}, quotes: []quote{
+var toolsTable = table{head: "| what | figure |", systems: []string{peer.Replicated}, once: true, quotes: []quote{
 	quoted("records a second of a bare poll loop, with 64 handlers of 1 ms", key{"consumers", "bare franz-go poll loop", "rate"}),
 	quoted("of package `consumer`, with the same", key{"consumers", "package consumer", "rate"}),
 	quoted("of `push` to such an endpoint, which uses up both cores", key{"push", "64 at once", "rate of push, bare"}),
@@ -148,6 +168,6 @@ func (r *Results) diskSentences() (text string) {
 }
 
 func (r *Results) belowSummary(link string) string {
-	return "Rates are better above 1, and times below.\n" + r.source(link) + r.diskSentences() +
+	return "Rates are better above 1, and times below.\n" + r.ratioRule() + "\n" + r.source(link) + r.diskSentences() +
 		"[Performance](docs/performance.md) has more figures, and what is slow. `make bench-quick` measures your machine.\n"
 }

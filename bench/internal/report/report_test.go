@@ -2,18 +2,17 @@ package report
 
 import "testing"
 
-// TestRatios: a ratio compares values of the same round.
-func TestRatios(t *testing.T) {
+// TestRatioIsThatOfTheMediansWithTheRangeOfTheRounds: the median of the rounds' ratios would be 3.
+func TestRatioIsThatOfTheMediansWithTheRangeOfTheRounds(t *testing.T) {
 	r := &Results{}
-	for i, v := range []float64{10, 40, 90} {
-		r.Add(Series{Row: "produce", System: "a"}, v)
-		r.Add(Series{Row: "produce", System: "b"}, float64(10*(i+1)))
-	}
-	s, ok := Ratio(r.Find("produce", "", "", "a"), r.Find("produce", "", "", "b"))
-	if !ok || s != (Spread{Median: 2, Min: 1, Max: 3}) {
+	s, ok := r.Ratio(&Series{Values: []float64{30, 40, 120}}, &Series{Values: []float64{10, 20, 30}})
+	if !ok || s != (Spread{Median: 2, Min: 2, Max: 4}) {
 		t.Errorf("%+v %v", s, ok)
 	}
-	if _, ok := Ratio(nil, nil); ok {
+	if _, ok := r.Ratio(nil, nil); ok {
 		t.Error("a ratio of nothing")
+	}
+	if s, ok := r.Ratio(&Series{Values: []float64{1, 1, 1}}, &Series{Values: []float64{0, 0, 1}}); ok {
+		t.Errorf("a ratio to a median of 0: %+v", s)
 	}
 }

@@ -21,8 +21,10 @@ type Results struct {
 	// Absent explains why a system has no figures.
 	Absent map[string]string `json:"absent,omitempty"`
 	// Failed lists measures that ended with an error.
-	Failed []string  `json:"failed,omitempty"`
-	Series []*Series `json:"series"`
+	Failed []string `json:"failed,omitempty"`
+	// MediansOfRatios is set only in a stored run whose pages were written with the medians of the rounds' ratios.
+	MediansOfRatios bool      `json:"mediansOfRatios,omitempty"`
+	Series          []*Series `json:"series"`
 }
 
 // Series is one figure of one system, with a value for each round.
@@ -79,8 +81,25 @@ func SpreadOf(values []float64) Spread {
 	return Spread{Median(values), slices.Min(values), slices.Max(values)}
 }
 
-// Ratio compares two series round by round. ok is false if they have no round in common.
-func Ratio(a, b *Series) (s Spread, ok bool) {
+// LeastRounds is how many rounds a median needs, so that one disturbed round does not change it.
+const LeastRounds = 3
+
+// Ratio divides the median of a by that of b, so a ratio agrees with the figures that any page shows. Min and Max are
+// those of the rounds' ratios. ok is false if the series have no round in common.
+func (r *Results) Ratio(a, b *Series) (s Spread, ok bool) {
+	s, ok = ratiosOfRounds(a, b)
+	if !ok || r.MediansOfRatios {
+		return s, ok
+	}
+	base := Median(b.Values)
+	if base <= 0 {
+		return Spread{}, false
+	}
+	s.Median = Median(a.Values) / base
+	return s, true
+}
+
+func ratiosOfRounds(a, b *Series) (s Spread, ok bool) {
 	if a == nil || b == nil {
 		return s, false
 	}

@@ -5,6 +5,8 @@ import "strings"
 // rows has the title of each row. Stored results and command lines may name a row by its code.
 var rows = map[string]struct{ code, title string }{
 	"lasting":         {title: "Lasting: produce while retention deletes and a consumer reads"},
+	"growing":         {title: "A topic that is still growing: the same load before retention deletes"},
+	"distance":        {title: "A cluster with distance: three nodes, 1 ms each way, from producer to consumer"},
 	"same-promise":    {title: "The same promise: Apache Kafka with flush.messages=1"},
 	"tail":            {title: "The tail: from producer to consumer at half of Kafka's lasting rate"},
 	"disk":            {title: "The disk, without a broker"},

@@ -12,7 +12,7 @@ import (
 // of most only the quoted cases. Apache Kafka is warmed as in a whole run.
 
 // BriefBudget is how long a brief run may take.
-const BriefBudget = 40 * time.Minute
+const BriefBudget = 55 * time.Minute
 
 // briefRow is a row of the brief run. Its times are about those of two idle cores.
 type briefRow struct {
@@ -26,16 +26,18 @@ type briefRow struct {
 
 // briefRows has the rows of both runs. Those with goals come first.
 var briefRows = []briefRow{
-	{name: "lasting", rounds: 2, seconds: 580}, // with a warm-up of Apache Kafka
+	{name: "lasting", rounds: 3, seconds: 700}, // with a warm-up of Apache Kafka
+	{name: "growing", rounds: 3},               // lasting measures it
 	{name: "same-promise", rounds: 3, seconds: 40},
-	{name: "tail", rounds: 2, seconds: 240},
-	{name: "produce", rounds: 3, seconds: 320}, // with a warm-up
+	{name: "tail", rounds: 3, seconds: 360},
+	{name: "distance", rounds: 3, seconds: 250}, // with a warm-up
+	{name: "produce", rounds: 3, seconds: 320},  // with a warm-up
 	{name: "latency", rounds: 3, seconds: 105},
 	{name: "fetch", rounds: 3, seconds: 40},
-	{name: "many-partitions", rounds: 3, seconds: 95},
+	{name: "many-partitions", rounds: 3, seconds: 120},
 	{name: "memory", rounds: 1, seconds: 15},
 	{name: "start", rounds: 3, seconds: 40, without: []string{peer.Replicated}},
-	{name: "idle-partitions", rounds: 1, seconds: 45},
+	{name: "idle-partitions", rounds: 3, seconds: 80},
 
 	{name: "failover", rounds: 1, seconds: 50, aloneSeconds: 10, without: []string{peer.Replicated}},
 	{name: "silence", rounds: 1, seconds: 15, without: []string{peer.Replicated, peer.Kafka}},

@@ -36,6 +36,14 @@ func TestBriefRunIsPlannedWithinItsBudget(t *testing.T) {
 	}
 }
 
+func TestFirstBriefRunHasThreeRoundsOfEveryRowButMemory(t *testing.T) {
+	for _, row := range briefTodo(false) {
+		if rounds := briefly(row.name).rounds; rounds < report.LeastRounds && row.name != "memory" {
+			t.Errorf("%s has %d rounds", row.name, rounds)
+		}
+	}
+}
+
 // TestBriefRun: each row gets its own rounds, and one that would not end in time makes room for a shorter one.
 func TestBriefRun(t *testing.T) {
 	var ran []string

@@ -26,7 +26,7 @@ const overtime = 45 * time.Second
 // patience returns how long a row may go without progress. In a brief run that is less than the
 // loads wait for a response, or a broker that hangs would cost that wait in every measure.
 var patience = func(o Options, row string) time.Duration {
-	if !o.Brief || row == "lasting" { // which writes gigabytes, however slow the disk is
+	if !o.Brief || row == "lasting" || row == "growing" { // which write gigabytes, however slow the disk is
 		return 10 * time.Minute
 	}
 	return min(30*time.Second+briefTime(row), 110*time.Second)

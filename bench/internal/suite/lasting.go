@@ -32,14 +32,14 @@ type lastingPlan struct {
 	configs map[string]string // of the topic
 	// leadInBytes are written before the measure, so that retention deletes from its start. 0: it does not delete.
 	leadInBytes int64
-	// The measure ends when it has both this length and these bytes.
+	// The measure ends when it has both this length and these bytes. Without a length there is only the lead-in.
 	long     time.Duration
 	minBytes int64
 }
 
-// planLasting lets retention keep as much as makes the kernel write, and asks for more than the kernel
-// lets wait. A shorter measure has everything smaller in proportion, and no least size.
-func planLasting(long time.Duration, backgroundBytes, limitBytes, freeBytes int64) lastingPlan {
+// planLasting lets retention keep as much as makes the kernel write, and measures until that much has been replaced.
+// A shorter measure has everything smaller in proportion, and no least size.
+func planLasting(long time.Duration, backgroundBytes, freeBytes int64) lastingPlan {
 	part := min(long.Seconds()/lastingTime.Seconds(), 1)
 	segment := max(int64(part*lastingSegment), lastingSegment/4)
 	plan := lastingPlan{long: long}
@@ -49,20 +49,42 @@ func planLasting(long time.Duration, backgroundBytes, limitBytes, freeBytes int6
 		"segment.bytes": fmt.Sprint(segment), "retention.bytes": fmt.Sprint(kept / lastingPartitions),
 	}
 	if long >= lastingTime {
-		plan.minBytes = limitBytes
+		plan.minBytes = kept
 	}
 	return plan
+}
+
+func (r *Run) wholePlan() (lastingPlan, error) {
+	background, err := disk.DirtyBackgroundBytes()
+	return planLasting(r.length(lastingTime), background, disk.StateOf(r.o.Dir).Free), err
+}
+
+// growing measures a topic that has no old segments yet. That is the lead-in of lasting, so a run with both rows
+// has these figures already.
+func (r *Run) growing() error {
+	if slices.ContainsFunc(r.Out.Series, func(s *report.Series) bool { return s.Row == "growing" }) {
+		return nil
+	}
+	r.upDeleting()
+	plan, err := r.wholePlan()
+	if err != nil {
+		return err
+	}
+	plan.long = 0
+	for range r.rounds("growing", r.o.Pairs) {
+		r.onEach("growing", r.running, func(p peer.Peer) error { return r.addLasting("growing", p, plan) })
+	}
+	return nil
 }
 
 // lasting measures the rate that a broker keeps up while retention deletes and a consumer reads. The disk
 // takes its turn in each round.
 func (r *Run) lasting() error {
 	r.upDeleting()
-	background, limit, err := disk.DirtyLimits()
+	plan, err := r.wholePlan()
 	if err != nil {
 		return err
 	}
-	plan := planLasting(r.length(lastingTime), background, limit, disk.StateOf(r.o.Dir).Free)
 	for range r.rounds("lasting", r.o.Pairs) {
 		r.onEach("lasting", r.running, func(p peer.Peer) error { return r.addLasting("lasting", p, plan) })
 		if !r.wanted(peer.Disk) {
@@ -106,12 +128,15 @@ func (r *Run) samePromise() error {
 func (r *Run) warmLasting(p peer.Peer) error {
 	return r.untilWarm(p, jvmWarmTime, func() (float64, error) {
 		got, err := r.lastingOnce("warming", p, lastingPlan{long: warmTurn(p)})
-		return got.megabytesPerSecond(), err
+		return got.measure.megabytesPerSecond(), err
 	})
 }
 
 // lasted is the result of a lastingPlan.
-type lasted struct {
+type lasted struct{ leadIn, measure written }
+
+// written is one phase of a lastingPlan. It has no bytes if the plan lacks that phase.
+type written struct {
 	work
 	diskBytes int64 // written to the device meanwhile
 }
@@ -121,12 +146,20 @@ func (r *Run) addLasting(row string, p peer.Peer, plan lastingPlan) error {
 	if err != nil {
 		return err
 	}
+	r.addWritten("growing", p, got.leadIn)
+	r.addWritten(row, p, got.measure)
+	return nil
+}
+
+func (r *Run) addWritten(row string, p peer.Peer, got written) {
+	if got.bytes == 0 {
+		return
+	}
 	s := report.Series{Row: row, Case: report.LastingLoad, System: p.Name()}
 	r.addCosts(s, got.work)
 	if got.diskBytes > 0 {
 		r.addLess(s, "to the disk", "bytes for each", float64(got.diskBytes)/float64(got.bytes))
 	}
-	return nil
 }
 
 // addLess records a figure of which less is better.
@@ -162,23 +195,28 @@ func (r *Run) writeLasting(row string, p peer.Peer, topic string, plan lastingPl
 		Addr: p.Addr(), Topic: topic, Partitions: lastingPartitions, PerRequest: lastingPartitions / conns,
 		Conns: conns, InFlight: inFlight, Batch: batch, AtLeast: plan.leadInBytes,
 	}
-	if _, err := load.Saturate(o); err != nil {
+	if got.leadIn, err = r.writePhase(p, o); err != nil || plan.long == 0 {
 		return got, err
 	}
 	r.stillWorking()
 	o.For = plan.long
 	o.AtLeast = plan.minBytes
 	defer r.profileFor(p, row, plan.long)()
+	got.measure, err = r.writePhase(p, o)
+	if err != nil || plan.leadInBytes == 0 {
+		return got, err
+	}
+	return got, load.CheckRetention(p.Addr(), topic)
+}
+
+func (r *Run) writePhase(p peer.Peer, o load.SaturateOptions) (got written, err error) {
 	before := disk.StateOf(r.o.Dir)
 	got.work, err = onAllNodes(peer.Cluster{p}, func(int) (int64, error) {
 		w, err := load.Saturate(o)
 		return w.Bytes, err
 	})
 	got.diskBytes = disk.StateOf(r.o.Dir).Written - before.Written
-	if err != nil || plan.leadInBytes == 0 {
-		return got, err
-	}
-	return got, load.CheckRetention(p.Addr(), topic)
+	return got, err
 }
 
 // removeTopic deletes a topic of a few partitions, and waits until its logs are gone.

@@ -29,12 +29,19 @@ func (r *Run) latency() error {
 func (r *Run) latencyOn(systems []peer.Cluster, row string, rates ...int) {
 	for round := range r.rounds(row+", fixed rates", r.o.Pairs) {
 		for _, rate := range rates {
-			what := fmt.Sprintf("%d msg/s of 100 B", rate)
+			what := report.AtRate(rate)
 			if !strings.Contains(what, r.o.Case) || r.over(row+" at "+what) {
 				continue
 			}
 			for _, c := range systems {
-				if err := r.addLatency(c, report.Series{Row: row, Case: what, System: c.Name(), Less: true}, rate, round); err != nil {
+				var err error
+				if round == 0 {
+					err = r.warmLatency(c, rate, 0)
+				}
+				if err == nil {
+					err = r.addLatency(c, report.Series{Row: row, Case: what, System: c.Name(), Less: true}, rate)
+				}
+				if err != nil {
 					r.fail(fmt.Sprintf("%s at %s on %s", row, what, c.Name()), err)
 				}
 			}
@@ -42,21 +49,19 @@ func (r *Run) latencyOn(systems []peer.Cluster, row string, rates ...int) {
 	}
 }
 
-// addLatency measures one system at one rate. Before the first round it gets that load until its
-// median has stopped falling.
-func (r *Run) addLatency(c peer.Cluster, s report.Series, rate, round int) error {
-	if round == 0 {
-		err := r.untilWarm(c[0], 0, func() (float64, error) {
-			lat, _, err := r.latencyOnce(c, rate, warmTurn(c[0]))
-			if err != nil {
-				return 0, err
-			}
-			return 1 / lat.EndToEnd.Quantile(.5).Seconds(), nil
-		})
+// warmLatency gives a system the load until its median has stopped falling, and Apache Kafka for at least jvmTime.
+func (r *Run) warmLatency(c peer.Cluster, rate int, jvmTime time.Duration) error {
+	return r.untilWarm(c[0], jvmTime, func() (float64, error) {
+		lat, _, err := r.latencyOnce(c, rate, warmTurn(c[0]))
 		if err != nil {
-			return err
+			return 0, err
 		}
-	}
+		return 1 / lat.EndToEnd.Quantile(.5).Seconds(), nil
+	})
+}
+
+// addLatency measures one system at one rate.
+func (r *Run) addLatency(c peer.Cluster, s report.Series, rate int) error {
 	long := 4 * time.Second
 	if r.o.Quick {
 		long = 3 * time.Second
@@ -81,6 +86,9 @@ func (r *Run) latencyOnce(c peer.Cluster, rate int, long time.Duration) (lat *lo
 	}
 	defer awaitRemoval(c, 1, topic)
 	defer func() { _ = load.DeleteTopic(c[0].Addr(), topic) }()
+	if err := touch(c[0], topic, 1); err != nil { // Apache Kafka's followers may need more than a second to begin
+		return nil, 0, err
+	}
 	r.settle()
 	defer r.profile(c[0], fmt.Sprintf("latency %d on %d", rate, len(c)))()
 	before, errBefore := c.CPUSeconds()

@@ -13,6 +13,7 @@ import (
 	"github.com/tidemark-io/tidemark/bench/internal/load"
 	"github.com/tidemark-io/tidemark/bench/internal/peer"
 	"github.com/tidemark-io/tidemark/bench/internal/report"
+	"github.com/tidemark-io/tidemark/internal/cli/bench/latency"
 )
 
 const (
@@ -34,7 +35,11 @@ func (r *Run) many() error {
 	// Each round has a topic of its own, so that each includes the first records of its partitions.
 	for round := range r.rounds(row, min(r.o.Pairs, manyTopics)) {
 		systems = r.onEach(row, systems, func(p peer.Peer) error {
-			return r.paced(p, report.ManyActive, r.large[p.Name()][round], manyEach)
+			topic := r.large[p.Name()][round]
+			if err := r.paced(p, report.ManyActive, topic, manyEach); err != nil {
+				return err
+			}
+			return r.oneAtATime(p, topic, round)
 		})
 		if err := r.addFsync(); err != nil {
 			return err
@@ -69,11 +74,13 @@ func (r *Run) grow(p peer.Peer, few string) error {
 			return err
 		}
 	}
-	if err := load.CreateTopics(p.Addr(), load.Topic{Name: few, Partitions: 10}); err != nil {
-		return err
-	}
-	if err := r.paced(p, "1 of 10 partitions active", few, 1); err != nil {
-		return err
+	if !r.o.Brief { // it has the row latency
+		if err := load.CreateTopics(p.Addr(), load.Topic{Name: few, Partitions: 10}); err != nil {
+			return err
+		}
+		if err := r.paced(p, "1 of 10 partitions active", few, 1); err != nil {
+			return err
+		}
 	}
 	at := time.Now()
 	if err := r.createLarge(p); err != nil {
@@ -107,11 +114,39 @@ func (r *Run) paced(p peer.Peer, what, topic string, partitions int) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", what, err)
 	}
-	for _, q := range []string{"p50", "p99", "max"} {
-		r.add(report.Series{Row: "many-partitions", Case: what, Metric: "produce " + q, Unit: "ms", System: p.Name(), Less: true},
-			h.Quantile(quantiles[q]).Seconds()*1e3)
-	}
+	r.addWaits(p, what, h)
 	return nil
+}
+
+// oneAtATime measures the latency of a producer that waits for each record. Every partition of the topic has a record
+// already.
+func (r *Run) oneAtATime(p peer.Peer, topic string, round int) error {
+	r.settle()
+	if round == 0 {
+		err := r.untilWarm(p, 0, func() (float64, error) {
+			h, err := load.OneAtATime(p.Addr(), topic, manyEach, time.Second)
+			if err != nil {
+				return 0, err
+			}
+			return 1 / h.Quantile(.5).Seconds(), nil
+		})
+		if err != nil {
+			return fmt.Errorf("%s: %w", report.OneAtATime, err)
+		}
+	}
+	h, err := load.OneAtATime(p.Addr(), topic, manyEach, r.length(produceTime))
+	if err != nil {
+		return fmt.Errorf("%s: %w", report.OneAtATime, err)
+	}
+	r.addWaits(p, report.OneAtATime, h)
+	return nil
+}
+
+func (r *Run) addWaits(p peer.Peer, what string, h *latency.Histogram) {
+	s := report.Series{Row: "many-partitions", Case: what, System: p.Name()}
+	for _, q := range []string{"p50", "p99", "max"} {
+		r.addLess(s, "produce "+q, "ms", h.Quantile(quantiles[q]).Seconds()*1e3)
+	}
 }
 
 // idleConsumers measures the brokers while ten consumers of each wait for records, on a thousand

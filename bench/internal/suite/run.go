@@ -36,7 +36,7 @@ type Options struct {
 	// OtherDurability is strict or replicated.
 	OtherDurability string
 	Pairs           int
-	// Case restricts produce, latency and replicas to cases whose names contain it.
+	// Case restricts produce, latency, distance and replicas to cases whose names contain it.
 	Case string
 	// Slow is the number of rounds for measures that take minutes (start, many-partitions).
 	Slow int
@@ -86,9 +86,11 @@ type row struct {
 var rows = []row{
 	// These share the brokers of upDeleting.
 	{"lasting", false, 14, (*Run).lasting},
+	{"growing", false, 1, (*Run).growing},
 	{"same-promise", false, 2, (*Run).samePromise},
 	{"tail", false, 8, (*Run).tail},
 	{"replicas", false, 14, (*Run).replicas},
+	{"distance", false, 5, (*Run).distance},
 	// These share the brokers of up, so that Apache Kafka is started and warmed once.
 	{"produce", true, 18, (*Run).produce},
 	{"fetch", true, 6, (*Run).fetch},
@@ -271,7 +273,7 @@ func (r *Run) upDeleting() {
 		}
 		all = append(all, p)
 	}
-	r.Out.Settings["Each broker of the rows lasting, same-promise and tail"] = []string{peer.LookOften}
+	r.Out.Settings["Each broker of the rows lasting, growing, same-promise and tail"] = []string{peer.LookOften}
 	r.startAll(all, r.warmLasting)
 	r.deleting = true
 }

@@ -164,10 +164,20 @@ func (s *scaled) growUnderLoad(c peer.Cluster, topic string) error {
 	return err
 }
 
-// rest records the CPU and the memory of the idle node that takes most.
+// rest records the CPU and the memory of the idle node that takes most. It needs several rounds, because one garbage
+// collection of such a heap costs more CPU than ten idle seconds.
 func (s *scaled) rest(c peer.Cluster) error {
 	s.settle()
 	time.Sleep(quiet)
+	for range s.rounds(s.row+", idle", min(s.o.Pairs, report.LeastRounds)) {
+		if err := s.restOnce(c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *scaled) restOnce(c peer.Cluster) error {
 	defer s.profileFor(c[0], s.row+" idle", costPeriod)()
 	cpu, rss := make([]float64, len(c)), make([]float64, len(c))
 	var g errgroup.Group
@@ -182,7 +192,7 @@ func (s *scaled) rest(c peer.Cluster) error {
 	if err := g.Wait(); err != nil {
 		return err
 	}
-	s.note(s.size()+", idle", "CPU", slices.Max(cpu), "cores")
+	s.note(s.size()+", idle", report.IdleCPU, 100*slices.Max(cpu), "% of a core")
 	s.note(s.size()+", idle", "memory", slices.Max(rss), "MiB")
 	return nil
 }
