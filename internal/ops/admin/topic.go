@@ -2,13 +2,11 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"strconv"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
@@ -190,18 +188,6 @@ func Delete(ctx context.Context, r *cluster.Reader, topic string, id types.UUID)
 		return cluster.Failed(err, "delete topic %s", topic)
 	}
 	return cluster.Refused(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage, "delete topic %s", topic)
-}
-
-// DeleteCurrent deletes the topic that has a name now. It asks by the topic's id if it can learn that, because a request
-// that has timed out may still arrive when a new topic has the name.
-func DeleteCurrent(ctx context.Context, r *cluster.Reader, topic string) error {
-	if t, _, err := describe(ctx, r, "delete topic "+topic, topic); err == nil {
-		if err := Delete(ctx, r, topic, t.ID); !errors.Is(err, kerr.UnknownTopicID) {
-			return err
-		}
-	}
-	// The broker that has answered may be behind. The controller knows whether there is such a topic.
-	return Delete(ctx, r, topic, types.UUID{})
 }
 
 // lately is how new a record must be to show that producers are at work.

@@ -1,0 +1,84 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/wait"
+)
+
+// deleteAgainEvery is the pause while the brokers disagree whether a topic exists.
+const deleteAgainEvery = 100 * time.Millisecond
+
+// DeleteCurrent deletes the topic that has a name now. It asks by the topic's id, because a request that has timed out
+// may still arrive when a new topic has the name. It asks by name only if the cluster tells no id: the cluster is older
+// than Kafka 2.8, or the user may delete all topics without the right to describe this one.
+func DeleteCurrent(ctx context.Context, r *cluster.Reader, topic string) error {
+	t, nodes, err := describe(ctx, r, "delete topic "+topic, topic)
+	switch {
+	case errors.Is(err, kerr.UnknownTopicOrPartition):
+		// The broker that has answered may not have heard of a topic that was created a moment ago.
+		ids := knownIDs(ctx, r, nodes, topic)
+		if len(ids) == 0 {
+			return err
+		}
+		return deleteByID(ctx, r, nodes, topic, ids[0])
+	case t == nil:
+		return err
+	}
+	return deleteByID(ctx, r, nodes, topic, t.ID)
+}
+
+// deleteByID is Delete, and finds out what UNKNOWN_TOPIC_ID means. A broker that is behind may have told the id of a
+// deleted topic, or may have refused the id of a new one. So the request is repeated while some broker knows the id.
+func deleteByID(ctx context.Context, r *cluster.Reader, nodes cluster.Nodes, topic string, id types.UUID) error {
+	what := "delete topic " + topic
+	for {
+		err := Delete(ctx, r, topic, id)
+		if !errors.Is(err, kerr.UnknownTopicID) {
+			return err
+		}
+		ids := knownIDs(ctx, r, nodes, topic)
+		if slices.Contains(ids, id) && wait.Sleep(ctx, deleteAgainEvery) == nil {
+			continue
+		}
+		switch {
+		case ctx.Err() != nil:
+			return cluster.Failed(ctx.Err(), "%s", what)
+		case len(ids) == 0:
+			return cluster.Failed(kerr.UnknownTopicOrPartition, "%s", what)
+		}
+		return &cluster.Error{
+			What: what, Err: kerr.UnknownTopicID,
+			Message: "the topic is deleted already, and a new topic has its name; the new topic was not deleted",
+			Fix:     "if you mean the new topic, run the command again",
+		}
+	}
+}
+
+// knownIDs asks every broker for a topic, and returns the id from each broker that knows it.
+func knownIDs(ctx context.Context, r *cluster.Reader, nodes cluster.Nodes, topic string) []types.UUID {
+	answers := cluster.Each(nodes.IDs(), func(broker int32) *kmsg.MetadataResponse {
+		req := kmsg.NewPtrMetadataRequest()
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &topic})
+		resp, err := r.Ask(ctx, broker, req)
+		if err != nil {
+			return nil
+		}
+		return resp.(*kmsg.MetadataResponse)
+	})
+	var ids []types.UUID
+	for _, resp := range answers {
+		if resp != nil && len(resp.Topics) == 1 && resp.Topics[0].ErrorCode == 0 {
+			ids = append(ids, resp.Topics[0].TopicID)
+		}
+	}
+	return ids
+}
