@@ -15,6 +15,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/txns"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // Failover promotes mirrors without asking their source. It remembers nothing that it needs again, so it may be killed
@@ -208,7 +209,7 @@ func (f Failover) Run(ctx context.Context) (cover.Reading[Losses], error) {
 		if err != nil {
 			return cover.Reading[Losses]{}, err
 		}
-		if len(gaps) == 0 || len(gaps.Failures()) == 0 || time.Now().After(deadline) || !pause(ctx, pollEvery) {
+		if len(gaps) == 0 || len(gaps.Failures()) == 0 || time.Now().After(deadline) || wait.Sleep(ctx, pollEvery) != nil {
 			slices.SortStableFunc(run.Partitions, func(a, b Loss) int { return cmp.Compare(a.Topic, b.Topic) })
 			return cover.Of(run.Losses, gaps...), nil
 		}

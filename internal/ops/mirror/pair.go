@@ -51,13 +51,3 @@ func SwapSides(gaps cover.Gaps) cover.Gaps {
 	}
 	return swapped
 }
-
-// pause waits for a time, and reports whether ctx has lasted that long.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}

@@ -8,6 +8,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // Skipped is what a partition loses when it starts again at the source's log start.
@@ -68,8 +69,8 @@ func awaitGoneWhileFollowing(ctx context.Context, here *cluster.Reader, t Topic)
 	}
 	obeysSince := map[cluster.TopicPartition]time.Time{}
 	for len(gone) > 0 {
-		if !pause(ctx, pollEvery) {
-			return cluster.Failed(ctx.Err(), "wait for the leaders of %s", t.Name)
+		if err := wait.Sleep(ctx, pollEvery); err != nil {
+			return cluster.Failed(err, "wait for the leaders of %s", t.Name)
 		}
 		asked := time.Now()
 		reports, _ := here.MirrorReports(ctx, gone).Seen() // a leader that is missing is asked again

@@ -13,6 +13,7 @@ import (
 
 	format "github.com/tidemark-io/tidemark/consumer/quarantine"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // Error is an error of the cluster, with what was tried.
@@ -137,10 +138,8 @@ func (c *Contents) Apply(ctx context.Context, cl *kgo.Client, steps []Step, o Ch
 			continue
 		}
 		if i > 0 {
-			select {
-			case <-ctx.Done():
-				return i, ctx.Err()
-			case <-time.After(time.Duration(float64(time.Second) / o.Rate)):
+			if err := wait.Sleep(ctx, time.Duration(float64(time.Second)/o.Rate)); err != nil {
+				return i, err
 			}
 		}
 		if err := c.do(ctx, cl, &steps[i], o); err != nil {
