@@ -70,7 +70,7 @@ func whyNoLeader(l lacking, up []cluster.Broker) waitReason {
 	case len(down) > 0:
 		return waitReason{"no replica that is up is known to have all records; start " + brokersInWords(down) + ". If that cannot be done or does not help", true}
 	}
-	return waitReason{"all brokers are up, but no usable replica is known to have all records; their logs say why. If no disk can be mended", true}
+	return waitReason{"all brokers are up, but no usable replica is known to have all records; their logs say why. If no disk can be repaired", true}
 }
 
 func brokersInWords(ids []int32) string {

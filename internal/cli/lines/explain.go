@@ -37,7 +37,7 @@ func Explanation(ans survey.Answer) []string {
 	}
 	if ans.Store != "" {
 		add("tiered storage: %s", ans.Store)
-		add("what mends it: %s", ans.StoreFix)
+		add("what fixes it: %s", ans.StoreFix)
 	}
 	if l.Owner != "" {
 		text := "read by " + l.Owner

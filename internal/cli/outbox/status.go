@@ -84,7 +84,7 @@ func (s status) finding(maxWait time.Duration) error {
 	switch waiting := s.count(outbox.Pending) + s.count(outbox.Sending); {
 	case s.count(outbox.Poison) > 0:
 		return app.Finding("poison: %s, with the later rows of the same keys waiting", words.Of(s.count(outbox.Poison), "row")).
-			Fix(`mend the cause and run "tidemark outbox retry", or give a row up with "tidemark outbox skip"`)
+			Fix(`fix the cause and run "tidemark outbox retry", or give a row up with "tidemark outbox skip"`)
 	case waiting > 0 && s.HeldBy != "":
 		return app.Finding("the outbox is held by %s, with %s waiting", s.HeldBy, words.Of(waiting, "row")).Fix("finish or abort the change")
 	case waiting > 0 && s.Publisher == "":

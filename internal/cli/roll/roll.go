@@ -148,10 +148,10 @@ func (r *rolling) halted(err error, left []int32) error {
 		r.a.Note("interrupted; %s", rest)
 		return err
 	case !errors.As(err, &halt):
-		r.a.Note("when that is mended, %s", rest)
+		r.a.Note("when that is fixed, %s", rest)
 		return err
 	case len(halt.Gaps) > 0:
 		return app.Inconclusive("the roll has stopped at node %d, because it could not read the cluster: %s", halt.Node, halt.Gaps).Fix("%s", rest)
 	}
-	return app.Finding("the roll has stopped, because %v", halt).Fix("when that is mended, %s", rest)
+	return app.Finding("the roll has stopped, because %v", halt).Fix("when that is fixed, %s", rest)
 }

@@ -156,7 +156,7 @@ func TestVotersWithPartitionsFoundNoNewCluster(t *testing.T) {
 		c.nodes[id] = runNode(c.config(id), c.disks[id])
 	}
 	for id := range 3 {
-		c.nodes[id].logs.find(t, `(its node holds partitions, so it founds no new cluster)`)
+		c.nodes[id].logs.find(t, `(its node holds partitions, so it does not bootstrap a new cluster)`)
 	}
 
 	c.set = c.set[:len(c.set)-1]

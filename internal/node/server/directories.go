@@ -121,7 +121,7 @@ func (s *base) dataDirs() []*logdir.Dir {
 // it has lost its metadata, or its last directory for partitions. The controller would
 // otherwise go on giving it new partitions.
 func (s *base) dataDirFailed(d *logdir.Dir, reason error) {
-	s.log.Error("a data directory went offline: its partitions answer KAFKA_STORAGE_ERROR; mend what the error names, or replace the disk if it is broken, and restart", "path", d.Path, "error", reason)
+	s.log.Error("a data directory went offline: its partitions answer KAFKA_STORAGE_ERROR; fix what the error names, or replace the disk if it is broken, and restart", "path", d.Path, "error", reason)
 	switch {
 	case d == s.metadataDir():
 		s.die(fmt.Errorf("the metadata directory %s failed: %w", d.Path, reason))

@@ -69,7 +69,7 @@ func leaderlessOn(im *image.Image, broker int32) waitingReasons {
 
 // whyNoLeader follows the order in which the controller elects. The text leads up to an unclean election.
 func whyNoLeader(p *image.Partition) string {
-	const goneForGood = "; start those that are down, or mend their disks. If they are gone for good"
+	const goneForGood = "; start those that are down, or repair their disks. If they are gone for good"
 	complete := slices.Sorted(slices.Values(slices.Concat(p.ISR, p.ELR, p.Restarted)))
 	switch {
 	case len(p.Restarted) > 0 && len(complete) > 1:
@@ -77,7 +77,7 @@ func whyNoLeader(p *image.Partition) string {
 	case len(complete) > 0:
 		return fmt.Sprintf("only the brokers %v are known to have all records", complete) + goneForGood
 	case len(p.LastKnownELR) > 0:
-		return fmt.Sprintf("after a crash, they wait for their last leader, broker %d; start it, or mend its disk. If it is gone for good", p.LastKnownELR[0])
+		return fmt.Sprintf("after a crash, they wait for their last leader, broker %d; start it, or repair its disk. If it is gone for good", p.LastKnownELR[0])
 	}
 	return "their last leader has lost records, and no other replica is known to have them all. When all replicas that still exist are up"
 }

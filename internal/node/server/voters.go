@@ -24,7 +24,7 @@ func (c *controllerRole) openVote() error {
 			"and the setting only says where to ask; docs/voters.md says how to add them", "voters", ids)
 	}
 	if c.cfg.Alone && len(ids) > 1 {
-		c.log.Warn("the settings name no other controller, so after the loss of its disk this node would found a second cluster; "+
+		c.log.Warn("the settings name no other controller, so after the loss of its disk this node would bootstrap a second cluster; "+
 			"list all voters in controller.quorum.bootstrap.servers", "voters", ids)
 	}
 	wants, err := c.node.WantsVote()

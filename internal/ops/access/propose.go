@@ -125,7 +125,7 @@ func (p Proposal) File(gaps cover.Gaps) string {
 	}
 	comment("What clients did without an ACL. Delete what they should not do, then run: tidemark acl apply FILE")
 	for _, n := range p.Nodes {
-		state := "its list is whole"
+		state := "it has remembered every request"
 		if n.Overflowed {
 			state = "its list overflowed"
 		}

@@ -215,7 +215,7 @@ func (n *Node) ask() {
 	case !isVoter:
 		n.log.Warn("this controller is no voter and has found no active controller yet; check controller.quorum.bootstrap.servers, and that a majority of the voters runs")
 	case c.orphaned:
-		n.log.Warn("this controller's metadata log is empty, so it does not vote, and its node holds partitions, so it founds no new cluster. "+
+		n.log.Warn("this controller's metadata log is empty, so it does not vote, and its node holds partitions, so it does not bootstrap a new cluster. "+
 			"Start a majority of controllers that have their metadata. If none has, mount or restore their metadata directories, "+
 			"or see \"All controllers on empty disks\" in docs/voters.md", "waiting_for", silent)
 	default:

@@ -76,7 +76,7 @@ func (l *Line) move(f Finding) string {
 		return fmt.Sprintf("everything below %v is committed; consumers with read_committed wait there for a transaction that began a short while ago (tidemark txn list --topic %s)", l.LastStable, l.Topic)
 	}
 	if l.inOutage() && slices.Contains([]Word{Stalled, EffectBehind, Working, TooSlow, Unread, Uncommitted}, f.Word) {
-		return "the consumer has paused, because a system that it needs is away or refuses it: mend what the error says. It quarantines nothing meanwhile, and goes on by itself"
+		return "the consumer has paused, because a system that it needs is away or refuses it: fix what the error says. It quarantines nothing meanwhile, and goes on by itself"
 	}
 	if l.Unowned && slices.Contains([]Word{Stalled, TooSlow, Unread, Uncommitted}, f.Word) {
 		return "no member owns the partition. If it is new, the members have not noticed it yet: wait for their metadata.max.age.ms, or restart one. Otherwise look at how the group assigns partitions"
@@ -90,7 +90,7 @@ func (l *Line) move(f Finding) string {
 	case Expired:
 		return l.afterExpiry()
 	case Quarantined:
-		return "quarantined records are not done: \"tidemark quarantine list\" shows those that still wait, and why. Mend the cause and redrive them, or drop them"
+		return "quarantined records are not done: \"tidemark quarantine list\" shows those that still wait, and why. Fix the cause and redrive them, or drop them"
 	case BeyondEnd:
 		return fmt.Sprintf("the log ends at %v, below what the group committed or read: it was cut, or the topic was deleted and made again. Records are lost, and new ones may be skipped up to the old place. Find out what was lost, then stop the group and set its offset back (tidemark group reset %s --topic %s:%d --to ...)",
 			l.HighWatermark, words.Shell(l.Group), l.Topic, l.Partition)
@@ -169,13 +169,13 @@ func (l *Line) inHand() string {
 	case f.Total() == 0:
 		return fmt.Sprintf("the consumer holds no record of the partition, so nobody completes the effects from %v on", l.Effect)
 	case strings.HasPrefix(f.LastError, "quarantine held, the budget"):
-		return fmt.Sprintf("the record failed %s and waits until others succeed, because QuarantineBudget lets only some records into quarantine: mend what the error says, raise the budget (push --quarantine-budget), or have the handler return Quarantine", times(f.Attempts))
+		return fmt.Sprintf("the record failed %s and waits until others succeed, because QuarantineBudget lets only some records into quarantine: fix what the error says, raise the budget (push --quarantine-budget), or have the handler return Quarantine", times(f.Attempts))
 	case strings.HasPrefix(f.LastError, "quarantine held"):
-		return fmt.Sprintf("the record failed %s and belongs in quarantine, but the consumer has no QuarantineTopic: set one, or mend what the error says", times(f.Attempts))
+		return fmt.Sprintf("the record failed %s and belongs in quarantine, but the consumer has no QuarantineTopic: set one, or fix what the error says", times(f.Attempts))
 	case f.Attempts > 0:
-		return fmt.Sprintf("the record failed %s and is tried again: mend what the error says, or have the handler return Quarantine for it", times(f.Attempts))
+		return fmt.Sprintf("the record failed %s and is tried again: fix what the error says, or have the handler return Quarantine for it", times(f.Attempts))
 	case f.Running == 0 && f.RetryWait > 0 && f.LastError != "":
-		return "the record has failed and is tried again: mend what the error says"
+		return "the record has failed and is tried again: fix what the error says"
 	case f.Running > 0:
 		return "a handler is running on it: look at what it calls, which is slow or hangs"
 	}

@@ -182,7 +182,7 @@ func (l *Line) moveInQueue(f Finding) string {
 	case GivenUp:
 		return l.givenUp()
 	case Full:
-		return "the share group has as many unfinished records as it may. If they wait for retries, mend what makes them fail; if workers hold them, raise share.partition.max.record.locks of the group"
+		return "the share group has as many unfinished records as it may. If they wait for retries, fix what makes them fail; if workers hold them, raise share.partition.max.record.locks of the group"
 	case Retrying:
 		return "workers have released records or let their locks expire, and they are delivered again: the workers' logs say why"
 	case Working:
@@ -203,7 +203,7 @@ func (l *Line) moveInQueue(f Finding) string {
 func (l *Line) stalledQueue(f Finding) string {
 	switch q := l.Queue; {
 	case q.Begun() && q.Report.Trouble != "" && f.Offset == l.Position:
-		return "the broker cannot finish the record, and tries again until this is mended: " + words.Name(q.Report.Trouble)
+		return "the broker cannot finish the record, and tries again until this is fixed: " + words.Name(q.Report.Trouble)
 	case q.Begun() && f.Offset == q.Longest:
 		return "a worker keeps the record: look at what it does with it. If you stop that worker, the record goes to another. If records may take so long, raise --stalled-after"
 	case q.Begun():
@@ -220,9 +220,9 @@ func (l *Line) givenUp() string {
 	case !with:
 		return "nobody gets these records again, and they have no dead letter. " + read + ", and give the group a dead-letter topic (docs/queues.md)"
 	case without:
-		return "some of these records have no dead letter, and nobody gets them again. " + read + ". As for the others, mend what made them fail, and " + redrive
+		return "some of these records have no dead letter, and nobody gets them again. " + read + ". As for the others, fix what made them fail, and " + redrive
 	}
-	return "mend what made the records fail, and " + redrive
+	return "fix what made the records fail, and " + redrive
 }
 
 // recentLetters reports whether records were given up within RecentMs with a dead letter, and without one.

@@ -145,12 +145,12 @@ func (n Newcomer) withoutCluster(answers []Answer) Plan {
 	other := slices.IndexFunc(answers, func(a Answer) bool { return a.JoinInfo.Founder != n.Founder })
 	switch {
 	case len(silent) > 0:
-		return Plan{Reason: `no cluster answers, and a new one is founded only while "cluster join" runs on all listed controllers; no word from ` + strings.Join(silent, ", ")}
+		return Plan{Reason: `no cluster answers, and a new one is bootstrapped only while "cluster join" runs on all listed controllers; no word from ` + strings.Join(silent, ", ")}
 	case other >= 0:
 		return Plan{Step: Refuse, Reason: fmt.Sprintf("this node lists %s as the first controller, and %s lists %s; give all nodes the same list",
 			n.Founder, answers[other].Address, answers[other].JoinInfo.Founder)}
 	case !n.First:
-		return Plan{Reason: fmt.Sprintf("the controllers are empty, and the one that advertises %s founds the cluster", n.Founder)}
+		return Plan{Reason: fmt.Sprintf("the controllers are empty, and the one that advertises %s bootstraps the cluster", n.Founder)}
 	case !n.Blank:
 		return Plan{Step: Refuse, Reason: "this node has data but no metadata log, and no other controller has one; a new cluster would not know that data"}
 	}
