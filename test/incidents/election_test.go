@@ -47,7 +47,7 @@ func TestElectionIsGuardedByWhatItMayLoseAtMost(t *testing.T) {
 		leaderless(s, topic)
 		s.tm("change plan unclean-election %s --dir guess --before before "+fast, topic).wants(0)
 		s.until("only the senders know", "change run guess --all")
-		s.both("change run guess --all").wants(3, "UNDECIDED", "at least 0 records")
+		s.both("change run guess --all").wants(3, "UNDECIDED", "was acknowledged: only the senders know.*Known so far: .*at least 0 records")
 		s.tm("change plan unclean-election %s --dir count --sent %[1]s.sent "+fast, topic).wants(0)
 		s.tm("change run count --all").wants(2, "at least 20 records, from offset 100 on; at most that many")
 		s.tm("topic describe %s", topic).wants(0, "no leader")

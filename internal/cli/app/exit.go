@@ -159,6 +159,17 @@ func From(err error) *Error {
 	return e
 }
 
+// ExplainWrapped is Explain for work that asks the cluster about several things. It keeps the words with which an error
+// of Kafka was wrapped, because only they tell which topic the error is about.
+func ExplainWrapped(err error, what string) *Error {
+	if ke, ok := errors.AsType[*kerr.Error](err); ok {
+		if wrapping, wrapped := strings.CutSuffix(err.Error(), ": "+ke.Error()); wrapped {
+			what += ": " + wrapping
+		}
+	}
+	return Explain(err, "", "%s", what)
+}
+
 // Explain turns an error of the cluster into one for the user. It contains what was
 // tried, the name of the error in Kafka, the message of the cluster, and a hint.
 func Explain(err error, message string, format string, args ...any) *Error {

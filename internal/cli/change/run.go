@@ -217,7 +217,7 @@ func explain(err error, what string) error {
 	if tried, ok := errors.AsType[*cluster.Error](err); ok {
 		return app.Explain(tried.Err, tried.Message, "%s: %s", what, tried.What)
 	}
-	return app.Explain(err, "", "%s", what)
+	return app.ExplainWrapped(err, what)
 }
 
 // step does one step and returns the error for the exit code.
@@ -244,7 +244,7 @@ func step(ctx context.Context, a *app.App, c *change.Change, t change.Tools) err
 	}
 	if d.Word == staged.Halt {
 		return app.Finding("%s stopped: %s", name, d.Text).
-			Fix("fix the cause and continue with --resume REASON, or end it with \"tidemark change abort %s --why REASON\". Can be taken back: %s", c.Dir, c.Plan.Undo(c.State.Switched))
+			Fix("fix the cause and continue with --resume REASON, or end it with \"tidemark change abort %s --why REASON\". Can be taken back: %s", c.Dir, c.Plan.Undo(&c.State))
 	}
 	return app.Inconclusive("%s is not done: %s", name, d.Text).Fix("run it again to go on waiting")
 }

@@ -61,7 +61,7 @@ func stepWidth(kind staged.Kind) int {
 func view(c *change.Change) map[string]any {
 	out := map[string]any{
 		"directory": c.Dir, "kind": c.Plan.Kind, "topic": c.Plan.Topic, "why": c.Plan.Why, "allowed_loss": c.Plan.Loss,
-		"next": c.State.Step, "stopped": c.State.Stopped, "aborted": c.State.Aborted, "can_be_taken_back": c.Plan.Undo(c.State.Switched), "journal": c.Journal,
+		"next": c.State.Step, "stopped": c.State.Stopped, "aborted": c.State.Aborted, "can_be_taken_back": c.Plan.Undo(&c.State), "journal": c.Journal,
 	}
 	if c.Plan.Kind.Rules().MovesKeys && c.State.SwitchedAtMs > 0 {
 		out["restart_senders_until_ms"] = c.Plan.RefreshedAtMs(&c.State)
@@ -123,7 +123,10 @@ func showNext(a *app.App, c *change.Change) {
 	if hint := c.Plan.Kind.Rules().Hint(c.State.Step); hint != "" {
 		a.Printf(" (%s)", hint)
 	}
-	a.Printf(", with \"tidemark change run %s\"\ncan be taken back: %s\n", c.Dir, c.Plan.Undo(c.State.Switched))
+	a.Printf(", with \"tidemark change run %s\"\ncan be taken back: %s\n", c.Dir, c.Plan.Undo(&c.State))
+	if later := c.Plan.UndoAfterSwitch(&c.State); later != "" {
+		a.Printf("can be taken back after the switch: %s\n", later)
+	}
 }
 
 func abortCommand(a *app.App) *cobra.Command {

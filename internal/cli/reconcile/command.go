@@ -197,7 +197,7 @@ func explain(err error, topic string) error {
 	if gap := cluster.GapOf("the log of "+topic, err); gap.Cause != cover.NotRead {
 		return app.Undecided(cover.Gaps{gap})
 	}
-	return app.Explain(err, "", "reconcile %s", topic)
+	return app.ExplainWrapped(err, "reconcile "+topic)
 }
 
 func (o *options) compare(ctx context.Context, a *app.App, r reconcile.Options) (_ app.Ending, err error) {

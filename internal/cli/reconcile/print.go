@@ -26,7 +26,12 @@ func ledgersEnding(a *app.App, o reconcile.Options, r reconcile.Result) app.Endi
 		app.Judged
 		FromMs int64 `json:"from_ms,omitempty"`
 	}{r, app.JudgedBy(r.Verdict), o.SinceMs}
-	e := ending(a, r.Topic, r.Classes, r.Verdict, json, func() { showLedgers(a, o, r) })
+	e := ending(a, r.Topic, r.Classes, r.Verdict, json, func() {
+		showLedgers(a, o, r)
+		if o.Group == "" && r.Count(match.InHand) > 0 {
+			a.Note("note: without --group, a record that the consumer has skipped is IN HAND too. With it, that record is NO EFFECT")
+		}
+	})
 	if r.OfQueue && e.Fix == hints[match.NoEffect] {
 		e.Fix = fmt.Sprintf(deliverAgain, "queue")
 	}

@@ -28,8 +28,8 @@ func cutoverRules() Rules {
 			{name: Switch, handover: (*Plan).promoted},
 			{name: Reconcile, handover: (*Plan).sourceSilent, hint: "start the consumers against this cluster"},
 		},
-		undo: says("everything until the topics are promoted. After that, \"tidemark mirror back\" and the change rollback " +
-			"return to the source"),
+		undo: says("nothing: the promotion is final. To return to the source, use \"tidemark mirror back\" and " +
+			"the change rollback"),
 		title:    (*Plan).titleOfHandover,
 		validate: (*Plan).validateHandover,
 		advise:   (*Plan).adviseWayBack,

@@ -162,7 +162,7 @@ func (p *Plan) grown(_ *State, r *Reading) Decision {
 	}
 	d := is(Holds, "%d partitions, and every group reads all of them", p.To)
 	if len(idle) > 0 {
-		d.Text += fmt.Sprintf(" once it has members; %s without any, first %s", words.Of(len(idle), "group"), idle[0])
+		d.Text += fmt.Sprintf(" once it has members; no member runs in %s, such as %s", words.Of(len(idle), "group"), idle[0])
 	}
 	return d
 }

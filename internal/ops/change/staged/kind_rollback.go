@@ -25,8 +25,7 @@ func rollbackRules() Rules {
 			{name: Switch, handover: (*Plan).returned},
 			{name: Reconcile, handover: (*Plan).silentHere, hint: "start producers and consumers against the old cluster"},
 		},
-		undo: says("until the switch, producers and consumers can go on here. After it, they come back by a new mirror and " +
-			"a new cutover"),
+		undo:     says("nothing: producers and consumers come back here only by a new mirror and a new cutover"),
 		title:    (*Plan).titleOfHandover,
 		validate: (*Plan).validateHandover,
 		advise:   (*Plan).adviseReturned,

@@ -27,7 +27,7 @@ func uncleanRules() Rules {
 			{name: Switch, judge: (*Plan).elected, needs: NeedAcked, cures: true},
 			{name: Reconcile, judge: (*Plan).lossCounted, needs: NeedLedgers, cures: true},
 		},
-		undo:       says("nothing: the records that the new leader lacked are gone, and their offsets may belong to others"),
+		undo:       says("nothing: the records that the new leader lacked have left the topic, and their offsets may belong to others"),
 		ready:      (*Plan).checkAgain,
 		expected:   []line.Word{line.BeyondEnd, line.Replaced},
 		leaderless: true,
@@ -92,7 +92,7 @@ func (p *Plan) reached(at *evidence.Partition, leaderEnd int64, r *Reading) (off
 		gap.Why = "only the senders know. Plan again with their ledgers (--sent), or with --loss any"
 		gaps = cover.Gaps{gap}
 	case !listed:
-		gap.Why = "the ledgers list no record of it"
+		gap.Why = "the ledgers have no acknowledged offset in that partition. Plan again with ledgers that have offsets, or with --loss any"
 		gaps = append(gaps, gap)
 	case seen > acked+sent.Unanswered+1: // the marker of a transaction has an offset too
 		gap.Why = fmt.Sprintf("the ledgers end at offset %d and the log went on to %d, so they are old or a sender is missing", acked, seen)
@@ -142,7 +142,7 @@ func (p *Plan) predict(_ *State, r *Reading) Decision {
 	case total > p.Loss:
 		return is(Halt, "%s. That is more than allowed: to accept it, plan again with --loss %d", text, total)
 	case len(unbounded) > 0 && p.Loss != AnyLoss:
-		unbounded[0].Why = text + ": " + unbounded[0].Why
+		unbounded[0].Why += ". Known so far: " + text
 		return undecided(slices.Compact(unbounded))
 	}
 	d := is(Holds, "%s", text)

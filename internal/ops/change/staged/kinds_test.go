@@ -133,3 +133,26 @@ func TestOnlyTheFileOfAKindAsksForIt(t *testing.T) {
 		})
 	}
 }
+
+func TestWhatCanBeTakenBackFollowsTheState(t *testing.T) {
+	final := State{Switched: true, Handed: HandoverState{Final: true}}
+	for _, c := range []struct {
+		kind       Kind
+		state      State
+		now, later string // the first words
+	}{
+		{Partitions, State{}, "everything", "nothing"},
+		{Partitions, State{Switched: true}, "nothing", ""},
+		{Cutover, State{}, "everything", "nothing"},
+		{Cutover, State{Switched: true}, "the move", "nothing"},
+		{Cutover, final, "nothing", ""},
+		{Rollback, final, "nothing", ""},
+		{Balance, State{}, "everything", ""},
+	} {
+		p := &Plan{Kind: c.kind}
+		now, later := p.Undo(&c.state), p.UndoAfterSwitch(&c.state)
+		if !strings.HasPrefix(now, c.now) || !strings.HasPrefix(later, c.later) || (later == "") != (c.later == "") {
+			t.Errorf("%s, switched %t: now %q, and after the switch %q", c.kind, c.state.Switched, now, later)
+		}
+	}
+}

@@ -184,13 +184,32 @@ func (p *Plan) Title() string {
 	return fmt.Sprintf("%s of %s", p.Kind, p.Topic)
 }
 
-// Undo says what can be taken back, before and after the switch.
-func (p *Plan) Undo(switched bool) string {
+// Undo says what can be taken back in a state.
+func (p *Plan) Undo(s *State) string {
+	switch rules := p.Kind.Rules(); {
+	case rules.pastSwitch(s):
+		return rules.undo(p)
+	case s.Switched: // a handover changes the mirrors some steps before its switch
+		return "the move: until the step switch, producers and consumers can go on where they were"
+	}
+	return "everything: nothing has been changed yet"
+}
+
+// UndoAfterSwitch says what Undo will say after the step Switch, or is "" if no such step is ahead.
+func (p *Plan) UndoAfterSwitch(s *State) string {
 	rules := p.Kind.Rules()
-	if !switched && !rules.sendersSwitch {
-		return "everything: nothing has been changed yet"
+	if rules.pastSwitch(s) || !slices.Contains(Steps(p.Kind), Switch) {
+		return ""
 	}
 	return rules.undo(p)
+}
+
+// pastSwitch reports whether the action may have been taken of which Rules.undo speaks.
+func (r *Rules) pastSwitch(s *State) bool {
+	if r.Direction != 0 {
+		return s.Handed.Final
+	}
+	return s.Switched || r.sendersSwitch
 }
 
 // Advice is what people have to do when a change of a topic is done.
