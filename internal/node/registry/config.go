@@ -98,6 +98,9 @@ type ConfigUpdate struct {
 	Removed []string `json:"-"`
 }
 
+// alwaysOff are the fields that are accepted only as false.
+var alwaysOff = []string{"validateFields", "validateNewSchemas", "validateRules"}
+
 // ParseConfigUpdate reads the body of a request. It refuses a setting that would have no effect here.
 func ParseConfigUpdate(body []byte) (ConfigUpdate, error) {
 	var u ConfigUpdate
@@ -119,6 +122,8 @@ func ParseConfigUpdate(body []byte) (ConfigUpdate, error) {
 	}
 	asksNothing := len(u.Removed) == 0 && string(encode(u)) == "{}"
 	switch unknown := inEffect(fields); {
+	case len(unknown) > 0 && slices.Contains(alwaysOff, unknown[0]):
+		return u, Refuse(InvalidConfig, "%s can only be false, because this registry does not make those checks", unknown[0])
 	case len(unknown) > 0:
 		return u, Refuse(InvalidConfig, "this registry has no setting %.60q; it has compatibility, %s",
 			unknown[0], strings.Join(settingNames, ", "))

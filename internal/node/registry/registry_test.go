@@ -407,3 +407,12 @@ func TestBadNamesAndBodies(t *testing.T) {
 		wantCode(t, body, err, want)
 	}
 }
+
+func TestASettingThatCanOnlyBeOffIsNotCalledUnknown(t *testing.T) {
+	for _, name := range []string{"validateFields", "validateNewSchemas", "validateRules"} {
+		_, err := ParseConfigUpdate([]byte(`{"` + name + `":true}`))
+		if wantCode(t, name, err, InvalidConfig); !strings.Contains(fmt.Sprint(err), "can only be false") {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}

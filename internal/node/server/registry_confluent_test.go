@@ -108,6 +108,7 @@ func TestTheRoutesOfTheRegistryAnswerAsConfluentsDo(t *testing.T) {
 			POST /compatibility/subjects/old/versions {"schema":"\"int\""} => false
 			GET /schemas?subjectPrefix=ol&aliases=true => "aliases":["old"]
 			DELETE /subjects/old => is an alias
+			DELETE /subjects/old => setting alias to null
 			PUT /config/:.t:back {"alias":":.:inner"} => 200
 			GET /contexts/.t/subjects/back/versions/1 => "subject":"inner"
 			PUT /config/old {"alias":null} => 200

@@ -170,7 +170,7 @@ func (c *jsonComparison) onlyBranch(branches []*jsonNode, fitting int, written j
 		if !c.disjoint([]jsonCase{written}, c.cases(branches[i:i+1]), levels) {
 			return &Refusal{
 				Reason:    fmt.Sprintf("a value may fit both branch %d and branch %d of the reader's oneOf", fitting+1, i+1),
-				Remedy:    "use anyOf, tell them apart by a required const, or set compatibilityPolicy=LENIENT",
+				Remedy:    "use anyOf, tell them apart by a required const, or " + setLenient,
 				Undecided: true,
 			}
 		}

@@ -304,7 +304,10 @@ func (n *jsonNode) offersDefault() bool {
 	return n != nil && (n.hasDefault || n.one["$ref"].offersDefault())
 }
 
-const lenientRemedy = "set compatibilityPolicy=LENIENT, which allows that"
+const (
+	setLenient    = "set compatibilityPolicy=LENIENT (tidemark schema config SUBJECT --policy LENIENT)"
+	lenientRemedy = setLenient + ", which allows that"
+)
 
 // declaredProperties compares the properties that either side names.
 func (c *jsonComparison) declaredProperties(reader *jsonNode, written jsonCase, required map[string]bool) *Refusal {

@@ -57,7 +57,7 @@ func TestJSONSchemaVerdicts(t *testing.T) {
 		{`"items":{"type":"number"}`, `"items":[{"type":"integer"}]`, "at items"},
 		{`"uniqueItems":true`, ``, "tighter"},
 		{propertyAB, propertyA, "at b: the reader adds this property, and the writer's object is open, so it may hold " +
-			"anything there; set compatibilityPolicy=LENIENT"},
+			"anything there; set compatibilityPolicy=LENIENT (tidemark schema config SUBJECT --policy LENIENT)"},
 		{propertyAB + closed, propertyA + closed, ""},
 		{propertyA, propertyAB, ""},
 		{propertyA + closed, propertyAB + closed, "LENIENT"},

@@ -29,7 +29,7 @@ func (q *request) followAlias(r *route) error {
 	// Whoever deletes a subject has looked at the topic of that name, and not at the topic of the target.
 	if r.method == http.MethodDelete {
 		return registry.Refuse(registry.NotPermitted, "subject %q is an alias of %q; delete that subject by its own "+
-			"name, or remove the alias by deleting its config", name, target)
+			"name, or remove the alias by setting alias to null in its config", name, target)
 	}
 	targetContext, targetName := registry.Split(target)
 	q.args[0] = ":" + targetContext + ":" + targetName // also with the default context, since the path may name another
