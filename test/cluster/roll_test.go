@@ -130,7 +130,7 @@ func (r *rolled) storedLease() {
 	r.expect(2, "ann has the lease of node "+leased, "may-stop", third)
 	r.expect(4, "ann has the stop lease", "downgrade")
 	r.expect(4, "belongs to ann", "may-stop", leased, "--release")
-	r.expect(0, "nobody has the lease", "may-stop", leased, "--release", "--holder", "ann")
+	r.expect(0, "has no stop lease now", "may-stop", leased, "--release", "--holder", "ann")
 }
 
 // killedAndRunAgain kills a roll while its node is down.

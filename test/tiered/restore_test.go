@@ -269,7 +269,7 @@ func TestARemovedSliceIsFoundAndNoConsumerSkipsIt(t *testing.T) {
 	s.wantInLog("around", append(acked[:from:from], acked[to:]...))
 	s.says(0, "restored topic rest", "remote restore URL copy --as rest --yes --start-at 0=%d", to)
 	s.wantInLog("rest", acked[to:])
-	s.says(0, "restored topic later", "remote restore URL copy --as later --yes --start-at 0=5000")
+	s.says(0, "Topic later was created empty", "remote restore URL copy --as later --yes --start-at 0=5000")
 	if next := s.send(s.producer(), "later", "b", 1, 1)[0].Offset; next != 5000 {
 		t.Errorf("a partition that was to start at 5000 goes on at %d", next)
 	}

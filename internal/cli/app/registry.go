@@ -44,11 +44,13 @@ const (
 	// maxRegistryBrokers limits how many brokers are asked for their registry.
 	maxRegistryBrokers = 3
 	maxClusterIDBytes  = 64 << 10
-
-	nameTheRegistry = "add --schema-registry http://HOST:8081, or schema.registry.url to the file of --command-config"
 )
 
 var errServesNoRegistry = errors.New("the brokers serve none (schema.registry.listener)")
+
+func (a *App) nameTheRegistry() string {
+	return "add --schema-registry http://HOST:8081, or set schema.registry.url in " + a.SettingsPlace()
+}
 
 // BindRegistry adds --schema-registry to a command. Pass its value to Registry.
 func BindRegistry(cmd *cobra.Command, addresses *[]string) {
@@ -83,7 +85,7 @@ func (a *App) NeedRegistry(ctx context.Context, addresses []string) (*sr.Client,
 	case named != nil || err != nil:
 		return named, err
 	case len(addresses) > 0:
-		return nil, Usage("no schema registry is named").Fix(nameTheRegistry)
+		return nil, Usage("no schema registry is named").Fix("%s", a.nameTheRegistry())
 	}
 	return a.findRegistry(ctx)
 }
@@ -124,7 +126,7 @@ func (a *App) findRegistry(ctx context.Context) (*sr.Client, error) {
 			failure = cmp.Or(failure, err)
 		}
 	}
-	return nil, Failed("no schema registry is named, and %w", cmp.Or(failure, errServesNoRegistry)).Fix(nameTheRegistry)
+	return nil, Failed("no schema registry is named, and %w", cmp.Or(failure, errServesNoRegistry)).Fix("%s", a.nameTheRegistry())
 }
 
 func (a *App) registryOf(ctx context.Context, from *cluster.Reader, broker cluster.Broker, clusterID string) (*sr.Client, error) {
@@ -132,7 +134,7 @@ func (a *App) registryOf(ctx context.Context, from *cluster.Reader, broker clust
 	defer cancel()
 	all, err := from.Settings(ctx, admin.OfBroker(strconv.Itoa(int(broker.ID))))
 	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
-		return nil, Failed("no schema registry is named, and finding the cluster's own needs DescribeConfigs on the cluster").Fix(nameTheRegistry)
+		return nil, Failed("no schema registry is named, and finding the cluster's own needs DescribeConfigs on the cluster").Fix("%s", a.nameTheRegistry())
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the cluster's own was not found: %w", err)
@@ -201,7 +203,7 @@ func (a *App) connectRegistry(ctx context.Context, address *url.URL, clusterID s
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
 		return nil, Failed("no schema registry is named, and the one at %s needs a login; the Kafka password goes there unasked "+
 			"only if the brokers and the registry both have TLS with a verified host name", address).
-			Fix("add schema.registry.url=%s and basic.auth.credentials.source=SASL_INHERIT to the file of --command-config", address)
+			Fix("set schema.registry.url=%s and basic.auth.credentials.source=SASL_INHERIT in %s", address, a.SettingsPlace())
 	case status != http.StatusOK:
 		return nil, fmt.Errorf("%s answers with status %d", address, status)
 	case served != clusterID:

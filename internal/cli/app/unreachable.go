@@ -22,7 +22,7 @@ func (a *App) unreachable(err error) error {
 	if reason, fix := a.loginReason(err); reason != "" {
 		return Failed("cannot log in at %s as %s: %s", brokers, a.File.Who, reason).Fix("%s", fix)
 	}
-	reason, fix := err.Error(), "start one with \"tidemark server\", or name another with --bootstrap-server HOST:PORT"
+	reason, fix := err.Error(), "start one with \"tidemark server\", or name another with "+a.addressFlag()
 	var op *net.OpError
 	switch why, wayOut := a.tlsReason(err); {
 	case why != "":
@@ -40,29 +40,51 @@ func (a *App) unreachable(err error) error {
 	return Failed("cannot reach a broker at %s: %s", brokers, strings.TrimPrefix(reason, "connect: ")).Fix("%s", fix)
 }
 
+// SettingsPlace says for a hint where the client's settings are changed.
+func (a *App) SettingsPlace() string {
+	switch {
+	case a.Context.Name != "":
+		return fmt.Sprintf("the context (\"tidemark context set %s\")", a.Context.Name)
+	case a.CommandConfig != "":
+		return a.CommandConfig
+	}
+	return "a file for --command-config"
+}
+
+// addressFlag says for a hint how to name another broker. A command refuses --bootstrap-server beside --context.
+func (a *App) addressFlag() string {
+	if a.Context.Name != "" {
+		return fmt.Sprintf("\"tidemark context set %s -b HOST:PORT\"", a.Context.Name)
+	}
+	return "--bootstrap-server HOST:PORT"
+}
+
 // otherProtocols is the hint for a listener that hangs up, as it does on a protocol that is
 // not its own.
 func (a *App) otherProtocols() string {
-	fix := "name a port of Kafka with --bootstrap-server HOST:PORT"
+	fix := "name a port of Kafka with " + a.addressFlag()
 	if a.File.TLS == nil {
 		fix += "; if it speaks TLS, " + a.useTLS()
 	} else {
-		fix += "; if it is a plaintext port, set security.protocol=PLAINTEXT in " + a.CommandConfig
+		fix += "; if it is a plaintext port, set security.protocol=PLAINTEXT in " + a.SettingsPlace()
 	}
 	if a.File.Login == nil {
-		return fix + "; if it asks for a login, give SASL_SSL or SASL_PLAINTEXT as security.protocol in --command-config, with sasl.mechanism, sasl.username and sasl.password"
+		return fix + "; if it asks for a login, give SASL_SSL or SASL_PLAINTEXT as security.protocol there, with sasl.mechanism, sasl.username and sasl.password"
 	}
-	return fix + "; if it asks for no login, " + noLogin
+	return fix + "; if it asks for no login, " + a.useNoLogin()
 }
 
-const noLogin = "set security.protocol to SSL or PLAINTEXT in --command-config"
+// useNoLogin is the hint for a listener without SASL.
+func (a *App) useNoLogin() string {
+	return "set security.protocol to SSL or PLAINTEXT in " + a.SettingsPlace()
+}
 
 // useTLS is the hint for a listener that speaks TLS.
 func (a *App) useTLS() string {
 	if a.File.Login != nil {
-		return "set security.protocol=SASL_SSL in " + a.CommandConfig
+		return "set security.protocol=SASL_SSL in " + a.SettingsPlace()
 	}
-	return "name a file with security.protocol=SSL by --command-config"
+	return "set security.protocol=SSL in " + a.SettingsPlace()
 }
 
 // loginReason explains why a login failed, and how to fix it. The reason is "" if the login
@@ -71,14 +93,14 @@ func (a *App) loginReason(err error) (reason, fix string) {
 	var none *clientfile.LoginError
 	switch {
 	case errors.As(err, &none):
-		return none.Error(), "see the sasl settings in " + a.CommandConfig
+		return none.Error(), "see the sasl settings in " + a.SettingsPlace()
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
 		said := strings.TrimPrefix(err.Error(), kerr.SaslAuthenticationFailed.Error())
-		return "the broker refuses the credentials" + said, "check the credentials and sasl.mechanism in " + a.CommandConfig
+		return "the broker refuses the credentials" + said, "check the credentials and sasl.mechanism in " + a.SettingsPlace()
 	case errors.Is(err, kerr.UnsupportedSaslMechanism):
-		return "the listener does not offer this mechanism", "set sasl.mechanism in " + a.CommandConfig + " to one of its sasl.enabled.mechanisms"
+		return "the listener does not offer this mechanism", "set sasl.mechanism in " + a.SettingsPlace() + " to one of its sasl.enabled.mechanisms"
 	case errors.Is(err, kerr.IllegalSaslState):
-		return "the listener asks for no login", noLogin
+		return "the listener asks for no login", a.useNoLogin()
 	}
 	return "", ""
 }
@@ -92,16 +114,21 @@ func (a *App) tlsReason(err error) (reason, fix string) {
 	var alert tls.AlertError
 	switch {
 	case errors.As(err, &junk):
-		return "what listens there does not speak TLS", "if it is a plaintext listener, set security.protocol=PLAINTEXT in --command-config; else name a port that speaks TLS with --bootstrap-server HOST:PORT"
+		return "what listens there does not speak TLS",
+			"if it is a plaintext listener, set security.protocol=PLAINTEXT in " + a.SettingsPlace() + "; else name a port that speaks TLS with " + a.addressFlag()
 	case errors.As(err, &host):
-		return "the certificate of the broker is for another host: " + host.Error(), "name the broker as its certificate does with --bootstrap-server HOST:PORT, or give it a certificate for this name"
+		return "the certificate of the broker is for another host: " + host.Error(),
+			"name the broker as its certificate does with " + a.addressFlag() + ", or give it a certificate for this name"
 	case errors.As(err, &cert):
-		return "the certificate of the broker is not trusted: " + cert.Err.Error(), "name the certificate authority that signed it with ssl.truststore.location in --command-config"
+		return "the certificate of the broker is not trusted: " + cert.Err.Error(),
+			"name the certificate authority that signed it with ssl.truststore.location in " + a.SettingsPlace() +
+				"; a PEM file also needs ssl.truststore.type=PEM"
 	case errors.As(err, &alert) || strings.Contains(err.Error(), "remote error: tls: "):
 		_, words, _ := strings.Cut(err.Error(), "remote error: tls: ")
-		fix = "compare ssl.enabled.protocols and ssl.cipher.suites in --command-config with those of the broker"
+		fix = "compare ssl.enabled.protocols and ssl.cipher.suites in " + a.SettingsPlace() + " with those of the broker"
 		if strings.Contains(words, "certificate") {
-			fix = "show a certificate that the broker trusts with ssl.keystore.location in --command-config"
+			fix = "show a certificate that the broker trusts with ssl.keystore.location in " + a.SettingsPlace() +
+				"; a PEM file also needs ssl.keystore.type=PEM"
 		}
 		return "the broker refused the TLS handshake: " + words, fix
 	case a.File.TLS == nil && strings.Contains(err.Error(), "tls"):

@@ -85,7 +85,7 @@ func LackingRights(gaps cover.Gaps) *Error {
 var gapHints = map[cover.Cause]string{
 	cover.Silent:     "try again when it answers, or give it longer with --timeout",
 	cover.NoLeader:   "try again when it has a leader; see \"tidemark cluster describe\"",
-	cover.Permission: "run it as a user who may see that, with --command-config",
+	cover.Permission: "run it as a user who may see that, with --command-config or --context",
 }
 
 // Undecided returns the error, with exit code 3, of a command that did not see enough to

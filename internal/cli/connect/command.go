@@ -46,7 +46,8 @@ func (w *workers) run(do func(context.Context, *connect.Client, []string) error)
 			return err
 		}
 		if cl == nil {
-			return app.Usage("no worker of Kafka Connect is named").Fix("add --connect http://HOST:8083, or connect.url to the file of --command-config")
+			return app.Usage("no worker of Kafka Connect is named").
+				Fix("add --connect http://HOST:8083, or set connect.url in %s", w.a.SettingsPlace())
 		}
 		err = do(cmd.Context(), cl, args)
 		if errors.Is(err, connect.ErrNotFound) {

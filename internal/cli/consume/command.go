@@ -146,6 +146,18 @@ func (o *options) isolationLevel() kgo.IsolationLevel {
 	return kgo.ReadUncommitted()
 }
 
+// noteJoiners warns of what looks like "or" or "and", and is searched for as text. It is no error, because scripts may
+// search for just that text.
+func noteJoiners(a *app.App, flag string, conditions []string) {
+	text := strings.ReplaceAll(strings.Join(conditions, " "), " && ", " ")
+	if strings.Contains(text, "||") {
+		a.Note(`note: %s has no "or", so || is searched for as text. Search once for each alternative`, flag)
+	}
+	if strings.Contains(text, "&&") {
+		a.Note(`note: in %s, && means "and" only with a space on both sides. Here it is searched for as text`, flag)
+	}
+}
+
 func (o *options) check(a *app.App) (err error) {
 	if o.filter.Headers, err = messages.ParseFlagConditions(o.byHeader...); err != nil {
 		return app.Usage("--header: %v", err)
@@ -153,6 +165,8 @@ func (o *options) check(a *app.App) (err error) {
 	if o.filter.Fields, err = messages.ParseFlagConditions(o.byField...); err != nil {
 		return app.Usage("--field: %v", err)
 	}
+	noteJoiners(a, "--header", o.byHeader)
+	noteJoiners(a, "--field", o.byField)
 	if columns := o.layout != "" || o.keys || o.headers || o.timestamps || o.offsets; o.export && (o.csv || columns) || o.csv && (a.JSON() || columns) {
 		return app.Usage("--export and --csv each say what to print already").Fix("drop the other flags for the output")
 	}

@@ -49,13 +49,29 @@ type flags struct {
 	html, kill, revive string
 }
 
-// columns explains the table of a result.
-const columns = "The drill runs once for each group protocol. In the table, STOPPED counts the partitions that no consumer read for a\n" +
-	"while, and NOT MOVED counts the stopped partitions that went back to the same member. LONGEST is the longest of\n" +
-	"these pauses, and SUM is their total. SETTLED is the time until the group was stable again. TIMEOUT is the session\n" +
-	"timeout, before which a dead member is not noticed. After a broker was killed, STILL counts the partitions that\n" +
-	"could not be written or read for a second or more.\n\n" +
-	"The exit code is 2 if records were missed or lost, or the group did not settle, and 3 if something was not measured."
+// The parts of the help that explain the table of a result.
+const (
+	runsHelp = "The drill runs once for each group protocol that --protocol names.\n\n"
+
+	groupColumns = "In the table, STOPPED counts the partitions that no consumer read for a while, and NOT MOVED counts the stopped\n" +
+		"partitions that went back to the same member. LONGEST is the longest of these pauses, and SUM is their total.\n" +
+		"SETTLED is the time until the group was stable again. TIMEOUT is the session timeout, before which a dead member\n" +
+		"is not noticed.\n"
+	killColumns = "In the table, STILL counts the partitions that could not be written or read for a second or more. NOT WRITTEN and\n" +
+		"NOT READ are the longest of these pauses. LOST counts acknowledged records that are not in the log at the end.\n"
+	commonColumns = "COMMITS and REFUSED count the offset commits that were accepted and refused. MISSED counts acknowledged records\n" +
+		"that no consumer processed, and REPEATED those that were processed more than once.\n\n"
+
+	exitHelp = "The exit code is 2 if records were missed or lost, or the group did not settle, and 3 if something was not measured."
+)
+
+// resultHelp explains the table and the exit code of a scenario.
+func resultHelp(scenario drill.Scenario) string {
+	if scenario == drill.KillLeader {
+		return runsHelp + killColumns + commonColumns + exitHelp
+	}
+	return runsHelp + groupColumns + commonColumns + exitHelp
+}
 
 func groupDrill(a *app.App, scenario drill.Scenario, short, example string) *cobra.Command {
 	o := drill.Defaults()
@@ -64,7 +80,7 @@ func groupDrill(a *app.App, scenario drill.Scenario, short, example string) *cob
 	cmd := &cobra.Command{
 		Use:     string(scenario),
 		Short:   short,
-		Long:    short + ".\n\n" + columns + "\n\n" + consumerHelp,
+		Long:    short + ".\n\n" + resultHelp(scenario) + "\n\n" + consumerHelp,
 		Example: "  tidemark drill " + string(scenario) + "\n  " + example,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -89,6 +90,22 @@ func TestPages(t *testing.T) {
 		}
 		if text, err := os.ReadFile(path); err != nil || !strings.Contains(string(text), want) {
 			t.Errorf("%v, the page lacks %q:\n%s", err, want, text)
+		}
+	}
+}
+
+func TestTheHelpExplainsEveryColumn(t *testing.T) {
+	for _, scenario := range []drill.Scenario{drill.Rebalance, drill.KillLeader} {
+		var out bytes.Buffer
+		res := good()
+		res.Scenario = scenario
+		printResult(&app.App{Out: &out}, res)
+		_, table, _ := strings.Cut(out.String(), "EVENT")
+		head, _, _ := strings.Cut(table, "\n")
+		for _, column := range regexp.MustCompile(`  +`).Split(strings.TrimSpace(head), -1) {
+			if column == "" || !strings.Contains(resultHelp(scenario), column) {
+				t.Errorf("the help of %s does not explain %q", scenario, column)
+			}
 		}
 	}
 }

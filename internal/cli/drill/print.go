@@ -95,7 +95,7 @@ func printProtocol(a *app.App, p drill.ProtocolResult) {
 		a.Printf("  %s, then %s:", e.Event, words.Of(int64(e.Members), "member"))
 		a.PrintLines(stops(e) + "\n")
 		if still := gaps(e); still != "" {
-			a.Printf("    still for a second or more, writing / reading:%s\n", still)
+			a.Printf("    partitions that paused for a second or more (not written/not read):%s\n", still)
 		}
 		if len(e.Commits.Refused) > 0 {
 			a.Printf("    commits refused: %s\n", refused(e.Commits.Refused))

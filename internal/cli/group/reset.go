@@ -110,7 +110,7 @@ func move(
 		return active(v)
 	case a.JSON():
 	case execute:
-		a.Note("moved %s of group %s", words.Of(int64(len(moves)), "offset"), group)
+		noteMoved(a, group, moves)
 	case isNew:
 		a.Note("there is no group %s yet (see \"tidemark group list\"); nothing was changed: add --yes to make it", group)
 	case v.Type == groups.Share:
@@ -119,6 +119,20 @@ func move(
 		a.Note("nothing was changed: add --yes to move")
 	}
 	return nil
+}
+
+func noteMoved(a *app.App, group string, moves []groups.Move) {
+	unchanged := 0
+	for _, m := range moves {
+		if m.Before != nil && *m.Before == m.After && m.FinishedAhead == 0 {
+			unchanged++
+		}
+	}
+	rest := ""
+	if unchanged > 0 {
+		rest = "; " + words.Count(unchanged) + " needed no change"
+	}
+	a.Note("moved %s of group %s%s", words.Of(len(moves)-unchanged, "offset"), group, rest)
 }
 
 // keepShown gives the moves of a new plan the offsets that a person has seen, unless the commits have changed since.

@@ -143,3 +143,12 @@ func TestGivenHidesPasswords(t *testing.T) {
 		}
 	}
 }
+
+// The footer would otherwise contradict the group above it, whose consumers do report.
+func TestTheFooterNamesAGroupThatDoesNotReport(t *testing.T) {
+	var out bytes.Buffer
+	show(&app.App{Out: &out}, reading{Groups: []survey.View{view(), {Group: "mail"}}}, true)
+	if want := "What is done is not reported for billing."; !strings.Contains(out.String(), want) {
+		t.Errorf("the output lacks %q:\n%s", want, &out)
+	}
+}

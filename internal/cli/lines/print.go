@@ -17,7 +17,8 @@ import (
 // show prints a reading as text. Only partitions that need attention have their own row,
 // unless whole is true.
 func show(a *app.App, all reading, whole bool) {
-	silent, gap := false, false
+	var silent []string // the groups that do not report what is done
+	gap := false
 	shown := byUrgency(all.Groups)
 	if !whole {
 		shown = slices.DeleteFunc(shown, func(v survey.View) bool { return v.Forbidden() })
@@ -31,10 +32,12 @@ func show(a *app.App, all reading, whole bool) {
 		}
 		gap = long
 		a.PrintLines(text.String())
-		silent = silent || slices.ContainsFunc(v.Lines, func(l line.Line) bool { return l.NotReported != "" && !l.Effect.Present() && l.Queue == nil })
+		if slices.ContainsFunc(v.Lines, func(l line.Line) bool { return l.NotReported != "" && !l.Effect.Present() && l.Queue == nil }) {
+			silent = append(silent, v.Group)
+		}
 	}
-	if silent && !slices.ContainsFunc(all.Groups, hasSource) {
-		a.Printf("\n%s\n", notReported)
+	if len(silent) > 0 && !slices.ContainsFunc(all.Groups, hasSource) {
+		a.Printf("\n%s\n", notReported(silent, len(shown)))
 	}
 	if all.unlisted {
 		a.Printf("\n%s\n", all.Missing)
@@ -58,8 +61,18 @@ func byUrgency(groups []survey.View) []survey.View {
 	return slices.Concat(levels[:]...)
 }
 
-// notReported tells how to get what a consumer does not report.
-const notReported = "What is done is not reported. See --effects, or docs/lines.md."
+// notReported tells how to get what a consumer does not report. It names a silent group unless all that are shown are
+// silent, because it would otherwise contradict a group that does report.
+func notReported(silent []string, shown int) string {
+	who := ""
+	if len(silent) < shown {
+		who = " for " + silent[0]
+		if len(silent) > 1 {
+			who += " and " + words.Of(len(silent)-1, "more group")
+		}
+	}
+	return "What is done is not reported" + who + ". See --effects, or docs/lines.md."
+}
 
 func showView(a *app.App, v survey.View, whole bool) {
 	if v.Error != "" {

@@ -62,7 +62,7 @@ func planCopies(ctx context.Context, a *app.App, c *copies, topic string, files 
 		return false, err
 	}
 	if err := c.plan.Refusal(); err != nil && !c.complete() {
-		return false, app.Refused("nothing was written: %w", err)
+		return false, explainPlanRefusal(err, c.o.imports)
 	}
 	if c.o.dryRun {
 		asking, cancel := a.Request(ctx)

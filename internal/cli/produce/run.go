@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/ops/messages"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
@@ -189,11 +189,12 @@ func write(ctx context.Context, a *app.App, w *writer, topic string, files []str
 	if errors.As(context.Cause(ctx), &silent) {
 		flushErr = silent
 	}
-	return finish(a, topic, o, c, inputErr, flushErr)
+	mirror := refusingMirror(ctx, a, topic, c.firstError())
+	return finish(a, topic, o, c, mirror, inputErr, flushErr)
 }
 
-// finish prints what was delivered and returns the first error.
-func finish(a *app.App, topic string, o options, c *counter, inputErr, flushErr error) error {
+// finish prints what was delivered and returns the first error. mirror is the result of refusingMirror.
+func finish(a *app.App, topic string, o options, c *counter, mirror mirroring.Settings, inputErr, flushErr error) error {
 	c.mu.Lock() // the client may still be failing records
 	defer c.mu.Unlock()
 	if a.JSON() {
@@ -227,11 +228,7 @@ func finish(a *app.App, topic string, o options, c *counter, inputErr, flushErr 
 		c.first = cmp.Or(c.dial, context.DeadlineExceeded)
 	}
 	if c.first != nil {
-		e := app.Explain(c.first, "", "write to %s (%s not written)", topic, words.Of(c.failed, "record"))
-		if errors.Is(c.first, kerr.UnknownTopicOrPartition) {
-			e.Hint = fmt.Sprintf("create it with \"tidemark topic create %s\"", topic)
-		}
-		return e
+		return explainRefusal(c.first, topic, c.failed, mirror)
 	}
 	if inputErr != nil {
 		return inputErr

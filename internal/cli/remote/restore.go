@@ -215,10 +215,11 @@ func showOutcome(a *app.App, plan *remote.Restore, served remote.Served, outcome
 	case cover.Pass:
 		copied, _ := sum(plan.Ranges)
 		offsets, _ := sum(served.Ranges)
-		a.Printf("\nrestored topic %s in %s: its leaders show %s\n", plan.Topic, plan.Target(), words.Of(offsets, "offset"))
 		if copied == 0 {
-			a.Printf("WARNING: No record was restored.\n")
+			a.Printf("\nWARNING: No record was restored. Topic %s was created empty.\n", plan.Topic)
+			return
 		}
+		a.Printf("\nrestored topic %s in %s: its leaders show %s\n", plan.Topic, plan.Target(), words.Of(offsets, "offset"))
 		if offsets < copied {
 			a.Printf("WARNING: retention has deleted %s already. The source still has them.\n", words.Of(copied-offsets, "offset"))
 		}

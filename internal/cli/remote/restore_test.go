@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/remote"
 )
 
@@ -15,5 +16,13 @@ func TestThePlanOfARestoreWarnsThatTheTopicWillBeEmpty(t *testing.T) {
 		if warns := strings.Contains(out.String(), "WARNING: There are no records"); warns != (end == 0) {
 			t.Errorf("with %d offsets: %s", end, out.String())
 		}
+	}
+}
+
+func TestARestoreWithoutRecordsIsNotCalledRestored(t *testing.T) {
+	var out strings.Builder
+	showOutcome(&app.App{Out: &out}, &remote.Restore{Ranges: []remote.Range{{}}}, remote.Served{}, cover.Pass)
+	if strings.Contains(out.String(), "restored topic") || !strings.Contains(out.String(), "created empty") {
+		t.Errorf("got %s", out.String())
 	}
 }

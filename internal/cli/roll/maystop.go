@@ -3,8 +3,11 @@ package roll
 import (
 	"cmp"
 	"context"
+	"maps"
 	"os"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,6 +17,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/roll"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
@@ -142,8 +146,16 @@ func showOutage(a *app.App, node int32, v stopping.Verdict) {
 		return
 	}
 	a.Printf("without node %d, too few replicas are left for acks=all in %s:\n", node, words.Of(v.Outage.Count, "partition"))
+	internal := map[string]int{} // only counted, because their many partitions would hide those of users
 	for _, name := range v.Outage.Names {
-		a.Printf("  %s\n", name)
+		if topic, _, _ := strings.Cut(name, "/"); types.IsInternalTopic(topic) {
+			internal[topic]++
+		} else {
+			a.Printf("  %s\n", name)
+		}
+	}
+	for _, topic := range slices.Sorted(maps.Keys(internal)) {
+		a.Printf("  %s of %s\n", words.Of(internal[topic], "partition"), topic)
 	}
 	if more := v.Outage.Count - len(v.Outage.Names); more > 0 {
 		a.Printf("  and %s more\n", words.Count(more))
@@ -160,6 +172,6 @@ func (m *mayStop) endLease(ctx context.Context, node int32) error {
 			Lease *lease `json:"lease"`
 		}{Node: node})
 	}
-	m.a.Printf("nobody has the lease of node %d\n", node)
+	m.a.Printf("done: node %d has no stop lease now\n", node)
 	return nil
 }

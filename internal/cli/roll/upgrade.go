@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/extension/formats"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/roll"
@@ -119,6 +120,10 @@ func (l *leveling) upgrade(ctx context.Context, from *cluster.Reader) error {
 		return err
 	case !l.dry:
 		levels.AwaitSeen(ctx, []roll.Change{change})
+	}
+	if change.To < formats.Newest() {
+		l.a.Note("note: the brokers run an older release than this command, which has level %d. "+
+			"To get that level, restart every node with the new release, and run \"tidemark cluster upgrade\" again", formats.Newest())
 	}
 	if l.a.JSON() {
 		return l.emit(leveled{change, l.dry})

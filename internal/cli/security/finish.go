@@ -112,7 +112,7 @@ func (f *finisher) check(ctx context.Context) ([]exposure.Report, error) {
 	case f.force:
 	case len(left) > 0:
 		return nil, app.Refused("the end of the transition would lock out %s", words.Of(len(left), "client")).
-			Fix("give them their new settings and wait for --quiet-for, or lock them out with --force")
+			Fix("%s. Or lock them out with --force", holdoverFix(left))
 	case len(gaps) > 0:
 		return nil, app.Undecided(gaps).Fix("wait, or give a shorter --quiet-for")
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/extension/exposure"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/text/pattern"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
@@ -48,6 +49,23 @@ func holdovers(reports []exposure.Report, quiet time.Duration) (all []holdover) 
 		}
 	}
 	return all
+}
+
+// nodeClientID matches the client ids with which nodes connect to each other. Any client can send such an id, so it
+// changes only the advice, and never the verdict.
+var nodeClientID = pattern.Lazy(`^(raft-client|join|broker)-\d+(-fetcher|-questions|-txn)?$`)
+
+// leftByNode reports whether a holdover looks like a connection that a node had before it got its new settings.
+func (h holdover) leftByNode() bool {
+	return h.Connections == 0 && nodeClientID().MatchString(h.ClientID)
+}
+
+// holdoverFix says how a list of holdovers becomes empty.
+func holdoverFix(all []holdover) string {
+	if slices.ContainsFunc(all, func(h holdover) bool { return !h.leftByNode() }) {
+		return "give them their new settings and wait for --quiet-for"
+	}
+	return "wait for --quiet-for: all of them have the client id of a node, and none is connected any more"
 }
 
 // unwatched returns a gap for each node in transition that has not run for as long as quiet.

@@ -3,6 +3,7 @@ package security
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -87,8 +88,8 @@ func fault(reports []exposure.Report, quiet time.Duration) (finding, fix string)
 		if why := behind(reports); why != "" {
 			return open + ", and " + why, "restart that node with the new settings"
 		}
-		if n := len(holdovers(reports, quiet)); n > 0 {
-			return open + ", and its end would lock out " + words.Of(n, "client"), "give them their new settings"
+		if left := holdovers(reports, quiet); len(left) > 0 {
+			return open + ", and its end would lock out " + words.Of(len(left), "client"), holdoverFix(left)
 		}
 		return open + ", and no client was seen to need that", `end it with "tidemark security finish"`
 	}
@@ -127,12 +128,17 @@ func printNodes(a *app.App, reports []exposure.Report) {
 
 func printHoldovers(a *app.App, reports []exposure.Report, quiet time.Duration) {
 	t := app.NewTable(">NODE", "LISTENER", "HOST", "CLIENT ID", "PRINCIPAL", "HAS", ">CONNECTIONS", ">IDLE")
-	for _, h := range holdovers(reports, quiet) {
+	left := holdovers(reports, quiet)
+	for _, h := range left {
 		t.Row(h.node, h.Listener, h.Host, h.ClientID, h.Principal, without(h.NoTLS, h.NoLogin), h.Connections, words.Time(time.Duration(h.IdleMs)*time.Millisecond))
 	}
 	if t.Len() > 0 {
 		a.Printf("\nThe end of the transition would lock these out:\n")
 		a.Print(t)
+	}
+	if i := slices.IndexFunc(left, holdover.leftByNode); i >= 0 {
+		a.Printf("Client ids such as %s are the nodes' own. Without a connection, they are from before a node's restart, "+
+			"and leave this list after --quiet-for.\n", left[i].ClientID)
 	}
 	for _, r := range reports {
 		if r.More {

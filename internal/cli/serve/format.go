@@ -2,6 +2,7 @@ package serve
 
 import (
 	"crypto/rand"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -106,6 +107,11 @@ func runFormat(a *app.App, node Node, cfg config.ServerConfig, f config.Format) 
 		return a.Emit(map[string]any{"cluster_id": id, "node_id": cfg.NodeID})
 	}
 	a.Printf("node %d is formatted for cluster %s\n", cfg.NodeID, id)
+	dirs := cfg.DataDirs
+	if !slices.Contains(dirs, cfg.MetadataDir) {
+		dirs = append(slices.Clone(dirs), cfg.MetadataDir)
+	}
+	a.Printf("its directories: %s\n", strings.Join(dirs, ", "))
 	if f.ClusterID == "" && !cfg.Alone {
 		a.Printf("format the other nodes with --cluster-id %s\n", id)
 	}

@@ -106,7 +106,8 @@ func reportRecovery(a *app.App, r config.Recovery) error {
 	case r.Done && r.Incomplete && len(r.Dropped) == 0:
 		a.Printf("node %d goes on with what is left of its metadata. Start it, and then any other nodes\n", r.NodeID)
 	case r.Done:
-		a.Printf("node %d is the only voter now. Start it, then the other survivors, and replace the lost nodes with \"tidemark cluster join --replace\"\n", r.NodeID)
+		a.Printf("node %d is the only voter now. Start it, and then the other survivors. Give each surviving controller its vote back "+
+			"with \"tidemark cluster voters add\", and replace the lost nodes with \"tidemark cluster join --replace\"\n", r.NodeID)
 	case !r.Needed:
 		a.Printf("node %d is the only voter already; nothing was changed\n", r.NodeID)
 	}

@@ -2,9 +2,11 @@ package topic
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/cli/preview"
@@ -12,6 +14,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/dependents"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
@@ -54,7 +57,10 @@ func grow(ctx context.Context, a *app.App, name string, partitions int32, flags 
 	request := func(validateOnly bool) error {
 		ctx, cancel := a.Request(ctx)
 		defer cancel()
-		if err := admin.Grow(ctx, r, name, partitions, validateOnly); err != nil {
+		switch err := admin.Grow(ctx, r, name, partitions, validateOnly); {
+		case errors.Is(err, kerr.InvalidPartitions) && types.IsInternalTopic(name):
+			return app.From(err).Fix("leave it as it is: an internal topic keeps the partitions with which it was created")
+		case err != nil:
 			return app.From(err)
 		}
 		return nil

@@ -53,18 +53,26 @@ func describeBroker(w *membership.JoinInfo, im *image.Image, id int32) {
 	w.OnlyCopies, w.Partitions = len(only), only[:min(len(only), membership.MaxNamedPartitions)]
 }
 
-// OnlyOn returns the partitions of which only these brokers are known to have all committed records.
-func OnlyOn(im *image.Image, brokers []int32) (partitions []string) {
+// OnlyOn returns the partitions of which only these brokers are known to have all committed records. Those of
+// internal topics come last, because messages name only the first few.
+func OnlyOn(im *image.Image, brokers []int32) []string {
+	var ofUsers, internal []string
 	among := func(id int32) bool { return slices.Contains(brokers, id) }
 	for t := range im.Topics.All() {
 		for i, p := range t.Partitions {
 			complete := slices.Concat(p.ISR, p.ELR, p.Restarted)
-			if slices.ContainsFunc(p.Replicas, among) && len(slices.DeleteFunc(complete, among)) == 0 {
-				partitions = append(partitions, types.TopicPartition{Topic: t.Name, Partition: int32(i)}.String())
+			if !slices.ContainsFunc(p.Replicas, among) || len(slices.DeleteFunc(complete, among)) > 0 {
+				continue
+			}
+			name := types.TopicPartition{Topic: t.Name, Partition: int32(i)}.String()
+			if types.IsInternalTopic(t.Name) {
+				internal = append(internal, name)
+			} else {
+				ofUsers = append(ofUsers, name)
 			}
 		}
 	}
-	return partitions
+	return append(ofUsers, internal...)
 }
 
 // Empty answers on the controller listener of a node that has no data and waits to join. It says only that.

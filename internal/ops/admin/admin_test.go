@@ -78,6 +78,9 @@ func TestUncleanElectionNamesTheBetterReplicaAndTheCommittedLoss(t *testing.T) {
 	if len(elected) != 1 || p.Numbers["offsets_lost_at_least"] != 7 || !strings.Contains(p.Warnings[0], "broker 3 has 4 offsets more than broker 2") {
 		t.Errorf("elects in %v: %+v", elected, p)
 	}
+	if notes := strings.Join(p.Notes, " "); !strings.Contains(notes, "stray directory") || !strings.Contains(notes, "plan unclean-election t") {
+		t.Errorf("the notes are %q", notes)
+	}
 }
 
 // startFake starts an in-process cluster and a client of it. Both are closed when the test ends.

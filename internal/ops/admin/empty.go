@@ -44,7 +44,7 @@ func PlanEmpty(ctx context.Context, r *cluster.Reader, e Emptying) (*Plan, error
 	p := &Plan{Title: "Delete the records of " + e.Topic, Typed: e.Topic}
 	if before.Kind != moment.End {
 		p.Title = "Delete the older records of " + e.Topic
-		p.note("Understood as: before %s.", before.Describe(now))
+		p.note("Understood as: %s.", describeOlder(before, now))
 	}
 	if p.Blocked = whyNotEmpty(ctx, r, t); p.Blocked != "" {
 		return p, nil
@@ -82,6 +82,14 @@ func PlanEmpty(ctx context.Context, r *cluster.Reader, e Emptying) (*Plan, error
 	p.Done = "deleted " + atMost(doomed.len(), true) + " of " + e.Topic
 	p.apply = func(ctx context.Context) error { return deleteRecords(ctx, r, t, doomed) }
 	return p, nil
+}
+
+// describeOlder says which records lie before a place.
+func describeOlder(before moment.Place, now time.Time) string {
+	if before.Kind == moment.Shift {
+		return "all but the last " + words.Of(-before.N, "offset") + " of each partition"
+	}
+	return "before " + before.Describe(now)
 }
 
 func whyNotEmpty(ctx context.Context, r *cluster.Reader, t *cluster.Topic) string {

@@ -168,8 +168,12 @@ func PlanQuota(ctx context.Context, r *cluster.Reader, e Entity, set map[string]
 		if p.row(name, text(now, name), text(set, name)); limit != now[name] {
 			ops = append(ops, kmsg.AlterClientQuotasRequestEntryOp{Key: name, Value: limit, Remove: !sets})
 		}
-		if sets && strings.HasSuffix(name, "_byte_rate") {
-			p.note("%s counts on each broker: up to %s on all %d.", name, LimitText(name, limit*float64(len(nodes.Brokers))), len(nodes.Brokers))
+		switch {
+		case !sets || !strings.HasSuffix(name, "_byte_rate"):
+		case len(nodes.Brokers) == 1:
+			p.note("%s counts on each broker, and the cluster has one.", name)
+		default:
+			p.note("%s counts on each broker: up to %s on all %d brokers.", name, LimitText(name, limit*float64(len(nodes.Brokers))), len(nodes.Brokers))
 		}
 	}
 	if len(ops) == 0 {

@@ -133,6 +133,12 @@ func (p *Plan) Add(r *kgo.Record, isCopy bool) {
 	}
 }
 
+// The remedies that end some errors of Refusal. The command line has a flag for each.
+var (
+	ErrNeedsPartitions = errors.New("add partitions, or let the keys choose")
+	ErrNeedsTimestamps = errors.New("give the records new timestamps")
+)
+
 // Refusal returns why the cluster would not take all records, or nil.
 func (p *Plan) Refusal() error {
 	beyond := func(setting string, by time.Duration) bool {
@@ -142,13 +148,13 @@ func (p *Plan) Refusal() error {
 	case p.Records == 0:
 		return errors.New("there is no record to write")
 	case missing > 0:
-		return fmt.Errorf("%s has only %s, so there is none for %s; add partitions, or let the keys choose", p.Topic, words.Of(p.partitions, "partition"), words.Of(missing, "record"))
+		return fmt.Errorf("%s has only %s, so there is none for %s; %w", p.Topic, words.Of(p.partitions, "partition"), words.Of(missing, "record"), ErrNeedsPartitions)
 	case p.keyless > 0 && p.policy("compact"):
 		return fmt.Errorf("%s is compacted and needs keys, and %s would have none", p.Topic, words.Of(p.keyless, "record"))
 	case beyond("message.timestamp.before.max.ms", p.now.Sub(p.oldest)):
-		return fmt.Errorf("%s takes no timestamp as old as %s (message.timestamp.before.max.ms); give the records new timestamps", p.Topic, stamp(p.oldest))
+		return fmt.Errorf("%s takes no timestamp as old as %s (message.timestamp.before.max.ms); %w", p.Topic, stamp(p.oldest), ErrNeedsTimestamps)
 	case beyond("message.timestamp.after.max.ms", p.newest.Sub(p.now)):
-		return fmt.Errorf("%s takes no timestamp as far ahead as %s (message.timestamp.after.max.ms); give the records new timestamps", p.Topic, stamp(p.newest))
+		return fmt.Errorf("%s takes no timestamp as far ahead as %s (message.timestamp.after.max.ms); %w", p.Topic, stamp(p.newest), ErrNeedsTimestamps)
 	}
 	return nil
 }

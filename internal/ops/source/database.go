@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
+	"github.com/tidemark-io/tidemark/internal/text/pattern"
 )
 
 // inboxQuery reads the table of consumer/effect. It leaves out the entities, because the
@@ -27,6 +28,20 @@ const closedQuery = `SELECT part AS "partition", first_off AS "offset",
 
 // errNeedsQuery means that a database cannot have the tables that are read by default.
 var errNeedsQuery = errors.New("give a query with --sent-query or --effects-query: the consumer library keeps no outbox and no inbox in MySQL")
+
+// missingTable matches what SQLite and PostgreSQL say of a table of the consumer library that does not exist.
+var missingTable = pattern.Lazy(`no such table: tidemark_(\w+)|relation "tidemark_(\w+)" does not exist`)
+
+// explainMissingTable adds the remedy to the error of a database that keeps its ledger in other tables.
+func explainMissingTable(err error) error {
+	switch m := missingTable().FindStringSubmatch(err.Error()); {
+	case m == nil:
+		return err
+	case m[1]+m[2] == "outbox":
+		return fmt.Errorf("it has no outbox of the consumer library; to read a table of your own, give --sent-query: %w", err)
+	}
+	return fmt.Errorf("it has no inbox of the consumer library; to read a table of your own, give --effects-query: %w", err)
+}
 
 // readDatabase reads a ledger. In a query for effects, $1 is the group, as in OpenEffects, so
 // that the same query serves both.

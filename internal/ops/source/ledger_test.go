@@ -194,3 +194,31 @@ func TestParseID(t *testing.T) {
 		}
 	}
 }
+
+func TestADatabaseWithoutTheTablesOfTheLibraryNamesTheFlagForAQuery(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "shop.db")
+	db, err := effect.OpenSQLite(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	if _, err := db.Exec(`CREATE TABLE orders (id TEXT)`); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		options LedgerOptions
+		flag    string
+	}{
+		{LedgerOptions{Owner: Sender}, "--sent-query"},
+		{LedgerOptions{Owner: Consumer}, "--effects-query"},
+		{LedgerOptions{Owner: Consumer, Group: "billing"}, "--effects-query"},
+	} {
+		l, err := OpenLedger("sqlite:"+path, c.options)
+		if err == nil {
+			err = l.Read(t.Context(), func(*ledger.Entry) error { return nil })
+		}
+		if err == nil || !strings.Contains(err.Error(), c.flag) {
+			t.Errorf("%+v: %v", c.options, err)
+		}
+	}
+}

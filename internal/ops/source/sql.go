@@ -67,7 +67,7 @@ func (d database) query(ctx context.Context, each func(batch) error, query strin
 			}
 		case err := <-ended:
 			if err != nil {
-				return fmt.Errorf("%s: %w", d.at, err)
+				return fmt.Errorf("%s: %w", d.at, explainMissingTable(err))
 			}
 			return nil
 		case <-time.After(left): // a limit of the silence, and no pause

@@ -1,0 +1,36 @@
+package security
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/extension/exposure"
+)
+
+func TestTheOldConnectionsOfNodesNeedNoNewSettings(t *testing.T) {
+	client := func(id string, connections int) exposure.Client {
+		return exposure.Client{Who: exposure.Who{ClientID: id, NoTLS: true}, Connections: connections}
+	}
+	for name, c := range map[string]struct {
+		clients    []exposure.Client
+		fix        string
+		namesNodes bool
+	}{
+		"only nodes":         {[]exposure.Client{client("raft-client-2", 0), client("broker-3-fetcher", 0), client("broker-3", 0)}, "wait", true},
+		"and an application": {[]exposure.Client{client("raft-client-2", 0), client("shop", 0)}, "give them their new settings", true},
+		"still connected":    {[]exposure.Client{client("raft-client-2", 1)}, "give them their new settings", false},
+		"a similar id":       {[]exposure.Client{client("broker-3-shop", 0)}, "give them their new settings", false},
+	} {
+		reports := []exposure.Report{{Transition: exposure.Open, Clients: c.clients}}
+		if _, fix := fault(reports, time.Hour); !strings.HasPrefix(fix, c.fix) {
+			t.Errorf("%s: the fix is %q, want %q", name, fix, c.fix)
+		}
+		var out strings.Builder
+		printHoldovers(&app.App{Out: &out}, reports, time.Hour)
+		if strings.Contains(out.String(), "nodes' own") != c.namesNodes {
+			t.Errorf("%s: %s", name, &out)
+		}
+	}
+}
