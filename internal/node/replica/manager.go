@@ -41,6 +41,9 @@ type Manager struct {
 
 	awaitingLease worklist // leaders whose appends with acks=1 may wait for the next renewal
 
+	unstable   worklist   // leaders whose last stable offset may be below the log end (see OpenTransactions)
+	unstableMu sync.Mutex // a second caller would find the list empty while the first goes through it
+
 	replicated    chan struct{} // see Replicated
 	setReplicated func()
 	reportDue     chan struct{} // see ReportDue
@@ -75,6 +78,7 @@ func New(opts Options) *Manager {
 	m.ticking.flag = func(p *Partition) *atomic.Bool { return &p.ticking }
 	m.unreported.flag = func(p *Partition) *atomic.Bool { return &p.unreported }
 	m.awaitingLease.flag = func(p *Partition) *atomic.Bool { return &p.awaitingLease }
+	m.unstable.flag = func(p *Partition) *atomic.Bool { return &p.unstable }
 	m.checkpoints.unsaved.flag = func(p *Partition) *atomic.Bool { return &p.unsaved }
 	m.throttles.init(m.opts.Moves)
 	m.dirMoves.turns = map[*logdir.Dir]chan struct{}{}

@@ -71,7 +71,7 @@ type Partition struct {
 	tailReaders                  atomic.Int32
 	queued                       atomic.Bool // true while in the waker's queue
 	ticking, unreported, unsaved atomic.Bool // true while on the worklist of that name
-	awaitingLease                atomic.Bool // the same
+	awaitingLease, unstable      atomic.Bool // the same
 	awaitingLoad                 atomic.Bool // true while wakeReadersSoon has a timer
 
 	acksOneEnd atomic.Int64 // the offset after the newest append with acks=1 (see retire)
@@ -195,6 +195,7 @@ func (p *Partition) step(input func(c *partition.Core, nowMs int64) partition.Ef
 func (p *Partition) stirred() {
 	if p.view.Load().Role == partition.RoleLeader {
 		p.m.ticking.add(p)
+		p.m.unstable.add(p)
 	}
 	p.touchFetcher()
 }

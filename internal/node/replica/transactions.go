@@ -123,14 +123,26 @@ type OpenTransaction struct {
 // OpenTransactions lists those that hold back readers of the partitions that this broker leads. It passes over
 // mirrors, whose transactions no coordinator here knows.
 func (m *Manager) OpenTransactions() (out []OpenTransaction) {
-	for _, p := range m.table.Load().all() {
+	m.unstableMu.Lock()
+	defer m.unstableMu.Unlock()
+	m.unstable.each(func(p *Partition) (again bool) {
 		v := p.view.Load()
-		if v.leading(-1) != kerrors.None || p.mirror.Load() != nil || v.log.LastStableOffset() == v.log.HighWatermark() {
-			continue
+		if v.check() != kerrors.None || v.Role != partition.RoleLeader {
+			return false
 		}
-		for _, e := range v.log.Producers().InTransaction() {
-			out = append(out, OpenTransaction{p.tp.TopicPartition(), record.Producer{ID: e.ProducerID, Epoch: e.Epoch}, e.CurrentTxnFirstOffset, e.CoordinatorEpoch})
-		}
+		out = append(out, p.openTransactions(v)...)
+		// A log that is stable to its end needs an append to open a transaction, and an append lists the partition again.
+		return v.log.LastStableOffset() < v.log.LogEndOffset()
+	})
+	return out
+}
+
+func (p *Partition) openTransactions(v *view) (out []OpenTransaction) {
+	if v.leading(-1) != kerrors.None || p.mirror.Load() != nil || v.log.LastStableOffset() == v.log.HighWatermark() {
+		return nil
+	}
+	for _, e := range v.log.Producers().InTransaction() {
+		out = append(out, OpenTransaction{p.tp.TopicPartition(), record.Producer{ID: e.ProducerID, Epoch: e.Epoch}, e.CurrentTxnFirstOffset, e.CoordinatorEpoch})
 	}
 	return out
 }
