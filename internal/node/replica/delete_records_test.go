@@ -97,7 +97,7 @@ func TestADeletionOnAFullDiskIsConfirmedWhenThereIsRoom(t *testing.T) {
 func TestAFollowerReportsOnlyALogStartThatSurvivesAPowerCut(t *testing.T) {
 	var full atomic.Bool
 	disk := vfs.NewMem()
-	l := newFakeLeader(t, withoutRoomForStarts(disk, &full))
+	l := newFakeLeader(t, withoutRoomForStarts(disk, &full), waitAnHour)
 	l.addPartition(0, 2)
 	l.next().answer(l.records(0))
 	raised := l.records(0)
@@ -107,7 +107,7 @@ func TestAFollowerReportsOnlyALogStartThatSurvivesAPowerCut(t *testing.T) {
 	for range 3 {
 		f.answer(raised)
 		f = l.next()
-		if start := f.Topics[0].Partitions[0].LogStartOffset; start != 0 || int64(f.MaxWaitMillis) >= l.opts.Config.FetchWaitMaxMs {
+		if start := f.Topics[0].Partitions[0].LogStartOffset; start != 0 || f.rests() {
 			t.Fatalf("before it is saved, the follower reports the log start %d, and waits %d ms", start, f.MaxWaitMillis)
 		}
 	}
@@ -121,11 +121,16 @@ func TestAFollowerReportsOnlyALogStartThatSurvivesAPowerCut(t *testing.T) {
 	}
 }
 
+func waitAnHour(o *Options) { o.Config.FetchWaitMaxMs = time.Hour.Milliseconds() }
+
+// rests reports whether a follower with waitAnHour has nothing to hurry for.
+func (f receivedFetch) rests() bool { return int64(f.MaxWaitMillis) > time.Hour.Milliseconds()-alignMs }
+
 // A new follower moves back to the start of its first batch. The leader takes it into the ISR only with the
 // leader's log start, and says nothing more about an idle partition.
 func TestANewFollowerReachesALogStartWithinABatch(t *testing.T) {
 	for _, durability := range []config.Durability{config.Strict, config.Relaxed} {
-		l, cfg := newFakeLeader(t, vfs.NewMem()), config.DefaultTopicConfig()
+		l, cfg := newFakeLeader(t, vfs.NewMem(), waitAnHour), config.DefaultTopicConfig()
 		cfg.Durability = durability
 		l.cfg["t"] = cfg
 		l.addPartition(0, 2)
@@ -137,7 +142,7 @@ func TestANewFollowerReachesALogStartWithinABatch(t *testing.T) {
 		l.next().answer(first)
 		idle := 0
 		for f := l.next(); f.offset() != 2 || f.Topics[0].Partitions[0].LogStartOffset != 1; f = l.next() {
-			if int64(f.MaxWaitMillis) < l.opts.Config.FetchWaitMaxMs {
+			if !f.rests() {
 				time.Sleep(time.Duration(f.MaxWaitMillis) * time.Millisecond)
 			} else if idle++; idle == 3 {
 				t.Errorf("%v: the follower rests at offset %d with the log start %d", durability, f.offset(), f.Topics[0].Partitions[0].LogStartOffset)

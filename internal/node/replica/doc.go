@@ -35,6 +35,7 @@
 //
 // Why it is so:
 //   - A Feed compares the log start of each partition once in ten seconds, because retention tells nobody.
+//   - An idle broker spends its CPU on waking up, so its fetchers let their waiting fetches end together.
 //   - A follower reports the log start of its checkpoint file, not the one in memory, and joins the ISR only when
 //     it has fsynced its leader's. So DeleteRecords is confirmed from disk without a change of the protocol. Unlike
 //     in Kafka, OFFSET_OUT_OF_RANGE tells a follower the log start.

@@ -175,6 +175,24 @@ func TestFollowerLooksOnlyAtPartitionsThatChange(t *testing.T) {
 	}
 }
 
+func TestIdleFetchesOfAllFetchersEndTogether(t *testing.T) {
+	r := newLeaderRig(t, func(r *rig) { r.opts.Config.FetchWaitMaxMs = 500 })
+	const beginMs = 1000 * steadyStartMs // a multiple of the wait
+	for leader, afterMs := range []int64{0, 1, 320, 499} {
+		r.now.Store(beginMs + afterMs)
+		f := newFetcher(r.m, source{leader: int32(2 + leader)}, func() {})
+		if endMs := afterMs + f.plan().Milliseconds(); endMs != 500 {
+			t.Errorf("a fetch that begins after %d ms ends after %d", afterMs, endMs)
+		}
+	}
+	if wait := alignedWait(beginMs+30_320, 60_000); wait.Milliseconds() != 59_680 {
+		t.Errorf("with replica.fetch.wait.max.ms=60000 a fetch waits %v", wait)
+	}
+	if wait := alignedWait(beginMs, 0); wait != 0 {
+		t.Errorf("with replica.fetch.wait.max.ms=0 a fetch waits %v", wait)
+	}
+}
+
 func TestNewTopicCopiesLittleOfTheTable(t *testing.T) {
 	edit := editTable(&table{})
 	for i := range 30_000 {

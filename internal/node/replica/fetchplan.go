@@ -10,6 +10,9 @@ import (
 // startWait is how long a fetch may wait at the leader while a log start is on its way to the disk.
 const startWait = 30 * time.Millisecond
 
+// alignMs is the default of replica.fetch.wait.max.ms (see alignedWait).
+const alignMs = 500
+
 // fetchPlan is the next fetch of a fetcher, while it is put together.
 type fetchPlan struct {
 	now     time.Time
@@ -21,6 +24,16 @@ type fetchPlan struct {
 
 func (pl *fetchPlan) within(d time.Duration) { pl.maxWait = min(pl.maxWait, d) }
 
+// alignedWait shortens replica.fetch.wait.max.ms by less than alignMs, so that the idle fetches of all fetchers of a
+// broker end together. Waking a process costs far more CPU than an empty fetch does, and a broker with many partitions
+// or many leaders has many fetchers.
+func alignedWait(nowMs, waitMaxMs int64) time.Duration {
+	if waitMaxMs <= 0 {
+		return 0
+	}
+	return time.Duration(waitMaxMs-nowMs%min(waitMaxMs, alignMs)) * time.Millisecond
+}
+
 func (f *fetcher) makeDue(fp *followed) {
 	if !fp.due {
 		fp.due, f.due = true, append(f.due, fp)
@@ -30,7 +43,8 @@ func (f *fetcher) makeDue(fp *followed) {
 // plan tells the session what to fetch of the partitions that are due. It returns how long the fetch
 // may wait at the leader.
 func (f *fetcher) plan() time.Duration {
-	pl := fetchPlan{now: time.Now(), nowMs: f.m.opts.SteadyMs(), maxWait: time.Duration(f.m.opts.Config.FetchWaitMaxMs) * time.Millisecond}
+	pl := fetchPlan{now: time.Now(), nowMs: f.m.opts.SteadyMs()}
+	pl.maxWait = alignedWait(pl.nowMs, f.m.opts.Config.FetchWaitMaxMs)
 	f.owing = f.owing[:0]
 	due := f.due
 	f.due = due[:0]
