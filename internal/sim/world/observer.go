@@ -250,6 +250,10 @@ func (w *world) checkStable(p *partition, n *node) {
 	if i == len(p.holds) || p.holds[i].stable <= p.highestStart || p.topic.isInternal {
 		return
 	}
+	// A slice in the bucket has only transactions that have ended, and says which of them were aborted.
+	if tiered := l.Tiered(); p.holds[i].stable < tiered.RestartedAt {
+		return
+	}
 	isEmpty := l.LocalStartOffset() >= l.LogEndOffset() // and so may be in the middle of a new start
 	if !isEmpty && l.LastStableOffset() > p.holds[i].stable {
 		w.fail("an open transaction is hidden", "node %d shows the transaction that begins at %d: %s", n.id, p.holds[i].stable, p.describe())

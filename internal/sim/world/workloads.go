@@ -131,6 +131,19 @@ func (w *world) produce(t *topic, partitions ...*partition) {
 	}
 }
 
+// offsetsToCopy returns how far all replicas together are behind their leaders.
+func (w *world) offsetsToCopy() (offsets int64) {
+	for _, p := range w.partitions {
+		if p.state == nil || p.state.Leader < 0 {
+			continue
+		}
+		for _, id := range p.state.Replicas {
+			offsets += p.replicas[p.state.Leader].end - p.replicas[id].end
+		}
+	}
+	return offsets
+}
+
 // awaitsSlowMove reports whether the recovery waits for a move, which could never finish if the producers wrote more than
 // the limit for moves.
 func (w *world) awaitsSlowMove() bool {

@@ -139,14 +139,20 @@ func (w *world) finish() {
 	w.report(w.result)
 }
 
-// await repeats try until it returns nil. After patience, the promise counts as broken.
+// await repeats try until it returns nil. After patience, the promise counts as broken, unless moves that have a
+// low limit have gained on their leaders.
 func (w *world) await(promise string, try func(context.Context) error) {
+	leastToCopy := w.offsetsToCopy()
 	for until := machine.Now() + patience; ; time.Sleep(200 * time.Millisecond) {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		err := try(ctx)
 		cancel()
 		if err == nil {
 			return
+		}
+		if toCopy := w.offsetsToCopy(); machine.Now() > until && toCopy < leastToCopy && w.awaitsSlowMove() {
+			leastToCopy = toCopy
+			until = machine.Now() + patience
 		}
 		if machine.Now() > until {
 			w.fail(promise, "after %v without faults: %v", patience, err)
