@@ -9,7 +9,7 @@ import (
 )
 
 // HighWatermarkListener follows the high watermark of one partition. It is called with
-// the partition's lock held, often from the flusher, so it must only note the value
+// the partition's lock held, often from the scheduler, so it must only note the value
 // and return.
 type HighWatermarkListener interface {
 	OnHighWatermark(tp types.TopicPartition, offset int64)

@@ -219,14 +219,17 @@ func (mv *dirMove) step() (pause time.Duration, err error) {
 			return time.Duration(holdMs) * time.Millisecond, nil
 		}
 	}
+	began := time.Now()
 	copied, err := f.Copy(maxBytes)
 	m.throttles.copied.bytes.Add(copied.Bytes)
 	if t != nil {
 		t.pay(m.opts.SteadyMs(), copied.Bytes-t.free(&mv.credit, copied.Offsets, copied.Bytes))
 	}
 	switch {
-	case err != nil || !copied.All:
+	case err != nil:
 		return 0, err
+	case !copied.All:
+		return f.PauseAfter(began, copied)
 	case !mv.announced.Load():
 		if err := f.Prepare(); err != nil {
 			return 0, err

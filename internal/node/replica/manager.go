@@ -176,7 +176,7 @@ func (m *Manager) complete(p *Partition) {
 	}
 }
 
-// OnDurable is called by the log manager after an fsync of l. It runs on the flusher,
+// OnDurable is called by the log manager after an fsync of l. It runs on the scheduler,
 // so it does no disk I/O and leaves waiting operations to the waker.
 func (m *Manager) OnDurable(l *log.Log) {
 	tp := l.TopicPartition()

@@ -157,7 +157,7 @@ func (m *Manager) createAll(im *image.Image, changes image.LocalChanges) {
 	for _, p := range parts {
 		m.checkpoints.unsaved.add(p)
 		m.unreported.add(p)
-		// Before the table had p, neither the flusher nor OnDirOffline could find it.
+		// Before the table had p, neither the scheduler nor OnDirOffline could find it.
 		if v := p.view.Load(); v.log != nil && v.log.Dir().IsOffline() {
 			m.resign(p)
 			continue
@@ -213,7 +213,7 @@ func (m *Manager) become(p *Partition, reg *image.Partition) {
 	}
 	if fx := p.takeRole(l, st); fx.NewEpoch && st.Leader == m.opts.NodeID {
 		// Record the epoch before p.leadership is released and appends can begin. Do it
-		// outside p.mu, because the flusher must not wait for this write. On a full disk,
+		// outside p.mu, because the scheduler must not wait for this write. On a full disk,
 		// the log tries again with every append and refuses the append while that fails. A
 		// failed data directory goes offline by itself.
 		if err := l.AssignLeaderEpoch(st.LeaderEpoch); err != nil {

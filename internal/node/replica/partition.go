@@ -25,7 +25,7 @@ import (
 //     its check in epoch 5, and write its batch after this broker had begun epoch 6, or after
 //     it had become a follower and truncated.
 //  3. mu guards core and cfg, and every update of view. It is held for work in memory
-//     only, never for disk I/O: after each fsync, the flusher takes it for every log
+//     only, never for disk I/O: after each fsync, the scheduler takes it for every log
 //     of the data directory. One slow write under mu would delay all acknowledgements of
 //     that directory.
 //  4. The mutex inside the log. SetHighWatermark takes it while mu is held.

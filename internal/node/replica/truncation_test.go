@@ -27,7 +27,7 @@ func ledPartition(t *testing.T) (*rig, *Partition) {
 func TestDurableEndFromBeforeATruncation(t *testing.T) {
 	r, led := ledPartition(t)
 	l := led.view.Load().log
-	// A second partition on the same log, which the flusher does not know. It looks at the
+	// A second partition on the same log, which the scheduler does not know. It looks at the
 	// clock just before it takes its lock, the last moment at which a truncation can come first.
 	var p *Partition
 	opts := r.opts

@@ -3,7 +3,7 @@ package replica
 import "sync"
 
 // waker completes waiting operations of partitions whose offsets or leaders changed. The
-// flusher only queues the partition here. It can then start the next fsync while
+// scheduler only queues the partition here. It can then start the next fsync while
 // other goroutines build the responses. A partition is in the queue at most once, so the
 // number of partitions bounds the queue.
 type waker struct {

@@ -22,7 +22,6 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/replica"
 	"github.com/tidemark-io/tidemark/internal/node/replica/fetchsession"
 	"github.com/tidemark-io/tidemark/internal/node/replica/mirrorfetch"
-	"github.com/tidemark-io/tidemark/internal/node/storage/flusher"
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
@@ -78,7 +77,7 @@ func (b *brokerRole) openLogs(context.Context) error {
 	descriptors := int(min(network.DescriptorLimit(), 1<<20))
 	var err error
 	b.logs, err = log.OpenManager(log.ManagerOptions{
-		FS: b.fs, Dirs: b.dataDirs(), Config: b.cfg.Log, Cleaner: b.cfg.Cleaner, Defaults: b.cfg.TopicDefaults, Flusher: flusher.Options{Observer: b.metrics.Storage()},
+		FS: b.fs, Dirs: b.dataDirs(), Config: b.cfg.Log, Cleaner: b.cfg.Cleaner, Defaults: b.cfg.TopicDefaults, SyncObserver: b.metrics.Storage(),
 		OnDurable: b.replicas.OnDurable, OnDirOffline: b.replicas.OnDirOffline, Logger: b.log,
 		ProducerExpirationCheckMs: b.cfg.ProducerExpirationCheckMs, Admit: b.fs.Admit,
 		Alone: b.cfg.Alone, OnlyCopy: b.hasOnlyCopy,

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/scheduler"
 )
 
 // errStopped ends a cleaning because the cleaner stops.
@@ -40,13 +42,14 @@ func (l *limiter) take(n int, perSecond float64) time.Duration {
 // pace slows one cleaning down, so that producers and consumers do not notice it.
 type pace struct {
 	c     *Cleaner
+	job   *scheduler.Job
 	bytes int
 	since time.Time
 }
 
 // spend notes that n bytes were read or written. After each slice it rests for as long as
-// the slice took, so that a cleaning uses half a core and half of the disk's time at
-// most. It fails when the cleaner stops.
+// the slice took, so that a cleaning uses half a core at most, and longer if the disk is
+// wanted. It fails when the cleaner stops.
 func (p *pace) spend(n int) error {
 	if (p.bytes+n)/yieldBytes > p.bytes/yieldBytes {
 		yield()
@@ -56,6 +59,7 @@ func (p *pace) spend(n int) error {
 		return nil
 	}
 	rest := max(time.Since(p.since), p.c.limiter.take(p.bytes, p.c.settings.Load().MaxBytesPerSecond))
+	rest = max(rest, p.job.PauseAfter(p.since, int64(p.bytes)))
 	timer := time.NewTimer(rest)
 	defer timer.Stop()
 	select {

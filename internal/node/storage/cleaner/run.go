@@ -9,6 +9,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/storage/index"
+	"github.com/tidemark-io/tidemark/internal/node/storage/scheduler"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
@@ -36,6 +37,8 @@ type Log interface {
 	RollNow() error
 	// Fault reports an error of the disk, which takes the data directory offline.
 	Fault(err error)
+	// NewJob begins background work on the disk of the log.
+	NewJob() *scheduler.Job
 	// Gone reports whether the log was closed or deleted.
 	Gone() bool
 }
@@ -99,7 +102,7 @@ func (c *Cleaner) clean(j *job) (done Result, err error) {
 	if err != nil {
 		return Result{}, err
 	}
-	r := &run{pace: pace{c: c, since: time.Now()}, log: l, view: v, single: j.single, round: NewRound(Input{
+	r := &run{pace: pace{c: c, job: l.NewJob(), since: time.Now()}, log: l, view: v, single: j.single, round: NewRound(Input{
 		From: p.From, To: p.To, Live: l.LiveProducers(), Aborted: aborted, NowMs: c.o.Now(), DeleteRetentionMs: v.DeleteRetentionMs,
 		KeepTombstones: v.KeepTombstones,
 	})}

@@ -1,7 +1,7 @@
 // Package journal writes and reads the files that let many partitions share one fsync.
 //
 // A journal file holds copies of batches that are in their segments already, but are not
-// fsynced there yet. Only a start after a crash reads it. Package log decides what goes in and
+// fsynced there yet. Only a start after a crash reads it. Package scheduler decides what goes in and
 // when it may go; docs/formats/journal.md has the bytes.
 //
 // Invariants:

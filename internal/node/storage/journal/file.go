@@ -12,6 +12,9 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 )
 
+// Files are the names of the two journal files of a data directory.
+var Files = [2]string{"journal.0", "journal.1"}
+
 // ErrNoRoom means that the file has reached its limit, or that disk space or descriptors have
 // run out. What the file held is safe, and the caller may try again. Any other error of a File is
 // final, as a failed fsync always is.

@@ -191,7 +191,7 @@ func (l *Log) roll(base int64) error {
 		l.producers.captureAtRoll(base)
 		l.summarizeSoon()
 		l.rolled.Store(l.cfg.Load().CleanupCompact)
-		l.home.loop.Request(l)
+		l.home.disk.Sync(&l.entry)
 	}
 	return err
 }

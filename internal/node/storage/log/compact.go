@@ -6,6 +6,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/cleaner"
 	"github.com/tidemark-io/tidemark/internal/node/storage/index"
+	"github.com/tidemark-io/tidemark/internal/node/storage/scheduler"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segments"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
@@ -46,6 +47,9 @@ func (c compacted) TopicPartition() types.TopicPartition { return c.l.tp }
 
 // DirPath implements cleaner.Log.
 func (c compacted) DirPath() string { return c.l.home.dir.Path }
+
+// NewJob implements cleaner.Log.
+func (c compacted) NewJob() *scheduler.Job { return c.l.NewJob() }
 
 // Gone implements cleaner.Log.
 func (c compacted) Gone() bool { return c.l.usable() != nil }

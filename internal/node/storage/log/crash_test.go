@@ -20,7 +20,7 @@ import (
 func (h *host) quiet() {
 	h.m.stopped.Do(func() { close(h.m.stop) })
 	h.m.runner.Wait()
-	_ = h.m.dirs[0].loop.Close()
+	_ = h.m.dirs[0].disk.Close()
 }
 
 func crashConfig() config.TopicConfig {

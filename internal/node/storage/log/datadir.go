@@ -6,30 +6,28 @@ import (
 	"path/filepath"
 	"slices"
 	"sort"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
-	"github.com/tidemark-io/tidemark/internal/node/storage/flusher"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/node/storage/noderecord"
+	"github.com/tidemark-io/tidemark/internal/node/storage/scheduler"
+	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
-// dataDir is a data directory as the manager sees it: its flusher, its checkpoints,
+// dataDir is a data directory as the manager sees it: its scheduler, its checkpoints,
 // and the files that wait for their removal.
 type dataDir struct {
-	m       *Manager
-	dir     *logdir.Dir
-	loop    *flusher.Loop
-	journal *journaler
-	quiet   quietLogs
-	trickle trickle
-	reclaim reclaimer
-	logger  *slog.Logger
-	kick    chan struct{} // wakes run
+	m      *Manager
+	dir    *logdir.Dir
+	disk   *scheduler.Scheduler
+	logger *slog.Logger
+	kick   chan struct{} // wakes run
 
 	logs map[types.TopicPartition]*Log // also those of futures; guarded by Manager.mu
 
@@ -61,16 +59,16 @@ type dataDir struct {
 	// deleted counts the directories of each partition that wait for their removal.
 	deleted map[types.TopicPartition]int
 
-	names groupSync // fsyncs the names of the partition directories
+	names scheduler.Group // fsyncs the names of the partition directories
 	// made numbers the partition directories in the order of their creation since the start.
 	// The names of directories 1 to named are fsynced.
 	made, named atomic.Int64
 
-	cuts groupSync // writes the checkpoint that truncations wait for
+	cuts scheduler.Group // writes the checkpoint that truncations wait for
 
 	checkpointMu sync.Mutex  // lets one goroutine at a time write the checkpoint files
 	offsetFiles  offsetFiles // guarded by checkpointMu
-	// hurried counts the reasons why a checkpoint must not take its time; see syncGently.
+	// hurried counts the reasons why a checkpoint must not take its time; see mustHurry.
 	hurried atomic.Int32
 }
 
@@ -88,14 +86,18 @@ func newDataDir(m *Manager, dir *logdir.Dir) *dataDir {
 		logs: map[types.TopicPartition]*Log{}, kept: map[types.TopicPartition]noderecord.Partition{},
 	}
 	d.err = d.offlineErr
-	o := m.o.Flusher
-	o.OnOffline = d.offline
-	d.trickle.logs.kind = forTrickle
-	d.quiet.d = d
-	d.quiet.logs.kind = forQuiet
-	d.reclaim.d = d
-	d.loop = flusher.New(o)
-	d.journal = newJournaler(d)
+	d.disk = scheduler.New(scheduler.Options{
+		FS:               m.o.FS,
+		Dir:              dir.Path,
+		JournalBytes:     m.o.Config.JournalBytes,
+		MaxOpenFiles:     m.o.MaxJournaledLogs,
+		DeferDelay:       m.o.DeferDelay,
+		Observer:         m.o.SyncObserver,
+		Err:              func() error { return d.err() },
+		OnOffline:        d.offline,
+		OnJournalFillsUp: func() { d.checkpointWithin(0) },
+		IsFull:           func() bool { return m.o.Admit(dir.Path) != nil },
+	})
 	return d
 }
 
@@ -131,29 +133,15 @@ func strict(l *Log, cfg *config.TopicConfig) bool {
 	return cfg.Durability == config.Strict || types.IsInternalTopic(l.tp.Topic)
 }
 
-// appended requests the fsync that the topic's durability calls for, and schedules the
-// next checkpoint. A transaction marker is always fsynced at once, because its coordinator waits.
+// appended requests the fsync that the topic's durability calls for, and schedules the next checkpoint.
 func (d *dataDir) appended(l *Log, sizeBytes int, end int64, marker bool) {
-	cfg := l.cfg.Load()
-	switch {
-	case strict(l, cfg), marker, end-l.durable.Load() >= cfg.FlushMessages:
-		d.journal.request(l)
-		d.journal.inPlace.noteArrived(int64(sizeBytes))
-	case cfg.Durability == config.Replicated && d.quiet.takes(l, cfg):
-		d.quiet.add(l)
-	case cfg.Durability == config.Replicated, cfg.FlushMs < int64(time.Hour/time.Millisecond):
-		d.loop.Defer(l, time.Duration(min(cfg.FlushMs, 1000))*time.Millisecond, int64(sizeBytes))
-	}
-	if l.segs.Active().WaitingBytes() >= trickleBytes && strict(l, cfg) {
-		d.trickle.add(l)
-	}
+	d.disk.Appended(&l.entry, int64(sizeBytes), l.syncDelay(end, marker))
 	if !l.dirty.Load() && !l.dirty.Swap(true) {
 		d.mu.Lock()
 		d.dirty = append(d.dirty, l)
 		d.due(d.m.o.Uptime() + d.m.o.CheckpointMs)
 		d.mu.Unlock()
 	}
-	d.reclaim.noteAppended(int64(sizeBytes))
 	if d.bytes.Add(int64(sizeBytes)) >= d.m.o.CheckpointBytes {
 		d.bytes.Store(0)
 		d.mu.Lock()
@@ -164,7 +152,7 @@ func (d *dataDir) appended(l *Log, sizeBytes int, end int64, marker bool) {
 
 // syncNames fsyncs the names of the partition directories. Callers share an fsync.
 func (d *dataDir) syncNames() error {
-	return d.names.do(func() error {
+	return d.names.Do(func() error {
 		made := d.made.Load()
 		if err := d.m.o.FS.SyncDir(d.dir.Path); err != nil {
 			return err
@@ -244,7 +232,9 @@ func (d *dataDir) checkpointAtLeisure() error {
 		l.dirty.Store(false)
 		l.prepareCheckpoint()
 	}
-	err := d.journal.empty()
+	// The pauses of the scheduler must leave time for all logs before the next checkpoint is due.
+	deadline := time.Now().Add(time.Duration(d.m.o.CheckpointMs) * time.Millisecond * 4 / 5)
+	err := d.disk.Journal.Empty(deadline, d.mustHurry)
 	if err == nil {
 		err = d.writeCheckpoints()
 	}
@@ -262,6 +252,32 @@ func (d *dataDir) checkpointAtLeisure() error {
 	return err
 }
 
+// mustHurry reports whether somebody waits for the checkpoint, or a removal or the next checkpoint is due.
+func (d *dataDir) mustHurry() bool {
+	select {
+	case <-d.m.stop:
+		return true
+	default:
+	}
+	nowMs := d.m.o.Uptime()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.hurried.Load() > 0 || d.removalsBy(nowMs) > 0 || d.dueMs != none && d.dueMs <= nowMs
+}
+
+// lockCheckpoint takes d.checkpointMu, and hurries the checkpoint that has it.
+func (d *dataDir) lockCheckpoint() {
+	d.hurried.Add(1)
+	defer d.hurried.Add(-1)
+	d.checkpointMu.Lock()
+}
+
+func (d *dataDir) createJournal() error {
+	d.lockCheckpoint()
+	defer d.checkpointMu.Unlock()
+	return d.disk.Journal.Create()
+}
+
 // redirty puts logs back on the dirty list if the checkpoint does not cover all their
 // records yet, or all of them if all is set. It also requests their fsync: with relaxed
 // durability nothing else does. The caller holds d.mu.
@@ -274,9 +290,8 @@ func (d *dataDir) redirty(logs []*Log, all bool) {
 		if !l.dirty.Load() && !l.dirty.Swap(true) {
 			d.dirty = append(d.dirty, l)
 		}
-		served := l.queued[forRound].Load() || l.queued[forQuiet].Load() // an fsync is on its way
-		if !served && (l.durable.Load() < l.end.Load() || l.tailBytes() > 0) {
-			d.loop.Background(l, l.tailBytes())
+		if l.durable.Load() < l.end.Load() || l.tailBytes() > 0 {
+			d.disk.SyncInBackground(&l.entry)
 		}
 	}
 	if len(d.dirty) > 0 {
@@ -362,7 +377,7 @@ func (d *dataDir) removeTree(tp types.TopicPartition, path string) {
 		// A start takes a recovery point without any directory for a loss. If the checkpoint
 		// fails, go on all the same: a full disk needs the space.
 		d.retryCheckpoint(d.storage(d.forget(tp), "checkpoints of "+d.dir.Path))
-		if err := d.reclaim.removeTree(path); err != nil {
+		if err := d.removePartitionDirectory(path); err != nil {
 			return err
 		}
 		d.countDeleted(tp, -1)
@@ -371,13 +386,32 @@ func (d *dataDir) removeTree(tp types.TopicPartition, path string) {
 	})
 }
 
+// removePartitionDirectory removes the directory of a deleted partition now.
+func (d *dataDir) removePartitionDirectory(path string) error {
+	names, _ := d.m.o.FS.List(path) // RemoveAll reports what is wrong
+	removal := scheduler.Removal{Dir: d.dir.Path, Requested: true}
+	removal.Remove = func() error { return d.m.o.FS.RemoveAll(path) }
+	for _, name := range names {
+		if strings.Contains(name, segment.LogSuffix) {
+			removal.Paths = append(removal.Paths, filepath.Join(path, name))
+		}
+	}
+	return d.disk.Remove(removal)
+}
+
+// removeSegment removes the files of a segment that has left its log.
+func (d *dataDir) removeSegment(s *segment.Segment) error {
+	path := s.LogPath()
+	return d.disk.Remove(scheduler.Removal{Remove: s.Remove, Dir: filepath.Dir(path), Paths: []string{path}})
+}
+
 // lowerRecoveryPoint is the last step of Log.cut. The caller holds l.cutMu.
 func (d *dataDir) lowerRecoveryPoint(l *Log) error {
 	if !l.pointAhead.Load() {
 		return nil
 	}
 	d.noteChanged(l.tp)
-	err := d.cuts.do(d.checkpointNow)
+	err := d.cuts.Do(d.checkpointNow)
 	l.pointAhead.Store(err != nil)
 	return err
 }

@@ -34,9 +34,7 @@
 //   - A lone append uses the journal too, since overwriting a file is cheaper to fsync than extending one. The
 //     journal is written with direct I/O, and a leader holds what is in it in memory until the checkpoint. So a
 //     small append costs one write and not two.
-//   - A disk serves writes in the order of their arrival, so work that nobody waits for comes in small pieces.
-//     Strict logs go to the disk while they grow (trickle.go), a checkpoint fsyncs one log at a time (gentle.go),
-//     and removed files are freed in steps (reclaim.go).
+//   - Package scheduler decides when anything goes to the disk. A log only says how soon (scheduled.go).
 //   - Kafka's checkpoint files can only be replaced whole. Their lines are kept sorted and encoded, and a
 //     checkpoint looks only at the logs that have changed (offsetfiles.go).
 //   - Recovery writes the batches before the cut again and fsyncs them before anyone reads them, because an earlier

@@ -11,20 +11,16 @@ import (
 
 // Methods that only tests need.
 
-// Flush fsyncs the log now, as the flusher does, in the caller's goroutine.
+// Flush fsyncs the log now, as the scheduler does, in the caller's goroutine.
 func (l *Log) Flush() error {
 	if err := l.usable(); err != nil {
 		return err
 	}
-	l.syncMu.Lock()
-	l.FlushUpTo()
-	l.syncMu.Unlock()
-	if err := l.Sync(); err != nil {
-		return l.home.synced(err, "sync the log of "+l.tp.String())
-	}
-	l.OnDurable(0)
-	return nil
+	return l.syncNow()
 }
+
+// runRound serves the logs that somebody waits for, as far as the journal can.
+func (d *dataDir) runRound() error { return d.disk.RunRound(false) }
 
 // SegmentInfo describes one segment.
 type SegmentInfo struct {

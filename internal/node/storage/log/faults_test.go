@@ -11,7 +11,6 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
-	"github.com/tidemark-io/tidemark/internal/node/storage/flusher"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
@@ -150,7 +149,7 @@ func TestWhatAPowerCutMayLose(t *testing.T) {
 			mem := vfs.NewMem()
 			durable := make(chan int64, 100)
 			h := mustStart(t, mem, cfg, func(o *ManagerOptions) {
-				o.Flusher = flusher.Options{DirtyDelay: time.Hour} // no fsync until the test requests one
+				o.DeferDelay = time.Hour // no fsync until the test requests one
 				o.OnDurable = func(l *Log) { durable <- l.DurableEndOffset() }
 			})
 			l := h.log(t)
@@ -177,7 +176,7 @@ func TestWhatAPowerCutMayLose(t *testing.T) {
 				if got := ends(0); got != 0 {
 					t.Errorf("an unlucky power cut left %d records: this test cuts nothing", got)
 				}
-				h.m.dirs[0].loop.Request(l) // what the background does when the time has come
+				l.home.disk.Sync(&l.entry) // what the background does when the time has come
 			}
 			for end := int64(0); end < 5; {
 				end = <-durable

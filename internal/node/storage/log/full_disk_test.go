@@ -41,7 +41,7 @@ func fillThreeSegments(t *testing.T, h *host, checkpointed bool) *Log {
 			need(t, l.Flush())
 		}
 	}
-	need(t, l.home.journal.Sync())
+	need(t, l.home.runRound())
 	if checkpointed {
 		need(t, h.m.Checkpoint())
 	}
@@ -128,7 +128,7 @@ func TestRecordsBehindAPlaceholderOutliveACrash(t *testing.T) {
 			t.Fatalf("crash %d has left %q from %d on, and the losses %+v: %v", i, got, l.LogStartOffset(), h.m.LostRecords(), err)
 		}
 		_, err = appendValues(l, day0, "new")
-		need(t, err, l.home.journal.Sync(), l.Flush())
+		need(t, err, l.home.runRound(), l.Flush())
 	}
 	need(t, h.stop(true))
 }

@@ -5,22 +5,24 @@ import (
 	"math"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
+	"github.com/tidemark-io/tidemark/internal/node/storage/scheduler"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // Future is the copy of a log in another data directory, which takes its place when it is complete
 // (KIP-113). It lies in "topic-partition.id-future", and follows its source as a replica follows its
-// leader. It has the flusher and the checkpoints of its directory, but Get and All do not return it, so
+// leader. It has the scheduler and the checkpoints of its directory, but Get and All do not return it, so
 // it is neither cleaned nor read.
 //
 // While it exists, the source keeps its tombstones and markers. Otherwise the copy could get a record, and
 // miss the tombstone that deletes it.
 //
-// Call Copy, Prepare and Switch one at a time. The other methods are safe for concurrent use.
+// Call Copy, PauseAfter, Prepare and Switch one at a time. The other methods are safe for concurrent use.
 type Future struct {
 	source, log *Log
 	// cutAt is the lowest offset at which the source was truncated since Copy last looked.
@@ -29,6 +31,8 @@ type Future struct {
 	cfg       *config.TopicConfig // the source's, when the copy got its own
 	buf       []byte
 	knownFrom int64 // the log start in the last checkpoint that Prepare has written
+	// The move is background work on both disks.
+	reading, writing *scheduler.Job
 }
 
 const (
@@ -65,6 +69,8 @@ func (m *Manager) BeginFuture(tp types.TopicPartition, dirID types.UUID) (*Futur
 		return nil, err
 	}
 	f := &Future{source: source, cfg: source.cfg.Load()}
+	f.reading = source.NewJob()
+	f.writing = d.disk.NewJob(source.appendedBytes.Load)
 	f.cutAt.Store(notCut)
 	var err error
 	if err = d.forget(tp); err == nil {
@@ -153,7 +159,7 @@ func (f *Future) Copy(maxBytes int) (Copied, error) {
 		if err == nil && info.SizeBytes == 0 {
 			err = kerrors.New(kerrors.CorruptMessage, "the batch of %s at offset %d is cut short", l.tp, from)
 		}
-		l.WriteOut() // so that no fsync has much to write
+		l.entry.Log.WriteOut() // so that no fsync has much to write
 	} else if from < upTo {
 		err = l.skipTo(upTo) // the source ends with a hole
 	}
@@ -163,6 +169,16 @@ func (f *Future) Copy(maxBytes int) (Copied, error) {
 	}
 	end := l.end.Load()
 	return Copied{Bytes: int64(info.SizeBytes), Offsets: end - from, All: end >= upTo}, err
+}
+
+// PauseAfter returns how long a move must leave both disks to others, after a call of Copy that has just returned.
+func (f *Future) PauseAfter(began time.Time, copied Copied) (time.Duration, error) {
+	if f.log.home.disk.IsWanted() { // only an fsync shows how long the disk needs for the step
+		if err := f.log.syncNow(); err != nil {
+			return 0, err
+		}
+	}
+	return max(f.reading.PauseAfter(began, copied.Bytes), f.writing.PauseAfter(began, copied.Bytes)), nil
 }
 
 // follow repeats what has happened to the source besides appends.

@@ -26,11 +26,10 @@ func (f *Future) Prepare() error {
 
 // syncNow fsyncs the segments in the caller's goroutine.
 func (l *Log) syncNow() error {
-	l.FlushUpTo()
 	if err := l.Sync(); err != nil {
 		return l.home.synced(err, "sync the log of "+l.tp.String())
 	}
-	l.OnDurable(0)
+	l.onDurable()
 	return l.usable()
 }
 

@@ -45,7 +45,7 @@ func startDisks(fs vfs.FS, paths ...string) (*disks, error) {
 	d.m.stopped.Do(func() { close(d.m.stop) })
 	d.m.runner.Wait()
 	for _, dir := range d.m.dirs {
-		_ = dir.loop.Close()
+		_ = dir.disk.Close()
 	}
 	d.m.StartRetention()
 	d.l, _ = d.m.Get(testTP)
@@ -130,7 +130,7 @@ var moveSteps = []moveStep{
 		cfg := compactConfig()
 		cfg.SegmentBytes = 4096 // a new segment would be fsynced itself
 		d.l.Reconfigure(cfg)
-		return errors.Join(d.put("z=1"), d.l.home.journal.Sync())
+		return errors.Join(d.put("z=1"), d.l.home.runRound())
 	}, 20},
 	{"switch", (*disks).finish, 20},
 	{"append there", func(d *disks) error { return errors.Join(d.put("z=2"), d.flush()) }, 21},
@@ -169,7 +169,7 @@ func TestKIP113_PowerCutAfterEveryOperationOfAMove(t *testing.T) {
 		d = filledDisks(t, errfs.Wrap(fs, errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
 			// The worst moment for a checkpoint: the source is closed, and its rename is not fsynced.
 			if op.Kind == errfs.SyncDir && op.Path == "/a" && d != nil && d.l.gone.Load() {
-				need(t, d.m.dirs[0].journal.empty())
+				need(t, d.m.dirs[0].disk.Journal.Empty(time.Time{}, d.m.dirs[0].mustHurry))
 			}
 			return nil
 		}}))

@@ -54,7 +54,6 @@ func TestATruncationThatAKillHasInterruptedIsFsyncedBeforeLaterRecords(t *testin
 				follow(t, l, inEpoch(offset, 1, 100))
 				need(t, l.syncJournaled())
 				if offset < checkpointedEnd {
-					l.FlushUpTo()
 					need(t, l.Sync(), h.m.Checkpoint())
 				}
 			}
@@ -87,7 +86,6 @@ func TestALogWithoutRecordsClaimsNoOldEpochAfterAKill(t *testing.T) {
 	h.quiet()
 	l := h.log(t)
 	follow(t, l, inEpoch(0, 1, 10))
-	l.FlushUpTo()
 	need(t, l.Sync(), h.m.Checkpoint())
 	follow(t, l, inEpoch(1, 2, 10))
 	l.SetHighWatermark(2)

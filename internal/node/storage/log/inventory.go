@@ -51,7 +51,7 @@ func (d *dataDir) takeInventory() (inv *inventory, err error) {
 	}
 	var all []*source
 	for _, name := range inv.names {
-		if slices.Contains(journalFiles[:], name) { // readJournal may have removed it
+		if slices.Contains(journal.Files[:], name) { // readJournal may have removed it
 			continue
 		}
 		info, err := d.m.o.FS.Stat(d.dir.Join(name))

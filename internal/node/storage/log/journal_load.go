@@ -16,8 +16,8 @@ import (
 func (inv *inventory) readJournal() error {
 	d := inv.d
 	inv.journaled = map[types.TopicPartition][]journal.Entry{}
-	var stamps [len(journalFiles)]uint64
-	for i, name := range journalFiles {
+	var stamps [len(journal.Files)]uint64
+	for i, name := range journal.Files {
 		entries, err := journal.Read(d.m.o.FS, d.dir.Join(name))
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
@@ -92,7 +92,7 @@ func (d *dataDir) removeJournal() error {
 		return err
 	}
 	removed := false
-	for _, name := range journalFiles {
+	for _, name := range journal.Files {
 		err := d.m.o.FS.Remove(d.dir.Join(name))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err

@@ -83,7 +83,7 @@ func (r *journalRig) append(partitions ...int) {
 
 // round does not fsync the logs that the journal has refused.
 func (r *journalRig) round() error {
-	err := r.m.dirs[0].journal.Sync()
+	err := r.m.dirs[0].runRound()
 	for p, l := range r.logs {
 		r.promised[p] = l.DurableEndOffset()
 	}

@@ -46,6 +46,7 @@ func (s *source) tails() (tails []segment.Tail) {
 // Call settle before anyone sees the log: it fsyncs what was recovered.
 func open(home *dataDir, src source) (*Log, error) {
 	l := &Log{tp: src.tp, home: home, dir: segment.NewDirectory(src.path)}
+	l.entry.Log = scheduled{l}
 	l.cfg.Store(home.m.share(src.cfg))
 	l.topicID.Store(new(src.topicID)) // a copy, or the log would keep all of src, with its part of the journal
 	// After a kill, the topic id may not be on disk. If anything above the log start is

@@ -7,6 +7,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
+	"github.com/tidemark-io/tidemark/internal/node/storage/scheduler"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segments"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
@@ -40,7 +41,7 @@ const none int64 = -1
 //     the segment has the bytes and the producer state is up to date. So whatever lies
 //     below end can be read in whole batches.
 //   - durable: every record below it has been fsynced, in its segment or in the journal
-//     (see journaler). Raising start past it raises it too. A truncation lowers it.
+//     (see package scheduler). Raising start past it raises it too. A truncation lowers it.
 //   - synced: every record below it has been fsynced in its segment. The recovery point and
 //     the cleaner rely on that.
 //   - hw: the high watermark. Records below it are committed and visible to consumers.
@@ -73,13 +74,11 @@ const none int64 = -1
 //
 // # How durable advances
 //
-// The flusher calls FlushUpTo, which notes the current end, and then Sync, which
-// fsyncs. Appends go on meanwhile, and the fsync may miss their bytes. So Sync sets
-// durable to the end that was noted, never to the end it finds afterwards.
+// Sync notes the current end, and then fsyncs. Appends go on meanwhile, and the fsync may miss their bytes. So Sync sets
+// durable to the end that was noted, never to the end it finds afterwards. The same holds for a copy in the journal.
 //
-// A truncation can come between the two calls, and new records can take the offsets that
-// it freed. The noted end says nothing about those. Every truncation therefore changes the
-// list's generation, and Sync leaves durable alone if that happened.
+// A truncation can come in between, and new records can take the offsets that it freed. The noted end says nothing about
+// those. Every truncation therefore changes the list's generation, and durable stays as it is if that happened.
 type Log struct {
 	tp      types.TopicPartition
 	topicID atomic.Pointer[types.UUID]
@@ -127,12 +126,12 @@ type Log struct {
 	savesStart atomic.Bool
 	// summarizes is set while summarizeSoon has work scheduled.
 	summarizes atomic.Bool
-	// round is the round of the journaler that waits for the next Sync, or nil.
-	round atomic.Pointer[inPlaceRound]
-	// queued says which logQueues of the data directory have the log.
-	queued [queueKinds]atomic.Bool
+	// entry is the log's record in the scheduler of its disk. journaled is the end of the tail that a round of the
+	// journal has copied; only that round uses it.
+	entry     scheduler.Entry
+	journaled mark
 
-	// mu guards all fields down to flushing. Reading the segments and the epochs needs
+	// mu guards all fields down to cutting. Reading the segments and the epochs needs
 	// no lock, and made does not change once the log is in use.
 	mu        sync.Mutex
 	segs      *segments.List
@@ -145,8 +144,6 @@ type Log struct {
 
 	// cutting is set while the files do not show a truncation yet.
 	cutting *unfinishedCut
-
-	flushing mark // what FlushUpTo noted for the next Sync
 
 	cutMu sync.Mutex
 	// pointAhead is set while the recovery point on disk or the journal may be from before a
@@ -314,7 +311,7 @@ func (l *Log) Reconfigure(cfg config.TopicConfig) {
 		l.mu.Unlock()
 	}
 	if l.durable.Load() < l.end.Load() {
-		l.home.loop.Request(l) // the high watermark may now wait for records that asked for no fsync
+		l.home.disk.Sync(&l.entry) // the high watermark may now wait for records that asked for no fsync
 	}
 }
 

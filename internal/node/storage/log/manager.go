@@ -300,7 +300,7 @@ func (d *dataDir) identify(l *Log, id types.UUID) error {
 	l.segs.NamesChanged()
 	l.mu.Unlock()
 	if l.end.Load() > l.start.Load() {
-		d.loop.Request(l) // there may be no append for a long time
+		d.disk.Sync(&l.entry) // there may be no append for a long time
 	}
 	return nil
 }
@@ -426,7 +426,7 @@ func (m *Manager) RecordStart() {
 	var wg sync.WaitGroup
 	for _, d := range m.dirs {
 		wg.Go(func() {
-			if d.err() == nil && d.journal.create() == nil {
+			if d.err() == nil && d.createJournal() == nil {
 				d.retryCheckpoint(d.checkpointNow())
 			}
 		})
@@ -527,17 +527,18 @@ func (m *Manager) Close(clean bool) ([]*logdir.Dir, error) {
 }
 
 func (d *dataDir) close(clean bool) error {
-	d.reclaim.finish()
-	d.journal.close()
+	d.lockCheckpoint()
+	d.disk.Journal.Close()
+	d.checkpointMu.Unlock()
 	logs := d.m.logsOf(d)
 	if !clean {
 		for _, l := range logs {
 			l.abandon()
 		}
-		_ = d.loop.Close() // the logs are closed, so their syncs do nothing
+		_ = d.disk.Close() // the logs are closed, so their syncs do nothing
 		return nil
 	}
-	if err := d.loop.Close(); err != nil {
+	if err := d.disk.Close(); err != nil {
 		return errors.Join(err, d.closeLogs(logs))
 	}
 	if err := d.closeLogs(logs); err != nil {

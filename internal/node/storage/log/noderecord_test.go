@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
+	"github.com/tidemark-io/tidemark/internal/node/storage/journal"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/node/storage/noderecord"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
@@ -55,7 +56,7 @@ func openTwoDisks(t *testing.T, disk vfs.FS, alone bool) (*twoDiskBroker, error)
 	b.m.stopped.Do(func() { close(b.m.stop) })
 	b.m.runner.Wait()
 	for _, d := range b.m.dirs {
-		_ = d.loop.Close()
+		_ = d.disk.Close()
 	}
 	return b, nil
 }
@@ -105,7 +106,7 @@ func (b *twoDiskBroker) journal() *twoDiskBroker {
 	for p := range 2 {
 		l := b.log(p)
 		_, err := appendValues(l, day0, "journaled")
-		need(b.t, err, l.home.journal.Sync())
+		need(b.t, err, l.home.runRound())
 		if l.DurableEndOffset() != l.LogEndOffset() || l.synced.Load() == l.LogEndOffset() {
 			b.t.Fatalf("the record of %s is not in the journal alone", l.tp)
 		}
@@ -225,7 +226,7 @@ func TestOneSlipOfASideFileCostsNoRecordAndBringsNoneBack(t *testing.T) {
 		older, whole, want := twoRuns(t, clean)
 		for _, name := range []string{
 			logdir.RecordFile, checkpoint.RecoveryPointFile, checkpoint.LogStartFile, checkpoint.CleanerFile, logdir.CleanShutdownFile,
-			logdir.MetaPropertiesFile, journalFiles[0], journalFiles[1], "t-0/" + logdir.PartitionMetadataFile,
+			logdir.MetaPropertiesFile, journal.Files[0], journal.Files[1], "t-0/" + logdir.PartitionMetadataFile,
 		} {
 			for slip, files := range slipsOf(t, older, whole, name) {
 				disk := cloneDisk(whole)
@@ -443,7 +444,7 @@ func TestWhatAnOlderReleaseHasWrittenCounts(t *testing.T) {
 		need(t, checkpoint.WriteOffsets(disk, path, map[types.TopicPartition]int64{testTP: offset}))
 		need(t, checkpoint.WriteOffsets(disk, "/b/"+filepath.Base(path), nil))
 	}
-	for _, name := range journalFiles {
+	for _, name := range journal.Files {
 		need(t, disk.Remove("/a/"+name), disk.Remove("/b/"+name))
 	}
 	want := fmt.Sprintf("[t-0 %s: 14 records from 6, cleaned to 7] {false map[]}", testID)

@@ -63,7 +63,7 @@ func (d *dataDir) saveRecord() error {
 		f.record.Generation++
 		f.changed = false
 	}
-	f.record.Journal = d.journal.stamps()
+	f.record.Journal = d.disk.Journal.Stamps()
 	if err := d.dir.SaveContents(f.record); !vfs.IsShortage(err) {
 		return err
 	}

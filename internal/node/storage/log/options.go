@@ -8,8 +8,8 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/storage/filecache"
-	"github.com/tidemark-io/tidemark/internal/node/storage/flusher"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
+	"github.com/tidemark-io/tidemark/internal/node/storage/scheduler"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
@@ -44,9 +44,10 @@ type ManagerOptions struct {
 	// itself.
 	Cleaner config.CleanerConfig
 
-	// Flusher configures the flusher of each data directory. The manager sets
-	// OnOffline.
-	Flusher flusher.Options
+	// SyncObserver is told about each fsync of records. It may be nil.
+	SyncObserver scheduler.Observer
+	// DeferDelay takes the place of scheduler.MaxDelay in tests.
+	DeferDelay time.Duration
 
 	// Alone is set on a single node. No other replica can make up for a loss there, so a loss that cannot be named
 	// ends the start.
@@ -66,8 +67,8 @@ type ManagerOptions struct {
 	MayCompact func(l *Log) bool
 
 	// OnDurable is called after an fsync made more of l durable. DurableEndOffset tells
-	// how much; a truncation may have lowered it again. The call comes from the commit
-	// loop's goroutine, with no lock held. It also follows Log.SaveLogStartSoon.
+	// how much; a truncation may have lowered it again. The call comes from a goroutine
+	// of the disk's scheduler, with no lock held. It also follows Log.SaveLogStartSoon.
 	OnDurable func(l *Log)
 	// OnDirOffline is called once for a data directory that failed, after its logs were
 	// closed.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
+	"github.com/tidemark-io/tidemark/internal/node/storage/scheduler"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
@@ -378,9 +379,9 @@ func (s *replicaSet) commit() {
 }
 
 func (s *replicaSet) sync(r *testReplica) error {
-	if j, before := r.m.dirs[0].journal, r.l.DurableEndOffset(); s.rng.IntN(3) > 0 {
-		j.waiting.add(r.l)
-		if err := j.Sync(); err != nil {
+	if d, before := r.m.dirs[0], r.l.DurableEndOffset(); s.rng.IntN(3) > 0 {
+		d.disk.Appended(&r.l.entry, 0, scheduler.Awaited)
+		if err := d.runRound(); err != nil {
 			return err
 		}
 		if r.l.DurableEndOffset() > before {

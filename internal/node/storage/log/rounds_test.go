@@ -7,7 +7,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
@@ -56,7 +55,7 @@ func newRoundsRig(t *testing.T, fs vfs.FS, durability config.Durability) *journa
 
 // appendLong appends a batch that is too long for the journal.
 func (r *journalRig) appendLong(p int) {
-	value := strings.Repeat("x", maxTailBytes)
+	value := strings.Repeat("x", 32<<10)
 	r.written[p] = append(r.written[p], fmt.Sprintf("%d:%s", len(r.written[p]), value))
 	_, err := appendValues(r.logs[p], day0, value)
 	r.must(err)
@@ -142,40 +141,28 @@ func TestARoundHasLongTailsFsyncedInTheirSegments(t *testing.T) {
 	if got := synced.take(); !slices.Equal(got, []string{"/data/journal.0"}) || r.promised != [3]int64{3, 1, 2} {
 		t.Errorf("the fsyncs of %v made the logs durable up to %v", got, r.promised)
 	}
-	round := r.logs[1].round.Load()
-	r.logs[1].FlushUpTo() // as the flusher does
-	r.must(r.logs[1].Sync())
+	r.must(r.logs[1].Sync()) // as the scheduler does
 	r.promised[1] = r.logs[1].DurableEndOffset()
-	if round == nil || round.left != 0 || r.promised[1] != 2 {
-		t.Errorf("the log is durable up to %d, and its round is %+v", r.promised[1], round)
+	if r.promised[1] != 2 {
+		t.Errorf("the log is durable up to %d", r.promised[1])
 	}
 	r.survivesPowerCut(mem)
 }
 
-func TestARoundWaitsUntilTheDiskIsIdleOrItHasItsUsualSize(t *testing.T) {
-	p := inPlace{changed: make(chan struct{}, 1)}
-	now := time.UnixMilli(day0)
-	first := []*Log{{}, {}}
-	second := []*Log{{}}
-	for _, step := range []struct {
-		what  string
-		do    func()
-		waits bool
-	}{
-		{"nothing is under way", func() {}, false},
-		{"a round has begun", func() { p.begin(first, 1600, now) }, true},
-		{"a part has arrived", func() { p.noteArrived(1000) }, true},
-		{"the rest has arrived", func() { p.noteArrived(600) }, false},
-		{"two rounds are under way", func() { p.begin(second, 1600, now) }, true},
-		{"one fsync of the first has ended", func() { p.end(first[0].round.Swap(nil)) }, true},
-		{"the first has ended", func() { p.end(first[1].round.Swap(nil)) }, false},
-		{"nothing new has arrived", func() { p.arrivedBytes.Store(0) }, true},
-		{"the second hangs", func() { now = now.Add(maxRoundWait) }, false},
-	} {
-		step.do()
-		if wait := p.longestWait(now); (wait > 0) != step.waits {
-			t.Errorf("%s: the next round waits for %v", step.what, wait)
+func TestAStrictLogGoesToTheDiskWhileItGrows(t *testing.T) {
+	r := newRoundsRig(t, vfs.NewMem(), config.Strict)
+	l := r.logs[0]
+	var writtenBytes int64
+	for l.SizeBytes() < 3<<19 {
+		_, err := appendValues(l, day0, strings.Repeat("x", 16<<10))
+		r.must(err)
+		writtenBytes += scheduled{l}.WriteBehind()
+		if waiting := l.SizeBytes() - writtenBytes; waiting >= 1<<20 {
+			t.Fatalf("%d bytes wait for the checkpoint", waiting)
 		}
+	}
+	if durable := l.DurableEndOffset(); durable != 0 {
+		t.Errorf("%d records count as durable without an fsync", durable)
 	}
 }
 
@@ -184,7 +171,7 @@ func TestQuietReplicatedLogsShareOneFsync(t *testing.T) {
 	mem := vfs.NewMem()
 	r := newRoundsRig(t, synced.watch(mem), config.Replicated)
 	secondPasses := func() {
-		r.must(r.m.dirs[0].quiet.Sync())
+		r.must(r.m.dirs[0].disk.RunRound(true))
 		r.must(r.round())
 	}
 	r.append(0)

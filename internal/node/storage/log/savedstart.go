@@ -38,7 +38,7 @@ func (l *Log) saveStartAfter(delayMs int64) {
 	l.home.later(delayMs, func() error {
 		l.savesStart.Store(false)
 		if l.SaveLogStart() == nil {
-			l.OnDurable(0)
+			l.onDurable()
 		} else if l.usable() == nil { // a shortage, which is logged
 			l.saveStartAfter(retryStartMs)
 		}

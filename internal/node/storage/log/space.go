@@ -35,7 +35,7 @@ func (m *Manager) FreeSpace(dirID types.UUID) {
 		if d.dir.ID != dirID {
 			continue
 		}
-		d.reclaim.hurry()
+		d.disk.FreeNow()
 		m.deleteOldSegments(m.logsOf(d))
 		d.mu.Lock()
 		for i := range d.removals {

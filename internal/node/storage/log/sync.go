@@ -2,44 +2,26 @@ package log
 
 import (
 	"cmp"
-	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segments"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 )
 
-// WriteOut implements flusher.Flushable.
-func (l *Log) WriteOut() {
-	if !l.gone.Load() {
-		l.segs.NextToDisk().WriteOut()
-	}
-}
-
-// FlushUpTo implements flusher.Flushable. It notes the log end for the next Sync.
-func (l *Log) FlushUpTo() int64 {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.flushing = l.mark()
-	return l.flushing.end
-}
-
-// Sync implements flusher.Flushable. It fsyncs everything below the offset that FlushUpTo
-// noted, and raises DurableEndOffset to it, unless the log was truncated in between. Log
-// explains why.
+// Sync fsyncs all appended records in their segments, and raises DurableEndOffset to them, unless the log was truncated
+// meanwhile. Log explains why.
 //
 // An error is final for the data directory, because the kernel may have dropped what it
 // could not write. The exception is an fsync that never began (vfs.MayRepeatSync):
 // then the next Sync does the work that this one did not finish.
 func (l *Log) Sync() error {
-	defer l.home.journal.inPlace.end(l.round.Swap(nil))
 	l.syncMu.Lock()
 	defer l.syncMu.Unlock()
 	if l.gone.Load() {
 		return nil
 	}
 	l.mu.Lock()
-	upTo := l.flushing
+	upTo := l.mark()
 	l.mu.Unlock()
 	if err := l.fsync(); err != nil || l.gone.Load() {
 		return err
@@ -82,12 +64,8 @@ func (l *Log) onlyTailUnsynced() bool {
 func (l *Log) syncJournaled() error {
 	l.syncMu.Lock()
 	defer l.syncMu.Unlock()
-	durable, start := l.durable.Load(), time.Now()
-	err := l.fsync()
-	if o := l.home.m.o.Flusher.Observer; o != nil {
-		o.Synced(time.Since(start), 0, err)
-	}
-	if err != nil || l.gone.Load() {
+	durable := l.durable.Load()
+	if err := l.fsync(); err != nil || l.gone.Load() {
 		return l.home.synced(err, "sync the log of "+l.tp.String())
 	}
 	l.synced.Store(durable)
@@ -138,8 +116,8 @@ func (l *Log) syncAll(id bool, work segments.Unsynced) error {
 	return l.segs.Sync(work)
 }
 
-// OnDurable implements flusher.Flushable.
-func (l *Log) OnDurable(int64) {
+// onDurable tells the replica and the cleaner of an fsync.
+func (l *Log) onDurable() {
 	if l.gone.Load() {
 		return
 	}
@@ -149,10 +127,6 @@ func (l *Log) OnDurable(int64) {
 		l.home.m.cleaner.Wake()
 	}
 }
-
-// OnFailed implements flusher.Flushable. It has nothing to do: the data directory is
-// already offline, and every call to the log returns that error.
-func (l *Log) OnFailed(error) {}
 
 // recoveryPoint returns the offset for the checkpoint file. That is synced, or
 // the start of the first epoch that the epoch file lacks if that is lower. Recovery finds

@@ -111,7 +111,7 @@ func (s tieredLog) on(t *testing.T, fs vfs.FS) *disks {
 	}
 	need(t, d.m.Checkpoint())
 	_, err = d.l.AppendAsFollower(s.lineage[s.end/2-1], 9)
-	need(t, err, d.l.home.journal.Sync()) // the last batch depends on the journal, unless it has begun a segment
+	need(t, err, d.l.home.runRound()) // the last batch depends on the journal, unless it has begun a segment
 	if d.l.DurableEndOffset() < s.end {
 		need(t, d.l.Flush())
 	}

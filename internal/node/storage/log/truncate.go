@@ -355,7 +355,7 @@ func (l *Log) discard(segs []*segment.Segment, delayMs int64) {
 			l.home.logger.Warn("a producer snapshot was not removed", "partition", l.tp.String(), "error", err)
 		}
 		if delayMs != none || s.Remove() != nil {
-			l.home.later(max(delayMs, 0), func() error { return l.home.reclaim.removeSegment(s) })
+			l.home.later(max(delayMs, 0), func() error { return l.home.removeSegment(s) })
 		}
 	}
 }

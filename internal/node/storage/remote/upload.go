@@ -14,6 +14,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
 	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
 	"github.com/tidemark-io/tidemark/internal/node/storage/producerstate"
+	"github.com/tidemark-io/tidemark/internal/node/storage/scheduler"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
 )
@@ -226,6 +227,7 @@ type batchReader struct {
 	log       *log.Log
 	next, end int64
 	onRead    func()
+	job       *scheduler.Job // begins with the first read
 	buffer    []byte
 	unread    []byte
 }
@@ -248,6 +250,10 @@ func (r *batchReader) nextBatches() ([]byte, error) {
 		return nil, io.EOF
 	}
 	r.onRead()
+	if r.job == nil {
+		r.job = r.log.NewJob()
+	}
+	began := time.Now()
 	got, err := r.log.Read(log.ReadInput{StartOffset: r.next, MaxBytes: readBytes, UpperBound: r.end, MinOneBatch: true})
 	defer got.Release()
 	if err != nil {
@@ -260,6 +266,7 @@ func (r *batchReader) nextBatches() ([]byte, error) {
 	if n, err := got.Records.File.ReadAt(r.buffer, got.Records.Pos); n < len(r.buffer) {
 		return nil, local(fmt.Errorf("read the log at offset %d: %v", r.next, err)) // io.EOF must not show
 	}
+	time.Sleep(r.job.PauseAfter(began, int64(len(r.buffer))))
 	whole := 0
 	for b, err := range record.Batches(r.buffer) {
 		if err != nil && whole > 0 { // the last one is cut short, or the next call reports it

@@ -246,7 +246,6 @@ func (n *simNode) append(batches ...*simBatch) {
 		n.c.must(err)
 		n.history = b
 	}
-	n.log.FlushUpTo()
 	n.c.must(n.log.Sync())
 }
 

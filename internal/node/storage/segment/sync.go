@@ -12,7 +12,7 @@ import (
 
 // Sync fsyncs the .log, the transaction index if it is dirty, and the other indexes if
 // the segment is sealed. It covers at least what was written when it began. Do not retry
-// it after an error; see package flusher.
+// it after an error; see package scheduler.
 func (s *Segment) Sync() error {
 	if s.deleted.Load() {
 		return nil

@@ -2,10 +2,10 @@ package segment
 
 import "github.com/tidemark-io/tidemark/internal/node/storage/filecache"
 
-// BehindStep is the unit of WriteBehind. The kernel keeps a file in pieces of up to the size of a
+// behindStep is the unit of WriteBehind. The kernel keeps a file in pieces of up to the size of a
 // write, and locks a piece while it hands it to the disk. Whole steps rarely end in the piece that
 // the next append needs.
-const BehindStep = 256 << 10
+const behindStep = 256 << 10
 
 // WriteOut starts writing to disk what was appended since the last Sync. It does not
 // wait.
@@ -16,16 +16,21 @@ func (s *Segment) WriteOut() {
 	}
 }
 
-// WriteBehind is like WriteOut, but leaves the end of the file alone.
-func (s *Segment) WriteBehind() {
-	if h := s.unsyncedFile(); h != nil {
-		s.behind.Store(h.WriteBehind(s.behind.Load(), s.Size(), BehindStep))
-		h.Release()
+// WriteBehind is like WriteOut for one step, and leaves the end of the file alone. It returns the size of the step.
+func (s *Segment) WriteBehind() int64 {
+	h := s.unsyncedFile()
+	if h == nil {
+		return 0
 	}
+	defer h.Release()
+	from := s.behind.Load()
+	to := h.WriteBehind(from, min(s.Size(), from+2*behindStep-1), behindStep)
+	s.behind.CompareAndSwap(from, to)
+	return to - from
 }
 
-// WaitingBytes returns about how much of the segment is not on its way to the disk yet.
-func (s *Segment) WaitingBytes() int64 { return s.Size() - s.behind.Load() }
+// IsBehind reports whether WriteBehind has work. The limit is more than a segment can hold in memory plus one step.
+func (s *Segment) IsBehind() bool { return s.Size()-s.behind.Load() >= 3*behindStep }
 
 // unsyncedFile returns a reference to the .log, or nil if it has not changed since the last Sync began.
 func (s *Segment) unsyncedFile() *filecache.Handle {

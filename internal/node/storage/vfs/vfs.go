@@ -12,7 +12,7 @@ type File interface {
 	io.Closer
 	// Sync makes all written bytes and the size durable (fdatasync). Never retry it after
 	// an error: the kernel may have dropped the data, and the next fsync would succeed
-	// anyway. Package commit explains this.
+	// anyway. Package scheduler explains this.
 	Sync() error
 	// WriteOut starts writing dirty pages to disk and does not wait. It is a hint: files
 	// that are fsynced together then share commits of the file system's journal.

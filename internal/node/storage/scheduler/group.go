@@ -1,26 +1,27 @@
-package log
+package scheduler
 
 import "sync"
 
-// groupSync lets many callers share an fsync. Each call returns after an fsync that began
+// Group lets many callers share an fsync. Each call returns after an fsync that began
 // after the call. Only one runs at a time; callers that arrive meanwhile share the next
 // one.
-type groupSync struct {
+type Group struct {
 	mu      sync.Mutex
 	running bool
-	next    *syncRound // the fsync that new callers wait for; nil without any
+	next    *sharedSync // the fsync that new callers wait for; nil without any
 }
 
-// syncRound is one fsync that several callers wait for.
-type syncRound struct {
+// sharedSync is one fsync that several callers wait for.
+type sharedSync struct {
 	done chan struct{}
 	err  error
 }
 
-func (g *groupSync) do(sync func() error) error {
+// Do returns the result of a call of sync that began after Do was called.
+func (g *Group) Do(sync func() error) error {
 	g.mu.Lock()
 	if g.next == nil {
-		g.next = &syncRound{done: make(chan struct{})}
+		g.next = &sharedSync{done: make(chan struct{})}
 	}
 	round := g.next
 	if g.running {

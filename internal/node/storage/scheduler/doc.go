@@ -1,0 +1,48 @@
+// Package scheduler decides when anything goes to the disk of one data directory.
+//
+// A disk serves writes in the order of their arrival. So the scheduler serves at once what somebody waits for, and gives
+// all other work to the disk in small steps.
+//
+// # Which append takes which path
+//
+// The tail of a log is what was appended to it and is not durable yet. A round takes all logs that are due.
+//
+//	append              tail             path                                  why
+//	------------------  ---------------  ------------------------------------  -------------------------------------------
+//	somebody waits:     up to 32 KiB     the next round copies it into the     an fsync costs the same for 100 bytes as for
+//	strict, a marker,                    journal, with one fsync for all logs  100 KiB, and each log is a file of its own
+//	an internal topic,  up to 512 KiB    the next round fsyncs the segment     it is not worth writing twice, and fsyncs
+//	flush.messages                                                             that begin together share the disk's flushes
+//	                    longer           an fsync of the segment at once       it gains nothing from company
+//	replicated, or a    up to 32 KiB     a round within a second copies it     a thousand quiet logs need one fsync a second
+//	flush.ms below      longer           after the same second, or 256 MiB,    12 MiB are under way at most, so that the
+//	an hour                              a background fsync of the segment     disk's queue stays short
+//	flush.ms below 1 s  any              a background fsync after flush.ms     one topic must not hurry all others
+//	relaxed             any              a background fsync at the checkpoint  nothing was promised
+//
+// The journal is only a short cut. A log gets an fsync of its segments instead if there is no journal, if the journal has
+// no room, or if more than the tail must become durable, such as the name of a new segment.
+//
+// # Work that nobody waits for
+//
+//	work                            pace
+//	------------------------------  -----------------------------------------------------------------------------
+//	journaled tails, to segments    after each round, about twice as many bytes as the round had (rounds.go)
+//	checkpoints, the cleaner,       together a quarter of the disk's time, while somebody has waited for the disk
+//	moves between disks, uploads    within the last second (background.go)
+//	freeing removed files           a byte for each byte that is appended (free.go)
+//
+// # Why a failed fsync is final
+//
+// When the kernel cannot write a page, it reports the error to one fsync, and may then drop the page. A second fsync
+// finds nothing to write and succeeds, although the records never reached the disk. So the first error stops the
+// scheduler for good, and takes the data directory offline. The exception is an fsync that never began, for lack of
+// descriptors, memory or space (vfs.MayRepeatSync). That one is tried again a little later.
+//
+// # Invariants
+//
+//   - One round is written at a time, and each log has at most one call of Sync under way.
+//   - Scheduler.mu is not held during I/O or callbacks, so a caller may hold its log's lock. The order of locks is
+//     Journal.mu, a log's lock, Scheduler.mu.
+//   - An idle scheduler has no goroutine.
+package scheduler

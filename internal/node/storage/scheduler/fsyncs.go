@@ -1,0 +1,157 @@
+package scheduler
+
+import (
+	"runtime"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+)
+
+const (
+	// maxFsyncs is how many logs are fsynced at once. That is enough for the file system's journal to merge them.
+	maxFsyncs = 16
+	// maxBackgroundBytes limits the background fsyncs that are under way. An append to a file stands still while the
+	// file's last page waits for a place in the disk's queue.
+	maxBackgroundBytes = 12 << 20
+	// Each background fsync counts with its tail, within these bounds. The lower one leaves some of maxFsyncs to awaited
+	// logs. With the upper one, the disk has a second file to write while the first is flushed.
+	minWeightBytes, maxWeightBytes = 1 << 20, maxBackgroundBytes / 2
+	// retryDelay follows an fsync that could not begin. A new request does not wait for it.
+	retryDelay = 100 * time.Millisecond
+)
+
+// fsyncState has the logs that wait for an fsync of their segments. A log that becomes awaited enters the first queue
+// and stays in the second. So a queue may have logs that are served already, which nextFsync skips.
+type fsyncState struct {
+	awaitedFsyncs, backgroundFsyncs []*Entry
+	fsyncs                          int   // under way
+	backgroundBytes                 int64 // weight of the background fsyncs that are under way
+}
+
+// Sync has the segments of a log fsynced as soon as possible. It returns at once.
+func (s *Scheduler) Sync(e *Entry) { s.syncSegments(e, true) }
+
+// SyncInBackground is like Sync for a log that nobody waits for. It leaves a log alone that a round is going to serve.
+func (s *Scheduler) SyncInBackground(e *Entry) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !e.awaited && !e.deferred.Load() {
+		s.queueFsync(e)
+	}
+}
+
+func (s *Scheduler) syncSegments(e *Entry, isAwaited bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if isAwaited {
+		e.requests++
+	}
+	s.queueFsync(e)
+}
+
+// queueFsync puts a log into the queue that its requests call for. The caller holds s.mu.
+func (s *Scheduler) queueFsync(e *Entry) {
+	wasQueued := e.queued
+	e.queued = true
+	switch {
+	case e.syncing, s.stopped:
+		return
+	case e.requests > 0 && (!wasQueued || e.requests == 1):
+		s.awaitedFsyncs = append(s.awaitedFsyncs, e)
+	case !wasQueued:
+		s.backgroundFsyncs = append(s.backgroundFsyncs, e)
+	}
+	s.startFsyncs()
+}
+
+// queueFsyncAfter calls queueFsync after a delay, unless such a call is on its way. The caller holds s.mu.
+func (s *Scheduler) queueFsyncAfter(e *Entry, delay time.Duration) {
+	if e.timed || s.stopped {
+		return
+	}
+	e.timed = true
+	time.AfterFunc(delay, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		e.timed = false
+		s.queueFsync(e)
+	})
+}
+
+// startFsyncs begins as many fsyncs as there is room for. The caller holds s.mu.
+func (s *Scheduler) startFsyncs() {
+	for s.fsyncs < maxFsyncs && !s.stopped {
+		e := s.nextFsync()
+		if e == nil {
+			return
+		}
+		var weightBytes int64
+		if e.requests > 0 {
+			s.awaitedAt = time.Now()
+		} else {
+			weightBytes = min(max(e.Log.TailBytes(), minWeightBytes), maxWeightBytes)
+		}
+		s.backgroundBytes += weightBytes
+		s.fsyncs++
+		s.goroutines++
+		go s.fsync(e, e.requests, e.round, weightBytes)
+		e.queued, e.syncing = false, true
+		e.requests, e.round = 0, nil
+	}
+}
+
+// nextFsync takes the log whose turn it is from its queue, or returns nil. The caller holds s.mu.
+func (s *Scheduler) nextFsync() *Entry {
+	for {
+		queue := &s.awaitedFsyncs
+		if len(*queue) == 0 && (s.backgroundBytes < maxBackgroundBytes || s.closing) {
+			queue = &s.backgroundFsyncs
+		}
+		if len(*queue) == 0 {
+			return nil
+		}
+		e := (*queue)[0]
+		(*queue)[0] = nil
+		*queue = (*queue)[1:]
+		if e.queued && !e.syncing {
+			return e
+		}
+	}
+}
+
+// fsync runs the fsync of one log, and tells the log. Its next fsync may begin meanwhile.
+func (s *Scheduler) fsync(e *Entry, requests int32, round *openRound, weightBytes int64) {
+	began := time.Now()
+	e.Log.WriteOut() // the file system's journal can then take several logs in one commit
+	// Without this turn, an append that waits for a page under writeback can miss fsync after fsync, and each of them
+	// serves one client only.
+	runtime.Gosched()
+	err := e.Log.Sync()
+	s.observe(began, int(requests), err)
+	if err != nil && !vfs.MayRepeatSync(err) {
+		s.fail(err)
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	defer s.goroutineEnds()
+	again := e.queued
+	e.queued, e.syncing = false, false
+	s.fsyncs--
+	s.backgroundBytes -= weightBytes
+	s.leaveRound(round, 1)
+	if err != nil {
+		e.requests += requests
+		s.leaveRound(e.round, 1)
+		e.round = nil
+		s.queueFsyncAfter(e, retryDelay)
+	} else if again {
+		s.queueFsync(e)
+	}
+	s.startFsyncs()
+	if err == nil && s.failed == nil {
+		s.mu.Unlock()
+		e.Log.OnDurable()
+		s.mu.Lock()
+	}
+}

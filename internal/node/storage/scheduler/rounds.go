@@ -1,0 +1,246 @@
+package scheduler
+
+import (
+	"runtime"
+	"time"
+)
+
+const (
+	// maxJournalTailBytes is where writing a tail twice costs as much as an fsync of its own.
+	maxJournalTailBytes = 32 << 10
+	// maxRoundTailBytes is the longest tail that waits for a round.
+	maxRoundTailBytes = 512 << 10
+	// maxRoundWait is how long a round waits for the fsyncs of an earlier one, so that a file that hangs does not stop
+	// the others.
+	maxRoundWait = 20 * time.Millisecond
+)
+
+// roundState says which logs wait for a round, and when the round may begin.
+//
+// A producer has several requests under way, and sends the next ones when those are answered. If a log began its fsync
+// with the first of them, the others would need a second fsync. So a round waits while segments of the round before are
+// being fsynced, but only until it is as large as rounds have been lately. Then both share the disk's flushes.
+type roundState struct {
+	awaited, deferred []*Entry
+	spare             []*Entry    // memory for the next list of awaited logs
+	deferTimer        *time.Timer // set while deferred has logs that are not due
+	deferredDue       bool
+	roundRequests     int // appends that wait in awaited
+
+	inRound    bool // a goroutine is sorting or writing a round
+	openRounds int  // rounds whose segments are being fsynced
+	// arrivedBytes were appended to the logs in awaited. Rounds of long tails have had usualBytes lately.
+	arrivedBytes, usualBytes int64
+}
+
+// openRound counts the logs of a round whose fsync has not ended. After maxRoundWait none counts.
+type openRound struct {
+	left  int
+	timer *time.Timer
+}
+
+func (s *Scheduler) awaitRound(e *Entry, sizeBytes int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !e.awaited {
+		e.awaited = true
+		s.awaited = append(s.awaited, e)
+	}
+	s.roundRequests++
+	s.arrivedBytes += sizeBytes
+	s.startRound()
+}
+
+func (s *Scheduler) deferToRound(e *Entry, sizeBytes int64) {
+	tooMuch := s.deferredBytes.Add(sizeBytes) >= maxDeferredBytes
+	if e.deferred.Load() && !tooMuch {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !e.deferred.Swap(true) {
+		s.deferred = append(s.deferred, e)
+	}
+	if tooMuch {
+		s.releaseDeferred()
+	} else if s.deferTimer == nil && !s.deferredDue && !s.stopped {
+		s.deferTimer = time.AfterFunc(s.o.DeferDelay, func() {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			s.releaseDeferred()
+		})
+	}
+}
+
+// releaseDeferred lets the next round take the deferred logs. The caller holds s.mu.
+func (s *Scheduler) releaseDeferred() {
+	if s.deferTimer != nil {
+		s.deferTimer.Stop()
+		s.deferTimer = nil
+	}
+	s.deferredBytes.Store(0)
+	s.deferredDue = len(s.deferred) > 0
+	s.startRound()
+}
+
+// startRound begins a round if one is due. The caller holds s.mu.
+func (s *Scheduler) startRound() {
+	hasWork := len(s.awaited) > 0 || s.deferredDue
+	diskHasRoom := s.openRounds == 0 || s.openRounds == 1 && s.arrivedBytes >= s.usualBytes
+	if hasWork && diskHasRoom && !s.inRound && !s.stopped {
+		s.inRound = true
+		s.goroutines++
+		go s.roundFunc()
+	}
+}
+
+// runRound serves a round, and tells its logs. The next round may begin while it tells them.
+func (s *Scheduler) runRound() {
+	runtime.Gosched() // appends that are ready to run join the round; a timer would be too coarse for that
+	journaled, sizeBytes, err := s.serveRound()
+	if err != nil {
+		s.fail(err)
+	}
+	s.mu.Lock()
+	s.inRound = false
+	s.startRound()
+	s.mu.Unlock()
+	for _, e := range journaled {
+		e.Log.OnDurable()
+	}
+	// Otherwise a checkpoint would write all that the journal has at once, and rounds would wait behind that.
+	for i, left := 0, 2*sizeBytes; i < len(journaled) && left > 0; i++ {
+		left -= journaled[i].Log.WriteBehind()
+	}
+	clear(journaled[:cap(journaled)])
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.spare = journaled[:0]
+	s.goroutineEnds()
+}
+
+// RunRound serves a round in the caller's goroutine, and fsyncs no segment. It is for tests, after Close.
+func (s *Scheduler) RunRound(deferredToo bool) error {
+	s.mu.Lock()
+	s.deferredDue = deferredToo
+	s.mu.Unlock()
+	_, _, err := s.serveRound()
+	return err
+}
+
+// serveRound sends each log that is due on its path. It returns the logs that the journal has made durable, and the
+// size of their tails.
+func (s *Scheduler) serveRound() (journaled []*Entry, sizeBytes int64, err error) {
+	j := s.Journal
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	logs, awaited, requests := s.takeDue()
+	var long []*Entry
+	journaled = logs[:0]
+	for i, e := range logs {
+		isAwaited := i < awaited
+		if isAwaited && e.Log.TailBytes() > maxJournalTailBytes {
+			long = append(long, e)
+			continue
+		}
+		switch j.add(e, isAwaited) {
+		case copied:
+			journaled = append(journaled, e)
+		case roundIsFull:
+			s.putBack(e, isAwaited)
+		case refused:
+			s.syncSegments(e, isAwaited)
+		case alreadyDurable:
+		}
+	}
+	s.syncTogether(long)
+	sizeBytes, err = j.write(requests)
+	for _, e := range journaled {
+		if sizeBytes > 0 {
+			e.Log.OnJournaled()
+		} else if err == nil {
+			s.Sync(e)
+		}
+	}
+	if sizeBytes == 0 {
+		return journaled[:0], 0, err
+	}
+	return journaled, sizeBytes, nil
+}
+
+// takeDue returns the logs of a round, how many at their front are awaited, and by how many appends.
+func (s *Scheduler) takeDue() (logs []*Entry, awaited, requests int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	logs, awaited, requests = s.awaited, len(s.awaited), s.roundRequests
+	s.awaited, s.spare = s.spare, nil
+	s.roundRequests, s.arrivedBytes = 0, 0
+	for _, e := range logs {
+		e.awaited = false
+	}
+	if awaited > 0 {
+		s.awaitedAt = time.Now()
+	}
+	if s.deferredDue {
+		for _, e := range s.deferred {
+			e.deferred.Store(false)
+		}
+		logs = append(logs, s.deferred...)
+		s.deferred, s.deferredDue = nil, false
+	}
+	return logs, awaited, requests
+}
+
+// putBack leaves a log to the next round.
+func (s *Scheduler) putBack(e *Entry, isAwaited bool) {
+	if isAwaited {
+		s.awaitRound(e, 0)
+		return
+	}
+	s.deferToRound(e, 0)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.releaseDeferred()
+}
+
+// syncTogether begins the fsyncs of the long tails of a round.
+func (s *Scheduler) syncTogether(logs []*Entry) {
+	if len(logs) == 0 {
+		return
+	}
+	var sizeBytes int64
+	for _, e := range logs {
+		sizeBytes += e.Log.TailBytes()
+		e.Log.WriteOut() // all of them before the first flush of the disk
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	// The largest round of late, a little less each time, so that the size follows a load that shrinks.
+	s.usualBytes = max(sizeBytes, s.usualBytes) * 15 / 16
+	round := &openRound{left: len(logs)}
+	round.timer = time.AfterFunc(maxRoundWait, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.leaveRound(round, round.left)
+	})
+	s.openRounds++
+	for _, e := range logs {
+		s.leaveRound(e.round, 1)
+		e.round = round
+		e.requests++
+		s.queueFsync(e)
+	}
+}
+
+// leaveRound notes that a round waits for some logs less. The round may be nil. The caller holds s.mu.
+func (s *Scheduler) leaveRound(round *openRound, logs int) {
+	if round == nil || round.left == 0 {
+		return
+	}
+	round.left -= logs
+	if round.left == 0 {
+		round.timer.Stop()
+		s.openRounds--
+		s.startRound()
+	}
+}
