@@ -251,7 +251,7 @@ func (w *world) checkStable(p *partition, n *node) {
 		return
 	}
 	// A slice in the bucket has only transactions that have ended, and says which of them were aborted.
-	if tiered := l.Tiered(); p.holds[i].stable < tiered.RestartedAt {
+	if p.holds[i].stable < l.LocalStartOffset() && l.LocalStartOffset() > l.LogStartOffset() {
 		return
 	}
 	isEmpty := l.LocalStartOffset() >= l.LogEndOffset() // and so may be in the middle of a new start
