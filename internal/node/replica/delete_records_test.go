@@ -152,3 +152,37 @@ func TestANewFollowerReachesALogStartWithinABatch(t *testing.T) {
 		}
 	}
 }
+
+// Otherwise franz-go takes a new epoch, which aborts the transaction, and then commits only its later records.
+func TestARefusedBatchOfATransactionIsNotToldOfDeletedRecords(t *testing.T) {
+	r := newRig(t, vfs.NewMem()).start()
+	defer r.stop(true)
+	r.topic("t", topicID(1), 1, 0)
+	tp := tpID("t", topicID(1), 0)
+	r.mustProduce(-1, tp, idempotentBatch(t, 7, 1, 0, "a", "b"))
+	if res := <-r.deleteBelow(2, time.Minute); res.LowWatermark != 2 {
+		t.Fatalf("the deletion returns %+v", res)
+	}
+	for _, c := range []struct {
+		transactional bool
+		epoch         int16
+		code          kerrors.Code
+		logStart      int64
+	}{
+		{false, 1, kerrors.OutOfOrderSequenceNumber, 2},
+		{true, 1, kerrors.OutOfOrderSequenceNumber, -1},
+		{true, 0, kerrors.InvalidProducerEpoch, -1},
+	} {
+		b := record.NewBuilder(record.BuilderOptions{
+			HasProducer: true, ProducerID: 7, ProducerEpoch: c.epoch, BaseSequence: 9, Transactional: c.transactional,
+		})
+		b.Append(1000, nil, []byte("z"))
+		batch, err := b.Build()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if res := r.produce(-1, tp, batch); kerrors.CodeOf(res.Err) != c.code || res.LogStartOffset != c.logStart {
+			t.Errorf("%+v: the answer has the log start %d and the error %v", c, res.LogStartOffset, res.Err)
+		}
+	}
+}

@@ -97,7 +97,7 @@ func (op *produceOp) append(in *ProduceInput, i int) {
 	if err != nil {
 		res.fail(op.m, err, in.Version)
 		if v.log != nil && saysLogStart(kerrors.CodeOf(res.Err)) && record.CheckShape(part.Records, in.Version) == nil {
-			res.LogStartOffset = v.log.LogStartOffset()
+			res.LogStartOffset = logStartToTell(v.log.LogStartOffset(), part.Records, kerrors.CodeOf(res.Err))
 		}
 		return
 	}
@@ -137,6 +137,19 @@ func saysLogStart(c kerrors.Code) bool {
 		return false
 	}
 	return true
+}
+
+// logStartToTell returns the log start for the response to a refused batch.
+//
+// If the log start has passed a producer's last record, franz-go takes a wrong sequence or epoch for harmless, and asks
+// for a new epoch. Within a transaction, that aborts the records so far, and the client then commits the rest as if they
+// were all. So the batch of a transaction is not told that records were deleted, and the whole transaction fails.
+func logStartToTell(logStart int64, batch record.Batch, refusal kerrors.Code) int64 {
+	mayBeForgotten := refusal == kerrors.OutOfOrderSequenceNumber || refusal == kerrors.InvalidProducerEpoch
+	if logStart > 0 && mayBeForgotten && batch.IsTransactional() {
+		return -1
+	}
+	return logStart
 }
 
 // target finds the partition. It returns the errors that need no log, in Kafka's order:
