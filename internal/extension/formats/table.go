@@ -43,7 +43,7 @@ var table = []Format{
 	{Name: SchemaOptions, Level: 3, Where: "`alias`, `compatibilityGroup`, `default*` and `override*` in `_schemas`"},
 
 	// Files of a data directory.
-	{Name: "Journal", Where: "files `journal.0` and `journal.1`", Constant: "log.journalFiles"},
+	{Name: "Journal", Where: "files `journal.0` and `journal.1`", Constant: "journal.Files"},
 	{Name: "TieredPart", Where: "file `tiered`, only in the logs of topics with `remote.log.id`", Constant: "log.tieredFile"},
 	{Name: "NodeRecord", Where: "file `node-record`", Constant: "logdir.RecordFile"},
 	{Name: "CheckpointStamp", Where: "a row `@ID.GENERATION 0 0` in three offset checkpoints"},

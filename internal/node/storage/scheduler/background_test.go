@@ -102,3 +102,22 @@ func TestACheckpointTakesItsTimeUntilItMustHurry(t *testing.T) {
 		})
 	}
 }
+
+func TestAFullJournalIsEmptiedBeforeTheOtherFileIsFullToo(t *testing.T) {
+	const logs, fsync, fillTime = 16, 2 * time.Millisecond, 128 * time.Millisecond
+	synctest.Test(t, func(t *testing.T) {
+		d := newDisk(t, vfs.NewMem(), func(o *Options) { o.JournalBytes = 2 * logs * 20 << 10 })
+		time.Sleep(fillTime)
+		for _, l := range d.newLogs(logs, fsync) {
+			l.append(16<<10, Awaited)
+		}
+		synctest.Wait()
+		began := time.Now()
+		if err := d.Journal.Empty(began.Add(time.Hour), func() bool { return false }); err != nil {
+			t.Fatal(err)
+		}
+		if took := time.Since(began); took < logs*fsync || took > fillTime/2+fsync {
+			t.Errorf("the checkpoint takes %v of virtual time", took)
+		}
+	})
+}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"path/filepath"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/filecache"
@@ -28,8 +27,6 @@ const maxRoundBytes = 2 << 20
 type Journal struct {
 	s     *Scheduler
 	files [len(journal.Files)]*journal.File
-	// fillingUp counts the files that wait for a checkpoint because they are nearly full.
-	fillingUp atomic.Int32
 
 	// mu is held from the copy of a round's first tail until the round is durable.
 	mu     sync.Mutex
@@ -38,7 +35,9 @@ type Journal struct {
 	tail   []byte
 	closed bool
 
-	spare journalHalf // only Empty uses it
+	// Only Empty uses these.
+	spare      journalHalf
+	switchedAt time.Time // when the active file took over
 }
 
 // journalHalf is one of the two files, and the logs that may have entries in it.
@@ -49,7 +48,7 @@ type journalHalf struct {
 }
 
 func newJournal(s *Scheduler) *Journal {
-	j := &Journal{s: s}
+	j := &Journal{s: s, switchedAt: time.Now()}
 	for i, name := range journal.Files {
 		j.files[i] = journal.NewFile(s.o.FS, filepath.Join(s.o.Dir, name), s.o.JournalBytes/2)
 	}
@@ -113,7 +112,6 @@ func (j *Journal) write(requests int) (sizeBytes int64, err error) {
 	}
 	if !j.active.fillsUp && j.active.file.FillsUp() {
 		j.active.fillsUp = true
-		j.fillingUp.Add(1)
 		j.s.o.OnJournalFillsUp()
 	}
 	return int64(j.round.SizeBytes()), nil
@@ -128,6 +126,11 @@ func (j *Journal) Empty(deadline time.Time, mustHurry func() bool) error {
 	j.mu.Lock()
 	j.active, j.spare = j.spare, j.active
 	j.mu.Unlock()
+	now := time.Now()
+	if halfway := now.Add(now.Sub(j.switchedAt) / 2); j.spare.fillsUp && halfway.Before(deadline) {
+		deadline = halfway // the other file will fill up as fast
+	}
+	j.switchedAt = now
 	return j.emptySpare(deadline, mustHurry)
 }
 
@@ -146,7 +149,7 @@ func (j *Journal) emptySpare(deadline time.Time, mustHurry func() bool) error {
 	left, hurries := len(j.spare.logs), false
 	for e := range j.spare.logs {
 		began := time.Now()
-		hurries = hurries || j.fillingUp.Load() > 0 || mustHurry() || j.syncJournaled(e) != nil
+		hurries = hurries || mustHurry() || j.syncJournaled(e) != nil
 		if hurries {
 			sideBySide.Go(func() error { return j.syncJournaled(e) })
 		} else if left--; left > 0 {
@@ -160,9 +163,6 @@ func (j *Journal) emptySpare(deadline time.Time, mustHurry func() bool) error {
 		return j.failUnlessNoRoom(err)
 	}
 	clear(j.spare.logs)
-	if j.spare.fillsUp {
-		j.fillingUp.Add(-1)
-	}
 	j.spare.fillsUp = false
 	return nil
 }
