@@ -11,10 +11,11 @@ import (
 // scheduled is a log as the scheduler of its disk sees it. It implements scheduler.Log.
 type scheduled struct{ *Log }
 
-func (l scheduled) TailBytes() int64     { return l.tailBytes() }
-func (l scheduled) OnJournaled()         { l.raiseDurable(l.journaled) }
-func (l scheduled) SyncJournaled() error { return l.syncJournaled() }
-func (l scheduled) OnDurable()           { l.onDurable() }
+func (l scheduled) TailBytes() int64      { return l.tailBytes() }
+func (l scheduled) UnwrittenBytes() int64 { return l.segs.Active().UnwrittenBytes() }
+func (l scheduled) OnJournaled()          { l.raiseDurable(l.journaled) }
+func (l scheduled) SyncJournaled() error  { return l.syncJournaled() }
+func (l scheduled) OnDurable()            { l.onDurable() }
 
 func (l scheduled) WriteOut() {
 	if !l.gone.Load() {

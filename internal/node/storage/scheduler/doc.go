@@ -21,7 +21,8 @@
 //	relaxed             any              a background fsync at the checkpoint  nothing was promised
 //
 // The journal is only a short cut. A log gets an fsync of its segments instead if there is no journal, if the journal has
-// no room, or if more than the tail must become durable, such as the name of a new segment.
+// no room, or if more than the tail must become durable, such as the name of a new segment. A log that usually has
+// short tails stays in the journal during a short burst (maxBurstRounds).
 //
 // # Work that nobody waits for
 //

@@ -54,10 +54,10 @@ type fakeLog struct {
 	// needsSegments keeps the log out of the journal.
 	needsSegments bool
 
-	mu                            sync.Mutex
-	end, durable, told, copiedEnd int64
-	syncs, journaled, stepsBehind int
-	inSync                        bool
+	mu                                    sync.Mutex
+	end, durable, synced, told, copiedEnd int64
+	syncs, journaled, stepsBehind         int
+	inSync                                bool
 }
 
 func (d *disk) newLog(fsyncTakes time.Duration) *fakeLog {
@@ -102,6 +102,12 @@ func (l *fakeLog) TailBytes() int64 {
 	return l.end - l.durable
 }
 
+func (l *fakeLog) UnwrittenBytes() int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.end - l.synced
+}
+
 func (l *fakeLog) CopyTail(_ []byte, maxBytes int64) (journal.Entry, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -143,6 +149,7 @@ func (l *fakeLog) Sync() error {
 	l.inSync = false
 	if err == nil {
 		l.durable = max(l.durable, end)
+		l.synced = end
 	}
 	return err
 }

@@ -70,7 +70,7 @@ const (
 // add copies the tail of a log into the round. The caller holds j.mu.
 func (j *Journal) add(e *Entry, isAwaited bool) addResult {
 	maxLogs := j.s.o.MaxOpenFiles
-	maxBytes := int64(2 * maxJournalTailBytes) // the tail may have grown since the round looked at it
+	maxBytes := int64(2 * maxBurstTailBytes) // the tail may have grown since the round looked at it
 	if !isAwaited {
 		maxLogs -= maxLogs / 8 // the rest is for logs that somebody waits for
 		maxBytes = maxJournalTailBytes

@@ -8,6 +8,9 @@ import (
 const (
 	// maxJournalTailBytes is where writing a tail twice costs as much as an fsync of its own.
 	maxJournalTailBytes = 32 << 10
+	// After a short stall, all tails are long at once. If their fsyncs had to write much that the journal has already,
+	// the stall would last twice as long. So the journal takes such tails too, for a few rounds in a row.
+	maxBurstTailBytes, maxBurstRounds = 128 << 10, 4
 	// maxRoundTailBytes is the longest tail that waits for a round.
 	maxRoundTailBytes = 512 << 10
 	// maxRoundWait is how long a round waits for the fsyncs of an earlier one, so that a file that hangs does not stop
@@ -139,7 +142,7 @@ func (s *Scheduler) serveRound() (journaled []*Entry, sizeBytes int64, err error
 	journaled = logs[:0]
 	for i, e := range logs {
 		isAwaited := i < awaited
-		if isAwaited && e.Log.TailBytes() > maxJournalTailBytes {
+		if isAwaited && !e.takesJournal() {
 			long = append(long, e)
 			continue
 		}
@@ -166,6 +169,20 @@ func (s *Scheduler) serveRound() (journaled []*Entry, sizeBytes int64, err error
 		return journaled[:0], 0, err
 	}
 	return journaled, sizeBytes, nil
+}
+
+// takesJournal reports whether the tail of an awaited log is worth writing twice. The caller holds Journal.mu.
+func (e *Entry) takesJournal() bool {
+	tailBytes := e.Log.TailBytes()
+	if tailBytes <= maxJournalTailBytes {
+		e.burstRounds = 0
+		return true
+	}
+	if tailBytes > maxBurstTailBytes || e.burstRounds == maxBurstRounds || e.Log.UnwrittenBytes() < 2*tailBytes {
+		return false
+	}
+	e.burstRounds++
+	return true
 }
 
 // takeDue returns the logs of a round, how many at their front are awaited, and by how many appends.

@@ -24,6 +24,8 @@ const maxDeferredBytes = 256 << 20
 type Log interface {
 	// TailBytes returns how many of the appended bytes are not durable yet.
 	TailBytes() int64
+	// UnwrittenBytes returns about how much an fsync of the segments would write: the tail, and what only the journal has.
+	UnwrittenBytes() int64
 	// CopyTail copies the tail into the memory of buf. The copy is empty if the log is durable. The result is false if
 	// the tail has more than maxBytes, or if the log needs an fsync of its segments.
 	CopyTail(buf []byte, maxBytes int64) (journal.Entry, bool)
@@ -44,6 +46,8 @@ type Log interface {
 // Entry is the scheduler's record of one log. Set Log before the first use. Scheduler.mu guards the other fields.
 type Entry struct {
 	Log Log
+	// burstRounds counts the last rounds in which the journal has taken a long tail. Journal.mu guards it.
+	burstRounds int8
 
 	awaited  bool        // the entry is in Scheduler.awaited
 	deferred atomic.Bool // the entry is in Scheduler.deferred; it is read without the lock

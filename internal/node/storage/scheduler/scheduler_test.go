@@ -48,6 +48,23 @@ func TestEachAppendTakesItsPath(t *testing.T) {
 	}
 }
 
+func TestAShortBurstStaysInTheJournalAndALastingOneLeavesIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newDisk(t, vfs.NewMem()).newLog(0)
+		rounds := func(n int, sizeBytes int64) {
+			for range n {
+				l.append(sizeBytes, Awaited)
+				synctest.Wait()
+			}
+		}
+		rounds(10, 16<<10)
+		rounds(maxBurstRounds, 80<<10)
+		l.want("after a burst", counts{told: l.end, journaled: 10 + maxBurstRounds})
+		rounds(10, 80<<10)
+		l.want("under a lasting load", counts{told: l.end, journaled: 10 + maxBurstRounds, syncs: 10})
+	})
+}
+
 func TestARelaxedLogWaitsForTheCheckpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := newDisk(t, vfs.NewMem())

@@ -29,8 +29,11 @@ func (s *Segment) WriteBehind() int64 {
 	return to - from
 }
 
+// UnwrittenBytes returns about how much of the segment is not on its way to the disk yet.
+func (s *Segment) UnwrittenBytes() int64 { return s.Size() - s.behind.Load() }
+
 // IsBehind reports whether WriteBehind has work. The limit is more than a segment can hold in memory plus one step.
-func (s *Segment) IsBehind() bool { return s.Size()-s.behind.Load() >= 3*behindStep }
+func (s *Segment) IsBehind() bool { return s.UnwrittenBytes() >= 3*behindStep }
 
 // unsyncedFile returns a reference to the .log, or nil if it has not changed since the last Sync began.
 func (s *Segment) unsyncedFile() *filecache.Handle {
