@@ -246,7 +246,7 @@ func TestJournalBesideTheMarkOfACleanStopIsDropped(t *testing.T) {
 	}
 }
 
-// The flusher's fsync fails, and a checkpoint comes before the directory is offline. Its own
+// The scheduler's fsync fails, and a checkpoint comes before the directory is offline. Its own
 // fsync would succeed, but the journal has the only copy.
 func TestJournalIsKeptAfterAFailedFsync(t *testing.T) {
 	mem, fail := vfs.NewMem(), false
@@ -405,7 +405,7 @@ func TestWhenTheJournalFails(t *testing.T) {
 	}
 }
 
-// Each log appends, truncates and cuts the power by itself, beside the flusher and the
+// Each log appends, truncates and cuts the power by itself, beside the scheduler and the
 // checkpoints of the others.
 func TestJournalUnderConcurrentUse(t *testing.T) {
 	mem := vfs.NewMem()

@@ -7,9 +7,10 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/tidemark-io/tidemark/internal/node/storage/filecache"
 	"github.com/tidemark-io/tidemark/internal/node/storage/journal"
-	"golang.org/x/sync/errgroup"
 )
 
 // maxRoundBytes bounds the memory of a round. Further logs wait for the next one.
