@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -25,9 +26,9 @@ func DeleteCurrent(ctx context.Context, r *cluster.Reader, topic string) error {
 	switch {
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
 		// The broker that has answered may not have heard of a topic that was created a moment ago.
-		ids := knownIDs(ctx, r, nodes, topic)
+		ids, unanswered := knownIDs(ctx, r, nodes, topic)
 		if len(ids) == 0 {
-			return err
+			return cmp.Or(unanswered, err)
 		}
 		return deleteByID(ctx, r, nodes, topic, ids[0])
 	case t == nil:
@@ -45,7 +46,7 @@ func deleteByID(ctx context.Context, r *cluster.Reader, nodes cluster.Nodes, top
 		if !errors.Is(err, kerr.UnknownTopicID) {
 			return err
 		}
-		ids := knownIDs(ctx, r, nodes, topic)
+		ids, unanswered := knownIDs(ctx, r, nodes, topic)
 		if slices.Contains(ids, id) && wait.Sleep(ctx, deleteAgainEvery) == nil {
 			continue
 		}
@@ -53,7 +54,7 @@ func deleteByID(ctx context.Context, r *cluster.Reader, nodes cluster.Nodes, top
 		case ctx.Err() != nil:
 			return cluster.Failed(ctx.Err(), "%s", what)
 		case len(ids) == 0:
-			return cluster.Failed(kerr.UnknownTopicOrPartition, "%s", what)
+			return cmp.Or[error](unanswered, cluster.Failed(kerr.UnknownTopicOrPartition, "%s", what))
 		}
 		return &cluster.Error{
 			What: what, Err: kerr.UnknownTopicID,
@@ -63,22 +64,28 @@ func deleteByID(ctx context.Context, r *cluster.Reader, nodes cluster.Nodes, top
 	}
 }
 
-// knownIDs asks every broker for a topic, and returns the id from each broker that knows it.
-func knownIDs(ctx context.Context, r *cluster.Reader, nodes cluster.Nodes, topic string) []types.UUID {
-	answers := cluster.Each(nodes.IDs(), func(broker int32) *kmsg.MetadataResponse {
+// knownIDs asks every broker for a topic, and returns the id from each broker that knows it. With an error, a broker has
+// not answered, so that no ids do not prove that the topic is gone.
+func knownIDs(ctx context.Context, r *cluster.Reader, nodes cluster.Nodes, topic string) (ids []types.UUID, unanswered error) {
+	type answer struct {
+		resp kmsg.Response
+		err  error
+	}
+	answers := cluster.Each(nodes.IDs(), func(broker int32) answer {
 		req := kmsg.NewPtrMetadataRequest()
 		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &topic})
 		resp, err := r.Ask(ctx, broker, req)
 		if err != nil {
-			return nil
+			return answer{err: cluster.Failed(err, "ask broker %d for topic %s", broker, topic)}
 		}
-		return resp.(*kmsg.MetadataResponse)
+		return answer{resp: resp}
 	})
-	var ids []types.UUID
-	for _, resp := range answers {
-		if resp != nil && len(resp.Topics) == 1 && resp.Topics[0].ErrorCode == 0 {
-			ids = append(ids, resp.Topics[0].TopicID)
+	for _, a := range answers {
+		if a.err != nil {
+			unanswered = a.err
+		} else if topics := a.resp.(*kmsg.MetadataResponse).Topics; len(topics) == 1 && topics[0].ErrorCode == 0 {
+			ids = append(ids, topics[0].TopicID)
 		}
 	}
-	return ids
+	return ids, unanswered
 }

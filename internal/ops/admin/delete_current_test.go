@@ -1,13 +1,13 @@
 package admin
 
 import (
+	"context"
 	"errors"
 	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
@@ -35,7 +35,9 @@ func TestATopicIsDeletedByNameOnlyIfItsIDCannotBeLearned(t *testing.T) {
 		// first is the first answer about the topic, if that is not the truth.
 		first *kmsg.MetadataResponseTopic
 		// lateWithID lets the broker that gets the first deletion not know the id yet.
-		lateWithID      bool
+		lateWithID bool
+		// timesOut ends the command's time after the first answer.
+		timesOut        bool
 		want            error
 		deleted, byName bool
 	}{
@@ -44,22 +46,16 @@ func TestATopicIsDeletedByNameOnlyIfItsIDCannotBeLearned(t *testing.T) {
 		"there is no such topic":          {topic: "gone", want: kerr.UnknownTopicOrPartition},
 		"a broker does not know the name": {topic: "orders", first: &kmsg.MetadataResponseTopic{ErrorCode: kerr.UnknownTopicOrPartition.Code}, deleted: true},
 		"a broker does not know the id":   {topic: "orders", lateWithID: true, deleted: true},
-		"the cluster has no ids":          {topic: "orders", first: &kmsg.MetadataResponseTopic{}, deleted: true, byName: true},
+		"the other brokers do not answer": {
+			topic: "orders", first: &kmsg.MetadataResponseTopic{ErrorCode: kerr.UnknownTopicOrPartition.Code}, timesOut: true, want: context.Canceled,
+		},
+		"the cluster has no ids": {topic: "orders", first: &kmsg.MetadataResponseTopic{}, deleted: true, byName: true},
 		"the user may not describe it": {
 			topic: "orders", first: &kmsg.MetadataResponseTopic{ErrorCode: kerr.TopicAuthorizationFailed.Code}, deleted: true, byName: true,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			fake, err := kfake.NewCluster(kfake.NumBrokers(2), kfake.SeedTopics(1, "orders"))
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer fake.Close()
-			cl, err := kgo.NewClient(kgo.SeedBrokers(fake.ListenAddrs()...))
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer cl.Close()
+			fake, cl := startFake(t, kfake.NumBrokers(2), kfake.SeedTopics(1, "orders"))
 			r := cluster.New(cl, 0)
 			nodes, err := r.Nodes(t.Context())
 			if err != nil {
@@ -69,6 +65,17 @@ func TestATopicIsDeletedByNameOnlyIfItsIDCannotBeLearned(t *testing.T) {
 				first := *c.first
 				first.Topic = &c.topic
 				answerOnce(fake, nodes.Brokers, first)
+			}
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			if c.timesOut {
+				fake.ControlKey(kmsg.Metadata.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+					if len(req.(*kmsg.MetadataRequest).Topics) != 1 || ctx.Err() != nil {
+						return nil, nil, false
+					}
+					cancel()
+					return nil, errors.New("no answer"), true
+				})
 			}
 			var byName, asked atomic.Bool
 			fake.ControlKey(kmsg.DeleteTopics.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
@@ -83,7 +90,7 @@ func TestATopicIsDeletedByNameOnlyIfItsIDCannotBeLearned(t *testing.T) {
 				resp.Topics = append(resp.Topics, kmsg.DeleteTopicsResponseTopic{ErrorCode: kerr.UnknownTopicID.Code})
 				return resp, nil, true
 			})
-			if err := DeleteCurrent(t.Context(), r, c.topic); !errors.Is(err, c.want) {
+			if err := DeleteCurrent(ctx, r, c.topic); !errors.Is(err, c.want) {
 				t.Errorf("the deletion ends with %v, want %v", err, c.want)
 			}
 			_, _, err = describe(t.Context(), r, "describe", "orders")
