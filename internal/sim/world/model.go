@@ -136,6 +136,9 @@ func (w *world) identify(p *partition, id, key, value []byte) *write {
 // place notes that a write is committed at an offset, as witness says.
 func (w *world) place(wr *write, offset int64, witness string) {
 	p := wr.partition
+	if p.at[offset] != wr && (p.at[offset] != nil || wr.offset >= 0) {
+		w.lookAtMetadata() // an election that forfeits the partition may be only a moment old
+	}
 	if p.isForfeited {
 		return
 	}
