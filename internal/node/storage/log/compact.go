@@ -49,7 +49,9 @@ func (c compacted) TopicPartition() types.TopicPartition { return c.l.tp }
 func (c compacted) DirPath() string { return c.l.home.dir.Path }
 
 // NewJob implements cleaner.Log.
-func (c compacted) NewJob() *scheduler.Job { return c.l.NewJob() }
+func (c compacted) NewJob() *scheduler.Job {
+	return c.l.home.disk.NewJob(c.l.home.m.compactedBytes.Load)
+}
 
 // Gone implements cleaner.Log.
 func (c compacted) Gone() bool { return c.l.usable() != nil }

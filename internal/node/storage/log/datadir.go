@@ -136,6 +136,11 @@ func strict(l *Log, cfg *config.TopicConfig) bool {
 // appended requests the fsync that the topic's durability calls for, and schedules the next checkpoint.
 func (d *dataDir) appended(l *Log, sizeBytes int, end int64, marker bool) {
 	d.disk.Appended(&l.entry, int64(sizeBytes), l.syncDelay(end, marker))
+	if cfg := l.cfg.Load(); cfg.CleanupCompact {
+		d.m.compactedBytes.Add(int64(sizeBytes))
+	} else if cfg.RemoteLogID != "" {
+		d.m.tieredBytes.Add(int64(sizeBytes))
+	}
 	if !l.dirty.Load() && !l.dirty.Swap(true) {
 		d.mu.Lock()
 		d.dirty = append(d.dirty, l)

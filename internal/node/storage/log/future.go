@@ -69,7 +69,7 @@ func (m *Manager) BeginFuture(tp types.TopicPartition, dirID types.UUID) (*Futur
 		return nil, err
 	}
 	f := &Future{source: source, cfg: source.cfg.Load()}
-	f.reading = source.NewJob()
+	f.reading = source.home.disk.NewJob(source.appendedBytes.Load)
 	f.writing = d.disk.NewJob(source.appendedBytes.Load)
 	f.cutAt.Store(notCut)
 	var err error

@@ -42,6 +42,8 @@ type Manager struct {
 	shared   atomic.Pointer[config.TopicConfig] // see share
 
 	cleaner *cleaner.Cleaner
+	// The cleaner and the uploads each serve many logs, so they must keep up with the appends to all of those.
+	compactedBytes, tieredBytes atomic.Int64
 
 	striped    [32]sync.Mutex // serialise creating and deleting a partition; see lock
 	stop       chan struct{}
@@ -523,6 +525,9 @@ func (m *Manager) Close(clean bool) ([]*logdir.Dir, error) {
 	}
 	wg.Wait()
 	m.background.Wait()
+	for _, d := range m.dirs {
+		d.disk.FreeRest()
+	}
 	return done, errors.Join(errs...)
 }
 

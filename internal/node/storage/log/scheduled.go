@@ -65,5 +65,5 @@ func (l *Log) syncDelay(end int64, marker bool) time.Duration {
 	return scheduler.AtCheckpoint
 }
 
-// NewJob begins background work that reads or rewrites the log, and must leave the disk to those who wait for it.
-func (l *Log) NewJob() *scheduler.Job { return l.home.disk.NewJob(l.appendedBytes.Load) }
+// NewUploadJob begins an upload from the log, which must leave the disk to those who wait for it.
+func (l *Log) NewUploadJob() *scheduler.Job { return l.home.disk.NewJob(l.home.m.tieredBytes.Load) }

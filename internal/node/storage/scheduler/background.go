@@ -10,12 +10,12 @@ const (
 	// Timers cannot keep a pause below minPause, so shorter ones add up. A step that would earn more than maxPause has
 	// mostly waited behind other work.
 	minPause, maxPause = time.Millisecond, 20 * time.Millisecond
-	// catchUpFactor is how many times as fast as its log grows a job may always work. A cleaning reads or writes each
+	// catchUpFactor is how many times as fast as its logs grow a job may always work. A cleaning reads or writes each
 	// byte three times, and an upload reads it twice.
 	catchUpFactor = 4
 )
 
-// IsWanted reports whether somebody has lately waited for the disk.
+// IsWanted reports whether somebody has lately waited for the disk. The fsync after a roll counts too.
 func (s *Scheduler) IsWanted() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -48,13 +48,13 @@ type Job struct {
 	aheadBytes, seenBytes int64
 }
 
-// NewJob begins a job on a log. appendedBytes returns how much that log has got since some fixed moment.
+// NewJob begins a job. appendedBytes returns how much the logs have got with which such jobs must keep up.
 func (s *Scheduler) NewJob(appendedBytes func() int64) *Job {
 	return &Job{s: s, appendedBytes: appendedBytes, seenBytes: appendedBytes()}
 }
 
 // PauseAfter returns how long to pause after a step that has just read or written sizeBytes. A job that does not gain
-// on its log gets no pause, or it would never end.
+// on its logs gets no pause, or it would never end.
 func (j *Job) PauseAfter(began time.Time, sizeBytes int64) time.Duration {
 	appended := j.appendedBytes()
 	j.aheadBytes += sizeBytes - catchUpFactor*(appended-j.seenBytes)

@@ -29,8 +29,8 @@
 //	work                            pace
 //	------------------------------  -----------------------------------------------------------------------------
 //	journaled tails, to segments    after each round, about twice as many bytes as the round had (rounds.go)
-//	checkpoints, the cleaner,       together a quarter of the disk's time, while somebody has waited for the disk
-//	moves between disks, uploads    within the last second (background.go)
+//	checkpoints, the cleaner,       together about a quarter of the disk's time while somebody waits for the disk,
+//	moves between disks, uploads    and more if they would fall behind the appends (background.go)
 //	freeing removed files           a byte for each byte that is appended (free.go)
 //
 // # Why a failed fsync is final

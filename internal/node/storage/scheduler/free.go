@@ -120,6 +120,17 @@ func (s *Scheduler) FreeNow() {
 	s.wholeFiles = len(s.removed)
 }
 
+// FreeRest frees the files that Close has left, and does not wait for that. They may be the writes of five minutes,
+// which can take longer to free than a stop may last.
+func (s *Scheduler) FreeRest() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.removed) > 0 {
+		go closeAll(s.removed)
+	}
+	s.freeState = freeState{}
+}
+
 // freePace is the account of the goroutine that frees files.
 type freePace struct {
 	creditBytes int64 // may be freed now
@@ -132,10 +143,16 @@ func (s *Scheduler) freeFiles() {
 	pace := freePace{at: time.Now(), appendedAt: time.Now(), seenBytes: s.appendedBytes.Load()}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	defer s.goroutineEnds()
 	for len(s.removed) > 0 {
 		file := s.removed[0]
 		s.mu.Unlock()
 		s.shorten(file, &pace)
+		s.mu.Lock()
+		if s.closing {
+			return
+		}
+		s.mu.Unlock()
 		_ = file.Close() // frees the rest, unless somebody else has the file
 		s.mu.Lock()
 		s.removed = s.removed[1:]
@@ -144,7 +161,6 @@ func (s *Scheduler) freeFiles() {
 		s.wholeFiles = max(s.wholeFiles-1, 0)
 	}
 	s.freeState = freeState{}
-	s.goroutineEnds()
 }
 
 // shorten cuts a file step by step, unless somebody else could see that.
@@ -185,7 +201,7 @@ func (s *Scheduler) shorten(file removedFile, pace *freePace) {
 }
 
 // earnCredit adds the appends and the time since its last call to the credit. It reports whether the first file is not
-// to wait for credit, and whether it is to be freed whole.
+// to wait for credit, and whether its steps are over.
 func (s *Scheduler) earnCredit(pace *freePace) (quick, whole bool) {
 	totalBytes, usableBytes, err := s.o.FS.Usage(s.o.Dir)
 	now, appended := time.Now(), s.appendedBytes.Load()

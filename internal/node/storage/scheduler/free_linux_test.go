@@ -179,3 +179,15 @@ func TestAReaderOfARemovedFileGetsAllOfIt(t *testing.T) {
 		}
 	})
 }
+
+// Freeing may take longer than a stop is given, so the logs are closed first.
+func TestCloseLeavesTheFreeingForLater(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newFreeRig(t)
+		r.remove(false)
+		r.must(r.Close())
+		if r.isFreed() {
+			t.Error("Close has freed the file")
+		}
+	})
+}

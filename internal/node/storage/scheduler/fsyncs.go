@@ -104,7 +104,9 @@ func (s *Scheduler) startFsyncs() {
 func (s *Scheduler) nextFsync() *Entry {
 	for {
 		queue := &s.awaitedFsyncs
-		if len(*queue) == 0 && (s.backgroundBytes < maxBackgroundBytes || s.closing) {
+		hasRoom := len(*queue) == 0 && (s.backgroundBytes < maxBackgroundBytes || s.closing)
+		starves := s.backgroundBytes == 0 && len(s.backgroundFsyncs) > 0 // their records were promised an fsync too
+		if hasRoom || starves {
 			queue = &s.backgroundFsyncs
 		}
 		if len(*queue) == 0 {

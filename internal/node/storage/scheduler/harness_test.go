@@ -39,6 +39,7 @@ func newDisk(t *testing.T, fsys vfs.FS, tune ...func(*Options)) *disk {
 		change(&o)
 	}
 	d.Scheduler = New(o)
+	t.Cleanup(d.FreeRest)
 	t.Cleanup(func() { _ = d.Close() }) // a test that expects an error asks for it itself
 	return d
 }

@@ -111,15 +111,24 @@ func (s *Scheduler) runRound() {
 	for _, e := range journaled {
 		e.Log.OnDurable()
 	}
-	// Otherwise a checkpoint would write all that the journal has at once, and rounds would wait behind that.
-	for i, left := 0, 2*sizeBytes; i < len(journaled) && left > 0; i++ {
-		left -= journaled[i].Log.WriteBehind()
-	}
+	s.writeBehind(journaled, 2*sizeBytes)
 	clear(journaled[:cap(journaled)])
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.spare = journaled[:0]
 	s.goroutineEnds()
+}
+
+// writeBehind hands about sizeBytes of journaled logs to the disk. Otherwise a checkpoint would write all that the
+// journal has at once, and rounds would wait behind that. The kernel may block the call, so only one runs at a time.
+func (s *Scheduler) writeBehind(logs []*Entry, sizeBytes int64) {
+	if !s.writesBehind.CompareAndSwap(false, true) {
+		return
+	}
+	defer s.writesBehind.Store(false)
+	for i := 0; i < len(logs) && sizeBytes > 0; i++ {
+		sizeBytes -= logs[i].Log.WriteBehind()
+	}
 }
 
 // RunRound serves a round in the caller's goroutine, and fsyncs no segment. It is for tests, after Close.

@@ -95,6 +95,7 @@ type Scheduler struct {
 	roundFunc func()
 	// appendedBytes counts all appends, and deferredBytes those that wait in deferred.
 	appendedBytes, deferredBytes atomic.Int64
+	writesBehind                 atomic.Bool
 
 	mu sync.Mutex
 	roundState
@@ -167,8 +168,8 @@ func (s *Scheduler) goroutineEnds() {
 	}
 }
 
-// Close serves the logs that wait for a round or stand in a queue, frees all removed files, and waits for that. It
-// leaves the other logs to the fsync with which they are closed. It returns the error of a failed fsync.
+// Close serves the logs that wait for a round or stand in a queue, and waits for that. It leaves the other logs to the
+// fsync with which they are closed. It returns the error of a failed fsync. Call FreeRest when the logs are closed.
 func (s *Scheduler) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

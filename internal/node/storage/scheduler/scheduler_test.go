@@ -326,3 +326,17 @@ func TestLogsThatDoNotFitIntoARoundGetTheNext(t *testing.T) {
 		}
 	})
 }
+
+func TestBusyAwaitedLogsDoNotStarveABackgroundFsync(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDisk(t, vfs.NewMem(), withoutJournal)
+		busy, deferred := d.newLogs(2*maxFsyncs, 10*time.Millisecond), d.newLog(0)
+		deferred.append(1, MaxDelay)
+		for end := time.Now().Add(MaxDelay + 100*time.Millisecond); time.Now().Before(end); pass(time.Millisecond) {
+			for _, l := range busy {
+				l.append(1, Awaited)
+			}
+		}
+		deferred.want("beside many awaited logs", counts{told: 1, syncs: 1})
+	})
+}
