@@ -240,7 +240,9 @@ func (f *fetcher) apply(resp *kmsg.FetchResponse) {
 			cuts.Go(func() error { f.answered(fp, a); return nil })
 			continue
 		}
-		f.answered(fp, a)
+		if f.answered(fp, a).RemovesRecords() {
+			f.session.Reset() // the same holds if a usual answer leads to a cut, and the cut may have failed
+		}
 		if len(a.records) > 0 {
 			f.owing, f.syncWait = append(f.owing, fp.p), minSyncWait
 		}
@@ -248,12 +250,13 @@ func (f *fetcher) apply(resp *kmsg.FetchResponse) {
 	_ = cuts.Wait() // answered handles the errors
 }
 
-func (f *fetcher) answered(fp *followed, a leaderAnswer) {
+// answered gives a partition its answer, and returns what was tried on its log.
+func (f *fetcher) answered(fp *followed, a leaderAnswer) partition.Action {
 	p := fp.p
 	p.following.Lock()
 	defer p.following.Unlock()
 	if p.fetcher.Load() != f {
-		return
+		return partition.Ignore
 	}
 	action, err := p.fetched(fp.asked, &a)
 	if action != partition.Ignore {
@@ -267,6 +270,7 @@ func (f *fetcher) answered(fp *followed, a leaderAnswer) {
 		fp.leaderStart = a.LogStart // it is not above the records that both logs have
 	}
 	f.note(fp, err)
+	return action
 }
 
 // note leaves a partition out for a while after an error. The others go on.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/peer"
+	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/errfs"
 	"github.com/tidemark-io/tidemark/internal/node/wire"
@@ -267,4 +269,46 @@ func TestCleanedLeaderLosesItsTail(t *testing.T) {
 			t.Errorf("the replica has %q, and goes on at %d", got, end)
 		}
 	})
+}
+
+// The answer that calls for a restart of the log may have nothing that the leader's session would say again.
+func TestAFollowerAsksAgainAfterARestartOfItsLogHasFailed(t *testing.T) {
+	var lacking atomic.Bool
+	l := newFakeLeader(t, errfs.Wrap(vfs.NewMem(), errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
+		if lacking.Load() && op.Kind == errfs.OpenReadWrite {
+			return &errfs.Fault{Err: syscall.EMFILE}
+		}
+		return nil
+	}}))
+	l.m.fetchers.close() // the test takes the steps of the fetcher itself
+	l.addPartition(0, 2)
+	p := l.m.table.Load().get("t", 0)
+	own := p.view.Load().log
+	if _, err := own.AppendAsFollower(l.records(0).RecordBatches, 0); err != nil {
+		t.Fatal(err)
+	}
+	if err := own.Sync(); err != nil {
+		t.Fatal(err)
+	}
+	p.step(func(c *partition.Core, _ int64) partition.Effects { return c.Truncated(logEnds(own)) }) // as after a start
+	f := newFetcher(l.m, source{leader: 2}, func() {})
+	p.fetcher.Store(f)
+	f.add(p, 0)
+	namedInNextFetch := func() int {
+		f.adopt()
+		f.plan()
+		defer f.session.Answered(7)
+		return len(f.session.Next().Partitions)
+	}
+	namedInNextFetch()
+
+	allDeleted := kmsg.NewFetchResponseTopicPartition()
+	allDeleted.HighWatermark, allDeleted.LogStartOffset = 1, 1
+	lacking.Store(true)
+	f.apply(&kmsg.FetchResponse{Topics: []kmsg.FetchResponseTopic{{TopicID: topicID(1), Partitions: []kmsg.FetchResponseTopicPartition{allDeleted}}}})
+	lacking.Store(false)
+	f.parts[p.tp.Key()].trouble.until = time.Time{} // other work has outlasted the pause
+	if named := namedInNextFetch(); named != 1 || own.LogStartOffset() != 0 {
+		t.Errorf("the log starts at %d, and the next fetch names %d partitions", own.LogStartOffset(), named)
+	}
 }

@@ -80,6 +80,11 @@ func (a Action) String() string {
 	return [...]string{"ignore", "append", "truncate", "restart", "back off", "recopy", "rebuild", "keep"}[a]
 }
 
+// RemovesRecords reports whether the action cuts or empties the log.
+func (a Action) RemovesRecords() bool {
+	return a == Truncate || a == Restart || a == Recopy || a == Rebuild
+}
+
 // Step is the next thing that a follower does to its log.
 type Step struct {
 	Action Action
