@@ -62,6 +62,7 @@ func (r *leaderRig) wantWaiting(answer <-chan error) {
 	if err := p.view.Load().log.Sync(); err != nil {
 		r.t.Fatal(err)
 	}
+	p.durable() // the scheduler says nothing if it finds the log durable already
 	r.m.complete(p)
 	if len(answer) > 0 {
 		r.t.Fatalf("acks=1 is answered on the leader's own word, with error %v", <-answer)
