@@ -24,8 +24,17 @@ const (
 // and stays in the second. So a queue may have logs that are served already, which nextFsync skips.
 type fsyncState struct {
 	awaitedFsyncs, backgroundFsyncs []*Entry
-	fsyncs                          int   // under way
-	backgroundBytes                 int64 // weight of the background fsyncs that are under way
+	starting                        []fsync // each waits for its new goroutine
+	fsyncs                          int     // under way
+	backgroundBytes                 int64   // weight of the background fsyncs that are under way
+}
+
+// fsync is the fsync of one log, with what has waited for it.
+type fsync struct {
+	entry       *Entry
+	requests    int32
+	round       *openRound
+	weightBytes int64
 }
 
 // Sync has the segments of a log fsynced as soon as possible. It returns at once.
@@ -94,7 +103,8 @@ func (s *Scheduler) startFsyncs() {
 		s.backgroundBytes += weightBytes
 		s.fsyncs++
 		s.goroutines++
-		go s.fsync(e, e.requests, e.round, weightBytes)
+		s.starting = append(s.starting, fsync{e, e.requests, e.round, weightBytes})
+		go s.fsyncFunc()
 		e.queued, e.syncing = false, true
 		e.requests, e.round = 0, nil
 	}
@@ -112,24 +122,38 @@ func (s *Scheduler) nextFsync() *Entry {
 		if len(*queue) == 0 {
 			return nil
 		}
-		e := (*queue)[0]
-		(*queue)[0] = nil
-		*queue = (*queue)[1:]
-		if e.queued && !e.syncing {
+		if e := takeFirst(queue); e.queued && !e.syncing {
 			return e
 		}
 	}
 }
 
-// fsync runs the fsync of one log, and tells the log. Its next fsync may begin meanwhile.
-func (s *Scheduler) fsync(e *Entry, requests int32, round *openRound, weightBytes int64) {
+// takeFirst takes the oldest item from a queue. The place of the last one is used again, so that a lone request
+// allocates nothing.
+func takeFirst[T *Entry | fsync](queue *[]T) (first T) {
+	items := *queue
+	first, items[0] = items[0], first
+	if len(items) == 1 {
+		*queue = items[:0]
+	} else {
+		*queue = items[1:]
+	}
+	return first
+}
+
+// runFsync runs the fsync of one log, and tells the log. Its next fsync may begin meanwhile.
+func (s *Scheduler) runFsync() {
+	s.mu.Lock()
+	f := takeFirst(&s.starting)
+	s.mu.Unlock()
+	e := f.entry
 	began := time.Now()
 	e.Log.WriteOut() // the file system's journal can then take several logs in one commit
 	// Without this turn, an append that waits for a page under writeback can miss fsync after fsync, and each of them
 	// serves one client only.
 	runtime.Gosched()
 	err := e.Log.Sync()
-	s.observe(began, int(requests), err)
+	s.observe(began, int(f.requests), err)
 	if err != nil && !vfs.MayRepeatSync(err) {
 		s.fail(err)
 	}
@@ -140,10 +164,10 @@ func (s *Scheduler) fsync(e *Entry, requests int32, round *openRound, weightByte
 	again := e.queued
 	e.queued, e.syncing = false, false
 	s.fsyncs--
-	s.backgroundBytes -= weightBytes
-	s.leaveRound(round, 1)
+	s.backgroundBytes -= f.weightBytes
+	s.leaveRound(f.round, 1)
 	if err != nil {
-		e.requests += requests
+		e.requests += f.requests
 		s.leaveRound(e.round, 1)
 		e.round = nil
 		s.queueFsyncAfter(e, retryDelay)

@@ -30,8 +30,9 @@ type roundState struct {
 	deferredDue       bool
 	roundRequests     int // appends that wait in awaited
 
-	inRound    bool // a goroutine is sorting or writing a round
-	openRounds int  // rounds whose segments are being fsynced
+	inRound    bool       // a goroutine is sorting or writing a round
+	openRounds int        // rounds whose segments are being fsynced
+	spareRound *openRound // memory for the next one
 	// arrivedBytes were appended to the logs in awaited. Rounds of long tails have had usualBytes lately.
 	arrivedBytes, usualBytes int64
 }
@@ -147,7 +148,7 @@ func (s *Scheduler) serveRound() (journaled []*Entry, sizeBytes int64, err error
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	logs, awaited, requests := s.takeDue()
-	var long []*Entry
+	long := j.long[:0]
 	journaled = logs[:0]
 	for i, e := range logs {
 		isAwaited := i < awaited
@@ -166,6 +167,8 @@ func (s *Scheduler) serveRound() (journaled []*Entry, sizeBytes int64, err error
 		}
 	}
 	s.syncTogether(long)
+	clear(long)
+	j.long = long
 	sizeBytes, err = j.write(requests)
 	for _, e := range journaled {
 		if sizeBytes > 0 {
@@ -243,13 +246,7 @@ func (s *Scheduler) syncTogether(logs []*Entry) {
 	defer s.mu.Unlock()
 	// The largest round of late, a little less each time, so that the size follows a load that shrinks.
 	s.usualBytes = max(sizeBytes, s.usualBytes) * 15 / 16
-	round := &openRound{left: len(logs)}
-	round.timer = time.AfterFunc(maxRoundWait, func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.leaveRound(round, round.left)
-	})
-	s.openRounds++
+	round := s.newOpenRound(len(logs))
 	for _, e := range logs {
 		s.leaveRound(e.round, 1)
 		e.round = round
@@ -258,15 +255,36 @@ func (s *Scheduler) syncTogether(logs []*Entry) {
 	}
 }
 
+// newOpenRound begins to wait for the fsyncs of so many logs. The caller holds s.mu.
+func (s *Scheduler) newOpenRound(logs int) *openRound {
+	s.openRounds++
+	if round := s.spareRound; round != nil {
+		s.spareRound = nil
+		round.left = logs
+		round.timer.Reset(maxRoundWait)
+		return round
+	}
+	round := &openRound{left: logs}
+	round.timer = time.AfterFunc(maxRoundWait, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.leaveRound(round, round.left)
+	})
+	return round
+}
+
 // leaveRound notes that a round waits for some logs less. The round may be nil. The caller holds s.mu.
 func (s *Scheduler) leaveRound(round *openRound, logs int) {
 	if round == nil || round.left == 0 {
 		return
 	}
 	round.left -= logs
-	if round.left == 0 {
-		round.timer.Stop()
-		s.openRounds--
-		s.startRound()
+	if round.left > 0 {
+		return
 	}
+	if round.timer.Stop() { // so neither a log nor the timer has the round any more
+		s.spareRound = round
+	}
+	s.openRounds--
+	s.startRound()
 }

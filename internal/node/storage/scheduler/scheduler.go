@@ -91,8 +91,8 @@ type Scheduler struct {
 	Journal *Journal
 
 	o Options
-	// roundFunc is runRound. A goroutine that starts from it needs no closure of its own.
-	roundFunc func()
+	// These are runRound and runFsync. A goroutine that starts from them needs no closure of its own.
+	roundFunc, fsyncFunc func()
 	// appendedBytes counts all appends, and deferredBytes those that wait in deferred.
 	appendedBytes, deferredBytes atomic.Int64
 	writesBehind                 atomic.Bool
@@ -118,6 +118,7 @@ func New(o Options) *Scheduler {
 	s := &Scheduler{o: o}
 	s.Journal = newJournal(s)
 	s.roundFunc = s.runRound
+	s.fsyncFunc = s.runFsync
 	s.idle = sync.NewCond(&s.mu)
 	return s
 }
