@@ -79,6 +79,9 @@ func (w *world) revokeExcuseOfLeader(p *partition, before *image.Partition) {
 		w.forfeit(p, "an old copy of it is elected")
 	case hadSoundReplica && before.Leader < 0:
 		leader.excuse = nil
+	case !p.topic.isStrict && before != nil && slices.Contains(before.LastKnownELR, p.state.Leader):
+		// Its first follower may be in sync before the observer has seen it lead alone.
+		w.forfeit(p, "its last leader is elected after a power cut")
 	}
 }
 
