@@ -32,7 +32,9 @@ func (w *world) checkRecovery(n *node, survivingPercent int) {
 		for _, p := range w.partitions {
 			r := p.replicas[n.id]
 			isSafe := p.topic.isStrict || survivingPercent == 100
-			isDeleted := r.Log == nil && r.lastLog != nil // by metadata that the node has not published yet
+			// A node deletes a log before it publishes the metadata that says so, and it may have crashed in between.
+			isLeaving := p.state != nil && slices.Contains(p.state.RemovingReplicas, n.id)
+			isDeleted := r.Log == nil && (r.lastLog != nil || isLeaving)
 			if isSafe && !isDeleted && p.isElectable(n.id) && r.excuse == nil && !p.isForfeited && p.committed > 0 {
 				owed[p] = p.committed
 			}
