@@ -203,7 +203,9 @@ func (m *Manager) become(p *Partition, reg *image.Partition) {
 	defer p.leadership.Unlock()
 	// While a replica is out of sync, all others keep their tombstones. Any of them may be
 	// the leader when it returns.
-	l.KeepTombstones(len(st.ISR) < len(st.Replicas))
+	lacksAReplica := len(st.ISR) < len(st.Replicas)
+	p.keepTombstones(l, lacksAReplica)
+	defer p.keepTombstones(l, lacksAReplica) // when the core has the new state too
 	if len(st.Replicas) > 1 || st.Fsynced {
 		m.setReplicated()
 	}

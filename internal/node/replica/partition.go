@@ -168,12 +168,22 @@ func (p *Partition) publish() (changed bool) {
 	return true
 }
 
+// keepTombstones tells the log whether a replica is out of sync, by the metadata or by what this leader knows.
+func (p *Partition) keepTombstones(l *log.Log, byMetadata bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	l.KeepTombstones(byMetadata || p.core.LeadsWithoutAReplica())
+}
+
 // settle applies a new high watermark to the log and reports whether there was one. The
 // caller holds p.mu. A proposal in fx is left for the caller to send after it has
 // released p.mu.
 func (p *Partition) settle(l *log.Log, fx partition.Effects) bool {
 	if !fx.Advanced || l == nil {
 		return false
+	}
+	if p.core.LeadsWithoutAReplica() {
+		l.KeepTombstones(true) // before the cleaner can reach records which that replica lacks
 	}
 	hw := l.SetHighWatermark(fx.HighWatermark)
 	p.m.checkpoints.unsaved.add(p)

@@ -223,3 +223,39 @@ func TestLoneLeaderTakesFsyncedBack(t *testing.T) {
 		}
 	})
 }
+
+// The controller's answer lets the high watermark move on, and the metadata may follow much later.
+func TestALeaderKeepsTombstonesAsSoonAsItsISRHasShrunk(t *testing.T) {
+	ctl := &controller{asked: make(chan partition.AlterPartition, 10)}
+	var now atomic.Int64
+	now.Store(1_000_000)
+	r := newRig(t, vfs.NewMem())
+	r.opts.Controller, r.opts.SteadyMs = ctl, now.Load
+	r.start()
+	defer r.stop(true)
+	id := topicID(1)
+	r.apply(
+		&recordschema.RegisterBrokerRecord{BrokerID: 1, BrokerEpoch: 11, LogDirs: []types.UUID{{9}}},
+		&recordschema.RegisterBrokerRecord{BrokerID: 2, BrokerEpoch: 22, LogDirs: []types.UUID{{8}}},
+		&recordschema.TopicRecord{Name: "t", TopicID: id},
+		&recordschema.PartitionRecord{TopicID: id, Replicas: []int32{1, 2}, ISR: []int32{1, 2}, Leader: 1,
+			Directories: []types.UUID{types.UnassignedDir, types.UnassignedDir}})
+	l := r.m.table.Load().get("t", 0).view.Load().log
+	acked := make(chan []ProduceResult, 1)
+	r.m.Produce(&ProduceInput{Acks: -1, TimeoutMs: 60_000, Version: 9, Partitions: []ProducePartition{{TP: tpID("t", id, 0), Records: batchOf(t, 1, "y")}}},
+		func(res []ProduceResult) { acked <- res })
+	now.Add(40_000)
+	r.m.shrinkISRs()
+	ctl.done(partition.AlterResult{Token: (<-ctl.asked).Token, PartitionEpoch: 1, ISR: []int32{1}})
+	if res := <-acked; res[0].Err != nil || !l.KeepsTombstones() {
+		t.Errorf("the record is answered with %v; the log keeps tombstones: %t", res[0].Err, l.KeepsTombstones())
+	}
+	for _, isr := range [][]int32{{1}, {1, 2}} {
+		change := recordschema.NewPartitionChange()
+		change.TopicID, change.ISR = id, isr
+		r.apply(change)
+		if got := l.KeepsTombstones(); got != (len(isr) == 1) {
+			t.Errorf("with the ISR %v in the metadata, the log keeps tombstones: %t", isr, got)
+		}
+	}
+}

@@ -179,6 +179,12 @@ func (c *Core) minISR() int { return min(c.cfg.MinISR, max(len(c.replicas), 1)) 
 // AtMinISR reports whether the loss of one more in-sync replica would stop appends with acks=all.
 func (c *Core) AtMinISR() bool { return len(c.committed) == c.minISR() }
 
+// LeadsWithoutAReplica reports whether this leader knows that a replica is out of sync. The controller's answer may
+// tell it so long before the metadata does.
+func (c *Core) LeadsWithoutAReplica() bool {
+	return c.role == RoleLeader && len(c.committed) < len(c.replicas)
+}
+
 // underMinISR reports whether the high watermark must stand still. The controller relies on
 // that while replicas outside the ISR are eligible. Counting is not enough: when
 // min.insync.replicas is raised, the leader may hear of a smaller ISR before the new setting.

@@ -42,6 +42,9 @@ func (m *Manager) compactedLogs() []cleaner.Log {
 // it would keep the deleted records, and serve them once it leads.
 func (l *Log) KeepTombstones(keep bool) { l.keepTombstones.Store(keep) }
 
+// KeepsTombstones reports what KeepTombstones has said last.
+func (l *Log) KeepsTombstones() bool { return l.keepTombstones.Load() }
+
 // TopicPartition implements cleaner.Log.
 func (c compacted) TopicPartition() types.TopicPartition { return c.l.tp }
 
@@ -76,7 +79,7 @@ func (c compacted) CleanView() (cleaner.View, error) {
 	if cutting {
 		return v, errCutting
 	}
-	v.KeepTombstones = l.keepTombstones.Load() || l.Future() != nil // after Decided, so that it holds for all records below
+	v.KeepTombstones = l.KeepsTombstones() || l.Future() != nil // after Decided, so that it holds for all records below
 	for _, s := range v.Files {
 		seg := cleaner.Segment{BaseOffset: s.BaseOffset(), SizeBytes: s.Size(), FirstMs: -1, NewestMs: -1}
 		if v.Policy.NeedsTimes() && seg.SizeBytes > 0 {
