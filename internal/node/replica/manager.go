@@ -13,6 +13,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // Manager holds the partitions of one broker. Its methods are safe for concurrent use.
@@ -54,7 +55,7 @@ type Manager struct {
 	checkpoints checkpoints
 	stop        chan struct{}
 	background  sync.WaitGroup
-	responding  sync.WaitGroup // fetches that are building their answers
+	responding  wait.Group // fetches that are building their answers
 	// refusing is set once, to stop all appends. producing counts the Produce calls that
 	// are not answered yet (see FinishProduces).
 	refusing  atomic.Bool
@@ -139,8 +140,8 @@ func (m *Manager) Close() {
 	m.feedFetches.Close()
 	m.deletes.Close()
 	m.watches.Close()
+	m.waker.close() // it may be ending a fetch
 	m.responding.Wait()
-	m.waker.close()
 	if m.logs != nil {
 		m.CheckpointHighWatermarks()
 	}

@@ -26,6 +26,7 @@ func (m *Manager) settleFutures() {
 	for _, d := range m.dirs {
 		d.futures = nil
 	}
+	m.background.Wait() // the same for those that have failed just now
 }
 
 func (d *dataDir) settleFuture(left source, complete bool) error {

@@ -17,6 +17,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // Manager owns the logs in all data directories (LogManager.scala).
@@ -49,7 +50,7 @@ type Manager struct {
 	stop       chan struct{}
 	stopped    sync.Once
 	runner     sync.WaitGroup // the background loops
-	background sync.WaitGroup // goroutines that take data directories offline
+	background wait.Group     // goroutines that take data directories offline
 }
 
 // OpenManager loads the logs of all data directories in parallel, recovers those that
