@@ -22,6 +22,8 @@ const (
 	// fetches again. The wait doubles while the leader has no new records.
 	minSyncWait = time.Millisecond
 	maxSyncWait = 16 * time.Millisecond
+	// smallAnswerBytes is the size above which the rate of copying matters more than the time of one record.
+	smallAnswerBytes = 256 << 10
 	// cutsAtOnce is how many logs are truncated in parallel, sharing their checkpoints.
 	cutsAtOnce = 128
 )
@@ -244,7 +246,8 @@ func (f *fetcher) apply(resp *kmsg.FetchResponse) {
 			f.session.Reset() // the same holds if a usual answer leads to a cut, and the cut may have failed
 		}
 		if len(a.records) > 0 {
-			f.owing, f.syncWait = append(f.owing, fp.p), minSyncWait
+			f.owing = append(f.owing, fp.p)
+			f.syncWait = f.firstSyncWait()
 		}
 	}
 	_ = cuts.Wait() // answered handles the errors
@@ -295,6 +298,16 @@ func (f *fetcher) failed(ctx context.Context, err error) {
 			"listener", f.m.opts.Listener, "partitions", len(f.parts), "error", err)
 	}
 	f.sleep(ctx, time.Until(f.trouble.until))
+}
+
+// firstSyncWait returns how long to wait for the fsyncs of the records that have just arrived. A fetch that leaves too
+// early delays their report by a round trip, and the wait delays the records that come next. Up to half a round trip,
+// waiting is the smaller loss.
+func (f *fetcher) firstSyncWait() time.Duration {
+	if f.conn.in.Len() > smallAnswerBytes {
+		return minSyncWait
+	}
+	return min(max(f.conn.roundTrip/2, minSyncWait), maxSyncWait)
 }
 
 // awaitSyncs waits for the fsyncs that the leader waits for, but at most for syncWait.

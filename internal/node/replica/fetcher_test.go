@@ -154,6 +154,45 @@ func TestFetcherWhileAnFsyncIsOpen(t *testing.T) {
 	}
 }
 
+// A fetch that leaves just before the fsync ends delays the report by a whole round trip.
+func TestAFollowerFarFromItsLeaderWaitsForItsFsync(t *testing.T) {
+	const fsyncTime = 5 * time.Millisecond
+	for _, c := range []struct {
+		name        string
+		roundTrip   time.Duration
+		valueBytes  int
+		wantDurable int64
+	}{
+		{name: "far", roundTrip: 4 * fsyncTime, valueBytes: 100, wantDurable: 1},
+		{name: "near", roundTrip: fsyncTime / 4, valueBytes: 100},
+		{name: "far, with much to copy", roundTrip: 4 * fsyncTime, valueBytes: smallAnswerBytes},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var slow atomic.Bool
+				l := newFakeLeader(t, errfs.Wrap(vfs.NewMem(), errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
+					if op.Kind == errfs.Sync && slow.Swap(false) {
+						time.Sleep(fsyncTime)
+					}
+					return nil
+				}}))
+				l.addPartition(0, 2)
+				answer := l.records(0)
+				answer.RecordBatches = batchOf(t, 1, strings.Repeat("x", c.valueBytes))
+				record.Batch(answer.RecordBatches).SetPartitionLeaderEpoch(0)
+				first := l.next()
+				time.Sleep(c.roundTrip)
+				slow.Store(true)
+				first.answer(answer)
+				if f := l.next(); f.offset() != 1 || f.durable() != c.wantDurable {
+					t.Errorf("offset %d, durable %d", f.offset(), f.durable())
+				}
+				time.Sleep(fsyncTime) // virtual time would stop while Close waits for the lock of that fsync
+			})
+		})
+	}
+}
+
 func TestNewPartitionDoesNotWaitForAnIdleFetch(t *testing.T) {
 	l := newFakeLeader(t, vfs.NewMem())
 	l.addPartition(0, 2)

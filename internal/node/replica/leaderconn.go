@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"math"
 	"net"
 	"os"
 	"strconv"
@@ -50,6 +51,8 @@ type leaderConn struct {
 	header  wire.RequestHeader
 	out     []byte
 	in      bytes.Buffer
+	// roundTrip is the shortest time after which an answer has begun on this connection.
+	roundTrip time.Duration
 
 	mu      sync.Mutex
 	hurried bool
@@ -127,6 +130,7 @@ func (c *leaderConn) dial(ctx context.Context) error {
 		return err
 	}
 	c.nc, c.unwatch = nc, context.AfterFunc(ctx, func() { _ = nc.Close() })
+	c.roundTrip = math.MaxInt64
 	c.header = wire.RequestHeader{Key: int16(kmsg.Fetch), Version: followerFetchVersion, ClientID: clientID}
 	return nil
 }
@@ -150,6 +154,7 @@ func (c *leaderConn) exchange(ctx context.Context, req *kmsg.FetchRequest) (*kms
 	if err := c.nc.Renew(ctx); err != nil {
 		return nil, err
 	}
+	sent := time.Now()
 	if _, err := c.nc.Write(c.out); err != nil {
 		return nil, err
 	}
@@ -157,6 +162,7 @@ func (c *leaderConn) exchange(ctx context.Context, req *kmsg.FetchRequest) (*kms
 	if err != nil {
 		return nil, err
 	}
+	c.roundTrip = min(c.roundTrip, time.Since(sent))
 	if size > int64(req.MaxBytes)+maxOversizeBytes {
 		return nil, fmt.Errorf("a response of %d bytes to a fetch of %d", size, req.MaxBytes)
 	}
