@@ -52,7 +52,8 @@ func (r *reader) fetch() (bytes int64, err error) {
 
 // Follow reads a topic from offset 0 until ctx ends, as a group of so many members would. A single
 // connection cannot keep up with several that produce. It fails if retention overtakes a member.
-func Follow(ctx context.Context, addr, topic string, partitions, members int) error {
+func Follow(ctx context.Context, addr, topic string, partitions, members int, lag *Lag) error {
+	defer lag.stopped.Store(true)
 	g, ctx := errgroup.WithContext(ctx)
 	for member := range members {
 		g.Go(func() error {
@@ -62,10 +63,14 @@ func Follow(ctx context.Context, addr, topic string, partitions, members int) er
 			}
 			defer r.c.Close()
 			maps.DeleteFunc(r.next, func(partition int32, _ int64) bool { return int(partition)%members != member })
-			for ctx.Err() == nil && err == nil {
-				_, err = r.fetch()
+			for ctx.Err() == nil {
+				sizeBytes, err := r.fetch()
+				if err != nil {
+					return err
+				}
+				lag.bytes.Add(-sizeBytes)
 			}
-			return err
+			return nil
 		})
 	}
 	return g.Wait()

@@ -26,6 +26,8 @@ type SaturateOptions struct {
 	Limit int64
 	// AtLeast lets the run go on after For, until so many bytes are sent.
 	AtLeast int64
+	// Lag is shared with Follow, or is nil.
+	Lag *Lag
 }
 
 // Written is the result of Saturate. Bytes is the size of the acknowledged batches as
@@ -88,6 +90,7 @@ func saturateConn(o *SaturateOptions, index int, more func() bool, acked *atomic
 	failed := make(chan error, 1)
 	go func() { failed <- acknowledge(c, slots, func() { acked.Add(1) }) }()
 	for i := 0; more(); i++ {
+		o.Lag.send(int64(len(o.Batch.Bytes) * o.PerRequest))
 		select {
 		case slots <- struct{}{}:
 		case err := <-failed:

@@ -180,20 +180,21 @@ func (r *Run) lastingOnce(row string, p peer.Peer, plan lastingPlan) (lasted, er
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
 	followed := make(chan error, 1)
-	go func() { followed <- load.Follow(ctx, p.Addr(), topic, lastingPartitions, conns) }()
-	got, err := r.writeLasting(row, p, topic, plan)
+	lag := &load.Lag{MaxBytes: lastingSegment}
+	go func() { followed <- load.Follow(ctx, p.Addr(), topic, lastingPartitions, conns, lag) }()
+	got, err := r.writeLasting(row, p, topic, plan, lag)
 	stop()
 	return got, cmp.Or(err, <-followed)
 }
 
-func (r *Run) writeLasting(row string, p peer.Peer, topic string, plan lastingPlan) (got lasted, err error) {
+func (r *Run) writeLasting(row string, p peer.Peer, topic string, plan lastingPlan, lag *load.Lag) (got lasted, err error) {
 	batch, err := lastingBatch()
 	if err != nil {
 		return got, err
 	}
 	o := load.SaturateOptions{
 		Addr: p.Addr(), Topic: topic, Partitions: lastingPartitions, PerRequest: lastingPartitions / conns,
-		Conns: conns, InFlight: inFlight, Batch: batch, AtLeast: plan.leadInBytes,
+		Conns: conns, InFlight: inFlight, Batch: batch, AtLeast: plan.leadInBytes, Lag: lag,
 	}
 	if got.leadIn, err = r.writePhase(p, o); err != nil || plan.long == 0 {
 		return got, err
