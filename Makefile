@@ -213,13 +213,9 @@ bench: build ## speed and memory beside Apache Kafka, RabbitMQ and NATS, over an
 	$(GO) run ./bench/cmd/bench $(BENCH_FLAGS)
 
 .PHONY: bench-publish
-bench-publish: build ## the rows that the README and docs/performance.md quote, in about 42 minutes, and their tables
-	rm -f $(filter-out bench/results/published-more-%,$(wildcard bench/results/published-*.svg))
+bench-publish: build ## the rows that the README and docs/performance.md quote, in about 50 minutes, and their tables
+	rm -f bench/results/published-*.svg
 	s=0; $(GO) run ./bench/cmd/bench -brief -name published $(BENCH_FLAGS) || s=$$?; $(GO) run ./bench/cmd/bench readme bench/results/published.json && exit $$s
-
-.PHONY: bench-publish-more
-bench-publish-more: build ## the same for the second half of that page: clusters, failures, queues and tools
-	s=0; $(GO) run ./bench/cmd/bench -brief -more -name published-more $(BENCH_FLAGS) || s=$$?; $(GO) run ./bench/cmd/bench readme bench/results/published-more.json && exit $$s
 
 .PHONY: bench-quick
 bench-quick: build ## the same in eight minutes, fewer cases and rounds

@@ -38,7 +38,7 @@ func (r *Results) Markdown() string {
 	for _, f := range r.Failed {
 		fmt.Fprintf(&b, "- failed: %s\n", f)
 	}
-	b.WriteString("\nMedians of n rounds, measured in turn. " + r.ratioRule() + " In brackets are the smallest and the largest ratio of a round. ")
+	b.WriteString("\nMedians of n rounds, measured in turn. " + ratioRule + " In brackets are the smallest and the largest ratio of a round. ")
 	b.WriteString("× Kafka is Tidemark's figure divided by Apache Kafka's. For the ceiling see `bench/README.md`.\n")
 	for _, row := range r.rows() {
 		r.markdownRow(&b, row)
@@ -47,12 +47,7 @@ func (r *Results) Markdown() string {
 	return b.String()
 }
 
-func (r *Results) ratioRule() string {
-	if r.MediansOfRatios {
-		return "A ratio is the median of the rounds' ratios, which is not the ratio of the two medians."
-	}
-	return "A ratio is Tidemark's median divided by Kafka's."
-}
+const ratioRule = "A ratio is Tidemark's median divided by Kafka's."
 
 func (r *Results) rows() []string {
 	var out []string

@@ -18,35 +18,22 @@ type Page struct {
 
 // part is a table, a text, or a table and then a text.
 type part struct {
-	name string
-	// more is set if the figures are from the run MoreRun.
-	more  bool
+	name  string
 	table *table
 	// text gets the link to the run's own page.
 	text func(r *Results, link string) string
 }
 
-// The names of the two published runs. The first has the rows with goals. Together they would need the machine for
-// too long, and whatever disturbs one would spoil both.
-const (
-	FirstRun = "published"
-	MoreRun  = "published-more"
-)
-
 const endMark = "<!-- bench:end -->"
 
-// Fill returns the text of the page with the figures of a run, whose own page is runPage. The parts of the other
-// run stay. A line of which the run has no figure is left out, and its label is in missing.
+// Fill returns the text of the page with the figures of a run, whose own page is runPage. A line of which the run has
+// no figure is left out, and its label is in missing.
 func (p Page) Fill(text, runPage string, r *Results) (filled string, missing []string, err error) {
 	link, err := filepath.Rel(filepath.Dir(p.Path), runPage)
 	if err != nil {
 		return "", nil, err
 	}
-	more := filepath.Base(runPage) == MoreRun+".md"
 	for _, part := range p.parts {
-		if part.more != more {
-			continue
-		}
 		mark := "<!-- bench:" + part.name + " -->\n"
 		head, rest, begins := strings.Cut(text, mark)
 		old, foot, ends := strings.Cut(rest, endMark)
@@ -135,7 +122,7 @@ func (t *table) cell(r *Results, q quote, system string) string {
 
 // fewRounds returns the mark of a figure with fewer than LeastRounds, or nothing.
 func (t *table) fewRounds(r *Results, s *Series) string {
-	if t.once || r.MediansOfRatios || len(s.Values) >= LeastRounds {
+	if t.once || len(s.Values) >= LeastRounds {
 		return ""
 	}
 	return fmt.Sprintf(" (%d of %d rounds)", len(s.Values), LeastRounds)
@@ -160,12 +147,12 @@ func grouped(v float64) string {
 	return text
 }
 
-// QuotedRows returns the rows of the first run, or of MoreRun, of which a page has a figure.
-func QuotedRows(more bool) []string {
+// QuotedRows returns the rows of which a page has a figure.
+func QuotedRows() []string {
 	var all []string
 	for _, p := range Pages {
 		for _, part := range p.parts {
-			if part.table == nil || part.more != more {
+			if part.table == nil {
 				continue
 			}
 			for _, q := range part.table.quotes {

@@ -39,35 +39,28 @@ func wantLines(t *testing.T, text string, lines ...string) {
 	}
 }
 
-func TestPagesHaveTheFiguresOfThePublishedRuns(t *testing.T) {
-	for _, name := range []string{"bench/results/" + FirstRun, "bench/results/" + MoreRun} {
-		run, err := ReadJSON(root + name + ".json")
+func TestPagesHaveTheFiguresOfThePublishedRun(t *testing.T) {
+	const results = "bench/results/published.json"
+	run, err := ReadJSON(root + results)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, page := range Pages {
+		text := readFile(t, page.Path)
+		want, _, err := page.Fill(text, runPage, run)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, page := range Pages {
-			text := readFile(t, page.Path)
-			want, _, err := page.Fill(text, name+".md", run)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if diff := cmp.Diff(want, text); diff != "" {
-				t.Errorf("%s: run \"go run ./bench/cmd/bench readme %s.json\":\n%s", page.Path, name, diff)
-			}
+		if diff := cmp.Diff(want, text); diff != "" {
+			t.Errorf("%s: run \"go run ./bench/cmd/bench readme %s\":\n%s", page.Path, results, diff)
 		}
 	}
 }
 
-func TestSecondRunFillsOnlyItsOwnParts(t *testing.T) {
+func TestPagesShowTheLongestOfSeveralKills(t *testing.T) {
 	r := &Results{}
 	put(r, key{"failover", "each kill", "pause"}, peer.Strict, 1, 3, 2)
-	before := readFile(t, Pages[1].Path)
-	text, _, err := Pages[1].Fill(before, "bench/results/"+MoreRun+".md", r)
-	if err != nil {
-		t.Fatal(err)
-	}
-	first, _, _ := strings.Cut(before, "<!-- bench:more -->")
-	wantLines(t, text, "six |  | 3.00 |", first)
+	wantLines(t, fillAll(t, r)[1], "six |  | 3.00 |")
 }
 
 func TestPagesShowWhatARunHasAndNameWhatItLacks(t *testing.T) {

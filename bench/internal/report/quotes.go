@@ -7,7 +7,7 @@ import (
 	"github.com/tidemark-io/tidemark/bench/internal/peer"
 )
 
-// Pages are the pages that "bench readme" writes. The brief runs must have what they quote.
+// Pages are the pages that "bench readme" writes. The brief run must have what they quote.
 var Pages = []Page{
 	{"README.md", []part{{name: "begin", table: &summary, text: (*Results).belowSummary}}},
 	{"docs/performance.md", []part{
@@ -19,11 +19,10 @@ var Pages = []Page{
 		{name: "bursts", table: &burstTable},
 		{name: "memory", table: &memoryTable},
 		{name: "starts", table: &startTable},
-		{name: "more", more: true, text: (*Results).source},
-		{name: "replicas", more: true, table: &replicasTable},
-		{name: "failures", more: true, table: &failureTable},
-		{name: "other", more: true, table: &otherTable},
-		{name: "tools", more: true, table: &toolsTable},
+		{name: "replicas", table: &replicasTable},
+		{name: "failures", table: &failureTable},
+		{name: "other", table: &otherTable},
+		{name: "tools", table: &toolsTable},
 	}},
 }
 
@@ -168,6 +167,6 @@ func (r *Results) diskSentences() (text string) {
 }
 
 func (r *Results) belowSummary(link string) string {
-	return "Rates are better above 1, and times below.\n" + r.ratioRule() + "\n" + r.source(link) + r.diskSentences() +
+	return "Rates are better above 1, and times below.\n" + ratioRule + "\n" + r.source(link) + r.diskSentences() +
 		"[Performance](docs/performance.md) has more figures, and what is slow. `make bench-quick` measures your machine.\n"
 }

@@ -21,10 +21,8 @@ type Results struct {
 	// Absent explains why a system has no figures.
 	Absent map[string]string `json:"absent,omitempty"`
 	// Failed lists measures that ended with an error.
-	Failed []string `json:"failed,omitempty"`
-	// MediansOfRatios is set only in a stored run whose pages were written with the medians of the rounds' ratios.
-	MediansOfRatios bool      `json:"mediansOfRatios,omitempty"`
-	Series          []*Series `json:"series"`
+	Failed []string  `json:"failed,omitempty"`
+	Series []*Series `json:"series"`
 }
 
 // Series is one figure of one system, with a value for each round.
@@ -88,7 +86,7 @@ const LeastRounds = 3
 // those of the rounds' ratios. ok is false if the series have no round in common.
 func (r *Results) Ratio(a, b *Series) (s Spread, ok bool) {
 	s, ok = ratiosOfRounds(a, b)
-	if !ok || r.MediansOfRatios {
+	if !ok {
 		return s, ok
 	}
 	base := Median(b.Values)

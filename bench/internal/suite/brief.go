@@ -5,14 +5,13 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/bench/internal/peer"
-	"github.com/tidemark-io/tidemark/bench/internal/report"
 )
 
-// Two brief runs get published. They have the rows that README.md and docs/performance.md quote, and
+// A brief run gets published. It has the rows that README.md and docs/performance.md quote, and
 // of most only the quoted cases. Apache Kafka is warmed as in a whole run.
 
 // BriefBudget is how long a brief run may take.
-const BriefBudget = 55 * time.Minute
+const BriefBudget = 70 * time.Minute
 
 // briefRow is a row of the brief run. Its times are about those of two idle cores.
 type briefRow struct {
@@ -24,7 +23,7 @@ type briefRow struct {
 	without      []string // systems that no page quotes from it
 }
 
-// briefRows has the rows of both runs. Those with goals come first.
+// briefRows has the rows in their order. Those with goals come first.
 var briefRows = []briefRow{
 	{name: "lasting", rounds: 3, seconds: 700}, // with a warm-up of Apache Kafka
 	{name: "growing", rounds: 3},               // lasting measures it
@@ -35,17 +34,17 @@ var briefRows = []briefRow{
 	{name: "latency", rounds: 3, seconds: 105},
 	{name: "fetch", rounds: 3, seconds: 40},
 	{name: "many-partitions", rounds: 3, seconds: 120},
-	{name: "memory", rounds: 1, seconds: 15},
-	{name: "start", rounds: 3, seconds: 40, without: []string{peer.Replicated}},
+	{name: "memory", rounds: 3, seconds: 45},
+	{name: "start", rounds: 3, seconds: 110, without: []string{peer.Replicated}},
 	{name: "idle-partitions", rounds: 3, seconds: 80},
 
-	{name: "failover", rounds: 1, seconds: 50, aloneSeconds: 10, without: []string{peer.Replicated}},
-	{name: "silence", rounds: 1, seconds: 15, without: []string{peer.Replicated, peer.Kafka}},
-	{name: "clients", rounds: 1, seconds: 28, aloneSeconds: 12, without: []string{peer.Replicated}},
-	{name: "consumers", rounds: 1, seconds: 7, without: []string{peer.Strict, peer.Kafka}},
-	{name: "push", rounds: 1, seconds: 15, without: []string{peer.Strict, peer.Kafka}},
-	{name: "queues", rounds: 1, seconds: 115, aloneSeconds: 25},
-	{name: "replicas", rounds: 1, seconds: 150, aloneSeconds: 45},
+	{name: "failover", rounds: 1, seconds: 50, aloneSeconds: 10, without: []string{peer.Replicated}}, // six kills
+	{name: "silence", rounds: 3, seconds: 45, without: []string{peer.Replicated, peer.Kafka}},
+	{name: "clients", rounds: 3, seconds: 85, aloneSeconds: 35, without: []string{peer.Replicated}},
+	{name: "consumers", rounds: 3, seconds: 20, without: []string{peer.Strict, peer.Kafka}},
+	{name: "push", rounds: 3, seconds: 40, without: []string{peer.Strict, peer.Kafka}},
+	{name: "queues", rounds: 3, seconds: 200, aloneSeconds: 75},
+	{name: "replicas", rounds: 3, seconds: 250, aloneSeconds: 120},
 }
 
 // briefly returns the plan of a row. One that only -only brings into a brief run gets one round.
@@ -59,12 +58,11 @@ func briefly(row string) briefRow {
 // briefTime returns how long a row of a brief run should take.
 func briefTime(row string) time.Duration { return time.Duration(briefly(row).seconds) * time.Second }
 
-// briefTodo returns the rows of the first brief run, or of the second, in their order.
-func briefTodo(more bool) []row {
+// briefTodo returns the rows of a brief run, in their order.
+func briefTodo() []row {
 	var todo []row
-	quoted := report.QuotedRows(more)
 	for _, b := range briefRows {
-		if i := slices.IndexFunc(rows, func(r row) bool { return r.name == b.name }); i >= 0 && slices.Contains(quoted, b.name) {
+		if i := slices.IndexFunc(rows, func(r row) bool { return r.name == b.name }); i >= 0 {
 			todo = append(todo, rows[i])
 		}
 	}
@@ -75,7 +73,7 @@ func briefTodo(more bool) []row {
 func (o Options) forRow(row string) Options {
 	if o.Brief {
 		o.Pairs = min(o.Pairs, briefly(row).rounds)
-		o.Slow = 1
+		o.Slow = o.Pairs
 	}
 	return o
 }

@@ -9,20 +9,13 @@ import (
 )
 
 func TestBriefRunHasTheQuotedRowsAndNoOther(t *testing.T) {
-	rows := 0
-	for _, more := range []bool{false, true} {
-		var names []string
-		for _, row := range testRun(Options{Brief: true, More: more}).todo() {
-			names = append(names, row.name)
-		}
-		slices.Sort(names)
-		if quoted := report.QuotedRows(more); !slices.Equal(names, quoted) {
-			t.Errorf("a brief run has %v, and the pages quote %v", names, quoted)
-		}
-		rows += len(names)
+	var names []string
+	for _, row := range testRun(Options{Brief: true}).todo() {
+		names = append(names, row.name)
 	}
-	if rows != len(briefRows) {
-		t.Errorf("the two runs have %d rows of %d", rows, len(briefRows))
+	slices.Sort(names)
+	if quoted := report.QuotedRows(); !slices.Equal(names, quoted) || len(names) != len(briefRows) {
+		t.Errorf("a brief run has %v of %d planned rows, and the pages quote %v", names, len(briefRows), quoted)
 	}
 }
 
@@ -36,9 +29,9 @@ func TestBriefRunIsPlannedWithinItsBudget(t *testing.T) {
 	}
 }
 
-func TestFirstBriefRunHasThreeRoundsOfEveryRowButMemory(t *testing.T) {
-	for _, row := range briefTodo(false) {
-		if rounds := briefly(row.name).rounds; rounds < report.LeastRounds && row.name != "memory" {
+func TestBriefRunHasThreeRoundsOfEveryRowButFailover(t *testing.T) {
+	for _, row := range briefTodo() {
+		if rounds := briefly(row.name).rounds; rounds < report.LeastRounds && row.name != "failover" {
 			t.Errorf("%s has %d rounds", row.name, rounds)
 		}
 	}
@@ -56,8 +49,8 @@ func TestBriefRun(t *testing.T) {
 		}}
 	}
 	r := runRows(t, Options{Brief: true, Pairs: 3, Budget: briefTime("lasting") - time.Second},
-		counted("balance"), counted("memory"), counted("lasting"), counted("fetch"))
-	if !slices.Equal(ran, []string{"fetch", "fetch", "fetch", "memory"}) || r.Out.Absent["lasting"] == "" {
+		counted("balance"), counted("failover"), counted("lasting"), counted("fetch"))
+	if !slices.Equal(ran, []string{"fetch", "fetch", "fetch", "failover"}) || r.Out.Absent["lasting"] == "" {
 		t.Errorf("ran %v, left out %v", ran, r.Out.Absent)
 	}
 }

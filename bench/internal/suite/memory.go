@@ -31,7 +31,7 @@ func (r *Run) memory() error {
 		up := r.onEach("memory", r.brokers, peer.Start)
 		r.addIdle(up, "idle, no topic")
 		if r.o.Brief {
-			break
+			continue
 		}
 		r.addIdle(r.onEach("memory", up, func(p peer.Peer) error {
 			return load.CreateTopics(p.Addr(), load.Topic{Name: r.topic(), Partitions: 1000})

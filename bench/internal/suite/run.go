@@ -23,7 +23,6 @@ type Options struct {
 	Dir    string // for the data of all systems, on the disk to measure
 	Quick  bool
 	Brief  bool // see brief.go
-	More   bool // with Brief: the second published run
 	Full   bool // measure the whole grid of produce
 	// Budget is how long the run may take; see budget.go.
 	Budget time.Duration
@@ -125,7 +124,7 @@ var rows = []row{
 // todo returns the rows of this run.
 func (r *Run) todo() []row {
 	if r.o.Brief && len(r.o.Rows) == 0 {
-		return briefTodo(r.o.More)
+		return briefTodo()
 	}
 	var out []row
 	for _, row := range rows {

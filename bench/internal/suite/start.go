@@ -19,11 +19,8 @@ func (r *Run) start() error {
 	if r.short() {
 		bytes, partitions = 1<<30, 200
 	}
-	for round := range r.rounds("start", r.o.Pairs) {
+	for range r.rounds("start", r.o.Pairs) {
 		for _, p := range r.brokers {
-			if round > 0 && r.spares(p, peer.Kafka) {
-				continue
-			}
 			if r.over("start on " + p.Name()) {
 				return nil
 			}
