@@ -15,6 +15,9 @@ import (
 const (
 	// tailTime is about as long as the load takes to write as much as retention deletes.
 	tailTime = 6 * time.Second
+	// tailRest comes before each measure. A virtual machine may give freed memory back to its host after two seconds,
+	// and its disk stands still meanwhile. The row itself frees a gigabyte when it evicts the old records.
+	tailRest = 3 * time.Second
 	// oldBytes fill one segment of the default size, and begin the next.
 	oldBytes = 1<<30 + 4<<20
 	// defaultTailRate, in MB/s, is for a run that has not measured Apache Kafka's lasting rate.
@@ -67,6 +70,9 @@ func (t tailed) round() error {
 	if err := t.measure(report.Undisturbed, func(context.Context) error { return nil }); err != nil {
 		return err
 	}
+	if err := t.evictOld(); err != nil {
+		return err
+	}
 	if err := t.measure(report.OldReader, t.readOld); err != nil {
 		return err
 	}
@@ -97,6 +103,7 @@ func (t tailed) prepare() error {
 // measure runs the load, and beside it a disturbance, whose context ends with the load.
 func (t tailed) measure(what string, disturb func(context.Context) error) error {
 	t.settle()
+	time.Sleep(tailRest)
 	defer t.profileFor(t.p, "tail "+what, t.load.For)()
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
@@ -127,10 +134,12 @@ func (t tailed) measure(what string, disturb func(context.Context) error) error 
 func (t tailed) readOld(ctx context.Context) error {
 	_, err := load.Replay(ctx, load.ReplayOptions{
 		Addr: t.p.Addr(), Topic: t.old, BytesPerSecond: 2 * t.load.BytesPerSecond,
-		BeforePass: func() error { return disk.Evict(peer.Segments(t.p, t.old)...) },
+		BeforePass: t.evictOld,
 	})
 	return err
 }
+
+func (t tailed) evictOld() error { return disk.Evict(peer.Segments(t.p, t.old)...) }
 
 // deleteOld lets retention delete the full segment, soon after the load has begun.
 func (t tailed) deleteOld(ctx context.Context) error {
