@@ -71,6 +71,7 @@ func open(home *dataDir, src source) (*Log, error) {
 	l.segs, opened, err = segments.Open(options, segments.Start{
 		Offset: lowest, Clean: src.clean, RecoveryPoint: src.recoveryPoint, HolesFrom: src.holesFrom, Visit: l.epochs.Visit, Tails: src.tails(),
 		OnLoss: func() error { return home.markLoss(src.tp) }, New: src.isNew, Names: names,
+		RemoveReplaced: home.removeSegment,
 	})
 	if err != nil {
 		return nil, err

@@ -25,6 +25,7 @@ type List struct {
 	fs      vfs.FS
 	dir     *segment.Directory
 	logger  *slog.Logger
+	remove  func(*segment.Segment) error // see Start.RemoveReplaced
 	// orphanBases are the base offsets of the indexes that the start has found without their segments.
 	orphanBases []int64
 

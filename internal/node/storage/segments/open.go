@@ -35,6 +35,8 @@ type Start struct {
 	Tails []segment.Tail
 	// OnLoss is called before whole batches are set aside. May be nil.
 	OnLoss func() error
+	// RemoveReplaced removes the files of a segment that the cleaner has replaced. If it is nil, Segment.Remove does.
+	RemoveReplaced func(*segment.Segment) error
 }
 
 // isLoss reports whether a hole that begins at offset means that records are missing.
@@ -70,7 +72,10 @@ type Opened struct {
 // Call Settle before anyone reads the log: it makes durable what recovery kept.
 func Open(options func() segment.Options, from Start) (*List, Opened, error) {
 	o := options()
-	l := &List{options: options, fs: o.Cache.FS(), dir: o.Directory, logger: o.Logger}
+	l := &List{options: options, fs: o.Cache.FS(), dir: o.Directory, logger: o.Logger, remove: from.RemoveReplaced}
+	if l.remove == nil {
+		l.remove = (*segment.Segment).Remove
+	}
 	names, err := l.names(&from)
 	if err != nil {
 		return nil, Opened{}, err

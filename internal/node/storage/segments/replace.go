@@ -129,7 +129,7 @@ func (l *List) finishReplace() error {
 // lowered, because new segments then get the names of the replaced ones.
 func (l *List) removeReplaced() error {
 	for ; len(l.replaced) > 0; l.replaced = l.replaced[1:] {
-		if err := l.replaced[0].Remove(); err != nil {
+		if err := l.remove(l.replaced[0]); err != nil {
 			return err
 		}
 	}
