@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/node/storage/journal"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 )
 
@@ -78,7 +80,8 @@ func (f *FS) opened(name string, file vfs.File, err error) (vfs.File, error) {
 	if d == nil {
 		return file, nil
 	}
-	return &watchedFile{File: file, disk: d}, nil
+	isJournal := slices.Contains(journal.Files[:], filepath.Base(name))
+	return &watchedFile{File: file, disk: d, isJournal: isJournal}, nil
 }
 
 // MkdirAll implements vfs.FS.
@@ -98,12 +101,22 @@ func (f *FS) SyncDir(dir string) error {
 type watchedFile struct {
 	vfs.File
 	disk *Disk
+	// The journal bypasses the page cache, so its writes wait for the disk as an fsync does.
+	isJournal bool
 }
 
-func (f *watchedFile) WriteAt(p []byte, off int64) (int, error) {
-	n, err := f.File.WriteAt(p, off)
-	f.disk.room.Add(-int64(n))
-	return n, f.disk.note(err)
+func (f *watchedFile) WriteAt(p []byte, off int64) (n int, err error) {
+	write := func() error {
+		n, err = f.File.WriteAt(p, off)
+		f.disk.room.Add(-int64(n))
+		return err
+	}
+	if f.isJournal {
+		err = f.disk.sync(f.Name(), write)
+	} else {
+		err = f.disk.note(write())
+	}
+	return n, err
 }
 
 func (f *watchedFile) Reserve(from, to int64) error {

@@ -155,3 +155,28 @@ func TestSample(t *testing.T) {
 		}
 	})
 }
+
+// The journal bypasses the page cache, so on a disk that hangs it never gets as far as its fsync.
+func TestAHangingWriteOfTheJournal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, _, _ := watched(t, errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
+			if op.Kind == errfs.Write && op.Path == "/a/journal.1" {
+				time.Sleep(2 * hangsAfter)
+			}
+			return nil
+		}})
+		file := create(t, f, "/a/journal.1")
+		done := make(chan error, 1)
+		go func() {
+			_, err := file.WriteAt([]byte("a round"), 0)
+			done <- err
+		}()
+		time.Sleep(hangsAfter)
+		if !f.Disks()[0].Hangs() {
+			t.Error("the disk does not count as hanging")
+		}
+		if err := <-done; err != nil || f.Disks()[0].Hangs() {
+			t.Errorf("the disk still counts as hanging, or the write has failed: %v", err)
+		}
+	})
+}
