@@ -24,22 +24,28 @@ func (g *Group) Do(sync func() error) error {
 		g.next = &sharedSync{done: make(chan struct{})}
 	}
 	round := g.next
-	if g.running {
-		g.mu.Unlock()
-		<-round.done
-		return round.err
-	}
+	isFirst := !g.running
 	g.running = true
-	for g.next != nil {
-		now := g.next
-		g.next = nil
-		g.mu.Unlock()
-		now.err = sync()
-		close(now.done)
-		g.mu.Lock()
-	}
-	g.running = false
 	g.mu.Unlock()
+	if isFirst {
+		g.serve(sync)
+	}
 	<-round.done
 	return round.err
+}
+
+// serve runs the next fsync. It leaves the one after that to a new goroutine, so that its own caller can go on.
+func (g *Group) serve(sync func() error) {
+	g.mu.Lock()
+	round := g.next
+	g.next = nil
+	g.mu.Unlock()
+	round.err = sync()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	close(round.done)
+	g.running = g.next != nil
+	if g.running {
+		go g.serve(sync)
+	}
 }

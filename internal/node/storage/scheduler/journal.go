@@ -13,8 +13,12 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/journal"
 )
 
-// maxRoundBytes bounds the memory of a round. Further logs wait for the next one.
-const maxRoundBytes = 2 << 20
+const (
+	// maxRoundBytes bounds the memory of a round. Further logs wait for the next one.
+	maxRoundBytes = 2 << 20
+	// deferredRoomBytes come on top for logs that nobody waits for. Otherwise busy logs could keep them out of every round.
+	deferredRoomBytes = 512 << 10
+)
 
 // Journal holds copies of tails, until a checkpoint has fsynced their segments. Call its methods one at a time.
 //
@@ -73,7 +77,9 @@ const (
 func (j *Journal) add(e *Entry, isAwaited bool) addResult {
 	maxLogs := j.s.o.MaxOpenFiles
 	maxBytes := int64(2 * maxBurstTailBytes) // the tail may have grown since the round looked at it
+	roundBytes := maxRoundBytes
 	if !isAwaited {
+		roundBytes += deferredRoomBytes
 		maxLogs -= maxLogs / 8 // the rest is for logs that somebody waits for
 		maxBytes = maxJournalTailBytes
 	}
@@ -81,7 +87,7 @@ func (j *Journal) add(e *Entry, isAwaited bool) addResult {
 	if j.closed || j.s.o.JournalBytes == 0 || !hasPlace || j.active.fillsUp && !isAwaited {
 		return refused
 	}
-	if j.round.SizeBytes() >= maxRoundBytes {
+	if j.round.SizeBytes() >= roundBytes {
 		return roundIsFull
 	}
 	entry, ok := e.Log.CopyTail(j.tail, maxBytes)

@@ -340,3 +340,39 @@ func TestBusyAwaitedLogsDoNotStarveABackgroundFsync(t *testing.T) {
 		deferred.want("beside many awaited logs", counts{told: 1, syncs: 1})
 	})
 }
+
+func TestAFullRoundHasRoomForADeferredLog(t *testing.T) {
+	d := newDisk(t, vfs.NewMem())
+	if err := d.Close(); err != nil {
+		t.Fatal(err)
+	}
+	for _, l := range d.newLogs(2*maxRoundBytes/maxJournalTailBytes, 0) {
+		l.append(maxJournalTailBytes, Awaited)
+	}
+	deferred := d.newLog(0)
+	deferred.append(1, MaxDelay)
+	if err := d.RunRound(true); err != nil {
+		t.Fatal(err)
+	}
+	deferred.want("after a round that awaited logs have filled", counts{journaled: 1})
+}
+
+func TestTheFirstCallerOfAGroupDoesNotWaitForLaterFsyncs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var g Group
+		var returned atomic.Int32
+		do := func() {
+			_ = g.Do(func() error { time.Sleep(time.Second); return nil })
+			returned.Add(1)
+		}
+		go do()
+		pass(time.Second / 2)
+		go do()
+		for want := int32(1); want <= 2; want++ {
+			pass(time.Second)
+			if got := returned.Load(); got != want {
+				t.Errorf("after %d fsyncs, %d callers have returned", want, got)
+			}
+		}
+	})
+}
