@@ -15,9 +15,9 @@ import (
 const (
 	// tailTime is about as long as the load takes to write as much as retention deletes.
 	tailTime = 6 * time.Second
-	// tailRest comes before each measure. A virtual machine may give freed memory back to its host after two seconds,
+	// tailRest comes before each measure. A virtual machine may give freed memory back to its host some seconds later,
 	// and its disk stands still meanwhile. The row itself frees a gigabyte when it evicts the old records.
-	tailRest = 3 * time.Second
+	tailRest = 6 * time.Second
 	// oldBytes fill one segment of the default size, and begin the next.
 	oldBytes = 1<<30 + 4<<20
 	// defaultTailRate, in MB/s, is for a run that has not measured Apache Kafka's lasting rate.
