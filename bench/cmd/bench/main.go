@@ -86,7 +86,7 @@ func optionFlags(f *flag.FlagSet, o *suite.Options) {
 	f.StringVar(&o.Root, "root", ".", "root directory of the repository")
 	f.StringVar(&o.Binary, "bin", "bin/tidemark", "binary under test")
 	f.BoolVar(&o.Quick, "quick", false, "fewer cases and rounds: eight minutes")
-	f.BoolVar(&o.Brief, "brief", false, "the rows that the pages quote, in about 50 minutes")
+	f.BoolVar(&o.Brief, "brief", false, "the rows that the pages quote, in about 42 minutes")
 	f.BoolVar(&o.Full, "full", false, "produce over the whole grid of sizes, partitions and codecs")
 	f.StringVar(&o.Case, "case", "", "only the cases of produce, latency, distance and replicas with this in their names")
 	f.IntVar(&o.Pairs, "pairs", 0, "rounds; 0: 5, brief 3, quick 2")

@@ -60,8 +60,6 @@ type table struct {
 	systems []string
 	// ratios shows the other systems as multiples of Apache Kafka.
 	ratios bool
-	// once is set if its figures take too long for LeastRounds. Other tables mark a figure that has fewer.
-	once   bool
 	quotes []quote
 }
 
@@ -71,6 +69,8 @@ type quote struct {
 	key
 	// longest shows the largest value instead of the median.
 	longest bool
+	// condition is set for a figure of the machine, in which no system is better.
+	condition bool
 }
 
 func (t *table) write(r *Results) (text string, missing []string) {
@@ -104,7 +104,7 @@ func (t *table) cell(r *Results, q quote, system string) string {
 		against = q.value(kafka)
 	}
 	if t.ratios && system == peer.Kafka {
-		return grouped(figure) + " " + s.Unit + t.fewRounds(r, s)
+		return grouped(figure) + " " + s.Unit + fewRounds(s)
 	}
 	if t.ratios {
 		ratio, ok := r.Ratio(s, kafka)
@@ -114,15 +114,16 @@ func (t *table) cell(r *Results, q quote, system string) string {
 		figure = ratio.Median
 		against = 1
 	}
-	if s.Less && figure > against || !s.Less && figure < against {
-		return "**" + grouped(figure) + "**" + t.fewRounds(r, s)
+	isWorse := s.Less && figure > against || !s.Less && figure < against
+	if isWorse && !q.condition {
+		return "**" + grouped(figure) + "**" + fewRounds(s)
 	}
-	return grouped(figure) + t.fewRounds(r, s)
+	return grouped(figure) + fewRounds(s)
 }
 
 // fewRounds returns the mark of a figure with fewer than LeastRounds, or nothing.
-func (t *table) fewRounds(r *Results, s *Series) string {
-	if t.once || len(s.Values) >= LeastRounds {
+func fewRounds(s *Series) string {
+	if len(s.Values) >= LeastRounds {
 		return ""
 	}
 	return fmt.Sprintf(" (%d of %d rounds)", len(s.Values), LeastRounds)

@@ -38,11 +38,6 @@ func ofTwo(corner string, quotes ...quote) table {
 	return table{head: "| " + corner + " | Kafka | Tidemark |", systems: []string{peer.Kafka, peer.Strict}, quotes: quotes}
 }
 
-func once(t table) table {
-	t.once = true
-	return t
-}
-
 var summary = table{
 	head: "| load | Apache Kafka | `replicated` × Kafka | `strict` × Kafka |", systems: threeSystems, ratios: true,
 	quotes: []quote{
@@ -91,7 +86,7 @@ var distanceTable = ofThree("three nodes, from producer to consumer, ms",
 	quoted("p99 of the same", distant(1000, "p99")),
 	quoted("p50 at 20,000 records a second", distant(20_000, "p50")),
 	quoted("p99 of the same", distant(20_000, "p99")),
-	quoted("p50 of a round trip between the nodes, measured meanwhile", distant(20_000, RoundTrip+"p50")),
+	quote{label: "p50 of a round trip between the nodes, measured meanwhile", key: distant(20_000, RoundTrip+"p50"), condition: true},
 )
 
 var burstTable = ofThree("one node, MB/s",
@@ -103,42 +98,42 @@ var burstTable = ofThree("one node, MB/s",
 	quoted("fetch from the page cache", fetchRate),
 )
 
-var replicasTable = once(ofThree("three nodes, three replicas",
+var replicasTable = ofThree("three nodes, three replicas",
 	quoted("produce 16 KiB batches, one in each request, MB/s", clusterRate),
 	quoted("CPU of all nodes for that, seconds a GB", key{"replicas", clusterRate.what, "CPU"}),
 	quoted("the same for 1 KiB batches to 1,000 partitions", key{"replicas", smallBurst.what, "CPU"}),
-))
+)
 
-var memoryTable = once(ofTwo("memory",
+var memoryTable = ofTwo("memory",
 	quoted("an idle node, MiB", idleMemory),
 	quoted("with 10,000 idle partitions", key{"memory", "10,000 partitions, idle", "memory"}),
 	quoted("with 30,000, as one of three replicas", key{"idle-partitions", idleCPU.what, "memory"}),
 	quoted("the CPU of that node, % of a core", idleCPU),
-))
+)
 
-var startTable = once(ofTwo("seconds until a node serves, after",
+var startTable = ofTwo("seconds until a node serves, after",
 	quoted("a first start, which creates the data directory and a topic", firstStart),
 	quoted("the same, if the program must be read from the disk", key{"start", ColdStart, "time"}),
 	quoted("a start after kill -9, with 1 GB in 200 partitions", key{"start", "kill -9 with 1 GB, 200 p, first ack", "time"}),
 	quoted("asking for 10,000 new partitions", key{"many-partitions", "create 10,000 partitions", "time"}),
-))
+)
 
-var failureTable = once(ofTwo("seconds until the next acknowledgement, after",
+var failureTable = ofTwo("seconds until the next acknowledgement, after",
 	quote{label: "kill -9 of a leader; for Tidemark the longest of six", key: key{"failover", "each kill", "pause"}, longest: true},
 	quoted("the silence of a node, with [short timeouts](cluster.md#a-silent-machine)", key{"silence", "another node", "pause"}),
 	quoted("the silence of the active controller", key{"silence", "the active controller", "pause"}),
-))
+)
 
-var otherTable = once(ofTwo("work",
+var otherTable = ofTwo("work",
 	quoted("thousand accepts a second in a share group, 16 workers, one record at a time", queueRate),
 	quoted("the same with batches of 500", key{"queues", "one node, batches of 500, workers: 16", queueRate.metric}),
 	quoted("the same with 200 workers, one at a time, if one record in 1,000 takes 10 s",
 		key{"queues", "one node, one record in 1,000 takes 10 s, workers: 200", queueRate.metric}),
 	quoted("memory for a connected client, KiB", key{"clients", "10000 clients", "memory"}),
 	quoted("the same with TLS, after a batch of 16 KiB", key{"clients", "2500 clients with TLS", "memory"}),
-))
+)
 
-var toolsTable = table{head: "| what | figure |", systems: []string{peer.Replicated}, once: true, quotes: []quote{
+var toolsTable = table{head: "| what | figure |", systems: []string{peer.Replicated}, quotes: []quote{
 	quoted("records a second of a bare poll loop, with 64 handlers of 1 ms", key{"consumers", "bare franz-go poll loop", "rate"}),
 	quoted("of package `consumer`, with the same", key{"consumers", "package consumer", "rate"}),
 	quoted("of `push` to such an endpoint, which uses up both cores", key{"push", "64 at once", "rate of push, bare"}),

@@ -28,7 +28,7 @@ var briefRows = []briefRow{
 	{name: "lasting", rounds: 3, seconds: 700}, // with a warm-up of Apache Kafka
 	{name: "growing", rounds: 3},               // lasting measures it
 	{name: "same-promise", rounds: 3, seconds: 40},
-	{name: "tail", rounds: 3, seconds: 420},
+	{name: "tail", rounds: 3, seconds: 400},
 	{name: "distance", rounds: 3, seconds: 250}, // with a warm-up
 	{name: "produce", rounds: 3, seconds: 320},  // with a warm-up
 	{name: "latency", rounds: 3, seconds: 105},
