@@ -60,7 +60,7 @@ var lastingTable = ofThree("one node",
 	quoted("lasting rate, MB/s", lastingRate),
 	quoted("CPU of the broker for that, seconds a GB", key{"lasting", LastingLoad, "CPU"}),
 	quoted("a topic that is still growing, MB/s", growingRate),
-	quoted("the same promise, MB/s", promiseRate),
+	quoted("the same promise: Kafka with `flush.messages=1`, MB/s", promiseRate),
 )
 
 var tailTable = ofThree("ms",
@@ -78,7 +78,7 @@ var latencyTable = ofThree("p99 of single records, ms",
 	quoted("from producer to consumer, at 1,000 a second", slowLatency),
 	quoted("the same at 20,000 a second", fastLatency),
 	quoted("until the acknowledgement, with 1,000 of 10,000 partitions active", manyLatency),
-	quoted("the same for a producer that waits for each record", serialLatency),
+	quoted("until the acknowledgement, for a producer that sends one record at a time to those partitions", serialLatency),
 )
 
 var distanceTable = ofThree("three nodes, from producer to consumer, ms",
@@ -101,7 +101,7 @@ var burstTable = ofThree("one node, MB/s",
 var replicasTable = ofThree("three nodes, three replicas",
 	quoted("produce 16 KiB batches, one in each request, MB/s", clusterRate),
 	quoted("CPU of all nodes for that, seconds a GB", key{"replicas", clusterRate.what, "CPU"}),
-	quoted("the same for 1 KiB batches to 1,000 partitions", key{"replicas", smallBurst.what, "CPU"}),
+	quoted("CPU for 1 KiB batches to 1,000 partitions, seconds a GB", key{"replicas", smallBurst.what, "CPU"}),
 )
 
 var memoryTable = ofTwo("memory",
@@ -115,13 +115,13 @@ var startTable = ofTwo("seconds until a node serves, after",
 	quoted("a first start, which creates the data directory and a topic", firstStart),
 	quoted("the same, if the program must be read from the disk", key{"start", ColdStart, "time"}),
 	quoted("a start after kill -9, with 1 GB in 200 partitions", key{"start", "kill -9 with 1 GB, 200 p, first ack", "time"}),
-	quoted("asking for 10,000 new partitions", key{"many-partitions", "create 10,000 partitions", "time"}),
+	quoted("a request to create 10,000 partitions", key{"many-partitions", "create 10,000 partitions", "time"}),
 )
 
 var failureTable = ofTwo("seconds until the next acknowledgement, after",
 	quote{label: "kill -9 of a leader; for Tidemark the longest of six", key: key{"failover", "each kill", "pause"}, longest: true},
-	quoted("the silence of a node, with [short timeouts](cluster.md#a-silent-machine)", key{"silence", "another node", "pause"}),
-	quoted("the silence of the active controller", key{"silence", "the active controller", "pause"}),
+	quoted("a node stops answering, with [short timeouts](cluster.md#a-silent-machine)", key{"silence", "another node", "pause"}),
+	quoted("the active controller stops answering", key{"silence", "the active controller", "pause"}),
 )
 
 var otherTable = ofTwo("work",
