@@ -87,20 +87,33 @@ func (d *dataDir) restoreID(src *source) error {
 }
 
 // removeJournal removes the files, when all logs are fsynced and nobody appends.
+//
+// Without disk space or descriptors, the node's record keeps the stamps. A crash between two removals would then leave
+// one file as it was recorded and the other missing, and the next start would take that for a loss. So the first file
+// replaces the second in one rename, after which neither is as it was recorded.
 func (d *dataDir) removeJournal() error {
 	if err := d.dir.ForgetJournal(); err != nil && !vfs.IsShortage(err) {
 		return err
 	}
-	removed := false
-	for _, name := range journal.Files {
-		err := d.m.o.FS.Remove(d.dir.Join(name))
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-		removed = removed || err == nil
+	disk := d.m.o.FS
+	first, second := d.dir.Join(journal.Files[0]), d.dir.Join(journal.Files[1])
+	err := disk.Rename(first, second)
+	if vfs.IsFull(err) { // some file systems need room even for this, and only a removal can make it
+		err = disk.Remove(first)
 	}
-	if !removed {
-		return nil
+	if errors.Is(err, fs.ErrNotExist) {
+		if _, err = disk.Stat(second); errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if err := d.syncNames(); err != nil {
+		return err
+	}
+	if err := disk.Remove(second); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
 	}
 	return d.syncNames()
 }

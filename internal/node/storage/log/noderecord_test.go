@@ -478,6 +478,42 @@ func TestNoPowerCutContradictsTheRecord(t *testing.T) {
 	need(t, err)
 }
 
+// A stop and a start remove the journal, also when the record cannot be written and keeps the stamps.
+func TestNoPowerCutContradictsARecordThatHadNoRoom(t *testing.T) {
+	for _, clean := range []bool{true, false} {
+		_, disk, _ := twoRuns(t, true)
+		full, want := false, ""
+		run := func(disk vfs.FS, _ func()) error {
+			recordFault := errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
+				if full && op.Kind == errfs.Create && strings.Contains(op.Path, logdir.RecordFile) {
+					return &errfs.Fault{Err: syscall.ENOSPC}
+				}
+				return nil
+			}}
+			disk = errfs.Wrap(disk, recordFault)
+			b := mustOpenTwoDisks(t, disk, true).register().journal()
+			full, want = true, b.state()
+			_, err := b.m.Close(clean)
+			b.kill()
+			mustOpenTwoDisks(t, disk, true).kill()
+			return err
+		}
+		need(t, errfs.EachCrash(disk, run, func(c errfs.Crash) {
+			if !full {
+				return
+			}
+			b, err := openTwoDisks(t, c.Left, true)
+			if err != nil {
+				t.Fatalf("after %s %s, keeping %d%%: %v", c.After.Kind, c.After.Path, c.Percent, err)
+			}
+			defer b.kill()
+			if b.state() != want {
+				t.Errorf("after %s %s, keeping %d%%: %s\n%s", c.After.Kind, c.After.Path, c.Percent, b.state(), &b.logged)
+			}
+		}))
+	}
+}
+
 // withoutStamp returns the rows of a checkpoint that are about partitions.
 func withoutStamp(rows map[types.TopicPartition]int64) map[types.TopicPartition]int64 {
 	maps.DeleteFunc(rows, func(tp types.TopicPartition, _ int64) bool { return noderecord.IsStamp(tp) })
