@@ -7,6 +7,7 @@ import (
 	"maps"
 	rand2 "math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
@@ -58,6 +59,8 @@ type brokerRole struct {
 	clean   []*logdir.Dir       // the directories whose logs were all closed without an error
 	// logsUntouched is set if the start has ended before it opened the log of a partition.
 	logsUntouched bool
+	// hasServed is set when the client listeners begin to accept connections.
+	hasServed atomic.Bool
 }
 
 // openLogs opens the partitions' logs and recovers them after a crash.
@@ -245,6 +248,7 @@ func (b *brokerRole) serveClients(ctx context.Context) error {
 	if b.schemas.serve != nil {
 		b.schemas.serve()
 	}
+	b.hasServed.Store(true)
 	b.clients.Serve()
 	b.onStop(stopServing, infallible(b.stopServing))
 	return nil

@@ -47,14 +47,19 @@ func (s *base) watchKeys(name string, settings tlsconf.Settings) (*keywatch.Keys
 // followKeys applies this node's dynamic ssl.* settings to its TLS listeners
 // (DynamicBrokerConfig). As in Kafka, they need the listener's prefix, and only the key
 // and trust stores can change while the listener serves.
-func (s *base) followKeys(d *image.Delta, im *image.Image) {
-	own := strconv.Itoa(int(s.cfg.NodeID))
+//
+// The settings that a broker reads during its start win over its configuration file, whatever names their
+// certificate has: the file may name a store that was given up long ago. Kafka opens its listeners with the
+// settings of its last snapshot, and so compares nothing either (readDynamicBrokerConfigsFromSnapshot).
+func (b *brokerRole) followKeys(d *image.Delta, im *image.Image) {
+	own := strconv.Itoa(int(b.cfg.NodeID))
 	for r := range d.ChangedConfigs() {
 		if r.Type != image.ResourceBroker || r.Name != own {
 			continue
 		}
-		for name, l := range s.tls {
-			l.Follow(reconfigured(s.cfg, im.Configs.Get(r.Type, r.Name), name))
+		for name, l := range b.tls {
+			settings, err := reconfigured(b.cfg, im.Configs.Get(r.Type, r.Name), name)
+			l.Follow(settings, err, b.hasServed.Load())
 		}
 	}
 }

@@ -175,6 +175,38 @@ func TestTLSDynamicKeystore(t *testing.T) {
 	n.end(t)
 }
 
+// The names of a stored key store are compared with those of the configured one only while the listener serves.
+func TestAStoredKeyStoreWinsAtAStart(t *testing.T) {
+	const key = "listener.name.out.ssl.keystore.location"
+	ca := testkit.NewCA(t)
+	configured := ca.Issue(testkit.Leaf{Name: "other"})
+	stored := ca.Issue(testkit.Leaf{})
+	cfg, err := tlsConfig(t.TempDir(), key+"="+testkit.WriteFile(t, "own.pem", configured.PEM()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := runNode(cfg, vfs.OS())
+	cl, err := kgo.NewClient(kgo.SeedBrokers(n.out.find(t, `clients +(\S+) \(PLAINTEXT\)`)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	path := testkit.WriteFile(t, "new.pem", stored.PEM())
+	r, err := kadm.NewClient(cl).AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Op: kadm.SetConfig, Name: key, Value: &path}}, 1)
+	if err != nil || r[0].Err != nil {
+		t.Fatal(r, err)
+	}
+	testkit.Until(t, "the refusal in the log", func() bool { return n.logs.has("its distinguished name is") })
+	n.end(t)
+
+	n = runNode(cfg, vfs.OS())
+	secure := n.out.find(t, `clients +(\S+) \(OUT, SSL\)`)
+	if serialOf(t, secure, ca) != stored.Cert.SerialNumber.String() {
+		t.Error("after a restart, the listener does not serve the stored key store")
+	}
+	n.end(t)
+}
+
 func TestSecuredNodeTakesAStoreOnlyBesideAConfiguredOne(t *testing.T) {
 	ca := testkit.NewCA(t)
 	own := testkit.WriteFile(t, "own.pem", ca.Issue(testkit.Leaf{}).PEM())

@@ -113,14 +113,14 @@ func (k *Keys) refresh() {
 		return
 	}
 	k.stamps = now
-	k.apply(k.settings, "a file changed")
+	k.apply(k.settings, "a file changed", true)
 }
 
-// apply makes new connections use s, unless its certificate cannot be used. The caller
-// holds mu.
-func (k *Keys) apply(s tlsconf.Settings, why string) {
+// apply makes new connections use s, unless its certificate cannot be used. With keepNames, it must also
+// have the names of the current one. The caller holds mu.
+func (k *Keys) apply(s tlsconf.Settings, why string, keepNames bool) {
 	m, err := tlsconf.Load(s, readStore, time.Now())
-	if err == nil {
+	if err == nil && keepNames {
 		err = tlsconf.MayReplace(k.current.Load(), m, s)
 	}
 	if err != nil {
@@ -142,7 +142,8 @@ func (k *Keys) apply(s tlsconf.Settings, why string) {
 }
 
 // Follow applies new settings if they differ from the current ones. err is why they could not be read.
-func (k *Keys) Follow(s tlsconf.Settings, err error) {
+// Only if the listener is serving must the new certificate have the names of the current one.
+func (k *Keys) Follow(s tlsconf.Settings, err error, isServing bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if err != nil {
@@ -154,7 +155,7 @@ func (k *Keys) Follow(s tlsconf.Settings, err error) {
 		return
 	}
 	k.stamps = stampsOf(s.Files())
-	k.apply(s, "its settings changed")
+	k.apply(s, "its settings changed", isServing)
 }
 
 func stampsOf(files []string) []os.FileInfo {
