@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -200,7 +201,7 @@ func (s *Settings) keyStore(read ReadFile) (*contents, error) {
 	}
 	c, err := parseStore(data, s.Keystore.Password)
 	if err != nil {
-		return nil, s.about(location, s.Keystore.Location, err)
+		return nil, s.about(location, s.Keystore.Location, s.advisePEM("ssl.keystore", s.Keystore, err))
 	}
 	return c, nil
 }
@@ -239,7 +240,7 @@ func (m *Material) trust(s *Settings, read ReadFile, now time.Time) (*x509.CertP
 	}
 	c, err := s.Truststore.parseTrusted(data)
 	if err != nil {
-		return nil, s.about(key, s.Truststore.Location, err)
+		return nil, s.about(key, s.Truststore.Location, s.advisePEM("ssl.truststore", s.Truststore, err))
 	}
 	if c.unreadable != nil {
 		m.warn(s.name(key), "%v; the others are trusted", c.unreadable)
@@ -284,6 +285,23 @@ func (s *Settings) read(key, path string, read ReadFile) ([]byte, error) {
 
 func (s *Settings) about(key, value string, err error) error {
 	return &Problem{Key: s.name(key), Value: value, Reason: err.Error()}
+}
+
+// advisePEM adds the settings to change if err says that a store is a PEM file with another type. kind is
+// "ssl.keystore" or "ssl.truststore".
+func (s *Settings) advisePEM(kind string, st Store, err error) error {
+	if !errors.Is(err, errIsPEM) {
+		return err
+	}
+	typeName := s.name(kind + ".type")
+	// The type needs the prefix of the location, or it would also apply to the stores of other listeners.
+	if prefix, ok := strings.CutSuffix(s.name(kind+".location"), kind+".location"); ok && typeName == kind+".type" {
+		typeName = prefix + typeName
+	}
+	if st.Password.given {
+		return fmt.Errorf("%w: set %s=PEM, and take %s away", err, typeName, s.name(kind+".password"))
+	}
+	return fmt.Errorf("%w: set %s=PEM", err, typeName)
 }
 
 // Files returns the paths of the files that the settings use.

@@ -54,7 +54,7 @@ const (
 )
 
 var (
-	errIsPEM         = errors.New("is in PEM form: set the store's type to PEM, and take the store's password away")
+	errIsPEM         = errors.New("is in PEM form")
 	errNotStore      = errors.New("is neither a PKCS12 nor a JKS file")
 	errStorePassword = errors.New("cannot be opened: the password is wrong, or the file is damaged")
 )

@@ -147,7 +147,11 @@ func TestStores(t *testing.T) {
 	_, err := server(base.with(given{"ssl.keystore.location": "good", "ssl.truststore.type": "PEM", "ssl.truststore.location": "junk"}), f)
 	wantProblem(t, "trust", err, "ssl.truststore.location=junk", "no certificate")
 	_, err = server(given{"ssl.keystore.location": "good", "ssl.keystore.password": "secret"}, f)
-	wantProblem(t, "PEM as JKS", err, "is in PEM form: set the store's type to PEM")
+	wantProblem(t, "PEM as JKS", err, "is in PEM form: set listener.name.out.ssl.keystore.type=PEM, and take listener.name.out.ssl.keystore.password away")
+	_, err = server(base.with(given{"ssl.keystore.location": "good", "ssl.truststore.location": "nokey"}), f)
+	if err == nil || !strings.HasSuffix(err.Error(), "is in PEM form: set listener.name.out.ssl.truststore.type=PEM") {
+		t.Errorf("a PEM trust store without a type or a password: %v", err)
+	}
 }
 
 // oldKey is a key in OpenSSL's traditional encrypted format, shortened.
