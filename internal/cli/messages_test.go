@@ -157,3 +157,10 @@ func TestConnectors(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestProduceNamesTheKeyThatACompactedTopicNeeds(t *testing.T) {
+	s := shell{t, tidemarktest.Start(t, tidemarktest.Options{}).BootstrapServers()}
+	s.run(0, nil, "topic create prices --config cleanup.policy=compact")
+	s.says(1, "tea:5\n", "produce prices", "INVALID_RECORD: topic prices is compacted", "fix: give the records keys with --key-separator")
+	s.says(0, "tea:5\n", "produce prices -k :")
+}

@@ -13,6 +13,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/groups"
 	"github.com/tidemark-io/tidemark/internal/ops/messages"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // maxExportLineBytes is what "produce --import" accepts by default: a record of 64 MiB, each byte as an escape.
@@ -41,6 +42,10 @@ func translateImported(ctx context.Context, a *app.App, s groups.Saved, exports 
 		}
 		if err != nil {
 			return s, app.Explain(err, "", "compare %s with its export", topic)
+		}
+		if n := translations[topic].Repeated(); n > 0 {
+			a.Note("warning: %s repeats %s after the import, as it would after a second import. The group will read the copies too; "+
+				"to avoid that, create the topic again and import once.", topic, words.Of(n, "exported record"))
 		}
 	}
 	asking, cancel := a.Request(ctx)

@@ -181,7 +181,8 @@ func (o restoreOptions) restore(ctx context.Context, a *app.App, group string, s
 		moves, notes, err := groups.PlanRestore(ctx, r, v, s, o.anyTopic)
 		switch {
 		case errors.Is(err, groups.ErrOtherTopic):
-			return nil, app.Refused("%w", err).Fix("if its records have the same offsets, add --ignore-topic-ids")
+			return nil, app.Refused("%w", err).Fix("if its records were imported, add --imported with the file of their export; " +
+				"if they have the same offsets as before, add --ignore-topic-ids")
 		case errors.Is(err, groups.ErrNotContinued):
 			return nil, app.Refused("%w", err).Fix("%s", app.From(err).Hint)
 		case errors.Is(err, kerr.UnknownTopicOrPartition):

@@ -64,6 +64,7 @@ func planCopies(ctx context.Context, a *app.App, c *copies, topic string, files 
 	if err := c.plan.Refusal(); err != nil && !c.complete() {
 		return false, explainPlanRefusal(err, c.o.imports)
 	}
+	c.noteOtherRecords(ctx, a, reader.Client())
 	if c.o.dryRun {
 		asking, cancel := a.Request(ctx)
 		defer cancel()
@@ -76,6 +77,19 @@ func planCopies(ctx context.Context, a *app.App, c *copies, topic string, files 
 	}
 	plan := &admin.Plan{Title: "Write the records all the same", Harmless: len(warnings) == 0}
 	return preview.Ask(a, preview.Flags{Yes: c.o.yes}, "writing them all the same", plan)
+}
+
+// noteOtherRecords tells that an import may be a second one. It is no warning, because that would need a
+// confirmation, and scripts add to topics on purpose.
+func (c *copies) noteOtherRecords(ctx context.Context, a *app.App, cl *kgo.Client) {
+	if !c.o.imports || c.o.resume {
+		return
+	}
+	asking, cancel := a.Request(ctx)
+	defer cancel()
+	if c.plan.AddsToOthers(asking, cl) {
+		a.Note("note: %s is not empty, and the import adds all its records; only --resume leaves out those that are there already", c.plan.Topic)
+	}
 }
 
 func (c *copies) show(a *app.App) error {

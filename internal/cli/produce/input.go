@@ -208,7 +208,7 @@ func (w *writer) record(key, value []byte) (_ *kgo.Record, err error) {
 // send passes a record to the client. It blocks while the client's buffer is full.
 func (w *writer) send(r *kgo.Record) error {
 	w.cl.Produce(w.ctx, r, w.c.add)
-	if w.c.firstError() != nil {
+	if w.c.firstRefusal().err != nil {
 		return errRefused
 	}
 	return w.ctx.Err()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -14,36 +15,43 @@ import (
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
-// refusingMirror returns the settings of a topic if it is a mirror, and refusal is an error that a mirror gives to
-// producers. The broker's answer has the reason too, but franz-go keeps only the code.
-func refusingMirror(ctx context.Context, a *app.App, topic string, refusal error) (none mirroring.Settings) {
-	if !errors.Is(refusal, kerr.PolicyViolation) && !errors.Is(refusal, kerr.NotEnoughReplicas) {
-		return none
+// refusal is the first record that was not written.
+type refusal struct {
+	err       error
+	isKeyless bool
+}
+
+// mayLackKey reports whether the error is the one that a compacted topic gives to such a record.
+func (r refusal) mayLackKey() bool { return r.isKeyless && errors.Is(r.err, kerr.InvalidRecord) }
+
+// settingsBehind returns the settings of a topic that may explain a refusal: those of a mirror, and the cleanup policy.
+// The broker's answer has the reason too, but franz-go keeps only the code.
+func settingsBehind(ctx context.Context, a *app.App, topic string, r refusal) map[string]string {
+	if !errors.Is(r.err, kerr.PolicyViolation) && !errors.Is(r.err, kerr.NotEnoughReplicas) && !r.mayLackKey() {
+		return nil
 	}
 	from, err := a.Reader(ctx)
 	if err != nil {
-		return none
+		return nil
 	}
 	defer from.Close()
 	ctx, cancel := a.Request(ctx)
 	defer cancel()
-	settings, _ := from.Settings(ctx, cluster.OfTopic(topic), mirroring.SettingNames()...) // a producer may lack the right
+	names := append(mirroring.SettingNames(), "cleanup.policy")
+	settings, _ := from.Settings(ctx, cluster.OfTopic(topic), names...) // a producer may lack the right
 	values := map[string]string{}
 	for _, s := range settings {
 		values[s.Name] = s.Text()
 	}
-	mirror, err := mirroring.ParseSettings(values)
-	if err != nil {
-		return none
-	}
-	return mirror
+	return values
 }
 
-// explainRefusal returns the error for records that were not written.
-func explainRefusal(refusal error, topic string, failed int64, mirror mirroring.Settings) error {
+// explainRefusal returns the error for records that were not written. settings are the result of settingsBehind.
+func explainRefusal(r refusal, topic string, failed int64, settings map[string]string) error {
 	explain := func(reason string) *app.Error {
-		return app.Explain(refusal, reason, "write to %s (%s not written)", topic, words.Of(failed, "record"))
+		return app.Explain(r.err, reason, "write to %s (%s not written)", topic, words.Of(failed, "record"))
 	}
+	mirror, _ := mirroring.ParseSettings(settings) // settings that make no sense explain nothing
 	isMirror := fmt.Sprintf("topic %s is a mirror of %s", topic, mirror.Source)
 	switch {
 	case mirror.State == mirroring.Switching || mirror.State == mirroring.Stopped:
@@ -51,21 +59,26 @@ func explainRefusal(refusal error, topic string, failed int64, mirror mirroring.
 			Fix("try again after the promotion; see \"tidemark mirror status %s\"", mirror.Source)
 	case mirror.IsMirror():
 		return explain(isMirror + ", and takes no records until it is promoted").Fix("write to the source")
-	case errors.Is(refusal, kerr.PolicyViolation):
+	case r.mayLackKey() && strings.Contains(settings["cleanup.policy"], "compact"):
+		return explain(fmt.Sprintf("topic %s is compacted, and takes no record without a key", topic)).
+			Fix("give the records keys with --key-separator or --key")
+	case r.mayLackKey() && settings["cleanup.policy"] == "":
+		return explain("").Fix("if the topic is compacted, each record needs a key")
+	case errors.Is(r.err, kerr.PolicyViolation):
 		return explain("").Fix("if the topic is a mirror, write to its source; see \"tidemark topic describe %s\"", topic)
-	case errors.Is(refusal, kerr.UnknownTopicOrPartition):
+	case errors.Is(r.err, kerr.UnknownTopicOrPartition):
 		return explain("").Fix("create it with \"tidemark topic create %s\"", topic)
 	}
 	return explain("")
 }
 
 // explainPlanRefusal returns the error for copies that the cluster would not take. Only an import has flags against that.
-func explainPlanRefusal(refusal error, imports bool) error {
-	e := app.Refused("nothing was written: %w", refusal)
+func explainPlanRefusal(err error, imports bool) error {
+	e := app.Refused("nothing was written: %w", err)
 	switch {
-	case imports && errors.Is(refusal, messages.ErrNeedsPartitions):
+	case imports && errors.Is(err, messages.ErrNeedsPartitions):
 		return e.Fix("add --repartition to let the keys choose, or run \"tidemark topic grow\" first")
-	case imports && errors.Is(refusal, messages.ErrNeedsTimestamps):
+	case imports && errors.Is(err, messages.ErrNeedsTimestamps):
 		return e.Fix("add --new-timestamps")
 	}
 	return e

@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
-	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/ops/messages"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
@@ -24,7 +23,7 @@ type counter struct {
 	bytes      int64
 	partitions map[int32]int64
 	failed     int64
-	first      error // the first failure
+	first      refusal
 	available  int   // number of partitions of the topic, 0 if unknown
 	dial       error // error of the last connection attempt, or nil
 	creates    bool  // the topic did not exist, and the first record creates it
@@ -91,8 +90,8 @@ func (c *counter) add(r *kgo.Record, err error) {
 	defer c.mu.Unlock()
 	if err != nil {
 		c.failed++
-		if c.first == nil {
-			c.first = err
+		if c.first.err == nil {
+			c.first = refusal{err: err, isKeyless: r.Key == nil}
 		}
 		return
 	}
@@ -101,7 +100,7 @@ func (c *counter) add(r *kgo.Record, err error) {
 	c.partitions[r.Partition]++
 }
 
-func (c *counter) firstError() error {
+func (c *counter) firstRefusal() refusal {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.first
@@ -189,12 +188,12 @@ func write(ctx context.Context, a *app.App, w *writer, topic string, files []str
 	if errors.As(context.Cause(ctx), &silent) {
 		flushErr = silent
 	}
-	mirror := refusingMirror(ctx, a, topic, c.firstError())
-	return finish(a, topic, o, c, mirror, inputErr, flushErr)
+	settings := settingsBehind(ctx, a, topic, c.firstRefusal())
+	return finish(a, topic, o, c, settings, inputErr, flushErr)
 }
 
-// finish prints what was delivered and returns the first error. mirror is the result of refusingMirror.
-func finish(a *app.App, topic string, o options, c *counter, mirror mirroring.Settings, inputErr, flushErr error) error {
+// finish prints what was delivered and returns the first error. settings are the result of settingsBehind.
+func finish(a *app.App, topic string, o options, c *counter, settings map[string]string, inputErr, flushErr error) error {
 	c.mu.Lock() // the client may still be failing records
 	defer c.mu.Unlock()
 	if a.JSON() {
@@ -205,13 +204,13 @@ func finish(a *app.App, topic string, o options, c *counter, mirror mirroring.Se
 		if err := a.Emit(map[string]any{"topic": topic, "records": c.records, "bytes": c.bytes, "failed": c.failed, "partitions": parts}); err != nil {
 			return err
 		}
-	} else if a.Watched || c.failed > 0 || c.records > 0 && cmp.Or(inputErr, flushErr) != nil {
+	} else if a.Watched || o.resume || c.failed > 0 || c.records > 0 && cmp.Or(inputErr, flushErr) != nil {
 		if a.Watched {
 			fmt.Fprint(a.Err, "\r") // over the progress
 		}
 		a.Note("wrote %s, %s to %s", words.Of(c.records, "record"), words.Bytes(c.bytes), topic)
 	}
-	if o.imports && cmp.Or(c.first, inputErr, flushErr) != nil {
+	if o.imports && cmp.Or(c.first.err, inputErr, flushErr) != nil {
 		a.Note("note: to go on without duplicates, run the command again with --resume")
 	}
 	if c.creates && c.records > 0 {
@@ -224,11 +223,11 @@ func finish(a *app.App, topic string, o options, c *counter, mirror mirroring.Se
 	if c.available > 0 && int(o.partition) >= c.available {
 		return app.NoPartition(topic, o.partition, c.available)
 	}
-	if errors.Is(c.first, kgo.ErrRecordRetries) { // no broker has answered
-		c.first = cmp.Or(c.dial, context.DeadlineExceeded)
+	if errors.Is(c.first.err, kgo.ErrRecordRetries) { // no broker has answered
+		c.first.err = cmp.Or(c.dial, context.DeadlineExceeded)
 	}
-	if c.first != nil {
-		return explainRefusal(c.first, topic, c.failed, mirror)
+	if c.first.err != nil {
+		return explainRefusal(c.first, topic, c.failed, settings)
 	}
 	if inputErr != nil {
 		return inputErr

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/text/moment"
 	"github.com/tidemark-io/tidemark/internal/text/words"
@@ -210,6 +211,22 @@ func (p *Plan) Warnings() []string {
 	warn(p.policy("compact") && p.copies > 0, "%s is compacted, so %s would replace what it has for the same key, also if that is newer.", p.Topic, of(p.copies))
 	warn(p.large > 0, "The cluster may refuse %s for being larger than max.message.bytes, and the writing would end there.", of(p.large))
 	return out
+}
+
+// AddsToOthers reports whether a partition that gets records is known not to be empty.
+func (p *Plan) AddsToOthers(ctx context.Context, cl *kgo.Client) bool {
+	logs, err := logbounds.Read(ctx, cl, p.Topic)
+	if err != nil {
+		return false
+	}
+	for partition := range p.Partitions {
+		start, startErr := logs.Find(logs.LogStart, p.Topic, partition)
+		end, endErr := logs.Find(logs.HighWatermark, p.Topic, partition)
+		if startErr == nil && endErr == nil && start.Offset < end.Offset {
+			return true
+		}
+	}
+	return false
 }
 
 // FindReaders sets Readers. It reads all groups.

@@ -48,6 +48,8 @@ type importStart struct {
 	offset  int64
 	equal   int
 	differs bool
+	// repeated counts the records after the import that go through the export again, from its first record on.
+	repeated int
 }
 
 // NewTranslation returns a Translation for a topic.
@@ -128,7 +130,11 @@ func (t *Translation) see(r *kgo.Record) {
 	for i := range p.candidates {
 		start := &p.candidates[i]
 		switch index := r.Offset - start.offset; {
-		case index < 0 || index >= int64(len(p.sums)):
+		case index < 0:
+		case index >= int64(len(p.sums)):
+			if p.sums[start.repeated%len(p.sums)] == sum {
+				start.repeated++
+			}
 		case p.sums[index] == sum:
 			start.equal++
 		default:
@@ -148,6 +154,15 @@ func (t *Translation) proved() error {
 		}
 	}
 	return nil
+}
+
+// Repeated returns how many records after the import repeat those of the export in their order, as a second
+// import would.
+func (t *Translation) Repeated() (records int) {
+	for _, p := range t.partitions {
+		records += p.candidates[0].repeated
+	}
+	return records
 }
 
 // Offset returns the new offset of the first exported record at or after an old offset, or the offset after the import
