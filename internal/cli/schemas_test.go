@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/internal/testkit/registrytest"
 )
 
 // orderSchema writes the file of an Avro schema with an id and further fields.
@@ -61,6 +63,30 @@ func aRegistryThatFailsProvesNothing(s shell, registry string) {
 		s.says(3, "", "schema check doubted --schema-registry "+broken.URL, "UNDECIDED", "schema 2")
 		s.says(3, "", "schema copy --yes --to "+broken.URL+" --schema-registry "+registry, "UNDECIDED", "the target")
 		broken.Close()
+	}
+}
+
+func TestSchemaCommandsPointOutALikelySlip(t *testing.T) {
+	s := shell{t, "127.0.0.1:1"} // these commands talk only to the registries
+	full := registrytest.Start(t, registrytest.ShopSchemas()...)
+	empty := registrytest.Start(t)
+	at := " --schema-registry " + full
+
+	s.says(0, "", "schema copy --yes --schema-registry "+empty+" --to "+full, "from "+empty+" to "+full, "! The source lists no subjects", "swapped")
+	withPassword := strings.Replace(empty, "://", "://ann:secret@", 1)
+	got := s.says(0, "", "schema copy --dry-run --to "+withPassword+at, "from "+full+" to "+empty)
+	if strings.Contains(got, "secret") || strings.Contains(got, "swapped") {
+		t.Errorf("the preview of a proper copy says %q", got)
+	}
+
+	s.says(0, "", "schema config sales --compatibility FULL --yes"+at, "subject sales has no versions", "sales-value", "changed")
+	s.says(0, "", "schema config sales --reset --yes"+at, "subject sales has no versions")
+	s.says(0, "", "schema config sale-value"+at, "did you mean sales-value?", "BACKWARD")
+	for _, scope := range []string{"", ":.shop:", "sales-value"} {
+		got := s.says(0, "", "schema config --compatibility FULL --dry-run "+scope+at)
+		if strings.Contains(got, "no versions") {
+			t.Errorf("%q gets a note: %s", scope, got)
+		}
 	}
 }
 

@@ -13,6 +13,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/subjects"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 func bindTopic(cmd *cobra.Command, topic *string) {
@@ -128,20 +130,49 @@ func configCommand(a *app.App) *cobra.Command {
 		if !reset && wanted == (admin.SchemaSettings{}) {
 			return showSettings(cmd.Context(), a, registry, scope)
 		}
-		plan := func(ctx context.Context, _ *cluster.Reader) (*admin.Plan, error) {
+		plan := func(ctx context.Context, _ *cluster.Reader) (p *admin.Plan, err error) {
 			if reset {
-				return admin.PlanResetSchemaSettings(ctx, registry, scope)
+				p, err = admin.PlanResetSchemaSettings(ctx, registry, scope)
+			} else {
+				p, err = admin.PlanSchemaSettings(ctx, registry, scope, wanted)
 			}
-			return admin.PlanSchemaSettings(ctx, registry, scope, wanted)
+			if err != nil {
+				return nil, err
+			}
+			if doubt := doubtSubject(ctx, registry, scope); doubt != "" {
+				p.Notes = append(p.Notes, "The "+doubt)
+			}
+			return p, nil
 		}
 		return runPlan(cmd.Context(), a, flags, false, "changing the settings", plan)
 	})
+}
+
+// doubtSubject returns a remark if scope is a subject without versions, and otherwise "". Such a subject may get its
+// settings in advance, but more often it is a misspelling, or the name of a topic.
+func doubtSubject(ctx context.Context, registry *sr.Client, scope string) string {
+	if scope == subjects.ContextOf(scope) {
+		return ""
+	}
+	versions, err := subjects.Versions(ctx, registry, scope, false)
+	if err != nil || len(versions) > 0 { // a user may have the right to change the settings, and not to read
+		return ""
+	}
+	doubt := "subject " + words.Name(scope) + " has no versions"
+	names, _ := registry.Subjects(ctx) // without an answer there is no suggestion
+	if like := app.Similar(scope, names); len(like) > 0 {
+		return doubt + "; did you mean " + strings.Join(like, " or ") + "?"
+	}
+	return doubt + "."
 }
 
 func showSettings(ctx context.Context, a *app.App, registry *sr.Client, scope string) error {
 	s, err := admin.ReadSchemaSettings(ctx, registry, scope)
 	if err != nil {
 		return app.From(err)
+	}
+	if doubt := doubtSubject(ctx, registry, scope); doubt != "" {
+		a.Note("note: the %s", doubt)
 	}
 	if a.JSON() {
 		return a.Emit(s)

@@ -122,7 +122,11 @@ func (c copying) run(ctx context.Context, flags preview.Flags) error {
 // plan is only shown. A copy takes longer than a plan may, and what it writes was read before.
 func (c copying) plan(ctx context.Context, before comparison) (*admin.Plan, error) {
 	todo := before.copy
-	p := &admin.Plan{Title: "Copy " + words.Of(len(todo.Missing), "version") + " to the target"}
+	p := &admin.Plan{Title: fmt.Sprintf("Copy %s from %s to %s", words.Of(len(todo.Missing), "version"), urlsOf(c.from), urlsOf(c.to))}
+	if before.Subjects == 0 {
+		p.Warnings = []string{"The source lists no subjects. Check that --schema-registry and --to are not swapped, " +
+			"and that your user may read the source's subjects."}
+	}
 	p.Numbers = map[string]int64{"versions": int64(len(todo.Missing)), "conflicts": int64(len(todo.Conflicts))}
 	if len(todo.Conflicts) > 0 {
 		p.Blocked = fmt.Sprintf("There are conflicts (%d): %s.", len(todo.Conflicts),
@@ -158,6 +162,12 @@ func (c copying) plan(ctx context.Context, before comparison) (*admin.Plan, erro
 			words.Of(len(todo.Configs), "config"), subjects.ScopeName(todo.Configs[0])))
 	}
 	return p, nil
+}
+
+// urlsOf names a registry. The URLs have no password, because package clientfile takes that out.
+func urlsOf(registry *sr.Client) string {
+	urls, _ := registry.OptValue(sr.URLs).([]string)
+	return strings.Join(urls, ",")
 }
 
 func (c copying) end(read cover.Reading[comparison], copied int) error {
