@@ -69,5 +69,6 @@ func (p Progress) GapsBelowBegin() cover.Gaps {
 		return nil
 	}
 	what := fmt.Sprintf("the effects in %s/%d below offset %d", p.Topic, p.Partition, p.Begin)
-	return cover.Gaps{{Cause: cover.NotRead, What: what, Why: "their source begins there"}}
+	const why = "--effects has no entries for these records, so they may not have been processed"
+	return cover.Gaps{{Cause: cover.NotRead, What: what, Why: why}}
 }

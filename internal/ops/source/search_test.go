@@ -61,6 +61,14 @@ func TestASearchSaysWhatItDidNotSee(t *testing.T) {
 	}
 }
 
+func TestASourceThatBeginsLateSaysWhatIsNotKnown(t *testing.T) {
+	p := Progress{Topic: "orders", Begin: 20, Unchecked: true}
+	const want = "the effects in orders/0 below offset 20: --effects has no entries for these records, so they may not have been processed"
+	if got := p.Gaps().String(); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestTheLinesOfAnotherGroupCloseNothing(t *testing.T) {
 	c := newCluster(t)
 	c.put("orders", 0, 4)
