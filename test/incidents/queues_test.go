@@ -105,7 +105,7 @@ func seeIntoQueue(s *site, reported bool) {
 	topic, letters := s.topic("jobs", 1), s.topic("dlq.jobs", 1, "errors.deadletterqueue.group.enable=true")
 	s.send(topic, ids("a", 10), anHourOld)
 	group := s.queue("workers", topic, "errors.deadletterqueue.topic.name="+letters, "share.record.lock.duration.ms=60000")
-	s.both("lines --once").wants(2, group+": waiting for .*: the workers have gone")
+	s.both("lines --once").wants(2, group+": records waited .*, and the workers have gone")
 	s.tm("change plan retention %s --dir short --set retention.ms=60000 "+fast, topic).wants(0)
 	s.tm("change run short --wait 1ms").wants(2, group)
 

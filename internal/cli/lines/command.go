@@ -59,7 +59,8 @@ With --format json and in the metrics of "tidemark exporter", every partition ha
   UPSTREAM n       the group is at the end of a mirror that is n offsets behind its source, or is not copied
   UNKNOWN          a reading failed
 
-A share group counts what is finished as committed, and has three more words:
+A share group counts what is finished as committed. Its WORKING includes records that the broker is finishing, for
+example by writing a dead letter. It has three more words:
 
   RETRYING n       n records wait for another delivery
   FULL             so many records are unfinished that no new one is delivered

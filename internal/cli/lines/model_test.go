@@ -201,7 +201,7 @@ func TestANarrowScreenShowsHowLongRecordsHaveWaited(t *testing.T) {
 	m := scene()
 	m.all.Groups = []survey.View{{Group: "billing", Lines: []line.Line{l}}}
 	m.refresh()
-	if got := text(m); !strings.Contains(got, "● waiting for 3 h 20 min") {
+	if got := text(m); !strings.Contains(got, "● records waited 3 h 20 min") {
 		t.Error(got)
 	}
 }

@@ -284,6 +284,8 @@ func TestMoves(t *testing.T) {
 		{held("quarantine held, the budget is spent: malformed", 12), "failed 12 times and waits until others succeed, because QuarantineBudget"},
 		{held("quarantine held, there is no quarantine topic: malformed", 1), "the consumer has no QuarantineTopic"},
 		{held("503", 3), "failed 3 times and is tried again"},
+		{held("500", 3), "with push, answer 422"},
+		{held("quarantine held, the budget is spent: 500", 3), "with push, answer 422"},
 		{stuck, "what the consumer does with the record at 180"},
 		{hangs, "the consumer no longer asks for records"},
 		{nothing, "the consumer holds no record of the partition"},

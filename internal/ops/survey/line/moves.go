@@ -151,6 +151,9 @@ func (l *Line) unstable() string {
 	return fmt.Sprintf("%s: find out whose it is (tidemark txn list --topic %s)", text, l.Topic)
 }
 
+// quarantineIt names both ways, because a beacon does not tell whether push or the library has written it.
+const quarantineIt = `have the application quarantine it (with push, answer 422 or "quarantine"; in Go, return Quarantine)`
+
 func (l *Line) inHand() string {
 	f := l.InFlight
 	switch {
@@ -169,11 +172,11 @@ func (l *Line) inHand() string {
 	case f.Total() == 0:
 		return fmt.Sprintf("the consumer holds no record of the partition, so nobody completes the effects from %v on", l.Effect)
 	case strings.HasPrefix(f.LastError, "quarantine held, the budget"):
-		return fmt.Sprintf("the record failed %s and waits until others succeed, because QuarantineBudget lets only some records into quarantine: fix what the error says, raise the budget (push --quarantine-budget), or have the handler return Quarantine", times(f.Attempts))
+		return fmt.Sprintf("the record failed %s and waits until others succeed, because QuarantineBudget lets only some records into quarantine: fix what the error says, raise the budget (push --quarantine-budget), or %s", times(f.Attempts), quarantineIt)
 	case strings.HasPrefix(f.LastError, "quarantine held"):
-		return fmt.Sprintf("the record failed %s and belongs in quarantine, but the consumer has no QuarantineTopic: set one, or fix what the error says", times(f.Attempts))
+		return fmt.Sprintf("the record failed %s and belongs in quarantine, but the consumer has no QuarantineTopic: set one (push --quarantine), or fix what the error says", times(f.Attempts))
 	case f.Attempts > 0:
-		return fmt.Sprintf("the record failed %s and is tried again: fix what the error says, or have the handler return Quarantine for it", times(f.Attempts))
+		return fmt.Sprintf("the record failed %s and is tried again: fix what the error says, or %s", times(f.Attempts), quarantineIt)
 	case f.Running == 0 && f.RetryWait > 0 && f.LastError != "":
 		return "the record has failed and is tried again: fix what the error says"
 	case f.Running > 0:

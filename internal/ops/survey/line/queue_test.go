@@ -66,7 +66,12 @@ var queueCases = func() []queueCase {
 			backlog(r, q, 600)
 			r.Pace = &Pace{Rated: true, CommittedPerSec: 2, AppendedPerSec: 5}
 		}},
-		{"deserted", "DESERTED 20 (10m0s), UNREAD 20", "workers have gone", true, func(r R, q Q) { backlog(r, q, 600); r.State, q.Loaded = "Empty", false }},
+		{"deserted", "DESERTED 20 (10m0s), UNREAD 20", "records waited 10 min, and the workers have gone", true, func(r R, q Q) { backlog(r, q, 600); r.State, q.Loaded = "Empty", false }},
+		{"a letter that is being written", "WORKING 1", "the broker is finishing", false, func(_ R, q Q) {
+			q.Start = 5
+			q.Letters = 1
+			q.Runs = append(q.Runs, sharereport.Run{First: 5, Last: 5, State: sharereport.RunLetter})
+		}},
 		{"a letter that cannot be written", "STALLED at 5 (2m0s), WORKING 1", "no such topic", true, func(_ R, q Q) {
 			q.Start, q.Letters, q.Trouble, q.TroubleMs = 5, 1, "no such topic", 120_000
 			q.Runs = append(q.Runs, sharereport.Run{First: 5, Last: 5, State: sharereport.RunLetter})

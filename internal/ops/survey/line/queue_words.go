@@ -113,7 +113,7 @@ func (t *total) summarizeQueue(topic Word, lines []Line) Summary {
 	case Stalled:
 		s.Text = "stalled for " + took(t.ageMs) + t.where()
 	case Deserted:
-		s.Text = "waiting for " + took(t.ageMs) + t.where() + ": the workers have gone"
+		s.Text = "records waited " + took(t.ageMs) + t.where() + ", and the workers have gone"
 	case TooSlow:
 		s.Text = "too slow" + t.where()
 	case GivenUp:
@@ -188,6 +188,9 @@ func (l *Line) moveInQueue(f Finding) string {
 	case Working:
 		if q := l.Queue; q.Report.Trouble != "" {
 			return l.stalledQueue(Finding{Offset: l.Position})
+		}
+		if l.Queue.Report.Held == 0 {
+			return "the broker is finishing the records; there is nothing to do"
 		}
 		return "the workers are at it; there is nothing to do"
 	case Unread, Uncommitted:

@@ -246,7 +246,7 @@ func (t *total) summary(topic Word) Summary {
 	case Stalled:
 		return Summary{Bad, "no progress for " + age + t.where() + " although records wait", t.amounts()}
 	case Deserted:
-		return Summary{Bad, "waiting for " + age + t.where() + ": the members have gone", t.amounts()}
+		return Summary{Bad, "records waited " + age + t.where() + ", and the members have gone", t.amounts()}
 	case TooSlow:
 		return Summary{Bad, "too slow" + t.where() + ", " + t.amounts(), t.trend()}
 	case Unstable:

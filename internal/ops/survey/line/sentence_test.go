@@ -55,7 +55,7 @@ func TestSummaries(t *testing.T) {
 		{"never committed", "1,402 records and no commit yet", Note, []Reading{none}},
 		{"one partition never committed", "1,402 not committed, no commit in 1 partition", Note, []Reading{done, none}},
 		{"beyond the end", "committed beyond the end of the log, records were lost and new ones may be skipped", Bad, []Reading{cut}},
-		{"nobody is there", "waiting for 3 min: the members have gone, 1,402 not committed", Bad, []Reading{empty}},
+		{"nobody is there", "records waited 3 min, and the members have gone, 1,402 not committed", Bad, []Reading{empty}},
 		{"retention", "at most 7 records deleted by retention before the commit, 13 not committed", Bad, []Reading{gone}},
 		{"a reading failed", "not known in 1 of 2 partitions, log end: not leader", Warning, []Reading{done, failed}},
 		{"read and unread apart", "125 not committed, 25 of them read", Note, []Reading{fetching}},
