@@ -12,8 +12,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
-// conclude prints a reading and returns the error for its exit code. That names the first line
-// that needs attention or is unknown, and the command that explains it, with the flags in given.
+// conclude prints a reading and returns the error for its exit code. That names the worst line of the first
+// group that needs attention or is unknown, and the command that explains it, with the flags in given.
 func conclude(a *app.App, all reading, end app.Ending, given string) error {
 	end.Verdict = all.verdict
 	more, unknown := 0, ""
@@ -21,7 +21,9 @@ func conclude(a *app.App, all reading, end app.Ending, given string) error {
 		if name := words.Shell(v.Group); v.Obstacle != "" && end.Finding == "" {
 			end.Finding, end.Fix = name+" does not run", `see "tidemark why `+name+given+`"`
 		}
-		for _, l := range v.Lines {
+		lines := slices.Clone(v.Lines)
+		line.Sort(lines)
+		for _, l := range lines {
 			name := fmt.Sprintf("%s %s/%d", words.Shell(l.Group), l.Topic, l.Partition)
 			why := `see "tidemark why ` + name + given + `"`
 			switch {

@@ -29,8 +29,12 @@ func Explanation(ans survey.Answer) []string {
 		holds = "look at" // in a queue, workers hold records
 		add("log start %s, first unfinished %s, log end %s (last stable %s)", read(l.LogStart), committed(l), read(l.HighWatermark), read(l.LastStable))
 	} else {
-		add("log start %s, committed %s, done %s, read %s, log end %s (last stable %s)",
-			read(l.LogStart), committed(l), reported(l.Effect), reported(l.Position), read(l.HighWatermark), read(l.LastStable))
+		position := ", read " + reported(l.Position)
+		if l.Stopped() { // nobody has fetched: the position is only where the next member will start
+			position = ""
+		}
+		add("log start %s, committed %s, done %s%s, log end %s (last stable %s)",
+			read(l.LogStart), committed(l), reported(l.Effect), position, read(l.HighWatermark), read(l.LastStable))
 	}
 	if l.Tier != nil && !l.Tier.AwaitsBucket {
 		add("local start %d, tiered end %d", l.Tier.LocalStart, l.Tier.TieredEnd)

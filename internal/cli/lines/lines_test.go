@@ -74,6 +74,10 @@ func golden(t *testing.T, name, got string) {
 // unknown one, and that neither returns 0.
 func TestConclude(t *testing.T) {
 	v := view()
+	worse := v.Lines[0]
+	worse.Partition = 7
+	worse.Uncommitted = boundary.At(90)
+	v.Lines = append(v.Lines, worse)
 	end := func(views []survey.View, unlisted ...cover.Gap) error {
 		return conclude(&app.App{}, readingOf(survey.Covering(views, unlisted...)), app.Ending{}, " -b b:1")
 	}
@@ -91,6 +95,7 @@ func TestConclude(t *testing.T) {
 	}{
 		{of(1), app.ExitPass, ""}, {of(1, 4), app.ExitPass, ""}, // what is not reported is no failure
 		{of(2, 0, 1), app.ExitFinding, `see "tidemark why billing orders/0 -b b:1"`},
+		{of(0, 6), app.ExitFinding, `see "tidemark why billing orders/7 -b b:1"`},
 		{of(3, 1), app.ExitInconclusive, `see "tidemark why billing orders/3 -b b:1"`},
 		{[]survey.View{{Group: "gone", Error: "no coordinator"}}, app.ExitInconclusive, ""}, {nil, app.ExitPass, ""},
 	} {
@@ -112,6 +117,18 @@ func TestConclude(t *testing.T) {
 	}
 	if err := end(of(0), gap); app.Code(err) != app.ExitFinding {
 		t.Errorf("with a finding and groups missing: code %d, %v", app.Code(err), err)
+	}
+}
+
+// The table and "group describe" show no position for such a group either.
+func TestWhyShowsNoReadOffsetIfNobodyReads(t *testing.T) {
+	l := view().Lines[1]
+	for state, want := range map[string]string{"Stable": "done 180, read 180, log end 200", "Empty": "done 180, log end 200"} {
+		l.State = state
+		text := strings.Join(Explanation(survey.Answer{Line: l}), "\n")
+		if !strings.Contains(text, want) {
+			t.Errorf("%s: want %q in\n%s", state, want, text)
+		}
 	}
 }
 
