@@ -52,6 +52,9 @@ func Prepare(dir string) error {
 	return err
 }
 
+// ledgerTitles name the ledgers in a message. The user has not chosen the names of their copies, and does not know them.
+var ledgerTitles = map[string]string{SentFile: "the sender's ledger", EffectsFile: "the consumer's ledger"}
+
 // Save writes an evidence to a prepared directory, together with copies of the ledgers, by
 // the names of their files. A ledger that cannot be read is listed as missing. Save returns
 // the hash of the manifest, which stands for all files.
@@ -71,7 +74,7 @@ func Save(ctx context.Context, dir string, e *Evidence, ledgers map[string][]*so
 				return err
 			})
 			if failed != nil {
-				e.Manifest.miss(cluster.GapOf("ledger "+name, failed))
+				e.Manifest.miss(cluster.GapOf(ledgerTitles[name], failed))
 			}
 		}
 	}

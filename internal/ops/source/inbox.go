@@ -29,7 +29,7 @@ type inboxSchema struct {
 func readInboxSchema(ctx context.Context, db database) (inboxSchema, error) {
 	row, err := db.firstRow(ctx, `SELECT coalesce(max(version), 0) FROM tidemark_effect_schema`)
 	if err != nil {
-		return inboxSchema{}, fmt.Errorf("version of the inbox: %w", err)
+		return inboxSchema{}, fmt.Errorf("read the inbox: %w", err)
 	}
 	version, err := strconv.Atoi(row[0])
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -86,7 +87,7 @@ func (d database) run(ctx context.Context, query string, args []any, send func(b
 	defer db.Close()
 	conn, err := db.Conn(ctx)
 	if err != nil {
-		return err
+		return d.explainMissingFile(err)
 	}
 	defer conn.Close()
 	if d.at.Driver == MySQL { // DROP and TRUNCATE end a transaction before they run
@@ -108,6 +109,19 @@ func (d database) run(ctx context.Context, query string, args []any, send func(b
 	}
 	defer rows.Close()
 	return sendRows(rows, send)
+}
+
+// explainMissingFile replaces the error of SQLite for a file that does not exist. SQLite says only that it is
+// "unable to open" it.
+func (d database) explainMissingFile(err error) error {
+	path, isFile := strings.CutPrefix(d.at.String(), "sqlite:")
+	if !isFile {
+		return err
+	}
+	if _, why := os.Stat(path); errors.Is(why, os.ErrNotExist) {
+		return errors.New("the file does not exist")
+	}
+	return err
 }
 
 func sendRows(rows *sql.Rows, send func(batch) error) error {
