@@ -29,6 +29,8 @@ type Error struct {
 	Message string
 	Hint    string // how to fix it, or ""
 	Cause   error
+	// MoreHints follow Hint, if there are several things to fix.
+	MoreHints []string
 }
 
 // Error implements error. It returns the message without the hint.
@@ -99,6 +101,9 @@ func (a *App) Report(err error) {
 	}
 	if errors.As(err, &e) && e.Hint != "" {
 		a.Note("fix: %s", e.Hint)
+		for _, hint := range e.MoreHints {
+			a.Note("fix: %s", hint)
+		}
 	}
 }
 

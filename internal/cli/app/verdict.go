@@ -25,6 +25,8 @@ type Ending struct {
 	Text func()
 	// Finding says what is wrong, and Fix what to do about it. They count if the verdict fails.
 	Finding, Fix string
+	// MoreFixes follow Fix, each on a line of its own.
+	MoreFixes []string
 	// Listing is true if the command was asked to show, and not to judge. It ends as EndListing says,
 	// unless the verdict fails.
 	Listing bool
@@ -60,7 +62,9 @@ func (a *App) End(e Ending) error {
 	if forbidden := gaps.Forbidden(); len(forbidden) > 0 {
 		e.Finding += "; not seen: " + forbidden.Subjects() + " (for lack of rights)"
 	}
-	return Finding("%s", e.Finding).Fix("%s", e.Fix)
+	found := Finding("%s", e.Finding).Fix("%s", e.Fix)
+	found.MoreHints = e.MoreFixes
+	return found
 }
 
 // EndListing returns the error with which a command ends that has printed a list or a description.

@@ -176,7 +176,7 @@ func run(ctx context.Context, a *app.App, topic string, o options) error {
 			fmt.Fprintf(a.Err, "\r%s: %s\x1b[K", words.Name(what), words.Count(n))
 		}
 	}
-	ending, err := o.compare(ctx, a, r)
+	ending, judged, err := o.compare(ctx, a, r)
 	if a.Watched { // removes the line of the progress
 		fmt.Fprint(a.Err, "\r\x1b[K")
 	}
@@ -189,7 +189,7 @@ func run(ctx context.Context, a *app.App, topic string, o options) error {
 	case err != nil:
 		return explain(err, topic)
 	}
-	return advise(a.End(ending), ending.Verdict.Gaps())
+	return advise(a.End(ending), judged)
 }
 
 // explain returns the error of a comparison that could not begin or go on.
@@ -200,7 +200,7 @@ func explain(err error, topic string) error {
 	return app.ExplainWrapped(err, "reconcile "+topic)
 }
 
-func (o *options) compare(ctx context.Context, a *app.App, r reconcile.Options) (_ app.Ending, err error) {
+func (o *options) compare(ctx context.Context, a *app.App, r reconcile.Options) (_ app.Ending, none reconcile.Judgement, err error) {
 	ledgers := source.LedgerOptions{
 		Client: cluster.New(r.Client, a.Timeout), Timeout: a.Timeout, ID: r.ID, SinceMs: r.SinceMs,
 		Topic: r.Topic, Aliases: o.aliases, Others: o.others, Group: o.group, Values: r.Value != nil,
@@ -209,23 +209,23 @@ func (o *options) compare(ctx context.Context, a *app.App, r reconcile.Options) 
 	switch {
 	case o.pair != "":
 		res, err := reconcile.Pair(ctx, r, o.pair)
-		return pairEnding(a, r.Topic, o.pair, res), err
+		return pairEnding(a, r.Topic, o.pair, res), res.Judgement, err
 	case len(o.keys) > 0:
 		cache, err := ledgers.OpenAll(source.Consumer, o.keys, o.effectsQuery)
 		if err != nil {
-			return app.Ending{}, app.Usage("--keys: %v", err)
+			return app.Ending{}, none, app.Usage("--keys: %v", err)
 		}
 		res, err := reconcile.Keys(ctx, r, cache)
-		return keysEnding(a, r.Topic, res), err
+		return keysEnding(a, r, res), res.Judgement, err
 	}
 	if r.Sent, err = ledgers.OpenAll(source.Sender, o.sent, o.sentQuery); err != nil {
-		return app.Ending{}, app.Usage("--sent: %v", err)
+		return app.Ending{}, none, app.Usage("--sent: %v", err)
 	}
 	if r.Effects, err = ledgers.OpenAll(source.Consumer, o.effects, o.effectsQuery); err != nil {
-		return app.Ending{}, app.Usage("--effects: %v", err)
+		return app.Ending{}, none, app.Usage("--effects: %v", err)
 	}
 	res, err := reconcile.Ledgers(ctx, r)
-	return ledgersEnding(a, r, res), err
+	return ledgersEnding(a, r, res), res.Judgement, err
 }
 
 // places sets where a record has its entity, its number and its value.

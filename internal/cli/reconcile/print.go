@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -26,16 +28,22 @@ func ledgersEnding(a *app.App, o reconcile.Options, r reconcile.Result) app.Endi
 		app.Judged
 		FromMs int64 `json:"from_ms,omitempty"`
 	}{r, app.JudgedBy(r.Verdict), o.SinceMs}
-	e := ending(a, r.Topic, r.Classes, r.Verdict, json, func() {
+	return ending(a, r.Topic, r.Classes, r.Verdict, hintsFor(r), json, func() {
 		showLedgers(a, o, r)
+		if r.Records > 0 {
+			noteGroup(a, o, r.Judgement)
+		}
 		if o.Group == "" && r.Count(match.InHand) > 0 {
 			a.Note("note: without --group, a record that the consumer has skipped is IN HAND too. With it, that record is NO EFFECT")
 		}
 	})
-	if r.OfQueue && e.Fix == hints[match.NoEffect] {
-		e.Fix = fmt.Sprintf(deliverAgain, "queue")
+}
+
+// noteGroup warns of a group that is probably mistyped. It has passed nothing, so no missing effect is ever final.
+func noteGroup(a *app.App, o reconcile.Options, j reconcile.Judgement) {
+	if j.NoCommit {
+		a.Note("note: group %s does not exist, or has no committed offset in %s", o.Group, o.Topic)
 	}
-	return e
 }
 
 func showLedgers(a *app.App, o reconcile.Options, r reconcile.Result) {
@@ -55,7 +63,7 @@ func showLedgers(a *app.App, o reconcile.Options, r reconcile.Result) {
 	if r.Unlisted > 0 {
 		more += fmt.Sprintf(", %s not in the sender's ledger", words.Of(r.Unlisted, "id"))
 	}
-	row(a, "log", r.Records, "records of %s ids%s", words.Count(r.IDs), more)
+	row(a, "log", r.Records, "records of %s%s", words.Of(r.IDs, "id"), more)
 	if q := r.Sequences; q != nil && q.HolesChecked {
 		row(a, "entities", q.Entities, "checked for their order and for skipped numbers")
 	} else if q != nil {
@@ -139,29 +147,36 @@ func pairEnding(a *app.App, topic, newer string, r reconcile.PairResult) app.End
 		Result reconcile.PairResult `json:"result"`
 		app.Judged
 	}{topic, newer, r, app.JudgedBy(r.Verdict)}
-	return ending(a, topic, r.Classes, r.Verdict, json, func() {
+	return ending(a, topic, r.Classes, r.Verdict, hints, json, func() {
 		showTime(a, r.BeginMs)
 		if r.Earlier > 0 {
 			row(a, "left out", r.Earlier, "older records of %s, at most", topic)
 		}
 		row(a, topic, r.OldRecords, "records")
-		row(a, newer, r.NewRecords, "records; %s events are in both", words.Count(r.Both))
+		verb := "are"
+		if r.Both == 1 {
+			verb = "is"
+		}
+		row(a, newer, r.NewRecords, "records; %s %s in both", words.Of(r.Both, "event"), verb)
 	})
 }
 
-func keysEnding(a *app.App, topic string, r reconcile.KeysResult) app.Ending {
+func keysEnding(a *app.App, o reconcile.Options, r reconcile.KeysResult) app.Ending {
 	json := struct {
 		Topic  string               `json:"topic"`
 		Result reconcile.KeysResult `json:"result"`
 		app.Judged
-	}{topic, r, app.JudgedBy(r.Verdict)}
-	return ending(a, topic, r.Classes, r.Verdict, json, func() {
-		row(a, "log", r.Live, "keys with a value, in %s records", words.Count(r.Records))
+	}{o.Topic, r, app.JudgedBy(r.Verdict)}
+	return ending(a, o.Topic, r.Classes, r.Verdict, hints, json, func() {
+		row(a, "log", r.Live, "keys with a value, in %s", words.Of(r.Records, "record"))
 		row(a, "cache", r.Cached, "keys")
 		if r.Compared > 0 {
 			row(a, "values", r.Compared, "compared")
 		}
 		showTallies(a, r.Ledgers)
+		if r.Records > 0 {
+			noteGroup(a, o, r.Judgement)
+		}
 	})
 }
 
@@ -169,13 +184,13 @@ const deliverAgain = "apply them by hand, or deliver them again with \"tidemark 
 
 // hints says what to do about a class.
 var hints = map[match.Word]string{
-	match.Lost:         "send the lost events again with their ids",
+	match.Lost:         "send the lost events again with their ids; a consumer that has already processed one must skip it, or its effect is doubled",
 	match.Refused:      "treat these events as sent",
 	match.NoEffect:     fmt.Sprintf(deliverAgain, "group"),
 	match.GivenUp:      "fix what made them fail, and send them again: with \"tidemark quarantine redrive\" if they have dead letters",
 	match.Quarantined:  "see why with \"tidemark quarantine list\", then redrive or drop them",
 	match.Poison:       "see why with \"tidemark outbox status\", then retry or skip the row",
-	match.NoRecord:     "the effects stay; other consumers of the topic miss these events",
+	match.NoRecord:     "these events have had their effect, and other consumers of the topic miss them. Do not send them again unless this consumer skips what it has done (docs/effects.md)",
 	match.SecondEffect: "undo one of the effects, and apply events only with an inbox (docs/effects.md)",
 	match.Disorder:     "check the entities, and make the version a condition of the update (docs/effects.md)",
 	match.OutOfOrder:   "turn on enable.idempotence in the sender, and let only one sender write an entity at a time",
@@ -188,17 +203,37 @@ var hints = map[match.Word]string{
 	match.MissingKey:   "load these keys, or build the cache again",
 }
 
+// hintsFor adapts the hints to a comparison of ledgers.
+func hintsFor(r reconcile.Result) map[match.Word]string {
+	adapted := maps.Clone(hints)
+	if r.OfQueue {
+		adapted[match.NoEffect] = fmt.Sprintf(deliverAgain, "queue")
+	}
+	// An event that was processed before the log lost it is in both classes. To send it again would double its effect.
+	if r.Count(match.NoRecord) > 0 {
+		adapted[match.Lost] = "send again, with their ids, only those that are not also NO RECORD"
+	}
+	return adapted
+}
+
 // ending returns how a comparison ends. counts prints what stands above its classes.
-func ending(a *app.App, topic string, classes []match.Class, v cover.Verdict, json any, counts func()) app.Ending {
+func ending(a *app.App, topic string, classes []match.Class, v cover.Verdict, advice map[match.Word]string, json any, counts func()) app.Ending {
 	e := app.Ending{Verdict: v, JSON: json, Text: func() { counts(); showClasses(a, classes) }}
-	var faults []string
-	for _, c := range classes {
-		if c.Word.Level() == match.Finding {
-			faults = append(faults, fmt.Sprintf("%s %s", c.Word, words.Count(c.Count)))
-			e.Fix = cmp.Or(e.Fix, hints[c.Word])
+	findings := slices.DeleteFunc(slices.Clone(classes), func(c match.Class) bool { return c.Word.Level() != match.Finding })
+	var faults, fixes []string
+	for _, c := range findings {
+		faults = append(faults, fmt.Sprintf("%s %s", c.Word, words.Count(c.Count)))
+		fix := advice[c.Word]
+		if len(findings) > 1 {
+			fix = string(c.Word) + ": " + fix
 		}
+		fixes = append(fixes, fix)
 	}
 	e.Finding = topic + ": " + strings.Join(faults, ", ")
+	if len(fixes) > 0 {
+		e.Fix = fixes[0]
+		e.MoreFixes = fixes[1:]
+	}
 	return e
 }
 
@@ -210,10 +245,18 @@ var gapHints = map[cover.Cause]string{
 	cover.NotRead: "if the events may still come, run it again later",
 }
 
+const checkGroup = "check the name in --group with \"tidemark group list\"; if it is right, run it again when the group has committed"
+
 // advise adds a hint to an undecided result that has none.
-func advise(err error, gaps cover.Gaps) error {
-	if e, ok := errors.AsType[*app.Error](err); ok && e.Code == app.ExitInconclusive && e.Hint == "" && len(gaps) > 0 {
-		e.Hint = gapHints[gaps[0].Cause]
+func advise(err error, j reconcile.Judgement) error {
+	gaps := j.Verdict.Gaps()
+	e, ok := errors.AsType[*app.Error](err)
+	if !ok || e.Code != app.ExitInconclusive || e.Hint != "" || len(gaps) == 0 {
+		return err
+	}
+	e.Hint = gapHints[gaps[0].Cause]
+	if j.NoCommit && gaps[0].Cause == cover.NotRead { // with a mistyped group, waiting never helps
+		e.Hint = checkGroup
 	}
 	return err
 }

@@ -69,6 +69,8 @@ type Judgement struct {
 	// that are IN HAND or UNDECIDED.
 	Gaps    cover.Gaps    `json:"-"`
 	Verdict cover.Verdict `json:"-"`
+	// NoCommit means that the group does not exist, or has no committed offset in the topic.
+	NoCommit bool `json:"-"`
 }
 
 // comparison is one run, which collects its gaps.
@@ -81,6 +83,8 @@ type comparison struct {
 	binaryRecords bool
 	// sharedIDs is set if an id in a ledger may be one of source.SharedID.
 	sharedIDs bool
+	// noCommit is that of Judgement.
+	noCommit bool
 }
 
 func newComparison(o Options) *comparison {
@@ -130,9 +134,10 @@ func (c *comparison) judge(classes []match.Class) Judgement {
 			seen = seen.Lacking(cover.Gap{Cause: cover.NotRead, What: "what became of " + events, Why: "see UNDECIDED"})
 		}
 	}
-	return Judgement{c.gaps, cover.Judge(seen, func(classes []match.Class) bool {
+	verdict := cover.Judge(seen, func(classes []match.Class) bool {
 		return slices.ContainsFunc(classes, func(k match.Class) bool { return k.Word.Level() == match.Finding })
-	})}
+	})
+	return Judgement{Gaps: c.gaps, Verdict: verdict, NoCommit: c.noCommit}
 }
 
 // progressEvery is how many records or lines there are between two calls of Progress.
@@ -225,6 +230,7 @@ func (c *comparison) passed(ctx context.Context) (map[int32]int64, map[int32]*ma
 			marks[commit.Partition] = max(commit.Offset, b.Effect)
 		}
 	}
+	c.noCommit = len(marks) == 0 && len(gaps) == 0
 	if groups[0].Type == cluster.ShareGroup {
 		return marks, c.queues(ctx, groups)
 	}
