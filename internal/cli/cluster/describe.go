@@ -61,12 +61,15 @@ func describeCommand(a *app.App) *cobra.Command {
 		Short: "Show nodes, quorum, partitions, moves and disks, and check their health",
 		Long: "Shows the nodes, the KRaft metadata quorum, the feature levels, under-replicated partitions, running reassignments\n" +
 			"and the disks. With --bootstrap-controller it asks a controller, which reports what it knows of the quorum.\n\n" +
-			"With --check, the exit code is 0 only if the cluster is healthy. It is 2 if a broker is down, a voter is behind, a\n" +
-			"replica is out of the ISR or lacks its log or records, a disk is offline or full, a broker does not have the bucket\n" +
-			"of the cluster, a bucket is damaged or fails, or a mirror is on hold. It is 3 if something could not be read.\n" +
+			"With --check, the exit code is 0 only if the cluster is healthy. It is 2 if the quorum or a partition has no leader,\n" +
+			"a broker is down, a voter is behind, a replica is out of the ISR or lacks its log or records, a disk is offline or\n" +
+			"full, a broker does not have the bucket of the cluster, a bucket is damaged or fails, or a mirror is on hold.\n" +
 			"Reassignments and warnings do not count.\n\n" +
-			"Without --check, the exit code is 2 only if the quorum has no leader or no broker can be reached, and what ACLs hide\n" +
-			"from the user is only a note.",
+			"Without --check, the same problems are printed, but only two of them give exit code 2: the quorum has no leader, or\n" +
+			"no broker answers at the address that it advertises. So a partition without a leader gives exit code 0. What ACLs\n" +
+			"hide from the user is only a note.\n\n" +
+			"With or without --check, the exit code is 1 if no bootstrap server answers. It is 3 if something could not be read\n" +
+			"and nothing gives 2. A controller cannot report the brokers, so --bootstrap-controller never gives 0.",
 		Example: "  tidemark cluster describe --check\n  tidemark cluster describe --bootstrap-controller node1:9093,node2:9093",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
