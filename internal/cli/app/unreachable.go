@@ -22,7 +22,7 @@ func (a *App) unreachable(err error) error {
 	if reason, fix := a.loginReason(err); reason != "" {
 		return Failed("cannot log in at %s as %s: %s", brokers, a.File.Who, reason).Fix("%s", fix)
 	}
-	reason, fix := err.Error(), "start one with \"tidemark server\", or name another with "+a.addressFlag()
+	reason, fix := err.Error(), a.startBroker()
 	var op *net.OpError
 	switch why, wayOut := a.tlsReason(err); {
 	case why != "":
@@ -38,6 +38,17 @@ func (a *App) unreachable(err error) error {
 		reason = "what listens there speaks HTTP: is it the port of the metrics?"
 	}
 	return Failed("cannot reach a broker at %s: %s", brokers, strings.TrimPrefix(reason, "connect: ")).Fix("%s", fix)
+}
+
+// startBroker is the hint for addresses at which nothing answers. Several addresses, a client file or a context stand
+// for a cluster that has settings of its own. A bare "tidemark server" would start another one, and its nodes may
+// already run: a broker answers clients only when the active controller has unfenced it.
+func (a *App) startBroker() string {
+	if len(a.Bootstrap) == 1 && a.CommandConfig == "" && a.Context.Name == "" {
+		return "start one with \"tidemark server\", or name another with " + a.addressFlag()
+	}
+	return "start the cluster's nodes, or name another broker with " + a.addressFlag() +
+		". If some already run, see their logs: a new cluster serves only when all its controllers run"
 }
 
 // SettingsPlace says for a hint where the client's settings are changed.

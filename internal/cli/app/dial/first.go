@@ -3,12 +3,15 @@ package dial
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // FirstContact asks all seeds of a client at once, and returns when one has answered. If
@@ -22,22 +25,36 @@ func (d *Dialer) FirstContact(ctx context.Context, cl *kgo.Client) error {
 	limit := time.NewTimer(d.timeout)
 	defer limit.Stop()
 	telling := context.DeadlineExceeded
+	failed := 0 // the seeds that are not silent
 	for range seeds {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-limit.C:
-			return telling
+			return d.withSilent(telling, failed, len(seeds)-failed)
 		case err := <-results:
 			if _, refused := errors.AsType[*kerr.Error](err); err == nil || refused {
 				return err // the others would refuse the login too
+			}
+			if weight(err) > silenceWeight {
+				failed++
 			}
 			if weight(err) > weight(telling) {
 				telling = err
 			}
 		}
 	}
-	return telling
+	return d.withSilent(telling, failed, len(seeds)-failed)
+}
+
+// withSilent adds the silent seeds to the error of those that could not be dialed. A node that waits for its cluster
+// is silent, and "connection refused" alone would say that it does not run.
+func (d *Dialer) withSilent(telling error, failed, silent int) error {
+	op, ok := errors.AsType[*net.OpError](telling)
+	if !ok || weight(telling) != noListenerWeight || silent == 0 {
+		return telling
+	}
+	return fmt.Errorf("%w (%s), no answer within %v (%s)", op.Err, words.Of(failed, "address"), d.timeout, words.Of(silent, "address"))
 }
 
 // greet goes on after another seed has answered. So a silent one is known as such before a
@@ -54,13 +71,20 @@ func (d *Dialer) greet(cl *kgo.Client, seed *kgo.Broker) error {
 	return err
 }
 
-// weight orders errors by how much they tell: what a listener said, no listener, silence.
+// Weights of errors. What a listener said tells most.
+const (
+	silenceWeight = iota
+	noListenerWeight
+	answerWeight
+)
+
+// weight orders errors by how much they tell.
 func weight(err error) int {
 	if late, ok := errors.AsType[net.Error](err); ok && late.Timeout() {
-		return 0
+		return silenceWeight
 	}
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
-		return 1
+		return noListenerWeight
 	}
-	return 2
+	return answerWeight
 }
