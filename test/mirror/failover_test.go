@@ -58,7 +58,9 @@ func TestFailOverWithoutTheSourceAndReverse(t *testing.T) {
 
 	s.old.Up(1)
 	s.untilCode(0, "mirror verify old orders")
-	s.until("MISSING", "mirror verify old refunds").wants(2, `refunds/0: MISSING offsets 4 to 6 \(3 records\)`)
+	lost := s.until("MISSING", "mirror verify old refunds")
+	lost.wants(2, `refunds/0: MISSING offsets 4 to 6 \(3 records\).*\nonly this was found equal: `, "fix: do not delete refunds here")
+	lost.lacks("the same on both sides|When verify finds a difference")
 	s.reverseAndReturn()
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror/compare"
 	"github.com/tidemark-io/tidemark/internal/text/words"
@@ -76,13 +77,25 @@ func verify(ctx context.Context, a *app.App, source string, o mirror.VerifyOptio
 			app.Judged
 			mirror.Proof
 		}{app.JudgedBy(verdict), proof},
-		Text:    func() { showProof(a, proof) },
+		Text:    func() { showProof(a, proof, verdict.Outcome() == cover.Pass) },
 		Finding: "the copy is not the same as " + source,
-		Fix:     "see \"When verify finds a difference\" in docs/mirror.md",
+		Fix:     fixOf(proof),
 	})
 }
 
-func showProof(a *app.App, proof mirror.Proof) {
+// fixOf names the section that says what to do. That on mirrors says to delete the topic, which would destroy what
+// producers have written to a promoted one.
+func fixOf(proof mirror.Proof) string {
+	for _, p := range proof.Partitions {
+		if p.Ordinary && p.Faulty() {
+			return "do not delete " + p.Topic + " here: it is no mirror, and may have records of its own; " +
+				"see \"When the old site returns\" in docs/mirror.md"
+		}
+	}
+	return "see \"When verify finds a difference\" in docs/mirror.md"
+}
+
+func showProof(a *app.App, proof mirror.Proof, passed bool) {
 	var findings, notCompared []string
 	var same int64
 	for _, p := range proof.Partitions {
@@ -96,13 +109,17 @@ func showProof(a *app.App, proof mirror.Proof) {
 		findings = append(findings, fmt.Sprintf("%s/%d: COMMIT AHEAD: group %s is at %d here and at %d at the source, so it would skip records",
 			c.Topic, c.Partition, c.Group, c.Here, c.Source))
 	}
-	a.Printf("the same on both sides: %s read in %s, and %s\n",
+	showSome(a, findings, func(text string) { a.Printf("%s\n", text) })
+	summary := "only this was found equal"
+	if passed {
+		summary = "the same on both sides"
+	}
+	a.Printf("%s: %s read in %s, and %s\n", summary,
 		words.Of(same, "record"), words.Of(len(proof.Partitions), "partition"), words.Of(proof.Commits.Same, "commit"))
 	showSome(a, notCompared, func(text string) { a.Printf("not compared: %s\n", text) })
 	if moved := proof.Commits.Moved; len(moved) > 0 {
 		a.Printf("not compared: the commits of groups that have moved here: %s\n", strings.Join(moved, ", "))
 	}
-	showSome(a, findings, func(text string) { a.Printf("%s\n", text) })
 }
 
 // meanings explain the kinds of differences.

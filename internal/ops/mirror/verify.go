@@ -64,6 +64,8 @@ type PartitionProof struct {
 	NotCompared *Removed `json:"not_compared,omitempty"`
 	// Hold is what keeps the copy from going on, or "".
 	Hold string `json:"hold,omitempty"`
+	// Ordinary is true if the topic is no mirror here, as after a promotion. It may then have records of its own.
+	Ordinary bool `json:"ordinary,omitempty"`
 }
 
 // Removed is a run of offsets that retention has removed.
@@ -248,6 +250,7 @@ func (v *verification) jobsOf(ctx context.Context, t Topic) []job {
 		at := cluster.TopicPartition{Topic: t.Name, Partition: number}
 		j := job{id: sourceID(&v.source, theirs), open: -1}
 		j.proof = PartitionProof{Topic: t.Name, Partition: number, Result: compare.Result{Differences: []compare.Difference{}}}
+		j.proof.Ordinary = !t.Mirror.IsMirror()
 		copiedFrom := cmp.Or(t.Mirror.ID, v.notes.Promoted[at].Of, j.id)
 		onlyHere := int(number) >= len(theirs.Partitions)
 		onlyThere := int(number) >= len(t.Partitions)
