@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"fmt"
+	"os"
 	"strconv"
 	"testing"
 
@@ -28,7 +29,8 @@ func TestRunCopiesAllButTheRecords(t *testing.T) {
 			s.t.Errorf("the copied commit has the leader epoch %d", commit.LeaderEpoch)
 		}
 		s.untilCode(0, "mirror status old").wants(0, `^orders +old +following +1 +0 `).lacks("taken")
-		s.tm("mirror verify old").wants(0, "10 records read in 1 partition, and 1 commit")
+		s.tm("mirror status olt").wants(1, "the mirrors here are of old").lacks("create")
+		s.tm("mirror verify old").wants(0, "the same on both sides: 10 records read in 1 partition, and 1 commit")
 		s.tm("lines --once").wants(0, "billing").lacks("tidemark.mirror")
 
 		s.settingsAndPartitionsFollow(run.Log)
@@ -40,7 +42,7 @@ func TestRunCopiesAllButTheRecords(t *testing.T) {
 		s.tm("mirror verify old --no-commits").wants(0, " 4 records read") // the last one is read again
 		s.tm("mirror verify old --no-commits --full").wants(0, " 13 records read")
 		s.commit(s.old, "billing", "orders", 12)
-		s.tm("mirror verify old --wait 1ms").wants(3, "commits of group billing.*not copied yet")
+		s.tm("mirror verify old --wait 1ms").wants(3, "commits of group billing.*not copied yet").lacks("the same on both sides")
 	})
 }
 
@@ -64,6 +66,7 @@ func (s *site) checkProposesUnits() {
 	s.tm("mirror check old --topics taken").wants(2, "taken: it is an ordinary topic here")
 	s.tm("mirror check old --topics order").wants(2, "no topic of old matches")
 	s.tm("mirror status").wants(0, "no topic is a mirror")
+	s.tm("mirror status old").wants(1, "create some")
 }
 
 func (s *site) settingsAndPartitionsFollow(log func() string) {
@@ -99,6 +102,23 @@ func (s *site) shareGroupsFollow() {
 		s.until(`"committed": `+start, "lines workers --once --format json")
 	}
 	s.tm("mirror verify old").wants(0, "and [34] commits") // the share group may have a start in the new partition too
+}
+
+func TestCheckSaysWhatItKnowsOfTheClientFileOfTheBrokers(t *testing.T) {
+	t.Parallel()
+	const check = "mirror check old --topics orders"
+	s := newSite(t, rig.Spec{}, rig.Spec{})
+	s.must(os.Remove(s.path("sources/old.properties")))
+	s.old.CreateTopic("orders", 1)
+	s.tm(check).wants(0, "note: not checked: whether the brokers have old.properties")
+
+	s.run("orders")
+	s.until("NO CLIENT FILE", "mirror status old")
+	s.until("orders/0: NO CLIENT FILE", check).wants(0, "put old.properties into").lacks("not checked")
+
+	s.logInToSource(s.old.Login(testkit.Superuser))
+	s.awaitFollowing("orders")
+	s.tm(check).wants(0).lacks("old.properties")
 }
 
 func TestATopicThatHasMovedAndIsDeletedDoesNotComeBack(t *testing.T) {

@@ -96,7 +96,3 @@ func showSome[T any](a *app.App, entries []T, show func(T)) {
 		a.Printf("  and %d more, which --format json lists\n", len(entries)-maxShown)
 	}
 }
-
-func noMirrors(source string) error {
-	return app.Failed("no topic here is a mirror of %s", source).Fix("create some with \"tidemark mirror run %s --topics REGEX\"", source)
-}

@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -43,7 +44,7 @@ func status(ctx context.Context, a *app.App, here *cluster.Reader, source string
 	}
 	all, gaps := reading.Seen()
 	if len(all)+len(gaps) == 0 && source != "" {
-		return noMirrors(source)
+		return noMirrors(source, mirror.Sources(ctx, here))
 	}
 	var troubles []mirror.Trouble
 	troubled := 0
@@ -67,6 +68,15 @@ func status(ctx context.Context, a *app.App, here *cluster.Reader, source string
 		},
 		Finding: fmt.Sprintf("trouble in %d of %s", troubled, words.Of(len(all), "mirror")),
 	})
+}
+
+// noMirrors names the other sources if there are any, because the name is then more likely misspelt than new.
+func noMirrors(source string, others []string) error {
+	e := app.Failed("no topic here is a mirror of %s", source)
+	if len(others) > 0 {
+		return e.Fix("the mirrors here are of %s; \"tidemark mirror status\" shows them all", strings.Join(others, " and "))
+	}
+	return e.Fix("create some with \"tidemark mirror run %s --topics REGEX\"", source)
 }
 
 func showStatus(a *app.App, all []mirror.Status) {

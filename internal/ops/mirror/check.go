@@ -93,6 +93,7 @@ func (p *Pair) Check(ctx context.Context, chosen Selection) (cover.Reading[Readi
 	}
 	c.checkTopics(ctx, names, here, c.checkRights(ctx, names))
 	c.checkFormats(ctx, names)
+	c.checkClientFile(ctx, here)
 	units, err := p.Units(ctx, names)
 	if err != nil {
 		return cover.Reading[Readiness]{}, err
@@ -245,8 +246,7 @@ func (c *checker) checkExisting(ctx context.Context, t Topic, source values) str
 	return string(t.Mirror.State)
 }
 
-// checkBrokers looks whether each broker has a directory for client files. What is in it shows only once a mirror
-// exists.
+// checkBrokers looks whether each broker has a directory for client files.
 func (c *checker) checkBrokers(ctx context.Context) {
 	nodes, err := c.Here.Nodes(ctx)
 	if err != nil {
@@ -260,6 +260,25 @@ func (c *checker) checkBrokers(ctx context.Context) {
 		} else if valuesOf(found)[mirroring.SourcesDirSetting] == "" {
 			c.obstacle("name a directory that has "+mirroring.ClientFile(c.Name)+", and restart the broker",
 				"%s has no %s", broker, mirroring.SourcesDirSetting)
+		}
+	}
+}
+
+// checkClientFile asks the leaders of the source's mirrors whether their client file works. A broker reads that file
+// only when it leads a mirror, so before the first one nothing can be known.
+func (c *checker) checkClientFile(ctx context.Context, here []Topic) {
+	mirrors := slices.DeleteFunc(slices.Clone(here), func(t Topic) bool { return t.Mirror.Source != c.Name })
+	places := Places(mirrors)
+	reports, _ := c.Here.MirrorReports(ctx, places).Seen() // "mirror status" names the leaders that do not answer
+	if len(reports) == 0 && len(c.Obstacles) == 0 {
+		fix := fmt.Sprintf("each broker needs it in its %s; after \"mirror run\", \"tidemark mirror status %s\" shows whether it works",
+			mirroring.SourcesDirSetting, c.Name)
+		c.remark(fix, "not checked: whether the brokers have %s, which they read only for a mirror that exists", mirroring.ClientFile(c.Name))
+	}
+	for _, at := range places {
+		if why, fix := explainLink(reports[at]); why != "" {
+			c.remark(fix, "%v: %s: %s", at, strings.ToUpper(string(reports[at].Link)), why)
+			return
 		}
 	}
 }

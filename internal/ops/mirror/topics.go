@@ -44,6 +44,19 @@ func Read(ctx context.Context, here *cluster.Reader, source string) (cover.Readi
 	return withReports(ctx, here, mirrors).Lacking(gaps...), nil
 }
 
+// Sources returns the sorted names of the sources that have a mirror here, as far as they can be read.
+func Sources(ctx context.Context, here *cluster.Reader) []string {
+	topics, _, _ := readSettings(ctx, here, nil)
+	var names []string
+	for _, t := range topics {
+		if t.Mirror.IsMirror() {
+			names = append(names, t.Mirror.Source)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
 // ReadTopics is Read for the topics with some names, whether they are mirrors or not. One that does not exist is an
 // error.
 func ReadTopics(ctx context.Context, here *cluster.Reader, names []string) (cover.Reading[[]Topic], error) {
