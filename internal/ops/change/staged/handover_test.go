@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 
@@ -328,5 +329,13 @@ func TestTheFenceStopsProducersButNeitherReadersNorTheWayBack(t *testing.T) {
 	}
 	if _, err := h.VetFence(entries[4:], true); err == nil {
 		t.Error("a first ACL on an open topic is accepted")
+	}
+}
+
+func TestARollbackSaysThatMirrorRunCopiesDeletedTopicsAgain(t *testing.T) {
+	p := &Plan{Kind: Rollback, Handover: &Handover{Mirror: "old"}}
+	notes := p.Advice(&State{}, "dir", time.Time{}).Notes
+	if got := strings.Join(notes, "\n"); !strings.Contains(got, `"tidemark mirror run old" copies them again`) {
+		t.Errorf("the advice is %s", got)
 	}
 }

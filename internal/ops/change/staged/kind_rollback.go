@@ -34,7 +34,9 @@ func rollbackRules() Rules {
 
 func (p *Plan) adviseReturned(s *State, _ string, _ time.Time) Advice {
 	last := "the topics here still take writes: stop \"tidemark mirror back\", and delete them"
-	return Advice{Now: "producers and consumers belong " + p.inSource(), Notes: append(SayAgain(s.Handed.Again), last)}
+	again := "a running \"tidemark mirror run " + p.Handover.Mirror + "\" copies them again once they are deleted; " +
+		"if you do not want that, first stop it, or take them out of its --topics"
+	return Advice{Now: "producers and consumers belong " + p.inSource(), Notes: append(SayAgain(s.Handed.Again), last, again)}
 }
 
 // whole checks what groups would miss in the old cluster: records that retention has taken here, and those of other
