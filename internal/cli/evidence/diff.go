@@ -23,7 +23,7 @@ func diffCommand(a *app.App) *cobra.Command {
 			"  WEAKER        a setting, or the number of replicas or voters, protects less than before: a lower\n" +
 			"                min.insync.replicas or durability, unclean elections, a shorter retention, rarer flushes, or a\n" +
 			"                cleanup.policy that removes more\n" +
-			"  EXPIRED n     retention has deleted n offsets that a group had not finished\n" +
+			"  EXPIRED n     retention or DeleteRecords has deleted n offsets that a group had not finished\n" +
 			"  QUARANTINED n a group has put n records into quarantine, so they have no effect\n" +
 			"  a damaged log or bucket, or a mirror on hold, as its leader reports it\n" +
 			"  DOWN, GONE, UNDER-REPLICATED: a broker or a replica is not back\n" +
@@ -45,7 +45,7 @@ func diff(a *app.App, before, after string) error {
 		}
 	}
 	if both[1].Manifest.ToMs < both[0].Manifest.FromMs { // everything written in between would seem lost
-		return app.Usage("%s was taken before %s", after, before).Fix("name the older evidence first")
+		return app.Usage("the first evidence, %q, is newer than the second, %q", before, after).Fix("name the older evidence first")
 	}
 	compared := evidence.Compare(both[0], both[1])
 	checks, _ := compared.Seen()

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -63,6 +65,9 @@ func takeCommand(a *app.App) *cobra.Command {
 }
 
 func take(ctx context.Context, a *app.App, dir string, o options) error {
+	if _, err := os.Lstat(dir); errors.Is(err, fs.ErrNotExist) {
+		defer os.Remove(dir) // it removes the directory only if nothing was saved
+	}
 	if err := evidence.Prepare(dir); errors.Is(err, evidence.ErrNotEmpty) {
 		return app.Refused("%s is not empty, and an evidence is never overwritten", dir).Fix("name a new directory")
 	} else if err != nil {

@@ -112,7 +112,11 @@ func (c comparison) cluster() Check {
 func (c comparison) nodes() Check {
 	k := Check{Name: "nodes", Good: "same"}
 	for _, n := range c.before.Cluster.Nodes {
-		if !c.after.Up(n.ID) {
+		switch {
+		case c.after.Up(n.ID):
+		case slices.ContainsFunc(c.after.Cluster.Fenced, func(fenced Node) bool { return fenced.ID == n.ID }):
+			k.add(Finding, "%d is DOWN", n.ID)
+		default:
 			k.add(Finding, "%d is GONE", n.ID)
 		}
 	}
@@ -197,11 +201,24 @@ func set(ids []int32) string {
 	return "{" + strings.Join(parts, ",") + "}"
 }
 
+// internalLast returns the partitions with those of internal topics at the end. A check shows only its first notes, and
+// the many internal partitions would hide the others.
+func internalLast(partitions []Partition) []*Partition {
+	var users, internal []*Partition
+	for i := range partitions {
+		if p := &partitions[i]; strings.HasPrefix(p.Topic, "__") {
+			internal = append(internal, p)
+		} else {
+			users = append(users, p)
+		}
+	}
+	return append(users, internal...)
+}
+
 // pairs calls do for each partition that both evidences have, unless its topic was created
 // again in between. Offsets of two topics cannot be compared.
 func (c comparison) pairs(do func(name string, was, is *Partition)) {
-	for i := range c.before.Partitions {
-		was := &c.before.Partitions[i]
+	for _, was := range internalLast(c.before.Partitions) {
 		if is := c.after.Find(was.Topic, was.Partition); is != nil && !again(was, is) {
 			do(fmt.Sprintf("%s/%d", was.Topic, was.Partition), was, is)
 		}
@@ -210,8 +227,7 @@ func (c comparison) pairs(do func(name string, was, is *Partition)) {
 
 // afterwards calls do for each partition of the second evidence. was is nil if the partition is new.
 func (c comparison) afterwards(do func(name string, was, is *Partition)) {
-	for i := range c.after.Partitions {
-		is := &c.after.Partitions[i]
+	for _, is := range internalLast(c.after.Partitions) {
 		was := c.before.Find(is.Topic, is.Partition)
 		if was != nil && again(was, is) {
 			was = nil

@@ -100,6 +100,22 @@ func TestCompare(t *testing.T) {
 				e.Cluster.Nodes, e.Partitions[0].ISR = e.Cluster.Nodes[1:], []int32{2, 3}
 			}
 		}, "nodes finding: 1 is DOWN\nin sync finding: orders/2 is UNDER-REPLICATED: {2,3} of {1,2,3}\n"},
+		"a broker that has stopped is still registered": {func(_, after *Evidence) {
+			after.Cluster.Fenced = after.Cluster.Nodes[:1]
+			after.Cluster.Nodes = after.Cluster.Nodes[1:]
+		}, "nodes finding: 1 is DOWN\n"},
+		"internal topics come last": {func(before, after *Evidence) {
+			for _, e := range []*Evidence{before, after} {
+				internal := e.Partitions[0]
+				internal.Topic = "__transaction_state"
+				e.Partitions = []Partition{internal, e.Partitions[0]}
+			}
+			for i := range after.Partitions {
+				before.Partitions[i].ISR = []int32{3}
+				after.Partitions[i].Replicas = []int32{3, 2, 1}
+			}
+		}, "assignment info: orders/2: {1,2,3} -> {3,2,1}\nassignment info: __transaction_state/2: {1,2,3} -> {3,2,1}\n" +
+			"in sync info: orders/2: {3} -> {1,2,3}\nin sync info: __transaction_state/2: {3} -> {1,2,3}\n"},
 		"a broker that is not needed": {func(_, after *Evidence) { after.Cluster.Fenced = []Node{{ID: 9}} }, "nodes info: 9 is down, and has no replica\n"},
 		"fewer replicas": {func(_, after *Evidence) {
 			after.Partitions[0].Replicas, after.Partitions[0].ISR = []int32{2, 3}, []int32{2, 3}

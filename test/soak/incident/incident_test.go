@@ -52,7 +52,7 @@ func recovery(t *testing.T, n testkit.Nodes) {
 	c.change("lax", "isr orders --set min.insync.replicas=1 --loss none")
 	c.send(20)
 	c.run(0, "under-replicated", "evidence take before --topic orders")
-	c.run(2, `(?s)2 is GONE.*leader 2 -> 1.*has everything that was committed`, "evidence diff healthy before")
+	c.run(2, `(?s)2 is DOWN.*leader 2 -> 1.*has everything that was committed`, "evidence diff healthy before")
 	c.run(0, "120 acknowledged", "reconcile orders --sent sent")
 
 	t.Log("The other replica dies too. An unclean election loses what was predicted.")
