@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -22,6 +23,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/text/moment"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // position holds the flags that save a position, or judge a replay from one.
@@ -33,7 +35,7 @@ type position struct {
 
 func (p *position) bind(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVar(&p.save, "save", "", "save the present end as a position in this `FILE`; with --group its offsets, with --effects where the effects end")
+	f.StringVar(&p.save, "save", "", "save the present end as a position in this `FILE`, which is replaced; with --group its offsets, with --effects where the effects end")
 	f.StringVar(&p.from, "from", "", "say whether a replay from `POSITION` is complete: a saved file, the directory of an evidence, or a time as in --at")
 	f.StringVar(&p.group, "group", "", "group whose offsets or effects are the position to save")
 	f.StringArrayVar(&p.effects, "effects", nil, "`SOURCE` of effects, as in \"tidemark lines\"; name the copy of a database, not the running one")
@@ -60,12 +62,7 @@ func (p *position) check(timed bool) error {
 func (p *position) write(ctx context.Context, a *app.App, r *cluster.Reader, topic string) error {
 	found, of, err := p.read(ctx, r, topic, a.Timeout)
 	if err != nil {
-		_, refused := errors.AsType[*kerr.Error](err)
-		unseen := refused && !errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, source.ErrNotCopied)
-		if gap := cluster.GapOf("the position in "+topic, err); gap.Cause != cover.NotRead || unseen {
-			return app.Undecided(cover.Gaps{gap})
-		}
-		return app.Explain(err, "", "position in %s", topic)
+		return p.explainUnread(ctx, r, topic, err)
 	}
 	b, unseen := found.Seen()
 	anchored := replay.Anchor(ctx, r, topic, b).Lacking(unseen...)
@@ -76,7 +73,7 @@ func (p *position) write(ctx context.Context, a *app.App, r *cluster.Reader, top
 			return app.Failed("--snapshot: %w", err)
 		}
 	}
-	if err := replay.Save(p.save, s); err != nil {
+	if err := save(a, p.save, s); err != nil {
 		return app.Failed("--save: %w", err)
 	}
 	if p.snapshot != "" && len(p.effects) == 0 {
@@ -94,6 +91,55 @@ func (p *position) write(ctx context.Context, a *app.App, r *cluster.Reader, top
 			a.Note("saved %s in %s; \"tidemark offsets %s --from %s\" says whether a replay is complete", of, p.save, topic, p.save)
 		},
 	})
+}
+
+// explainUnread returns the error for a position that could not be read.
+func (p *position) explainUnread(ctx context.Context, r *cluster.Reader, topic string, err error) error {
+	switch {
+	case errors.Is(err, replay.ErrNoGroup):
+		return noGroup(ctx, r, p.group)
+	case errors.Is(err, replay.ErrNoCommits):
+		return app.Failed("group %s has committed nothing in %s", p.group, topic).
+			Fix("see what it reads with \"tidemark group describe %s\"", words.Shell(p.group))
+	}
+	_, refused := errors.AsType[*kerr.Error](err)
+	unseen := refused && !errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, source.ErrNotCopied)
+	if gap := cluster.GapOf("the position in "+topic, err); gap.Cause != cover.NotRead || unseen {
+		return app.Undecided(cover.Gaps{gap})
+	}
+	return app.Explain(err, "", "position in %s", topic)
+}
+
+// noGroup returns the error for a group that does not exist, with the names of similar ones.
+func noGroup(ctx context.Context, r *cluster.Reader, group string) error {
+	reading, _ := r.Groups(ctx) // without an answer there is no suggestion
+	listed, _ := reading.Seen()
+	var names []string
+	for _, g := range listed {
+		names = append(names, g.Name)
+	}
+	e := app.Failed("there is no group %s", group)
+	if like := app.Similar(group, names); len(like) > 0 {
+		return e.Fix("did you mean %s? Otherwise see \"tidemark group list\"", strings.Join(like, " or "))
+	}
+	return e.Fix("see \"tidemark group list\"")
+}
+
+// save writes a position, and says what it has replaced. It refuses no file, because scripts renew their positions.
+func save(a *app.App, path string, s replay.Saved) error {
+	info, absent := os.Stat(path)
+	old, unreadable := replay.Load(path)
+	if err := replay.Save(path, s); err != nil {
+		return err
+	}
+	switch {
+	case absent != nil || info.Size() == 0:
+	case unreadable != nil:
+		a.Note("warning: replaced %s, which was not a position file", path)
+	default:
+		a.Note("note: replaced the position in %s, which was %s at %s", path, old.Of, moment.Describe(time.UnixMilli(old.AtMs), time.Now()))
+	}
+	return nil
 }
 
 // read returns the position to save, and what it is.

@@ -84,6 +84,9 @@ func Since(ctx context.Context, cl logbounds.Client, topic string, ms int64) (bo
 // ErrNoCommits means that a group has no commit in a topic.
 var ErrNoCommits = errors.New("the group has committed nothing there")
 
+// ErrNoGroup means that the cluster does not know a group.
+var ErrNoGroup = errors.New("there is no such group")
+
 // Committed returns the commits of a group.
 func Committed(ctx context.Context, r *cluster.Reader, topic, group string) (boundary.Boundary, error) {
 	groups, _ := r.ReadGroups(ctx, []string{group}).Seen() // the errors that matter are in the group
@@ -107,10 +110,13 @@ func Committed(ctx context.Context, r *cluster.Reader, topic, group string) (bou
 		}
 		return c.Err
 	})
-	if err == nil && len(commits) == 0 {
-		err = ErrNoCommits
+	switch g := groups[0]; {
+	case err != nil || len(commits) > 0:
+		return b, err
+	case g.Type == "" && g.DescribeErr == nil && len(g.Commits) == 0:
+		return b, ErrNoGroup
 	}
-	return b, err
+	return b, ErrNoCommits
 }
 
 // untouched places the point of a partition of which a group or a copy has nothing. If the log
