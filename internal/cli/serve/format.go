@@ -37,6 +37,11 @@ func FormatCommand(a *app.App, node Node) *cobra.Command {
   tidemark cluster format --config node2.properties --cluster-id MkU3OEVBNTcwNTJENDM2Qg`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if cmd.Flags().Changed("feature") {
+				return app.Usage("--feature: a format cannot choose the level of a single feature").
+					Fix("leave it out, and run \"tidemark cluster features set NAME=LEVEL\" when the cluster runs. " +
+						"--release-version chooses all levels, and --standalone or --initial-controllers gives kraft.version=1")
+			}
 			cfg, err := load(cmd, src)
 			if err != nil {
 				return err
@@ -60,15 +65,18 @@ func FormatCommand(a *app.App, node Node) *cobra.Command {
 			return nil
 		},
 	}
-	settingsFlags(cmd, &src)
+	settingsFlagsWith(cmd, &src, "c") // the short forms are those of Kafka's StorageTool
 	f := cmd.Flags()
-	f.StringVar(&format.ClusterID, "cluster-id", "", "`ID` of the cluster; without it a new id is generated, which suits only the first controller")
-	f.BoolVar(&format.Standalone, "standalone", false, "make this node the only voter")
-	f.StringVar(&controllers, "initial-controllers", "", "all voters as a `LIST` of ID@HOST:PORT:DIRECTORY, the same on each of them")
+	f.StringVarP(&format.ClusterID, "cluster-id", "t", "", "`ID` of the cluster; without it a new id is generated, which suits only the first controller")
+	f.BoolVarP(&format.Standalone, "standalone", "s", false, "make this node the only voter")
+	f.StringVarP(&controllers, "initial-controllers", "I", "", "all voters as a `LIST` of ID@HOST:PORT:DIRECTORY, the same on each of them")
 	f.BoolVar(&format.NewCluster, "new-cluster", false, "let a new cluster bootstrap before all its controllers run; never use it for a replaced disk")
-	f.StringArrayVar(&users, "add-scram", nil, "a first `USER` of a new cluster, as SCRAM-SHA-512=[name=N,password=P]; the same on each controller, and only the first format counts")
-	f.BoolVar(&format.NoInitialControllers, "no-initial-controllers", false, "format without voters: the controller is an observer until it is added to the quorum; brokers need no flag")
-	f.StringVar(&release, "release-version", "", "begin at the feature levels of this `RELEASE` of Apache Kafka, 4.3 or 4.4 (the default); the same on each controller")
+	f.StringArrayVarP(&users, "add-scram", "S", nil, "a first `USER` of a new cluster, as SCRAM-SHA-512=[name=N,password=P]; the same on each controller, and only the first format counts")
+	f.BoolVarP(&format.NoInitialControllers, "no-initial-controllers", "N", false, "format without voters: the controller is an observer until it is added to the quorum; brokers need no flag")
+	f.StringVarP(&release, "release-version", "r", "", "begin at the feature levels of this `RELEASE` of Apache Kafka, 4.3 or 4.4 (the default); the same on each controller")
+	f.BoolP("ignore-formatted", "g", false, "has no effect, because formatted directories are always left alone")
+	f.StringArrayP("feature", "f", nil, "is refused with advice")
+	f.Lookup("feature").Hidden = true
 	cmd.MarkFlagsMutuallyExclusive("standalone", "initial-controllers", "no-initial-controllers")
 	return cmd
 }

@@ -106,8 +106,11 @@ func explainStart(err error, src config.ServerSources, cfg *config.ServerConfig)
 }
 
 // settingsFlags adds the flags of every command that reads a node's settings.
-func settingsFlags(cmd *cobra.Command, src *config.ServerSources) {
-	cmd.Flags().StringVar(&src.FileName, "config", "", "configuration `FILE` with Kafka's server.properties names")
+func settingsFlags(cmd *cobra.Command, src *config.ServerSources) { settingsFlagsWith(cmd, src, "") }
+
+// settingsFlagsWith is settingsFlags with a short form of --config.
+func settingsFlagsWith(cmd *cobra.Command, src *config.ServerSources, short string) {
+	cmd.Flags().StringVarP(&src.FileName, "config", short, "", "configuration `FILE` with Kafka's server.properties names")
 	cmd.Flags().StringArrayVar(&src.Set, "set", nil, "setting as `KEY=VALUE`; may be repeated")
 	_ = cmd.MarkFlagFilename("config", "properties")
 }
