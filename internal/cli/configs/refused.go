@@ -79,27 +79,20 @@ func Alter(ctx context.Context, a *app.App, r cluster.Resource, c cluster.Change
 	for _, text := range warnings {
 		a.Note("warning: %s", text)
 	}
-	c.Set = admin.WithoutSecrets(c.Set, NoteUnused(reqCtx, a, from, r, c.Set))
+	described := NoteUnused(reqCtx, a, from, r, c.Set)
+	if why := admin.Unmet(reqCtx, from, r, c.Set); why != "" {
+		a.Note("note: %s", why)
+	}
+	c.Set = admin.WithoutSecrets(c.Set, described)
 	return report(a, r, c)
 }
 
-// losses returns the warnings of the preview, if a change is about which records a topic keeps. It looks only briefly:
-// a full disk cannot wait for a coordinator that is down.
+// losses returns the warnings of the preview, if a change can lose records. It looks only briefly: a full disk cannot
+// wait for a coordinator that is down.
 func losses(ctx context.Context, a *app.App, from *cluster.Reader, r cluster.Resource, c cluster.Change) []string {
-	deletes := func(name string) bool {
-		return name == "retention.ms" || name == "retention.bytes" || name == "cleanup.policy"
-	}
-	names := slices.AppendSeq(slices.Clone(c.Unset), maps.Keys(c.Set))
-	if r.Type != kmsg.ConfigResourceTypeTopic || !slices.ContainsFunc(names, deletes) {
-		return nil
-	}
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout/4)
 	defer cancel()
-	p, err := admin.PlanSettings(ctx, from, a.Timeout, r, c)
-	if err != nil {
-		return nil // the change itself meets the error, if it matters
-	}
-	return p.Warnings
+	return admin.Losses(ctx, from, a.Timeout, r, c)
 }
 
 // NoteUnused says which of the settings that were just set the cluster only stores. The

@@ -106,6 +106,9 @@ func create(cmd *cobra.Command, a *app.App, name string, o createOptions) error 
 	if !existed && !o.dryRun {
 		configs.NoteUnused(ctx, a, from, cluster.OfTopic(name), given)
 	}
+	if why := admin.UnmetMinISR(r.Settings, int(r.Replicas)); why != "" {
+		a.Note("note: %s", why)
+	}
 	out := created{Topic: name, Partitions: r.Partitions, Replication: r.Replicas, Existed: existed, DryRun: o.dryRun}
 	if id != (types.UUID{}) {
 		out.TopicID = id.String()

@@ -10,6 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/ops/change/retention"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
@@ -22,6 +25,33 @@ var topicNames = map[string]string{
 	"log.segment.bytes": "segment.bytes", "log.roll.ms": "segment.ms", "message.max.bytes": "max.message.bytes",
 	"min.insync.replicas": "min.insync.replicas", "compression.type": "compression.type",
 	"unclean.leader.election.enable": "unclean.leader.election.enable",
+}
+
+// losing has the settings of topics for which consequence can say that an edit loses records.
+var losing = []string{"cleanup.policy", "retention.bytes", "retention.ms", "unclean.leader.election.enable", tiering.EnableSetting}
+
+// Losses returns the warnings of PlanSettings, for a change that is made without a question. It asks the cluster only
+// if the change has a setting that can lose records. What could not be counted gets a warning too, because silence
+// would mean that nothing is lost.
+func Losses(ctx context.Context, r *cluster.Reader, timeout time.Duration, of cluster.Resource, c cluster.Change) []string {
+	canLose := func(name string) bool {
+		if of.Type == kmsg.ConfigResourceTypeBroker {
+			return slices.Contains(losing, topicNames[name])
+		}
+		return of.Type == kmsg.ConfigResourceTypeTopic && slices.Contains(losing, name)
+	}
+	names := slices.AppendSeq(slices.Clone(c.Unset), maps.Keys(c.Set))
+	if !slices.ContainsFunc(names, canLose) {
+		return nil
+	}
+	p, err := PlanSettings(ctx, r, timeout, of, c)
+	if err != nil {
+		return []string{"This may lose records, and the check for that has failed: " + err.Error()}
+	}
+	if p.Typed != "" && len(p.Gaps) > 0 {
+		p.warn("This may lose records that could not be counted. Not seen: %s.", p.Gaps.Subjects())
+	}
+	return p.Warnings
 }
 
 // limits returns the values as numbers, where a negative one means no limit.
@@ -42,7 +72,7 @@ func (e edit) limits() (before, after int64, ok bool) {
 }
 
 // consequence tells what the edit of a topic's setting does where that is easy to overlook, and
-// whether it may lose records.
+// whether it may lose records. A setting that may lose some must also be in the list losing.
 func (e edit) consequence() (text string, loses bool) {
 	gains := func(word string) bool { return strings.Contains(e.after, word) && !strings.Contains(e.before, word) }
 	before, after, numeric := e.limits()
@@ -71,6 +101,32 @@ func (e edit) consequence() (text string, loses bool) {
 		return "Producers with acks=all get an error while fewer replicas are in sync.", false
 	}
 	return "", false
+}
+
+// inheritedRetentionMs returns the shortest retention that a broker applies to topics without their own, or
+// unknownDefault if a broker does not tell. The synonyms of a topic's retention.ms lack that value unless
+// log.retention.ms is set, on Apache Kafka as on Tidemark.
+func inheritedRetentionMs(ctx context.Context, r *cluster.Reader) string {
+	const name = "log.retention.ms"
+	nodes, err := r.Nodes(ctx)
+	if err != nil {
+		return unknownDefault
+	}
+	values := cluster.Each(nodes.IDs(), func(id int32) string {
+		settings, _ := settingsOfBroker(ctx, r, id, append(coarser(name), name)) // without them there is no number
+		return cmp.Or(valueOf(settings, name), orCoarser(cluster.Setting{Name: name}, settings).Text())
+	})
+	shortest := unknownDefault
+	for _, value := range values {
+		before, after, numeric := edit{before: shortest, after: value}.limits()
+		if !numeric {
+			return unknownDefault
+		}
+		if after <= before {
+			shortest = value
+		}
+	}
+	return shortest
 }
 
 // scope is the sorted topics that an edit applies to, with those of their settings that were read.

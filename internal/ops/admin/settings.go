@@ -53,6 +53,9 @@ func PlanSettings(ctx context.Context, r *cluster.Reader, timeout time.Duration,
 			s = orCoarser(now[i], now)
 		}
 		e, changes := editOf(of, s, c)
+		if of.Type == kmsg.ConfigResourceTypeTopic && name == "retention.ms" && e.after == unknownDefault {
+			e.after = inheritedRetentionMs(ctx, r)
+		}
 		shown := WithoutSecrets(map[string]string{name: e.after}, now)[name]
 		if p.row(name, withWords(name, WithoutSecrets(map[string]string{name: e.before}, now)[name]), withWords(name, shown)); changes {
 			edits = append(edits, e)
@@ -67,6 +70,7 @@ func PlanSettings(ctx context.Context, r *cluster.Reader, timeout time.Duration,
 		return p, nil
 	}
 	p.note("The cluster accepts this value.")
+	p.noteUnmet(Unmet(ctx, r, of, c.Set))
 	switch of.Type {
 	case kmsg.ConfigResourceTypeTopic:
 		p.weighTopic(ctx, r, timeout, scope{[]string{of.Name}, map[string][]cluster.Setting{of.Name: now}}, edits)
@@ -97,9 +101,7 @@ func (p *Plan) present(ctx context.Context, r *cluster.Reader, of cluster.Resour
 	var common []cluster.Setting
 	ids, answered := nodes.IDs(), 0
 	for i, got := range cluster.Each(ids, func(id int32) answer {
-		ctx, cancel := context.WithTimeout(ctx, time.Duration(patienceMs(ctx))*time.Millisecond/3)
-		defer cancel()
-		settings, err := r.Settings(ctx, OfBroker(strconv.Itoa(int(id))), names...)
+		settings, err := settingsOfBroker(ctx, r, id, names)
 		return answer{settings, err}
 	}) {
 		if err = got.err; err != nil {
@@ -120,6 +122,13 @@ func (p *Plan) present(ctx context.Context, r *cluster.Reader, of cluster.Resour
 	p.count("brokers", int64(len(ids)))
 	p.note("It applies to %s at once, without a restart.", words.Of(len(ids), "broker"))
 	return common, nil
+}
+
+// settingsOfBroker reads some settings of a broker. A silent one leaves time for the rest of the plan.
+func settingsOfBroker(ctx context.Context, r *cluster.Reader, id int32, names []string) ([]cluster.Setting, error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(patienceMs(ctx))*time.Millisecond/3)
+	defer cancel()
+	return r.Settings(ctx, OfBroker(strconv.Itoa(int(id))), names...)
 }
 
 // OfBroker returns the resource for a broker's id, or that of all brokers for "".
