@@ -77,3 +77,11 @@ func TestASettingThatCannotWorkGetsANote(t *testing.T) {
 	s.says(0, "", "config set --cluster errors.deadletterqueue.auto.create.topics.enable=true")
 	s.omits(0, letters+"dlq.later", "note")
 }
+
+func TestARefusedSettingGetsAFixForItsCause(t *testing.T) {
+	t.Parallel()
+	s := shellOnNode(t, nil)
+	s.says(1, "", "topic create clicks --config remote.storage.enable=true", "fix: put remote.log.storage.url into")
+	s.says(1, "", "config set --broker-logger 1 kafka.controller=DEBUG", `"tidemark config describe --broker-logger 1"`)
+	s.says(0, "", "config describe --broker-logger 1", "root")
+}

@@ -205,6 +205,9 @@ func Explain(err error, message string, format string, args ...any) *Error {
 	if ke.Code == kerr.InvalidConfig.Code && strings.Contains(message, `"tidemark `) { // the broker has named the remedy
 		return e
 	}
+	if ke.Code == kerr.InvalidConfig.Code && strings.Contains(message, "needs remote.log.storage.url") {
+		return e.Fix("put remote.log.storage.url into the configuration file of every node, and restart them; see docs/tiered.md")
+	}
 	for k, hint := range hints {
 		if ke.Code == k.Code {
 			e.Hint = hint

@@ -114,6 +114,8 @@ func NoteUnused(ctx context.Context, a *app.App, from *cluster.Reader, r cluster
 func unchanged(err error, r cluster.Resource) error {
 	e := app.From(err)
 	switch {
+	case r.Type == kmsg.ConfigResourceTypeBrokerLogger && errors.Is(err, kerr.InvalidConfig):
+		return e.Fix("see the loggers and their levels with \"tidemark config describe --broker-logger %s\"", r.Name)
 	case r.Type != kmsg.ConfigResourceTypeBroker || !errors.Is(err, kerr.InvalidRequest):
 		return e
 	case strings.Contains(e.Message, "Cannot update these configs dynamically"):
