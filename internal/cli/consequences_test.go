@@ -1,6 +1,9 @@
 package cli
 
 import (
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -84,4 +87,36 @@ func TestARefusedSettingGetsAFixForItsCause(t *testing.T) {
 	s.says(1, "", "topic create clicks --config remote.storage.enable=true", "fix: put remote.log.storage.url into")
 	s.says(1, "", "config set --broker-logger 1 kafka.controller=DEBUG", `"tidemark config describe --broker-logger 1"`)
 	s.says(0, "", "config describe --broker-logger 1", "root")
+}
+
+func TestAMissingBucketGetsAFixForItsCause(t *testing.T) {
+	t.Parallel()
+	s := shell{t, "127.0.0.1:1"}
+	url := "file://" + filepath.Join(t.TempDir(), "unmounted")
+	s.says(2, "", "remote check "+url, "fix: correct the URL")
+	s.says(1, "", "remote check "+url+" clicks", "fix: correct the URL")
+}
+
+func TestDamageAndTheEndOfTieringAreSaidPlainly(t *testing.T) {
+	t.Parallel()
+	bucket := t.TempDir()
+	s := shellOnNode(t, map[string]string{
+		"remote.log.storage.url": "file://" + bucket, "remote.log.manager.task.interval.ms": "50", "remote.log.upload.interval.ms": "1000",
+	})
+	s.says(0, "", "topic create clicks --config remote.storage.enable=true")
+	s.says(0, "a\n", "produce clicks")
+	s.comesTo(0, "topic describe clicks", ` 0 +1 +ok`)
+	check := "remote check file://" + bucket + " clicks"
+	s.says(0, "", check, "no fault in 1 slice")
+	metas, _ := filepath.Glob(filepath.Join(bucket, "*", "*", "0", "*.meta"))
+	for _, meta := range metas {
+		if err := os.Remove(meta); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := s.says(2, "", check, "DAMAGED"); strings.Contains(got, "no fault") {
+		t.Errorf("of a damaged topic: %s", got)
+	}
+	s.says(0, "", "topic alter clicks --set remote.storage.enable=false --set remote.log.delete.on.disable=true",
+		"warning: This deletes the records that only the bucket has", "the log may lose at most 1 record")
 }

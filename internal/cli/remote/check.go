@@ -3,10 +3,12 @@ package remote
 import (
 	"cmp"
 	"context"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/remote"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
@@ -63,7 +65,7 @@ func checkStore(ctx context.Context, a *app.App, b *remote.Bucket) error {
 			}
 		},
 		Finding: "the step \"" + failure.Name + "\" has failed: " + failure.Error,
-		Fix:     "see \"Keys and permissions\" in docs/tiered.md",
+		Fix:     cmp.Or(remote.FixOfStore(failure.Cause), "see \"Keys and permissions\" in docs/tiered.md"),
 	})
 }
 
@@ -86,15 +88,23 @@ func checkTopic(ctx context.Context, a *app.App, b *remote.Bucket, topic string,
 			app.Judged
 			remote.Checked
 		}{app.JudgedBy(verdict), checked},
-		Text:    func() { showChecked(a, checked) },
+		Text:    func() { showChecked(a, checked, verdict.Outcome()) },
 		Finding: prefix.String() + " is damaged in " + words.Of(len(checked.Damage), "place"),
 		Fix:     "\"tidemark remote repair\" rebuilds manifests and metas, but no records; see \"A damaged bucket\" in docs/tiered.md",
 	})
 }
 
-func showChecked(a *app.App, c remote.Checked) {
+// summaries count the sound slices. Only a check that has passed says "no fault".
+var summaries = map[cover.Outcome]string{
+	cover.Pass:      "no fault in %s",
+	cover.Fail:      "damaged; the check has passed for %s",
+	cover.Undecided: "not fully checked; the check has passed for %s",
+}
+
+func showChecked(a *app.App, c remote.Checked, outcome cover.Outcome) {
 	showRanges(a, c.Ranges)
-	a.Printf("%s in %s: no fault in %s\n", cmp.Or(c.Prefix.Topic, "a topic without a name"), c.Prefix, words.Of(c.Sound, "slice"))
+	summary := fmt.Sprintf(summaries[outcome], words.Of(c.Sound, "slice"))
+	a.Printf("%s in %s: %s\n", cmp.Or(c.Prefix.Topic, "a topic without a name"), c.Prefix, summary)
 	if c.Expired > 0 {
 		a.Printf("retention has deleted %s meanwhile\n", words.Of(c.Expired, "slice"))
 	}

@@ -54,6 +54,7 @@ func explain(err error) *app.Error {
 	// An error of the store may quote the bucket, so it is one line whatever it holds.
 	e := app.Failed("%s", err.Error())
 	e.Cause = err
+	e.Hint = remote.FixOfStore(err)
 	if errors.Is(err, remote.ErrNoPrefix) {
 		e.Hint = "see \"tidemark remote list\"; a topic appears with its first upload"
 	}

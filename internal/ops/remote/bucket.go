@@ -42,6 +42,19 @@ type RefusedError struct{ Why, Fix string }
 // Error implements error.
 func (e *RefusedError) Error() string { return e.Why }
 
+// FixOfStore says what to do about a store that fails as a whole. It returns "" for other errors.
+func FixOfStore(err error) string {
+	switch {
+	case errors.Is(err, objstore.ErrNoBucket):
+		return "correct the URL, or create the bucket; a directory on a share must be mounted"
+	case errors.Is(err, objstore.ErrNoAnswer):
+		return "look whether the store is up, and compare the URL with \"The URL\" in docs/tiered.md"
+	case errors.Is(err, objstore.ErrFull):
+		return "make room in the store"
+	}
+	return ""
+}
+
 // isDamage reports whether the store has answered, and an object is not what was written.
 func isDamage(err error) bool {
 	return errors.Is(err, objstore.ErrNotFound) || errors.Is(err, objstore.ErrTooLarge) || errors.Is(err, tier.ErrDamaged)

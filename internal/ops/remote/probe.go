@@ -28,6 +28,8 @@ type Step struct {
 	Name string `json:"name"`
 	// Error is "" if it could.
 	Error string `json:"error,omitempty"`
+	// Cause is the error of which Error is the text.
+	Cause error `json:"-"`
 }
 
 // Probed is the result of Probe.
@@ -72,7 +74,7 @@ func (b *Bucket) Probe(ctx context.Context) Probed {
 	}
 	for _, s := range steps {
 		if err := s.run(ctx); err != nil {
-			result.Steps = append(result.Steps, Step{Name: s.name, Error: err.Error()})
+			result.Steps = append(result.Steps, Step{Name: s.name, Error: err.Error(), Cause: err})
 			result.Left = p.cleanUp(ctx)
 			break
 		}
