@@ -57,6 +57,17 @@ func (o deleteOptions) review(ctx context.Context, a *app.App, r *cluster.Reader
 	return preview.Review(ctx, a, r, o.Flags, "deleting "+strings.Join(names, ", "), planners...)
 }
 
+// refusal returns the error for a script without --yes. Its exit code is always 4, whatever the preview has met.
+func refusal(names []string, ofPreview error) error {
+	switch {
+	case app.Code(ofPreview) == app.ExitRefused:
+		return ofPreview
+	case errors.Is(ofPreview, kerr.UnknownTopicOrPartition):
+		return app.Refused("%w", ofPreview).Fix("see \"tidemark topic list\"; in a script, the command also needs --yes")
+	}
+	return preview.NeedsYes("deleting " + strings.Join(names, ", "))
+}
+
 func remove(ctx context.Context, a *app.App, names []string, o deleteOptions) error {
 	r, err := a.Reader(ctx)
 	if err != nil {
@@ -66,8 +77,8 @@ func remove(ctx context.Context, a *app.App, names []string, o deleteOptions) er
 	var plans []*admin.Plan
 	if !o.Yes { // a script needs neither the time nor the rights for a preview
 		plans, err = o.review(ctx, a, r, names)
-		if !a.Interactive && !o.DryRun && app.Code(err) != app.ExitRefused {
-			err = preview.NeedsYes("deleting " + strings.Join(names, ", ")) // a script without --yes is always refused
+		if !a.Interactive && !o.DryRun {
+			err = refusal(names, err)
 		}
 		if err != nil || o.DryRun {
 			return err
