@@ -131,6 +131,7 @@ func TestCommandsLogIn(t *testing.T) {
 		visit(t, at, passwordLogin(mechanism, password)).wants(0, "offsets orders")
 	}
 	visit(t, at, passwordLogin("PLAIN", password+"?")).wants(1, "topic list", "cannot ")
+	visit(t, at, passwordLogin("PLAIN", password+"?")).wants(1, "exporter --listen 127.0.0.1:0", "cannot ")
 	visit(t, at, "security.protocol=SSL").wants(1, "topic list", "if it asks for a login")
 }
 

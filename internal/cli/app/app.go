@@ -124,6 +124,18 @@ func (a *App) Request(ctx context.Context) (context.Context, context.CancelFunc)
 
 // Client connects to the cluster and checks that a broker answers.
 func (a *App) Client(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
+	cl, err := a.newClient(opts...)
+	if err != nil {
+		return nil, err
+	}
+	if err := a.dialer().FirstContact(ctx, cl); err != nil {
+		cl.Close()
+		return nil, a.unreachable(err)
+	}
+	return cl, nil
+}
+
+func (a *App) newClient(opts ...kgo.Opt) (*kgo.Client, error) {
 	opts = append(append(a.Dial(),
 		// The last try must end before the command does, or its error gives way to "no answer in time".
 		kgo.RetryTimeout(a.Timeout-a.Timeout/4),
@@ -132,10 +144,6 @@ func (a *App) Client(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error) 
 	cl, err := kgo.NewClient(opts...)
 	if err != nil {
 		return nil, Usage("%v", err)
-	}
-	if err := a.dialer().FirstContact(ctx, cl); err != nil {
-		cl.Close()
-		return nil, a.unreachable(err)
 	}
 	return cl, nil
 }

@@ -3,7 +3,9 @@ package app
 import (
 	"context"
 
+	"github.com/tidemark-io/tidemark/internal/cli/app/dial"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // Reader connects to the cluster. Commands read and change a cluster through the result, which they must close.
@@ -13,6 +15,33 @@ func (a *App) Reader(ctx context.Context) (*cluster.Reader, error) {
 		return nil, err
 	}
 	return cluster.New(cl, a.Timeout), nil
+}
+
+// ReaderEvenIfDown is Reader for a command that must also start during an outage. If nobody answers, it says so in
+// outage, and returns a reader that works once the cluster is back. A refused login or certificate is still an error,
+// because waiting does not mend it.
+func (a *App) ReaderEvenIfDown(ctx context.Context) (from *cluster.Reader, outage string, err error) {
+	cl, err := a.newClient()
+	if err != nil {
+		return nil, "", err
+	}
+	err = a.dialer().FirstContact(ctx, cl)
+	if err == nil {
+		return cluster.New(cl, a.Timeout), "", nil
+	}
+	if !dial.NobodyAnswers(err) {
+		cl.Close()
+		return nil, "", a.unreachable(err)
+	}
+	// Only a first contact tells the dialer that there are other brokers to turn to when one falls silent.
+	go func() {
+		for wait.Sleep(cl.Context(), a.Timeout) == nil {
+			if a.dialer().FirstContact(cl.Context(), cl) == nil {
+				return
+			}
+		}
+	}()
+	return cluster.New(cl, a.Timeout), a.unreachable(err).Error(), nil
 }
 
 // WithReader connects to the cluster and calls do, whose context ends after --timeout.

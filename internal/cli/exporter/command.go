@@ -56,7 +56,7 @@ func run(ctx context.Context, a *app.App, o options) error {
 	if err != nil {
 		return app.Usage("--groups: %v", err)
 	}
-	from, err := a.Reader(ctx)
+	from, outage, err := a.ReaderEvenIfDown(ctx)
 	if err != nil {
 		return err
 	}
@@ -75,6 +75,9 @@ func run(ctx context.Context, a *app.App, o options) error {
 		return err
 	}
 	a.Note("metrics are on %s/metrics; stop with Ctrl-C", listener.URL())
+	if outage != "" {
+		a.Note("warning: %s; tidemark_survey_ok is 0 until a broker answers", outage)
+	}
 	if listener.Open() {
 		a.Note("note: other machines can read the names and offsets of all groups here; --tls-client-ca lets only some in")
 	}

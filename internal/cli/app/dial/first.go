@@ -47,6 +47,8 @@ func (d *Dialer) FirstContact(ctx context.Context, cl *kgo.Client) error {
 	return d.withSilent(telling, failed, len(seeds)-failed)
 }
 
+var errSilent = errors.New("no answer")
+
 // withSilent adds the silent seeds to the error of those that could not be dialed. A node that waits for its cluster
 // is silent, and "connection refused" alone would say that it does not run.
 func (d *Dialer) withSilent(telling error, failed, silent int) error {
@@ -54,7 +56,8 @@ func (d *Dialer) withSilent(telling error, failed, silent int) error {
 	if !ok || weight(telling) != noListenerWeight || silent == 0 {
 		return telling
 	}
-	return fmt.Errorf("%w (%s), no answer within %v (%s)", op.Err, words.Of(failed, "address"), d.timeout, words.Of(silent, "address"))
+	return fmt.Errorf("%w (%s), %w within %v (%s)",
+		op.Err, words.Of(failed, "address"), errSilent, d.timeout, words.Of(silent, "address"))
 }
 
 // greet goes on after another seed has answered. So a silent one is known as such before a
@@ -70,6 +73,10 @@ func (d *Dialer) greet(cl *kgo.Client, seed *kgo.Broker) error {
 	}
 	return err
 }
+
+// NobodyAnswers reports whether an error of FirstContact is that of a cluster which is down: no seed has accepted a
+// connection and then said something.
+func NobodyAnswers(err error) bool { return weight(err) < answerWeight || errors.Is(err, errSilent) }
 
 // Weights of errors. What a listener said tells most.
 const (
