@@ -15,6 +15,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/security/httplimit"
 	"github.com/tidemark-io/tidemark/internal/security/weblogin"
+	"github.com/tidemark-io/tidemark/internal/text/similar"
 )
 
 const (
@@ -149,7 +150,7 @@ type adminRoute struct {
 func adminRoutes(o AdminOptions) []adminRoute {
 	ready, inSync := &prober{probe: o.Ready}, &prober{probe: o.InSync}
 	probe := func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Query().Has("in-sync") {
+		if asksForInSync(r) {
 			readiness(w, r, inSync, o)
 		} else {
 			readiness(w, r, ready, o)
@@ -202,6 +203,19 @@ func (o AdminOptions) admit(w http.ResponseWriter, r *http.Request, need Need) b
 func (o AdminOptions) mayBeWebsite(r *http.Request) bool {
 	local := o.Listener != nil && onLoopback(o.Listener.Addr().String())
 	return local && r.TLS == nil && !weblogin.NamesThisMachine(r, o.Names...)
+}
+
+// asksForInSync reports whether a probe has the parameter in-sync, or a typo of it. Nobody reads what a probe
+// answers, so a typo would go unnoticed, and let the next node stop too early. To refuse it would keep a healthy node
+// unready. Other parameters are ignored, because load balancers add their own.
+func asksForInSync(r *http.Request) bool {
+	const maxWrongLetters = 2
+	for name := range r.URL.Query() {
+		if similar.Nearest(name, []string{"in-sync"}, maxWrongLetters) != "" {
+			return true
+		}
+	}
+	return false
 }
 
 // readiness answers the probe. The reason names paths and nodes, so a secured node tells it only

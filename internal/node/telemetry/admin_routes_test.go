@@ -53,6 +53,20 @@ func TestASecuredNodeAsksForEveryRouteButTheProbes(t *testing.T) {
 	}
 }
 
+func TestAMisspelledProbeStillChecksThatTheNodeIsInSync(t *testing.T) {
+	mux := adminMux(AdminOptions{Registry: New("test"), InSync: func(context.Context) error { return errors.New("it is behind") }})
+	for query, want := range map[string]int{
+		"in-sync": 503, "insync": 503, "in_sync=true": 503, "inSync": 503, "in-snyc": 503, "t=1&insync": 503,
+		"": 200, "verbose": 200, "t=1700000000": 200, "exclude=etcd": 200, "async": 200,
+	} {
+		w := httptest.NewRecorder()
+		mux.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost/readyz?"+query, nil))
+		if w.Code != want {
+			t.Errorf("/readyz?%s: status %d, want %d", query, w.Code, want)
+		}
+	}
+}
+
 func TestProfilesAreNotServedThroughAProxy(t *testing.T) {
 	mux := adminMux(AdminOptions{Registry: New("test")})
 	for header, want := range map[string]int{
