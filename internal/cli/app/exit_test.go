@@ -1,6 +1,7 @@
 package app
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,6 +13,17 @@ func TestARefusalWithItsOwnRemedyGetsNoOther(t *testing.T) {
 		"Unknown topic config name: retention": true,
 	} {
 		if e := Explain(kerr.InvalidConfig, message, "change it"); (e.Hint != "") != wantsHint {
+			t.Errorf("%s\nfix: %s", e.Message, e.Hint)
+		}
+	}
+}
+
+func TestNoRightIsAdvisedForWhatOnlySuperUsersMayDo(t *testing.T) {
+	for message, want := range map[string]string{
+		"only super users may set or remove authorizer.mode": "super.users",
+		"Cluster authorization failed.":                      "ask for the right",
+	} {
+		if e := Explain(kerr.ClusterAuthorizationFailed, message, "change it"); !strings.Contains(e.Hint, want) {
 			t.Errorf("%s\nfix: %s", e.Message, e.Hint)
 		}
 	}
