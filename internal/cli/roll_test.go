@@ -52,6 +52,7 @@ func TestFeatureLevelsAreShownAndSet(t *testing.T) {
 		s := shell{t, bootstrap}
 		s.says(0, "", "cluster features list", "transaction.version")
 		s.says(4, "", "cluster features set transaction.version=1", "--yes")
+		s.says(4, "", "cluster features set group.version=9", "the controller refuses")
 		s.says(0, "", "cluster features set transaction.version=1 --dry-run", "would go from 2 to 1")
 		s.says(0, "", "cluster features set transaction.version=1 --yes", "has gone from 2 to 1")
 		s.says(0, "", "cluster features set transaction.version=1", "is 1 already")
@@ -75,4 +76,17 @@ func TestADowngradeNamesWhatElseKeepsTheLastReleaseOut(t *testing.T) {
 	if got := s.says(0, "", "cluster downgrade", "can return"); strings.Contains(got, "share.version") {
 		t.Errorf("without share groups: %s", got)
 	}
+}
+
+func TestSlipsWithLevelsAndLeasesGetAdviceThatWorks(t *testing.T) {
+	t.Parallel()
+	s := shell{t, testkit.StartServer(t, "").Bootstrap()}
+	s.says(4, "", "cluster features set metadata.version=30", "Unsupported metadata.version downgrade")
+	s.omits(4, "cluster features set metadata.version=30", "--yes")
+	s.says(1, "", "cluster downgrade --to 0.4.0", "is not a level", "2 for release 0.4.0")
+	s.says(1, "", "cluster downgrade --wait soon", "--wait", "--help")
+	s.says(0, "", "cluster may-stop 1 --accept --holder ann --wait 1m", "ann has its lease")
+	s.says(4, "", "cluster may-stop 1 --release", "belongs to ann", "add --holder ann")
+	s.omits(4, "cluster may-stop 7 --release", "--holder")
+	s.says(0, "", "cluster may-stop 1 --release --holder ann", "has no stop lease now")
 }

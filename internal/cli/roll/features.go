@@ -111,6 +111,11 @@ func setFeatures(ctx context.Context, a *app.App, levels *roll.Levels, changes [
 		}
 	}
 	if len(needed) > 0 {
+		if !yes && !dry { // nobody is asked to agree to what cannot be done
+			if err := levels.Objection(ctx, needed); err != nil {
+				return err
+			}
+		}
 		change := strings.Join(texts, " and ")
 		plan := &admin.Plan{Title: "Change " + change, Warnings: []string{"Perhaps there is no way back."}}
 		if _, err := preview.Ask(a, preview.Flags{Yes: yes, DryRun: dry}, "changing "+change, plan); err != nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/extension/formats"
@@ -74,7 +75,18 @@ func DowngradeCommand(a *app.App) *cobra.Command {
 	cmd.Flags().Int16Var(&l.to, "to", 0, "the `level` to lower to; Apache Kafka needs 0, and docs/upgrade.md lists the level of each release")
 	cmd.Flags().DurationVar(&l.patience, "wait", 30*time.Second, "how long to wait for the snapshots")
 	cmd.Flags().BoolVar(&l.dry, "dry-run", false, "only ask whether the controller would do it")
+	cmd.SetFlagErrorFunc(explainLevel)
 	return cmd
+}
+
+// explainLevel helps somebody who has given --to a release in place of its level.
+func explainLevel(cmd *cobra.Command, err error) error {
+	invalid, ok := errors.AsType[*pflag.InvalidValueError](err)
+	if !ok || invalid.GetFlag().Name != "to" {
+		return cmd.Parent().FlagErrorFunc()(cmd, err)
+	}
+	return app.Usage("--to: %q is not a level of %s", invalid.GetValue(), roll.OwnFeature).
+		Fix("write 2 for release 0.4.0, 1 for 0.3.0, and 0 for 0.2.0 or Apache Kafka; see docs/upgrade.md")
 }
 
 func levelsOf(a *app.App, from *cluster.Reader) *roll.Levels {

@@ -12,6 +12,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/extension/stopping"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
@@ -104,14 +105,14 @@ func (g *Guard) listMoves(ctx context.Context, req *kmsg.ListPartitionReassignme
 	return resp, cluster.Refused(resp.ErrorCode, resp.ErrorMessage, "ask the active controller")
 }
 
-// answerIn returns nil if the controller has passed over the question.
+// answerIn returns nil if the controller has passed over the question. With a refusal, it also returns the answer.
 func answerIn(tags *kmsg.Tags) (*stopping.Answer, error) {
 	answer, err := stopping.Get[stopping.Answer](tags)
 	switch {
 	case err != nil:
 		return nil, cluster.Failed(err, "read the controller's answer")
 	case answer != nil && answer.Problem != "":
-		return nil, &Refusal{Why: answer.Problem}
+		return answer, &Refusal{Why: answer.Problem}
 	}
 	return answer, nil
 }
@@ -155,9 +156,14 @@ func (g *Guard) Take(ctx context.Context, node int32) (cover.Reading[View], erro
 
 // Release ends the holder's lease of a node. It is no error if there is none.
 func (g *Guard) Release(ctx context.Context, node int32) error {
-	_, err := g.change(ctx, g.question(stopping.Release, node))
+	answer, err := g.change(ctx, g.question(stopping.Release, node))
 	if errors.Is(err, errNoLeases) {
 		return nil
+	}
+	if refusal, refused := errors.AsType[*Refusal](err); refused && answer != nil {
+		if n := stopping.Find(answer.Nodes, node); n != nil && n.Holder != "" {
+			refusal.Fix = "if that holder will not stop the node any more, add --holder " + words.Shell(n.Holder)
+		}
 	}
 	return err
 }

@@ -139,6 +139,18 @@ const (
 	safeDowngrade = 2
 )
 
+var errNoTrial = &Refusal{Why: "this cluster cannot try a change of features without making it"}
+
+// Objection returns the refusal that the controller would give to the changes. It returns nil if there is none, or if
+// the controller cannot be asked. It changes nothing.
+func (l *Levels) Objection(ctx context.Context, changes []Change) error {
+	err := l.Set(ctx, changes, true)
+	if errors.Is(err, errNoTrial) || !errors.As(err, new(*Refusal)) {
+		return nil
+	}
+	return err
+}
+
 // Set makes all changes or none. With dry it only asks whether the controller would.
 func (l *Levels) Set(ctx context.Context, changes []Change, dry bool) error {
 	ctx, cancel := context.WithTimeout(ctx, l.Timeout)
@@ -154,7 +166,7 @@ func (l *Levels) Set(ctx context.Context, changes []Change, dry bool) error {
 		req.FeatureUpdates = append(req.FeatureUpdates, u)
 	}
 	if dry && !l.validates(ctx) {
-		return &Refusal{Why: "this cluster cannot try a change of features without making it"}
+		return errNoTrial
 	}
 	resp, err := req.RequestWith(ctx, l.Reader.Changes())
 	if err != nil {
