@@ -100,6 +100,7 @@ func TestExitCodesAndComplaints(t *testing.T) {
 		{[]string{"--nodes", "17", "echo"}, 1, "1 to 16 nodes"},
 		{[]string{"--topic", "orders:six", "echo"}, 1, "no number of partitions"},
 		{[]string{"--topic", "orders:0", "echo"}, 1, "no number of partitions"},
+		{[]string{"--topic", "orders=6", "echo"}, 1, "NAME:PARTITIONS"},
 		{[]string{"--topic", "a,b", "echo"}, 1, `create topic "a,b"`},
 		{[]string{"--topic", "a", "--topic", "a", "echo"}, 1, "already exists"},
 		{[]string{"--set", "num.partitions", "echo"}, 1, "KEY=VALUE"},

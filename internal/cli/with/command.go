@@ -94,6 +94,9 @@ func parseSpec(nodes int, topics, settings []string) (Spec, error) {
 		if strings.HasPrefix(text, "--") { // as when a script's variable is empty
 			return spec, app.Usage("--topic has no name before %s", text).Fix("write --topic orders:6")
 		}
+		if strings.Contains(text, "=") {
+			return spec, app.Usage("--topic %s: the name of a topic cannot contain \"=\"", text).Fix("write NAME:PARTITIONS, as in --topic orders:6")
+		}
 		name, number, hasNumber := strings.Cut(text, ":")
 		partitions, err := strconv.ParseInt(number, 10, 32)
 		if hasNumber && (err != nil || partitions < 1) {
