@@ -229,6 +229,18 @@ func TestWithAProposalEveryUsePassesUnlessADenyIsNamed(t *testing.T) {
 	})
 }
 
+func TestAProposalSaysOnceThatDescribeConfigsMayBeNeedless(t *testing.T) {
+	for line, want := range map[string]int{
+		"allow a --produce t": 0,
+		"allow a --operation DescribeConfigs --topic t --topic u": 1,
+	} {
+		file := Proposal{Entries: mustRead(t, line)}.File(nil)
+		if strings.Count(file, "only try DescribeConfigs") != want {
+			t.Errorf("for %s:\n%s", line, file)
+		}
+	}
+}
+
 func TestCaveatsTellWhereAChangeDoesNotBite(t *testing.T) {
 	rules := Rules{Entries: mustRead(t, "allow a --consume t", "allow * --consume t", "deny b --group g"), SuperUsers: []string{"User:root"}}
 	got := rules.Caveats(Change{Add: mustRead(t, "allow b --group g", "deny root --consume u"), Remove: mustRead(t, "allow a --consume t")})

@@ -137,6 +137,9 @@ func (p Proposal) File(gaps cover.Gaps) string {
 	for _, text := range p.LeftOut {
 		comment("LEFT OUT: %s", text)
 	}
+	if slices.ContainsFunc(p.Entries, func(e acl.Entry) bool { return e.Operation == acl.DescribeConfigs }) {
+		comment("Many tools only try DescribeConfigs, and go on without it. Keep it for the clients that need it.")
+	}
 	for i, e := range p.Entries {
 		if i == 0 || e.Principal != p.Entries[i-1].Principal {
 			b.WriteString("\n")
