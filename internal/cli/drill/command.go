@@ -95,6 +95,7 @@ func groupDrill(a *app.App, scenario drill.Scenario, short, example string) *cob
 	}
 	f := cmd.Flags()
 	protocols := []string{"eager", "cooperative", "consumer"}
+	replicasHelp := "replicas of the topic; -1 takes the cluster's default.replication.factor"
 	switch scenario {
 	case drill.ScaleOut:
 		f.IntVar(&o.Grow, "grow", o.Grow, "members that join")
@@ -102,6 +103,7 @@ func groupDrill(a *app.App, scenario drill.Scenario, short, example string) *cob
 		f.BoolVar(&o.Static, "static", false, "use static membership (group.instance.id), so that the group waits for them (KIP-345)")
 	case drill.KillLeader:
 		protocols = protocols[2:]
+		replicasHelp += ", or more if the topic would not survive the kill; 1 is for a broker that restarts by itself"
 		x.bindKill(cmd)
 	}
 	bindConsumer(cmd, &o)
@@ -109,7 +111,7 @@ func groupDrill(a *app.App, scenario drill.Scenario, short, example string) *cob
 	f.IntVarP(&o.Members, "members", "m", o.Members, "members before the first event")
 	f.IntVarP(&o.Partitions, "partitions", "p", o.Partitions, "partitions of the topic")
 	f.Float64Var(&o.Rate, "rate", o.Rate, "records a second in each partition")
-	f.Int16VarP(&o.Replicas, "replication-factor", "r", o.Replicas, "replicas of the topic; -1 takes the cluster's default.replication.factor")
+	f.Int16VarP(&o.Replicas, "replication-factor", "r", o.Replicas, replicasHelp)
 	f.DurationVar(&o.Session, "session-timeout", o.Session, "how long the group waits for a dead member")
 	f.DurationVar(&o.Heartbeat, "heartbeat-interval", o.Heartbeat, "heartbeat interval of the members")
 	f.DurationVar(&o.Settle, "settle", o.Settle, "how long the group must be stable before the next event")
@@ -163,6 +165,9 @@ func run(ctx context.Context, a *app.App, o drill.Options, x flags) error {
 	x.brokerCommands(a, &o)
 	if err := prepare(ctx, a, &o); err != nil {
 		return err
+	}
+	if o.AwaitsRestart() {
+		a.Note("warning: with one replica, the drill passes only if the killed broker is back within %s", words.Time(o.Timeout))
 	}
 	res, err := drill.Run(ctx, o)
 	if err != nil {

@@ -75,6 +75,16 @@ func TestPrint(t *testing.T) {
 	}
 }
 
+func TestAPauseIsNotCalledNothing(t *testing.T) {
+	var out bytes.Buffer
+	res := good()
+	res.Protocols[0].Events[1].Gaps = []drill.Gap{{Partition: 0, WriteMs: 120_000, ReadMs: 120_000}}
+	printResult(&app.App{Out: &out}, res)
+	if !strings.Contains(out.String(), "leave, then 2 members: no member gave up a partition\n    partitions that paused") {
+		t.Errorf("the output is\n%s", out.String())
+	}
+}
+
 func TestPages(t *testing.T) {
 	res := good()
 	res.Protocols[0].Events[0].Gaps = []drill.Gap{{Partition: 0, WriteMs: 500, ReadMs: 250}, {Partition: 1, WriteMs: 1000, ReadMs: 0}}

@@ -137,6 +137,9 @@ func stops(e drill.Event) string {
 	if len(e.Unseen) > 0 {
 		return " not seen: " + e.Unseen.String()
 	}
+	if len(e.Stops) == 0 && gaps(e) != "" {
+		return " no member gave up a partition"
+	}
 	if len(e.Stops) == 0 {
 		return " nothing stopped"
 	}

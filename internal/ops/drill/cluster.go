@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -94,19 +95,24 @@ func (c *connection) createTopic(ctx context.Context, t admin.NewTopic) (types.U
 }
 
 // groupTimeouts sets the timeouts of the group and reports the values that the broker
-// uses. With KIP-848 they are settings of the broker, not of the client.
+// uses. With KIP-848 they are settings of the broker, not of the client. The drill's defaults
+// are below the usual minimum of a broker, so their refusal is worth no note.
 func (c *connection) groupTimeouts(parent context.Context, group string, o Options, out *ProtocolResult) {
 	ctx, cancel := context.WithTimeout(parent, requestTimeout)
 	defer cancel()
 	want := map[string]int64{}
 	for _, kv := range []struct {
-		key   string
-		value int64
-	}{{heartbeatKey, o.Heartbeat.Milliseconds()}, {sessionKey, o.Session.Milliseconds()}} {
-		if err := c.alterGroup(ctx, group, kv.key, strconv.FormatInt(kv.value, 10)); err != nil {
-			out.Notes = append(out.Notes, fmt.Sprintf("%s=%d refused: %v", kv.key, kv.value, err))
-		} else {
+		key    string
+		value  int64
+		chosen bool
+	}{
+		{heartbeatKey, o.Heartbeat.Milliseconds(), o.Heartbeat != Defaults().Heartbeat},
+		{sessionKey, o.Session.Milliseconds(), o.Session != Defaults().Session},
+	} {
+		if err := c.alterGroup(ctx, group, kv.key, strconv.FormatInt(kv.value, 10)); err == nil {
 			want[kv.key] = kv.value
+		} else if kv.chosen {
+			out.Notes = append(out.Notes, fmt.Sprintf("%s=%d refused: %v", kv.key, kv.value, err))
 		}
 	}
 	values, err := c.awaitGroupConfig(ctx, group, want)
@@ -146,7 +152,8 @@ func settingsOf(group string) cluster.Resource {
 func (c *connection) alterGroup(ctx context.Context, group, key, value string) error {
 	err := c.reader.Alter(ctx, settingsOf(group), cluster.Change{Set: map[string]string{key: value}}, false)
 	if refused, ok := errors.AsType[*cluster.Error](err); ok {
-		return errors.New(cmp.Or(refused.Message, refused.Err.Error()))
+		reason := strings.TrimPrefix(refused.Message, key+"="+value+": ")
+		return errors.New(cmp.Or(reason, refused.Err.Error()))
 	}
 	return err
 }

@@ -61,7 +61,7 @@ type Options struct {
 	Members    int           // before the first change; at least 2
 	Partitions int           // of the topic
 	Rate       float64       // records per second and partition
-	Replicas   int16         // of the topic, -1 for the cluster's default
+	Replicas   int16         // of the topic, -1 for the cluster's default; KillLeader takes more if it needs them
 	Session    time.Duration // session timeout: how long the group waits for a dead member
 	Heartbeat  time.Duration
 	Settle     time.Duration // how long nothing may change before the group counts as settled

@@ -55,6 +55,11 @@ func Run(ctx context.Context, o Options) (Result, error) {
 		return res, err
 	}
 	defer c.close()
+	if o.Scenario == KillLeader && !o.AwaitsRestart() {
+		if o.Replicas, err = c.replicasToSurvive(ctx, o); err != nil {
+			return res, err
+		}
+	}
 	for _, p := range o.Protocols {
 		out, err := rehearse(ctx, c, o, p)
 		if err != nil {
@@ -74,7 +79,7 @@ func rehearse(ctx context.Context, c *connection, o Options, p Protocol) (Protoc
 			return out, err
 		}
 	}
-	name := "tidemark-drill-" + string(p) + "-" + suffix()
+	name := topicName(p)
 	r := &run{
 		o: o, conn: c, protocol: p, topic: name, group: name, start: time.Now(),
 		timeline: newTimeline(o.Partitions), acks: newAcks(o.Partitions), ledger: newLedger(o.Partitions), commits: CommitResult{Refused: map[string]int64{}},
@@ -104,6 +109,8 @@ func rehearse(ctx context.Context, c *connection, o Options, p Protocol) (Protoc
 	}
 	return out, r.account(ctx, c, src, &out)
 }
+
+func topicName(p Protocol) string { return "tidemark-drill-" + string(p) + "-" + suffix() }
 
 func suffix() string {
 	var b [4]byte
@@ -148,9 +155,19 @@ func (r *run) events(ctx context.Context, out *ProtocolResult) error {
 			ev.Unseen = e.seen()
 		}
 		out.Events = append(out.Events, ev)
-		r.o.say("%s: %s: %d of %d partitions stopped, longest %.0f ms", r.protocol, e.name, ev.StoppedPartitions, r.o.Partitions, max(ev.LongestMs, ev.QuietMs))
+		r.tell(ev)
 	}
 	return nil
+}
+
+// tell sums an event up. When a broker dies, partitions pause although they keep their owners, so they are not counted.
+func (r *run) tell(ev Event) {
+	longestMs := max(ev.LongestMs, ev.QuietMs)
+	if r.o.Scenario == KillLeader {
+		r.o.say("%s: %s: the longest pause was %.0f ms", r.protocol, ev.Event, longestMs)
+		return
+	}
+	r.o.say("%s: %s: %d of %d partitions stopped, longest %.0f ms", r.protocol, ev.Event, ev.StoppedPartitions, r.o.Partitions, longestMs)
 }
 
 func (r *run) join() error {
