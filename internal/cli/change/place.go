@@ -5,11 +5,13 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/spf13/pflag"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/balance"
 	"github.com/tidemark-io/tidemark/internal/ops/change"
 	"github.com/tidemark-io/tidemark/internal/ops/change/moves"
@@ -27,14 +29,34 @@ type placeOptions struct {
 
 func (o *placeOptions) bind(f *pflag.FlagSet) {
 	f.Int32SliceVar(&o.placement.Among, "brokers", nil, "`IDS` of the brokers that may have them (all that are up)")
-	f.Int64Var(&o.placement.BytesPerSecond, "rate", 0, "`BYTES` that a broker copies in a second, set as Kafka's throttles; 0 sets none "+
-		"(none on Tidemark, which has replication.move.rate; 64 MiB on Apache Kafka)")
+	f.Var((*byteRate)(&o.placement.BytesPerSecond), "rate", "`BYTES` that a broker copies in a second, such as 50MB, set as Kafka's throttles; "+
+		"0 sets none (none on Tidemark, which has replication.move.rate; 64 MiB on Apache Kafka)")
 	f.Int64Var(&o.placement.FillPercent, "fill-limit", 85, "no move makes a disk fuller than this `PERCENT`")
 	f.DurationVar(&o.stall, "stall", 5*time.Minute, "stop if moves make no progress for this long")
 	f.DurationVar(&o.sample, "sample", 2*time.Second, "how long to measure the writes by which leaders are evened out")
 	f.BoolVar(&o.placement.FewerRacks, "fewer-racks", false, "continue although partitions then span fewer racks")
 	f.BoolVar(&o.placement.FewerVoters, "fewer-voters", false, "continue although the KRaft quorum then tolerates fewer failures")
 	f.IntVar(&o.placement.MinISR, "min-isr", 0, "the new min.insync.replicas (2, or 1 with --to 2)")
+}
+
+// byteRate is the value of --rate. It may have a unit, as a quota may.
+type byteRate int64
+
+func (r *byteRate) Type() string { return "bytes" }
+
+func (r *byteRate) String() string { return strconv.FormatInt(int64(*r), 10) }
+
+func (r *byteRate) Set(text string) error {
+	if n, err := strconv.ParseInt(text, 0, 64); err == nil {
+		*r = byteRate(n)
+		return nil
+	}
+	limit, err := admin.ParseLimit("producer_byte_rate", text)
+	if err != nil || limit < 1 {
+		return fmt.Errorf("%q is not a number of bytes a second, such as 50000000 or 50MB", text)
+	}
+	*r = byteRate(limit)
+	return nil
 }
 
 // place plans the moves of a change.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -134,10 +136,27 @@ func open(dir string, toRun bool) (*change.Change, error) {
 	if errors.Is(err, change.ErrBusy) {
 		return nil, app.Refused("%s: %w", dir, err)
 	}
-	if err != nil {
-		return nil, app.Failed("%w", err).Fix("make a change with \"tidemark change plan\"")
+	if err == nil {
+		return c, nil
 	}
-	return c, nil
+	if meant := usualDirs(dir); len(meant) > 0 && !change.MayBeIn(dir) {
+		return nil, app.Failed("%w", err).Fix("did you mean %s?", strings.Join(meant, " or "))
+	}
+	return nil, app.Failed("%w", err).Fix("make a change with \"tidemark change plan\"")
+}
+
+// usualDirs returns the changes of a kind in the working directory, without those that a later plan has set aside.
+func usualDirs(kind string) (dirs []string) {
+	entries, _ := os.ReadDir(".")   // without a list there is no suggestion
+	for _, entry := range entries { // sorted, so DIR comes before DIR.1
+		name := entry.Name()
+		ofKind := strings.HasPrefix(name+"-", "change-"+kind+"-")
+		setAside := slices.Contains(dirs, strings.TrimSuffix(name, filepath.Ext(name)))
+		if ofKind && !setAside && change.MayBeIn(name) {
+			dirs = append(dirs, name)
+		}
+	}
+	return dirs
 }
 
 func run(ctx context.Context, a *app.App, dir string, o runOptions) error {

@@ -53,7 +53,7 @@ func Create(dir string, p staged.Plan) error {
 // maxSetAside bounds the finished changes that SetAside keeps under one name.
 const maxSetAside = 10_000
 
-// SetAside renames the directory of a change that is over to DIR.1, or the next free number, so that the same change
+// SetAside renames the directory of a finished change to DIR.1, or the next free number, so that the same change
 // can be planned again. It returns the new name, or "" if dir has no such change.
 func SetAside(dir string) (string, error) {
 	c, err := Open(dir, true)
@@ -61,13 +61,19 @@ func SetAside(dir string) (string, error) {
 		return "", nil //nolint:nilerr // whatever is there stays, and Create refuses it
 	}
 	defer c.Close()
-	for n := 1; c.State.Over() && n <= maxSetAside; n++ {
+	for n := 1; c.finished() && n <= maxSetAside; n++ {
 		name := fmt.Sprintf("%s.%d", dir, n)
 		if _, err := os.Lstat(name); errors.Is(err, os.ErrNotExist) {
 			return name, os.Rename(dir, name)
 		}
 	}
 	return "", nil
+}
+
+// finished is true for a change that is over, and for a plan with nothing to move that nobody has begun to run.
+func (c *Change) finished() bool {
+	idle := c.Plan.Placement != nil && len(c.Plan.Placement.Moves) == 0 && len(c.Journal) == 0
+	return c.State.Over() || idle
 }
 
 // ErrBusy means that another process works on the change.

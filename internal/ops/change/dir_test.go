@@ -5,6 +5,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/tidemark-io/tidemark/internal/ops/balance"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
@@ -46,5 +47,16 @@ func TestOnlyAFinishedChangeIsSetAside(t *testing.T) {
 			t.Errorf("moved to %q, want %s: %v", moved, want, err)
 		}
 		must(t, Create(dir, c.Plan))
+	}
+}
+
+func TestAPlanIsSetAsideOnlyIfItHasNothingToMove(t *testing.T) {
+	for _, moves := range [][]balance.Move{nil, {{Topic: "orders", From: []int32{1}, To: []int32{2}}}} {
+		placement := &staged.Placement{Plan: balance.Plan{Moves: moves}, FillPercent: 85, StallMs: 1}
+		dir := planned(t, staged.Plan{Kind: staged.Balance, Placement: placement})
+		moved, err := SetAside(dir)
+		if err != nil || (moved != "") != (len(moves) == 0) {
+			t.Errorf("a plan with the moves %v was moved to %q: %v", moves, moved, err)
+		}
 	}
 }

@@ -109,7 +109,7 @@ func sharedEffects(ctx context.Context, p *staged.Plan, t Tools, now *evidence.E
 // dependents that do not stand in its way.
 func Try(ctx context.Context, p *staged.Plan, t Tools, now *evidence.Evidence) (notes []string, gaps cover.Gaps, err error) {
 	r := &staged.Reading{Before: now, Now: now}
-	readTopic(ctx, t, p, p.Kind.Rules().PlanNeeds, r)
+	readTopic(ctx, t, p, p.VetNeeds(r), r)
 	notes, unseen, err := p.Vet(r)
 	if err != nil {
 		return nil, nil, err

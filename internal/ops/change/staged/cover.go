@@ -119,3 +119,31 @@ func (p *Plan) unseenDependents(r *Reading) cover.Gaps {
 	}
 	return r.DependentGaps
 }
+
+// mayHarmOthers reports whether a plan names its groups, and can harm a group that it does not name.
+func (p *Plan) mayHarmOthers(r *Reading) bool {
+	harms := p.Kind.Rules().harmsGroups
+	return len(p.Groups) > 0 && harms != nil && harms(p, r)
+}
+
+// maxUnprotected bounds the names in the note of unprotected.
+const maxUnprotected = 10
+
+// unprotected returns a note on the readers of the topic that the plan leaves out. One that is up to date now counts
+// too, because it may be behind at the switch.
+func (p *Plan) unprotected(r *Reading) []string {
+	var others []string
+	for _, reader := range r.Dependents.Readers {
+		if !slices.Contains(p.Groups, reader.Group) {
+			others = append(others, reader.Group)
+		}
+	}
+	if len(others) == 0 || !p.mayHarmOthers(r) {
+		return nil
+	}
+	if more := len(others) - maxUnprotected; more > 0 {
+		others = append(others[:maxUnprotected], fmt.Sprintf("and %d more", more))
+	}
+	return []string{fmt.Sprintf("the change protects only the groups of --group, and %s is also read by %s. It does not check "+
+		"what other groups have yet to read: to include them, plan without --group", p.Topic, strings.Join(others, ", "))}
+}

@@ -129,6 +129,15 @@ func (p *Plan) validateSettings(allowed []string) error {
 	return nil
 }
 
+// VetNeeds returns what Vet needs in addition to the evidences of a reading.
+func (p *Plan) VetNeeds(r *Reading) Needs {
+	needs := p.Kind.Rules().PlanNeeds
+	if p.mayHarmOthers(r) {
+		needs |= NeedDependents
+	}
+	return needs
+}
+
 // Vet looks at the topic of a new plan. The error tells why the change must not be made, and the gaps what would have
 // to be seen to be sure. The notes are about what does not stand in the way.
 func (p *Plan) Vet(r *Reading) (notes []string, gaps cover.Gaps, err error) {
@@ -136,7 +145,7 @@ func (p *Plan) Vet(r *Reading) (notes []string, gaps cover.Gaps, err error) {
 		notes, gaps, err = vet(p, r)
 	}
 	if err == nil && r.Now != nil {
-		notes = append(notes, p.logNotes(r.Now)...)
+		notes = slices.Concat(notes, p.unprotected(r), p.logNotes(r.Now))
 	}
 	return notes, gaps, err
 }
