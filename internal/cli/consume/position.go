@@ -54,11 +54,22 @@ func matching(ctx context.Context, brokers *cluster.Reader, patterns []string) (
 		re.Longest()
 		found := slices.DeleteFunc(slices.Clone(all), func(name string) bool { return re.FindString(name) != name })
 		if len(found) == 0 {
-			return nil, app.Failed("no topic matches %s", pattern).Fix("the whole name must match, as in 'orders-.*'; see \"tidemark topic list\"")
+			return nil, noMatch(re, all)
 		}
 		out = append(out, found...)
 	}
 	return out, nil
+}
+
+// noMatch returns the error for a pattern that matches the whole name of none of the topics.
+func noMatch(re *regexp.Regexp, topics []string) error {
+	e := app.Failed("no topic matches %s", re)
+	for _, name := range slices.Sorted(slices.Values(topics)) {
+		if re.FindString(name) != "" {
+			return e.Fix("the whole name must match, and only a part of %s does; write .* for any text", name)
+		}
+	}
+	return e.Fix("see \"tidemark topic list\"")
 }
 
 // spans finds the offsets to start at and the present log ends. It waits for an election as long as ctx allows.
