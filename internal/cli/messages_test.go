@@ -67,6 +67,7 @@ func anExportIsWrittenBackUnchanged(s shell, registry string) {
 	s.prints("consume odd odd-small -e --header b --layout %k{hex}%v{hex}", strings.Repeat("ff000000000001ff", 4))
 	s.prints("consume odd -e --header b --layout %p", "22")
 	s.says(1, "", "produce odd --again 2:9", "no committed record")
+	s.says(1, "", "produce odd --again 3:0", "topic odd has no partition 3, only 0 to 2")
 }
 
 func anExportLeavesOutWhatIsNotCommitted(s shell) {

@@ -135,10 +135,24 @@ func (s *search) locate(ctx context.Context) error {
 		}
 	}
 	if s.q.Partition >= 0 && len(s.out.Ends)+len(s.out.Problems) == 0 {
-		return fmt.Errorf("topic %s has no partition %d: %w", s.q.Topic, s.q.Partition, kerr.UnknownTopicOrPartition)
+		return noPartitionError{s.q.Topic, s.q.Partition, len(logs.Topics[s.q.Topic].Partitions)}
 	}
 	return nil
 }
+
+// noPartitionError is about a topic that exists. It counts as UNKNOWN_TOPIC_OR_PARTITION, but does not wrap that
+// error, for which people are advised to create the topic.
+type noPartitionError struct {
+	topic     string
+	partition int32
+	have      int
+}
+
+func (e noPartitionError) Error() string {
+	return fmt.Sprintf("topic %s has no partition %d, only 0 to %d", e.topic, e.partition, e.have-1)
+}
+
+func (noPartitionError) Is(target error) bool { return target == kerr.UnknownTopicOrPartition }
 
 func (s *search) problem(partition int32, err error) {
 	const most = 5
