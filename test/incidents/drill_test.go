@@ -13,17 +13,17 @@ const killLeader = "drill kill-leader -p 3 -m 2 --settle 500ms --heartbeat-inter
 
 func TestDrillThatKillsNobodyIsUndecided(t *testing.T) {
 	onOne(t, func(s *site) {
-		s.tm(killLeader+"-r 1 --kill true").
-			wants(3, "warning: with one replica", "UNDECIDED: .*the death of broker 1: it still leads").lacks("nothing stopped")
+		s.tm(killLeader+"--kill true").
+			wants(3, "warning: the cluster needs 2 brokers", "UNDECIDED: .*the death of broker 1: it still leads").lacks("nothing stopped")
 	})
 }
 
-func TestDrillsSpareAVoterThatTheQuorumNeeds(t *testing.T) {
+func TestDrillsNoticeAVoterThatTheQuorumNeeds(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, testkit.StartNodes(t, 2, settingsOf(2)...).Bootstrap())
 	s.awaitCluster(2)
-	s.tm(killLeader+"--kill false").wants(1, `broker \d is not killed: the KRaft quorum has 2 voters`)
-	s.tm("drill acks --kill false").wants(1, "broker 2 is not killed: the KRaft quorum has 2 voters")
+	s.tm(killLeader+"--kill false").wants(1, `warning: the KRaft quorum has 2 voters, and no majority without broker \d`)
+	s.tm("drill acks --kill false").wants(1, "no broker is killed: the KRaft quorum has 2 voters")
 }
 
 func TestDrillThatKillsTheLeaderPasses(t *testing.T) {

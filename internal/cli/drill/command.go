@@ -103,7 +103,7 @@ func groupDrill(a *app.App, scenario drill.Scenario, short, example string) *cob
 		f.BoolVar(&o.Static, "static", false, "use static membership (group.instance.id), so that the group waits for them (KIP-345)")
 	case drill.KillLeader:
 		protocols = protocols[2:]
-		replicasHelp += ", or more if the topic would not survive the kill; 1 is for a broker that restarts by itself"
+		replicasHelp += ", or more if the topic would not survive the kill"
 		x.bindKill(cmd)
 	}
 	bindConsumer(cmd, &o)
@@ -166,9 +166,7 @@ func run(ctx context.Context, a *app.App, o drill.Options, x flags) error {
 	if err := prepare(ctx, a, &o); err != nil {
 		return err
 	}
-	if o.AwaitsRestart() {
-		a.Note("warning: with one replica, the drill passes only if the killed broker is back within %s", words.Time(o.Timeout))
-	}
+	o.Warn = func(text string) { a.Note("warning: %s", text) }
 	res, err := drill.Run(ctx, o)
 	if err != nil {
 		return app.Failed("%s drill: %w", o.Scenario, err)

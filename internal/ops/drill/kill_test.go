@@ -11,31 +11,32 @@ import (
 	"github.com/tidemark-io/tidemark/tidemarktest"
 )
 
-func TestNoBrokerIsKilledForADrillThatCannotPass(t *testing.T) {
+func TestKillLeaderTakesEnoughReplicasOrWarns(t *testing.T) {
 	for name, c := range map[string]struct {
-		brokers  int
-		minISR   string
-		replicas int16
-		revives  bool
-		want     string
+		brokers      int
+		minISR       string
+		replicas     int16
+		wantReplicas int
+		wantWarning  string
 	}{
-		"the default is one replica":    {3, "1", -1, false, "killed with 3 replicas"},
-		"two brokers":                   {2, "1", -1, false, "killed with 2 replicas"},
-		"one broker":                    {1, "1", -1, false, "it needs 2 brokers, and the cluster has 1"},
-		"no replica beyond the min ISR": {3, "2", 2, false, "it needs 3 replicas"},
-		"one replica that is revived":   {2, "1", 1, true, "it needs 2 replicas"},
-		"one replica that comes back":   {1, "1", 1, false, "killed with 1 replicas"},
+		"the default is one replica":    {3, "1", -1, 3, ""},
+		"two brokers":                   {2, "1", -1, 2, ""},
+		"one broker":                    {1, "1", -1, 1, "the cluster needs 2 brokers to take writes while one is dead, and has 1"},
+		"no replica beyond the min ISR": {3, "2", 2, 2, "the topic needs 3 replicas"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := quickDrill(t, c.brokers, map[string]string{"default.replication.factor": "1", "min.insync.replicas": c.minISR})
 			o.Scenario = KillLeader
 			o.Replicas = c.replicas
 			o.Kill = func(ctx context.Context, _ Broker) error { return tellReplicas(ctx, o) }
-			if c.revives {
-				o.Revive = o.Kill
+			warnings := ""
+			o.Warn = func(text string) { warnings += text }
+			want := fmt.Sprintf("killed with %d replicas", c.wantReplicas)
+			if _, err := Run(t.Context(), o); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%v, want %q", err, want)
 			}
-			if _, err := Run(t.Context(), o); err == nil || !strings.Contains(err.Error(), c.want) {
-				t.Errorf("%v, want %q", err, c.want)
+			if !strings.HasPrefix(warnings, c.wantWarning) || c.wantWarning == "" && warnings != "" {
+				t.Errorf("the warnings are %q, want %q", warnings, c.wantWarning)
 			}
 		})
 	}

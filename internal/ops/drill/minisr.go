@@ -81,7 +81,7 @@ func (d *ackDrill) prepare(ctx context.Context, c *connection, o Options) error 
 	d.leader = brokers[0].ID
 	d.follower = Broker{last.ID, last.Host, last.Port}
 	if err := c.checkQuorum(ctx, d.follower); err != nil {
-		return err
+		return fmt.Errorf("no broker is killed: %w; the drill needs three voters, or a broker that is none", err)
 	}
 	for minISR, into := range map[string]**stage{"1": &d.lax, "2": &d.strict} {
 		if *into, err = c.newStage(ctx, o, "acks", map[string]string{"min.insync.replicas": minISR}, []int32{d.leader, last.ID}); err != nil {

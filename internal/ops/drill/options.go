@@ -67,6 +67,7 @@ type Options struct {
 	Settle     time.Duration // how long nothing may change before the group counts as settled
 	Timeout    time.Duration // for each change
 	Progress   func(format string, args ...any)
+	Warn       func(text string)
 
 	// Grow is how many members ScaleOut adds.
 	Grow int

@@ -55,7 +55,7 @@ func Run(ctx context.Context, o Options) (Result, error) {
 		return res, err
 	}
 	defer c.close()
-	if o.Scenario == KillLeader && !o.AwaitsRestart() {
+	if o.Scenario == KillLeader {
 		if o.Replicas, err = c.replicasToSurvive(ctx, o); err != nil {
 			return res, err
 		}

@@ -76,10 +76,8 @@ func (r *run) killLeader(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if !r.o.AwaitsRestart() {
-		if err := r.conn.checkQuorum(ctx, b); err != nil {
-			return err
-		}
+	if err := r.conn.checkQuorum(ctx, b); err != nil {
+		r.o.warnOfOutage(err.Error())
 	}
 	r.o.say("%s: broker %d (%s:%d) leads the first partition and dies now", r.protocol, b.ID, b.Host, b.Port)
 	r.victim, r.victimEpoch = b, epoch
