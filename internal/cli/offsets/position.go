@@ -35,7 +35,7 @@ type position struct {
 
 func (p *position) bind(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVar(&p.save, "save", "", "save the present end as a position in this `FILE`, which is replaced; with --group its offsets, with --effects where the effects end")
+	f.StringVar(&p.save, "save", "", "save the present end as a position in this `FILE`, in place of an earlier position; with --group its offsets, with --effects where the effects end")
 	f.StringVar(&p.from, "from", "", "say whether a replay from `POSITION` is complete: a saved file, the directory of an evidence, or a time as in --at")
 	f.StringVar(&p.group, "group", "", "group whose offsets or effects are the position to save")
 	f.StringArrayVar(&p.effects, "effects", nil, "`SOURCE` of effects, as in \"tidemark lines\"; name the copy of a database, not the running one")
@@ -74,7 +74,7 @@ func (p *position) write(ctx context.Context, a *app.App, r *cluster.Reader, top
 		}
 	}
 	if err := save(a, p.save, s); err != nil {
-		return app.Failed("--save: %w", err)
+		return err
 	}
 	if p.snapshot != "" && len(p.effects) == 0 {
 		a.Note("%s is older than the position: a replay skips what it lacks up to %s", p.snapshot, of)
@@ -125,18 +125,20 @@ func noGroup(ctx context.Context, r *cluster.Reader, group string) error {
 	return e.Fix("see \"tidemark group list\"")
 }
 
-// save writes a position, and says what it has replaced. It refuses no file, because scripts renew their positions.
+// save writes a position. It replaces an earlier position, because scripts renew theirs, but no other contents.
 func save(a *app.App, path string, s replay.Saved) error {
-	info, absent := os.Stat(path)
-	old, unreadable := replay.Load(path)
-	if err := replay.Save(path, s); err != nil {
-		return err
+	info, err := os.Stat(path)
+	replaces := err == nil && info.Mode().IsRegular() && info.Size() > 0
+	var old replay.Saved
+	if replaces {
+		if old, err = replay.Load(path); err != nil {
+			return app.Refused("--save: %s exists, and is not a position file", path).Fix("name another file, or remove this one")
+		}
 	}
-	switch {
-	case absent != nil || info.Size() == 0:
-	case unreadable != nil:
-		a.Note("warning: replaced %s, which was not a position file", path)
-	default:
+	if err := replay.Save(path, s); err != nil {
+		return app.Failed("--save: %w", err)
+	}
+	if replaces {
 		a.Note("note: replaced the position in %s, which was %s at %s", path, old.Of, moment.Describe(time.UnixMilli(old.AtMs), time.Now()))
 	}
 	return nil
