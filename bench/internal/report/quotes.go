@@ -146,7 +146,7 @@ func (r *Results) source(link string) string {
 	fileSystem, _, _ := strings.Cut(r.Box["disk"], " ")
 	kafka, _, _ := strings.Cut(r.Versions["Apache Kafka"], " ")
 	return fmt.Sprintf("The figures are medians of [one run](%s) on a machine with %s cores and %s,\n"+
-		"at %s, beside a warm Apache Kafka %s. Kafka is better where a figure is bold.\n",
+		"at %s, beside a warm Apache Kafka %s. A bold figure is worse than that of Kafka.\n",
 		link, cores, fileSystem, r.Versions["Tidemark"], kafka)
 }
 

@@ -36,6 +36,9 @@ func TestARefusalIsNotToldOfSeedsThatAreSilent(t *testing.T) {
 			if err == nil || !strings.HasSuffix(err.Error(), want) {
 				t.Errorf("%v: %v, want %s", seeds, err, want)
 			}
+			if !NobodyAnswers(err) {
+				t.Errorf("%v: %v counts as an answer", seeds, err)
+			}
 		})
 	}
 }
