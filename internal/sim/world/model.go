@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -31,6 +32,7 @@ type partition struct {
 	committed      int64            // the highest high watermark
 	holds          []hold           // by their high watermarks
 	highestStart   int64
+	underMinISRAt  time.Duration        // when it last had fewer than min.insync.replicas in sync
 	leaders        map[int32]leadership // by leader epoch
 	replicas       []replica            // by node id
 

@@ -122,6 +122,9 @@ func (w *world) lookAt(p *partition) {
 	}
 	before := p.state
 	p.state = state
+	if len(state.ISR) < min(w.minISROf(p.topic), len(state.Replicas)) {
+		p.underMinISRAt = machine.Now()
+	}
 	for _, n := range w.nodes {
 		w.readReplica(p, n)
 	}

@@ -175,10 +175,17 @@ func (w *world) produceWithoutIdempotence(acks kgo.Acks) {
 // leaseLasts is how long a leader that is cut off may still answer acks=1 alone.
 const leaseLasts = 3 * time.Second
 
+// metadataLags is how much later than the observer a leader may learn that its ISR has grown.
+const metadataLags = 200 * time.Millisecond
+
 // promiseAcksOne enters an answer in the model, unless a node was cut off just before the record was sent, or
 // since. The leader decides at once, but its answer may wait for that of another partition in the same request.
+// With too few replicas in sync, the leader waits for no follower, and an eligible one may then be elected.
 func (w *world) promiseAcksOne(wr *write, offset int64, sentAt time.Duration) {
 	time.Sleep(time.Second)
+	if wr.partition.underMinISRAt >= sentAt-metadataLags {
+		return
+	}
 	if w.faults.isolatedAt == 0 || w.faults.isolatedAt < sentAt-leaseLasts {
 		w.count(run.Acknowledged)
 		w.place(wr, offset, "the answer to its producer with acks=1")
