@@ -59,7 +59,8 @@ func (m *Manager) loadAll() error {
 			failed++
 		}
 	}
-	if failed > 0 && failed == len(m.dirs) {
+	// Without descriptors the start ends too. The disk is sound, and would stay offline until the next start.
+	if failed > 0 && failed == len(m.dirs) || slices.ContainsFunc(errs, vfs.IsNotOpened) {
 		return fmt.Errorf("load logs: %w", errors.Join(errs...))
 	}
 	m.settleFutures()

@@ -83,7 +83,8 @@ type Set struct {
 // A directory with an I/O error is listed in Failed, and the others are used, as in
 // Kafka. It is an error for all of them if one is in use, belongs to another cluster or
 // node, has the same id as another one, holds foreign files, or is not the one that the node's
-// record has at its path: going on could damage that data. After an error nothing stays locked.
+// record has at its path: going on could damage that data. So is a lack of descriptors. After an
+// error nothing stays locked.
 func OpenAll(o Options) (*Set, error) {
 	if len(o.Paths) == 0 {
 		return nil, errors.New("log.dirs names no directory")
@@ -211,9 +212,11 @@ type fatalError struct{ error }
 
 func (e fatalError) Unwrap() error { return e.error }
 
+// fatal is also true for a lack of descriptors. That says nothing about the disk, which would stay offline until the
+// next start.
 func fatal(err error) bool {
 	var f fatalError
-	return errors.As(err, &f)
+	return errors.As(err, &f) || vfs.IsNotOpened(err)
 }
 
 // openOne locks a directory and reads its owner. d is nil if the directory failed and was
