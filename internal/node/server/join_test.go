@@ -48,6 +48,15 @@ func (c *cluster) beginJoin(id int, replace bool) *joining {
 	return j
 }
 
+// beginReplace is a join that waits for as long as a busy cluster takes to notice that the old process has ended. A join
+// usually gives it one session timeout and one election timeout.
+func (c *cluster) beginReplace(id int) *joining {
+	usual := c.set
+	defer func() { c.set = usual }()
+	c.set = append(slices.Clip(usual), fmt.Sprint("broker.session.timeout.ms=", testkit.Patience.Milliseconds()))
+	return c.beginJoin(id, true)
+}
+
 func (j *joining) end() {
 	j.cancel()
 	<-j.done
@@ -168,7 +177,7 @@ func TestJoinFoundsAddsAndReplaces(t *testing.T) {
 	for id := range 3 {
 		c.stop(id)
 	}
-	j := c.beginJoin(0, true)
+	j := c.beginReplace(0)
 	j.said.find(t, `(no cluster answers)`)
 	c.nodes[1] = runNode(c.config(1), c.disks[1])
 	j.said.find(t, `(has no active controller)`)
@@ -187,7 +196,7 @@ func TestJoinFoundsAddsAndReplaces(t *testing.T) {
 		if err := c.disks[id].RemoveAll("/data/__cluster_metadata-0"); err != nil {
 			t.Fatal(err)
 		}
-		c.beginJoin(id, true).ends(t, config.JoinReplaced)
+		c.beginReplace(id).ends(t, config.JoinReplaced)
 		c.start(id)
 		c.awaitVote(id)
 	}
@@ -354,7 +363,7 @@ func TestRecoverFromTheLastVoter(t *testing.T) {
 	}
 	for _, id := range []int{1, 2} {
 		c.disks[id] = vfs.NewMem()
-		c.beginJoin(id, true).ends(t, config.JoinReplaced)
+		c.beginReplace(id).ends(t, config.JoinReplaced)
 		c.start(id)
 	}
 	c.awaitVoters(3, 0, 1, 2)
