@@ -108,8 +108,10 @@ func (q *queue) work() {
 			q.delivered[wr] = true
 			accepts = append(accepts, at)
 		}
+		// The client may already have refused an accept in Ack, because its share session had ended.
+		isConfirmed := client.FlushAcks(context.Background()) == nil && refused == nil
 		refused = nil
-		if client.FlushAcks(context.Background()) != nil || refused != nil || process.IsDead() {
+		if !isConfirmed || process.IsDead() {
 			continue
 		}
 		q.look()
