@@ -2,6 +2,7 @@ package log
 
 import (
 	"errors"
+	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 )
@@ -132,10 +133,12 @@ func (l *Log) rename(name string) error {
 	return d.synced(d.syncNames(), "sync the rename of "+l.tp.String())
 }
 
-// revoke deletes a copy that may say it is complete, because its source goes on.
+// revoke deletes the copy, because its source goes on. If a copy that says it is complete cannot be deleted, its data
+// directory goes offline. Any other copy may wait until there is room for its rename.
 func (f *Future) revoke() error {
+	saysComplete := strings.HasSuffix(f.log.dir.Path(), completeSuffix)
 	err := f.discard()
-	if err != nil {
+	if err != nil && (saysComplete || !vfs.IsShortage(err)) {
 		f.log.home.offline(err)
 	}
 	return err

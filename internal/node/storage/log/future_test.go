@@ -245,6 +245,29 @@ func TestKIP113_ErrorAtEveryOperationOfASwitch(t *testing.T) {
 	}
 }
 
+// The copy can be neither marked as complete nor deleted. Under its first name, no start takes it for the log.
+func TestKIP113_SwitchOnADiskWithoutRoomForRenamesLeavesItOnline(t *testing.T) {
+	var full errfs.Switch
+	mem := vfs.NewMem()
+	d := filledDisks(t, errfs.Wrap(mem, errfs.Hooks{Before: full.Before}))
+	defer d.crash()
+	need(t, d.begin(), d.copyAll(), d.l.future.Load().Prepare())
+	full.On(syscall.ENOSPC, func(op errfs.Op) bool { return op.Kind == errfs.Rename })
+	if _, err := d.l.future.Load().Switch(); !errors.Is(err, syscall.ENOSPC) {
+		t.Fatalf("the switch has ended with %v", err)
+	}
+	if d.dirs[0].IsOffline() || d.dirs[1].IsOffline() {
+		t.Fatal("a data directory is offline")
+	}
+	full.Off()
+	need(t, d.put("after=1"), d.flush())
+	after, err := startDisks(mem.CrashClone(vfs.CrashOptions{}), "/a", "/b")
+	need(t, err)
+	defer after.crash()
+	need(t, after.holds(d.end(), d.batches))
+	need(t, d.begin(), d.finish(), d.check())
+}
+
 // The copy has a value already. If the source dropped the tombstone, the key would return with the switch.
 func TestKIP113_SourceKeepsTombstonesForItsCopy(t *testing.T) {
 	d := filledDisks(t, vfs.NewMem())
