@@ -132,3 +132,71 @@ func TestRecordsBehindAPlaceholderOutliveACrash(t *testing.T) {
 	}
 	need(t, h.stop(true))
 }
+
+// The process ends before the placeholder is on the disk, and the next one finds it in the page cache.
+func TestPlaceholderWithoutItsFsyncIsWrittenAgain(t *testing.T) {
+	for _, pagesDropped := range []bool{true, false} {
+		t.Run(fmt.Sprintf("the kernel has dropped the page: %v", pagesDropped), func(t *testing.T) {
+			mem := leavePlaceholderUnsynced(t, pagesDropped)
+			var starting atomic.Bool
+			crashAfter := func(op errfs.Op, err error) {
+				if !starting.Load() || !op.Kind.Changes() || !strings.HasSuffix(op.Path, ".log") || err != nil {
+					return
+				}
+				for i, percent := range []int{0, 50, 50, 50, 50, 100} {
+					left := mem.CrashClone(vfs.CrashOptions{UnsyncedPercent: percent, Seed: uint64(op.Index)<<8 + uint64(i)})
+					wantEndKept(t, left, fmt.Sprintf("%d percent after %s of %s", percent, op.Kind, op.Path))
+				}
+			}
+			starting.Store(true)
+			h := mustStart(t, errfs.Wrap(mem, errfs.Hooks{After: crashAfter}), testConfig())
+			defer h.stop(false)
+			starting.Store(false)
+			h.quiet()
+			_, err := appendValues(h.log(t), day0, "new")
+			need(t, err, h.log(t).Flush())
+
+			after := mustStart(t, mem.CrashClone(vfs.CrashOptions{}), testConfig())
+			defer after.stop(false)
+			l := after.log(t)
+			got, err := readAll(l, allDeletedAt, l.LogEndOffset())
+			if err != nil || len(got) != 1 || after.m.LostRecords().Any() {
+				t.Errorf("the power cut has left %q, and the losses %+v: %v\n%s", got, after.m.LostRecords(), err, after.logged)
+			}
+		})
+	}
+}
+
+// leavePlaceholderUnsynced returns the disk of a process that has ended because the fsync of a placeholder had failed.
+// If the pages are not dropped, that is the same as a kill before the fsync.
+func leavePlaceholderUnsynced(t *testing.T, pagesDropped bool) *vfs.Mem {
+	var full, written atomic.Bool
+	mem := vfs.NewMem()
+	failSync := func(op errfs.Op) *errfs.Fault {
+		if !full.Load() || !strings.HasSuffix(op.Path, ".log") {
+			return nil
+		}
+		if op.Kind == errfs.Write && op.SizeBytes == record.HeaderSize {
+			written.Store(true)
+		}
+		if op.Kind != errfs.Sync || !written.Load() {
+			return nil
+		}
+		if pagesDropped {
+			mem.DropDirty(op.Path)
+		}
+		return &errfs.Fault{Err: syscall.EIO}
+	}
+	disk := errfs.Wrap(withoutSpace(mem, func(string) bool { return full.Load() }), errfs.Hooks{Before: failSync})
+	cfg := testConfig()
+	cfg.IndexIntervalBytes = 1 << 20 // a start that finds an index distrusts the whole segment anyway
+	h := mustStart(t, disk, cfg)
+	h.quiet()
+	l := fillThreeSegments(t, h, true)
+	full.Store(true)
+	if err := l.TruncateFullyAndStartAt(allDeletedAt); err == nil || !written.Load() {
+		t.Fatalf("no fsync of a placeholder has failed: %v", err)
+	}
+	_ = h.stop(false) // the data directory is offline
+	return mem
+}

@@ -3,6 +3,7 @@ package segment
 import (
 	"errors"
 
+	"github.com/tidemark-io/tidemark/internal/node/storage/filecache"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
 )
@@ -43,6 +44,19 @@ func (s *Segment) ShrinkToPlaceholder() error {
 	s.unverified.bytes.Store(0)
 	s.torn = true
 	return vfs.Final(s.cutTorn(h))
+}
+
+// settlePlaceholder is called before recovery cuts the .log at end. If only a placeholder stays, it may not be on the
+// disk, although it lies below the recovery point: the last process may have ended before its fsync, or because that had
+// failed (see Settle). The cut would then leave the beginning of an old batch, which hides every later record.
+func (s *Segment) settlePlaceholder(h *filecache.Handle, end int64) error {
+	if end != record.HeaderSize {
+		return nil
+	}
+	if err := writeAgain(h, 0, end); err != nil {
+		return err
+	}
+	return vfs.Final(s.syncLog(h))
 }
 
 // epochOfLastBatch returns record.NoLeaderEpoch if that batch cannot be read, because a damaged log must make room too.

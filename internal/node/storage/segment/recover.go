@@ -74,6 +74,9 @@ func (s *Segment) Recover(durable int64, visit func(record.Batch), beforeCut fun
 		}
 	}
 	if end < fileSize {
+		if err := s.settlePlaceholder(h, end); err != nil {
+			return r, err
+		}
 		if err := h.Truncate(end); err != nil {
 			return r, err
 		}
