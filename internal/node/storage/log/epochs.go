@@ -52,6 +52,16 @@ func (e *epochs) assign(epoch int32, offset int64) error {
 	return err
 }
 
+// assignFetched is like assign, for a follower. A start that has found no records has left the old epochs in the file
+// (settle). After a crash they would claim the offsets that compaction has removed before the first new batch, so the file
+// is written first. A leader need not wait for that, because its epoch begins at the log end.
+func (e *epochs) assignFetched(epoch int32, offset int64) error {
+	if e.latest < 0 && e.Dirty() {
+		e.behind = true
+	}
+	return e.assign(epoch, offset)
+}
+
 // truncate removes the epochs that begin at or above offset.
 func (e *epochs) truncate(offset int64) error {
 	_, err := e.TruncateFromEnd(offset)

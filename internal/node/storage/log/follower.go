@@ -81,7 +81,7 @@ func (l *Log) followerLocked(records []byte, leaderEpoch int32) (AppendInfo, err
 		}
 		return info, nil
 	}
-	err = l.storage(l.epochs.assign(first.PartitionLeaderEpoch(), first.BaseOffset()), "leader epoch")
+	err = l.storage(l.epochs.assignFetched(first.PartitionLeaderEpoch(), first.BaseOffset()), "leader epoch")
 	if err == nil {
 		err = l.write(info.set(set, false), update, nowMs)
 	}

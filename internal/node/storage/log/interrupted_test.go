@@ -102,6 +102,38 @@ func TestALogWithoutRecordsClaimsNoOldEpochAfterAKill(t *testing.T) {
 	}
 }
 
+// A start forgets the epochs of a log without records. They must not return from the file with the next crash, and claim
+// the offsets before the first batch that a compacted leader has sent.
+func TestAFollowerWithoutRecordsGetsNoOldEpochBack(t *testing.T) {
+	for _, restartsAt := range []int64{1, 5} {
+		mem := vfs.NewMem()
+		h := mustStart(t, mem, crashConfig())
+		h.quiet()
+		l := h.log(t)
+		follow(t, l, inEpoch(0, 1, 10))
+		need(t, l.Sync(), h.m.Checkpoint())
+		l.SetHighWatermark(1)
+		need(t, l.IncrementLogStartOffset(1))
+		_, err := l.DeleteOldSegments(day0)
+		need(t, err, h.stop(false))
+
+		h = mustStart(t, mem, crashConfig())
+		h.quiet()
+		l = h.log(t)
+		need(t, l.TruncateFullyAndStartAt(restartsAt))
+		follow(t, l, inEpoch(7, 3, 10))
+		need(t, l.Sync())
+		after := mustStart(t, mem.CrashClone(vfs.CrashOptions{}), crashConfig())
+		if epoch, known := after.log(t).EpochForOffset(6); known {
+			t.Errorf("the log starts at %d, and takes offset 6 for one of epoch %d", restartsAt, epoch)
+		}
+		if epoch, _ := after.log(t).EpochForOffset(7); epoch != 3 {
+			t.Errorf("the log starts at %d, and takes offset 7 for one of epoch %d", restartsAt, epoch)
+		}
+		need(t, h.stop(false), after.stop(false))
+	}
+}
+
 // The next leader may still have records of the older epoch, which the cleaner of the first one has removed.
 func TestAFailedAppendOfAFollowerBeginsNoEpoch(t *testing.T) {
 	var full atomic.Bool
