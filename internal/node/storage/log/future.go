@@ -31,6 +31,8 @@ type Future struct {
 	cfg       *config.TopicConfig // the source's, when the copy got its own
 	buf       []byte
 	knownFrom int64 // the log start in the last checkpoint that Prepare has written
+	// waited is how long Switch has waited for the end of a shortage.
+	waited time.Duration
 	// The move is background work on both disks.
 	reading, writing *scheduler.Job
 }

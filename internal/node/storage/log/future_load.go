@@ -5,18 +5,21 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // settleFutures deals with the copies that the last process has left, when all logs are loaded.
-// Future.Switch lists the states that it may find.
-func (m *Manager) settleFutures() {
+// Future.Switch lists the states that it may find. A lack of descriptors ends the start, as in loadAll.
+func (m *Manager) settleFutures() error {
 	m.background.Wait() // the logs of failed data directories leave the table
 	for _, complete := range []bool{true, false} {
 		for _, d := range m.dirs {
 			for _, left := range d.futures {
 				if d.err() == nil && strings.HasSuffix(left.path, completeSuffix) == complete {
-					if err := d.settleFuture(left, complete); err != nil {
+					if err := d.settleFuture(left, complete); vfs.IsNotOpened(err) {
+						return err
+					} else if err != nil {
 						d.offline(err)
 					}
 				}
@@ -27,6 +30,7 @@ func (m *Manager) settleFutures() {
 		d.futures = nil
 	}
 	m.background.Wait() // the same for those that have failed just now
+	return nil
 }
 
 func (d *dataDir) settleFuture(left source, complete bool) error {

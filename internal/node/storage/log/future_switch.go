@@ -3,6 +3,7 @@ package log
 import (
 	"errors"
 	"strings"
+	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 )
@@ -10,6 +11,13 @@ import (
 // completeSuffix ends the name of a copy that has all records of its source, fsynced. To Apache Kafka it
 // is a future log like any other.
 const completeSuffix = ".00000000000000000000000000000000" + futureSuffix
+
+const (
+	// switchPatience is how long a Switch waits for space or descriptors, once a copy says that it is complete. A full
+	// disk has given up its reserve long before.
+	switchPatience = 10 * time.Second
+	switchPause    = 50 * time.Millisecond
+)
 
 // Prepare does the slow part of a Switch beforehand, while the source is in use: it fsyncs what is copied,
 // and writes the checkpoint that has its recovery point and its log start.
@@ -50,6 +58,10 @@ func (l *Log) syncNow() error {
 // There are never two logs of the partition, and without one there is a copy that says it is complete.
 // A power cut may go back from 3 to 2. The journal drops its entries for a closed log, so the source's
 // segments are fsynced first.
+//
+// Nothing may be appended in states 2 and 3, and every way out of them needs a rename. So Switch waits
+// there if space or descriptors run out. If that lasts longer than switchPatience, the data directory
+// goes offline, and the next start finishes the work.
 func (f *Future) Switch() (*Log, error) {
 	source, d := f.source, f.log.home
 	defer d.m.lock(source.tp)()
@@ -60,9 +72,13 @@ func (f *Future) Switch() (*Log, error) {
 		return source, errors.Join(err, f.revoke())
 	}
 	if err := source.giveWay(); source.home.err() != nil {
-		return source, err // a start finds out whether the rename has happened
+		return source, source.home.err() // a start finds out whether the rename has happened
 	} else if err != nil {
 		return source, errors.Join(err, f.revoke())
+	}
+	if err := f.outlastShortage(source.home, source.syncRename); err != nil {
+		source.home.offline(err)
+		return source, source.home.err()
 	}
 	l, err := f.takeOver()
 	d.m.mu.Lock()
@@ -81,6 +97,19 @@ func (f *Future) Switch() (*Log, error) {
 	d.checkpointWithin(startDelayMs)
 	d.logger.Info("moved a log here", "partition", l.tp.String(), "from", source.home.dir.Path, "sizeBytes", l.SizeBytes())
 	return l, nil
+}
+
+// outlastShortage repeats a step in the data directory d for as long as it lacks space or descriptors. All steps of a
+// move together wait no longer than switchPatience.
+func (f *Future) outlastShortage(d *dataDir, step func() error) error {
+	err := step()
+	for vfs.IsShortage(err) && d.err() == nil && f.waited < switchPatience {
+		d.m.cache.CloseIdle()
+		time.Sleep(switchPause)
+		f.waited += switchPause
+		err = step()
+	}
+	return err
 }
 
 // complete brings the copy level with its source. After an error it may be called again.
@@ -123,29 +152,39 @@ func (f *Future) markComplete() error {
 	return l.rename(l.tp.String() + completeSuffix)
 }
 
-// rename gives the directory of a closed log another name, and fsyncs that.
+// rename gives the directory of a closed log another name, and fsyncs that. After a shortage it may be called again.
 func (l *Log) rename(name string) error {
 	d := l.home
-	if err := d.m.o.FS.Rename(l.dir.Path(), d.dir.Join(name)); err != nil {
-		return d.storage(err, "rename the directory of "+l.tp.String())
+	if to := d.dir.Join(name); l.dir.Path() != to {
+		if err := d.m.o.FS.Rename(l.dir.Path(), to); err != nil {
+			return d.storage(err, "rename the directory of "+l.tp.String())
+		}
+		l.dir.Set(to)
 	}
-	l.dir.Set(d.dir.Join(name))
-	return d.synced(d.syncNames(), "sync the rename of "+l.tp.String())
+	return l.syncRename()
+}
+
+func (l *Log) syncRename() error {
+	return l.home.synced(l.home.syncNames(), "sync the rename of "+l.tp.String())
 }
 
 // revoke deletes the copy, because its source goes on. If a copy that says it is complete cannot be deleted, its data
 // directory goes offline. Any other copy may wait until there is room for its rename.
 func (f *Future) revoke() error {
 	saysComplete := strings.HasSuffix(f.log.dir.Path(), completeSuffix)
+	d := f.log.home
 	err := f.discard()
+	if saysComplete && vfs.IsShortage(err) {
+		err = f.outlastShortage(d, func() error { return d.m.finishRetirements(f.log.tp) })
+	}
 	if err != nil && (saysComplete || !vfs.IsShortage(err)) {
-		f.log.home.offline(err)
+		d.offline(err)
 	}
 	return err
 }
 
-// giveWay closes the log and renames it for deletion. If its data directory is still online after an
-// error, the log is as it was. That matters, because a full disk is the usual reason for a move.
+// giveWay closes the log and renames it for deletion, without an fsync. If its data directory is still online
+// after an error, the log is as it was. That matters, because a full disk is the usual reason for a move.
 func (l *Log) giveWay() error {
 	d := l.home
 	to := d.dir.Join(retiredName(l.tp, deleteSuffix))
@@ -161,31 +200,30 @@ func (l *Log) giveWay() error {
 		return nil
 	})
 	l.syncMu.Unlock()
-	if err != nil {
-		return d.storage(err, "rename the directory of "+l.tp.String())
-	}
-	if err := d.syncNames(); err != nil {
-		d.offline(err)
-	}
-	return d.err()
+	return d.storage(err, "rename the directory of "+l.tp.String())
 }
 
 // takeOver gives the copy the name of the partition and opens it.
-func (f *Future) takeOver() (*Log, error) {
+func (f *Future) takeOver() (l *Log, err error) {
+	err = f.outlastShortage(f.log.home, func() error {
+		if err := f.log.rename(f.source.tp.String()); err != nil {
+			return err
+		}
+		l, err = f.openCopy()
+		return err
+	})
+	return l, err
+}
+
+// openCopy opens the copy as the log of the partition. After a shortage it may be called again.
+func (f *Future) openCopy() (*Log, error) {
 	old, d := f.source, f.log.home
-	if err := f.log.rename(old.tp.String()); err != nil {
-		return nil, err
-	}
 	end := f.log.end.Load()
 	src := source{
 		tp: old.tp, topicID: old.TopicID(), path: f.log.dir.Path(), cfg: *old.cfg.Load(), clean: true,
 		recoveryPoint: end, logStart: f.log.start.Load(), holesFrom: end,
 	}
 	l, err := open(d, src)
-	if vfs.IsShortage(err) {
-		d.m.cache.CloseIdle()
-		l, err = open(d, src)
-	}
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"pgregory.net/rapid"
@@ -243,6 +244,89 @@ func TestKIP113_ErrorAtEveryOperationOfASwitch(t *testing.T) {
 			after.crash()
 		}
 	}
+}
+
+// A shortage begins at each operation of a switch, and lasts for a while. Only one that never ends may cost a directory.
+func TestKIP113_SwitchWaitsForTheEndOfAShortage(t *testing.T) {
+	shortages := map[string]struct {
+		errno error
+		hits  func(errfs.Op) bool
+	}{
+		"space":       {syscall.ENOSPC, errfs.Kinds(errfs.Rename, errfs.Create)},
+		"descriptors": {syscall.EMFILE, errfs.Kinds(errfs.Open, errfs.OpenReadWrite, errfs.Create, errfs.List, errfs.SyncDir)},
+	}
+	for name, s := range shortages {
+		for _, lasts := range []time.Duration{5 * time.Second, time.Hour} {
+			t.Run(fmt.Sprintf("%s for %v", name, lasts), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					for first := 0; switchDuringShortage(t, s.errno, s.hits, first, lasts); first++ {
+					}
+				})
+			})
+		}
+	}
+}
+
+// The source has given way, and the start that is to finish the move finds no descriptor.
+func TestKIP113_StartWithoutDescriptorsForAMoveTakesNoDirectoryOffline(t *testing.T) {
+	var fault errfs.Switch
+	disk := errfs.Wrap(vfs.NewMem(), errfs.Hooks{Before: fault.Before})
+	d := filledDisks(t, disk)
+	need(t, d.begin())
+	fault.On(syscall.EIO, func(op errfs.Op) bool { return op.Kind == errfs.Rename && strings.HasSuffix(op.Path, completeSuffix) })
+	if err := d.finish(); !d.dirs[1].IsOffline() {
+		t.Fatalf("the switch was not interrupted: %v", err)
+	}
+	d.crash()
+	fault.On(syscall.EMFILE, func(op errfs.Op) bool { return op.Kind == errfs.List && op.Path == "/b/t-0" })
+	after, err := startDisks(disk, "/a", "/b")
+	if err == nil {
+		after.crash()
+	}
+	if !errors.Is(err, syscall.EMFILE) {
+		t.Errorf("the start has ended with %v", err)
+	}
+}
+
+// switchDuringShortage lets the operations that hits matches fail from the one with the number first on. It reports
+// whether the switch has had so many.
+func switchDuringShortage(t *testing.T, errno error, hits func(errfs.Op) bool, first int, lasts time.Duration) bool {
+	var armed bool
+	var seen int
+	var ends time.Time
+	mem := vfs.NewMem()
+	d := filledDisks(t, errfs.Wrap(mem, errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
+		if !armed || !hits(op) {
+			return nil
+		}
+		if seen == first {
+			ends = time.Now().Add(lasts)
+		}
+		seen++
+		if time.Now().Before(ends) {
+			return &errfs.Fault{Err: errno}
+		}
+		return nil
+	}}))
+	need(t, d.begin())
+	armed = true
+	began := time.Now()
+	err := d.finish()
+	waited := time.Since(began)
+	armed = false
+	isOffline := d.dirs[0].IsOffline() || d.dirs[1].IsOffline()
+	if isOffline && lasts < switchPatience || waited > switchPatience {
+		t.Errorf("a shortage from operation %d on has taken %v, and a directory offline: %v: %v", first, waited, isOffline, err)
+	}
+	if !d.l.Dir().IsOffline() {
+		need(t, d.put("after=1"), d.flush())
+	}
+	d.crash()
+	after, err := startDisks(mem.CrashClone(vfs.CrashOptions{}), "/a", "/b")
+	need(t, err)
+	defer after.crash()
+	need(t, after.holds(d.end(), d.batches))
+	return seen > first
 }
 
 // The copy can be neither marked as complete nor deleted. Under its first name, no start takes it for the log.

@@ -63,7 +63,9 @@ func (m *Manager) loadAll() error {
 	if failed > 0 && failed == len(m.dirs) || slices.ContainsFunc(errs, vfs.IsNotOpened) {
 		return fmt.Errorf("load logs: %w", errors.Join(errs...))
 	}
-	m.settleFutures()
+	if err := m.settleFutures(); err != nil {
+		return fmt.Errorf("load logs: %w", err)
+	}
 	m.o.Logger.Info("loaded the logs", "logs", len(m.logs), "recoveredBytes", scanned, "fromJournalBytes", restored, "tookMs", time.Since(started).Milliseconds())
 	return nil
 }

@@ -46,7 +46,7 @@ func (m *Manager) retireLog(l *Log, suffix string) error {
 	before := l.dir.Path()
 	return d.retireDirectory(l.tp, func() error {
 		if l.dir.Path() != before {
-			return d.synced(d.syncNames(), "sync the rename of "+l.tp.String())
+			return l.syncRename()
 		}
 		err := l.rename(retiredName(l.tp, suffix))
 		if l.dir.Path() != before {
