@@ -134,9 +134,8 @@ func (f *File) Reset() error {
 		return nil
 	}
 	f.end = 0
-	rand.Read(f.stamp[:]) // never fails (crypto/rand)
-	first := append(make([]byte, frameHeader), signature...)
-	seal(first, f.stamp[:])
+	first := newFirstFrame()
+	copy(f.stamp[:], first)
 	block := f.blocks(blockBytes)
 	copy(block, f.first[:])
 	copy(block, first)
@@ -145,6 +144,28 @@ func (f *File) Reset() error {
 	}
 	f.end, f.last = int64(len(first)), append(f.last[:0], first...)
 	return nil
+}
+
+// newFirstFrame returns the beginning of a file, with a new stamp.
+func newFirstFrame() []byte {
+	var stamp [stampBytes]byte
+	rand.Read(stamp[:]) // never fails (crypto/rand)
+	first := append(make([]byte, frameHeader), signature...)
+	seal(first, stamp[:])
+	return first
+}
+
+// Restamp is like Reset, for a file that is not open. It needs no new block, unless the file system copies on write.
+func Restamp(fs vfs.FS, path string) error {
+	f, err := fs.OpenReadWrite(path, false)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if _, err := f.WriteAt(newFirstFrame(), 0); err != nil {
+		return err
+	}
+	return vfs.Final(f.Sync())
 }
 
 // store makes whole blocks durable. It leaves out what lies beyond the limit of the file.

@@ -98,8 +98,8 @@ func (d *dataDir) removeJournal() error {
 	disk := d.m.o.FS
 	first, second := d.dir.Join(journal.Files[0]), d.dir.Join(journal.Files[1])
 	err := disk.Rename(first, second)
-	if vfs.IsFull(err) { // some file systems need room even for this, and only a removal can make it
-		err = disk.Remove(first)
+	if vfs.IsFull(err) { // some file systems need room even for this
+		err = removeAfterRestamp(disk, first, second)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		if _, err = disk.Stat(second); errors.Is(err, fs.ErrNotExist) {
@@ -116,4 +116,14 @@ func (d *dataDir) removeJournal() error {
 		return err
 	}
 	return d.syncNames()
+}
+
+// removeAfterRestamp removes the first file, when the second has a stamp that no record knows. If there is no room for
+// that either, it removes the file all the same, because nothing else can make room.
+func removeAfterRestamp(disk vfs.FS, first, second string) error {
+	err := journal.Restamp(disk, second)
+	if err != nil && !vfs.IsShortage(err) && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return disk.Remove(first)
 }

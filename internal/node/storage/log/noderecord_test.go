@@ -480,12 +480,16 @@ func TestNoPowerCutContradictsTheRecord(t *testing.T) {
 
 // A stop and a start remove the journal, also when the record cannot be written and keeps the stamps.
 func TestNoPowerCutContradictsARecordThatHadNoRoom(t *testing.T) {
-	for _, clean := range []bool{true, false} {
+	for _, c := range []struct{ clean, renamesNeedRoom bool }{{true, false}, {false, false}, {true, true}, {false, true}} {
+		clean, renamesNeedRoom := c.clean, c.renamesNeedRoom
 		_, disk, _ := twoRuns(t, true)
 		full, want := false, ""
 		run := func(disk vfs.FS, _ func()) error {
 			recordFault := errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
 				if full && op.Kind == errfs.Create && strings.Contains(op.Path, logdir.RecordFile) {
+					return &errfs.Fault{Err: syscall.ENOSPC}
+				}
+				if full && renamesNeedRoom && op.Kind == errfs.Rename && strings.HasSuffix(op.Path, journal.Files[0]) {
 					return &errfs.Fault{Err: syscall.ENOSPC}
 				}
 				return nil
