@@ -191,7 +191,9 @@ func (s *Service) SyncGroup(req *kmsg.SyncGroupRequest, done func(*kmsg.SyncGrou
 	}
 	w := &syncWaiter{once[*kmsg.SyncGroupResponse]{done: done}}
 	runtime.Write(s.runtime, tp, func(g *group.Shard) (coordinator.Result[struct{}], error) {
-		return g.SyncGroup(s.runtime.Now(), req, w), nil
+		res := g.SyncGroup(s.runtime.Now(), req, w)
+		res.Records = s.orProof(tp, res.Records)
+		return res, nil
 	},
 		func(_ struct{}, err error) {
 			if err != nil && !w.answered {

@@ -24,7 +24,10 @@ func (s *Service) ConsumerHeartbeat(ctx context.Context, req *kmsg.ConsumerGroup
 	var resp *kmsg.ConsumerGroupHeartbeatResponse
 	err := s.checkConsumerProtocol()
 	if err == nil {
-		resp, err = write(ctx, s, req.Group, func(g *group.Shard) (group.HeartbeatResult, error) { return g.ConsumerHeartbeat(s.runtime.Now(), r) })
+		hasPartitions := func(resp *kmsg.ConsumerGroupHeartbeatResponse) bool { return resp.Assignment != nil }
+		resp, err = assign(ctx, s, req.Group, hasPartitions, func(g *group.Shard) (group.HeartbeatResult, error) {
+			return g.ConsumerHeartbeat(s.runtime.Now(), r)
+		})
 	}
 	if err != nil {
 		resp = kmsg.NewPtrConsumerGroupHeartbeatResponse()

@@ -253,6 +253,32 @@ func write[T any](ctx context.Context, s *Service, id string, op func(*group.Sha
 	return runtime.Await(ctx, func(done func(T, error)) { runtime.Write(s.runtime, tp, op, done) })
 }
 
+// assign is like write, for a heartbeat. hasAssignment reports whether a response tells the member its partitions or tasks.
+func assign[T any](ctx context.Context, s *Service, id string, hasAssignment func(T) bool, op func(*group.Shard) (coordinator.Result[T], error)) (T, error) {
+	tp, err := s.shardOf(id)
+	if err != nil {
+		var none T
+		return none, err
+	}
+	proven := func(g *group.Shard) (coordinator.Result[T], error) {
+		res, err := op(g)
+		if err == nil && hasAssignment(res.Response) {
+			res.Records = s.orProof(tp, res.Records)
+		}
+		return res, err
+	}
+	return runtime.Await(ctx, func(done func(T, error)) { runtime.Write(s.runtime, tp, proven, done) })
+}
+
+// orProof returns the records to commit before a member gets its assignment. To repeat an assignment needs none. But if
+// this coordinator has a successor, that may have given the partitions to another member.
+func (s *Service) orProof(tp types.TopicPartition, records []coordinator.Record) []coordinator.Record {
+	if len(records) > 0 {
+		return records
+	}
+	return s.runtime.Proof(tp)
+}
+
 // remove is like write, for a request that deletes offsets.
 func remove[T any](ctx context.Context, s *Service, id string, op func(*group.Shard) (coordinator.Result[T], error)) (T, error) {
 	if _, err := s.shardFor(id, true); err != nil {

@@ -10,7 +10,8 @@ import (
 
 // StreamsHeartbeat handles a StreamsGroupHeartbeat request.
 func (s *Service) StreamsHeartbeat(ctx context.Context, r *streams.Request) (streams.Answer, error) {
-	return write(ctx, s, r.Group, func(g *group.Shard) (coordinator.Result[streams.Answer], error) {
+	hasTasks := func(a streams.Answer) bool { return a.ActiveTasks != nil }
+	return assign(ctx, s, r.Group, hasTasks, func(g *group.Shard) (coordinator.Result[streams.Answer], error) {
 		return g.StreamsHeartbeat(s.runtime.Now(), r)
 	})
 }
