@@ -63,6 +63,8 @@ type Manager struct {
 	// missing counts partitions whose log could not be created, for example on a full
 	// disk.
 	missing atomic.Int32
+	// oldTieredParts is set if a partition may have hasOldTieredPart.
+	oldTieredParts atomic.Bool
 	// caughtUp is set by SetStraysAside. Until then, the images tell of the time before this start. It is guarded by applyMu.
 	caughtUp bool
 }
@@ -113,6 +115,7 @@ func (m *Manager) Start(logs *log.Manager) {
 		m.every(m.opts.Config.HighWatermarkCheckpointIntervalMs, func() {
 			m.checkpointChanges()
 			m.retryMissing()
+			m.retryTiering()
 		})
 	})
 	m.background.Go(func() {

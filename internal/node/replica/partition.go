@@ -47,6 +47,8 @@ type Partition struct {
 
 	// noLog says why the log could not be created at the last try. It means nothing once the view has a log.
 	noLog atomic.Pointer[string]
+	// hasOldTieredPart is set while the log cannot forget a tiered part that was turned off. Manager.applyMu guards it.
+	hasOldTieredPart bool
 
 	// Only changes of metadata use these two.
 	// awaitsDir is set if this is the only replica, and its log may be in one of Options.AbsentDirs.

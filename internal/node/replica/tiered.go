@@ -58,9 +58,7 @@ func (p *Partition) applyTiering() {
 		return
 	}
 	before := v.log.LogStartOffset()
-	if err := v.log.KeepTiered(id); err != nil {
-		p.m.opts.Logger.Error("cannot turn off the tiering of a log", "partition", p.tp.TopicPartition().String(), "error", err)
-	}
+	p.keepTiered(v.log, id)
 	if start := v.log.LogStartOffset(); start != before {
 		p.step(func(c *partition.Core, _ int64) partition.Effects { return c.LogStartMoved(start) })
 		p.m.waker.wake(p)
@@ -73,6 +71,33 @@ func (p *Partition) applyTiering() {
 		p.tiered.Store(p.m.opts.Remote.Open(p.tp.TopicPartition(), id, tieredHost{p}))
 	default:
 		tiered.Changed()
+	}
+}
+
+// keepTiered lets the log forget a tiered part that belongs to another id. After a shortage, retryTiering tries again.
+func (p *Partition) keepTiered(l *log.Log, id string) {
+	err := l.KeepTiered(id)
+	if err != nil && !p.hasOldTieredPart {
+		p.m.opts.Logger.Error("cannot turn off the tiering of a log yet", "partition", p.tp.TopicPartition().String(), "error", err)
+	}
+	p.hasOldTieredPart = err != nil
+	if err != nil {
+		p.m.oldTieredParts.Store(true)
+	}
+}
+
+// retryTiering finishes turning off the tiering of logs. Until then, a leader would look for the old slices under the
+// topic's next id, and report them as lost.
+func (m *Manager) retryTiering() {
+	if !m.oldTieredParts.Swap(false) {
+		return
+	}
+	m.applyMu.Lock()
+	defer m.applyMu.Unlock()
+	for _, p := range m.table.Load().all() {
+		if p.hasOldTieredPart {
+			p.applyTiering()
+		}
 	}
 }
 
