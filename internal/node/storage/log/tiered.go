@@ -278,10 +278,23 @@ func (l *Log) restartFrom(t *tier.Local) error {
 // KeepTiered is told the topic's remote.log.id, which is "" if it has none. If the log's tiered part belongs to another
 // id, tiering has been turned off, and the log start rises to the local start. Call it only with current metadata.
 func (l *Log) KeepTiered(id string) error {
-	if t := l.tiered.Load(); t == nil || id != "" && (t.ID == id || t.ID == "") {
+	isOld := func() bool {
+		t := l.tiered.Load()
+		return t != nil && (id == "" || t.ID != id && t.ID != "")
+	}
+	if !isOld() {
 		return nil
 	}
-	err := l.changeFiles(func() error {
+	// The first note of the new id may replace the old one between any two steps.
+	whileOld := func(step func() error) error {
+		return l.changeFiles(func() error {
+			if !isOld() {
+				return nil
+			}
+			return step()
+		})
+	}
+	err := whileOld(func() error {
 		_, err := l.raiseStart(l.local.Load())
 		return err
 	})
@@ -291,7 +304,7 @@ func (l *Log) KeepTiered(id string) error {
 	if err != nil {
 		return err
 	}
-	return l.storage(l.changeFiles(l.forgetTiered), "turn off the tiering")
+	return l.storage(whileOld(l.forgetTiered), "turn off the tiering")
 }
 
 // forgetTiered removes the file of a log whose two starts are the same. After an error it may be called again. The

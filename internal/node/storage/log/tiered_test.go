@@ -212,6 +212,27 @@ func moveOver(d *disks) error {
 
 func turnOff(d *disks) error { return d.l.KeepTiered("") }
 
+// Tiering is on again while the log start is being saved, and the first manifest of the new id is noted.
+func TestTurningTieringOffSparesTheNoteOfTheNextID(t *testing.T) {
+	var meanwhile func()
+	disk := errfs.Wrap(vfs.NewMem(), errfs.Hooks{After: func(op errfs.Op, _ error) {
+		if do := meanwhile; do != nil && op.Kind == errfs.Rename {
+			meanwhile = nil
+			do()
+		}
+	}})
+	d := tieredLog{lineage: committed, noted: 14, end: 22}.on(t, disk)
+	defer d.crash()
+	cfg, next := tieredConfig(), inBucketBelow(22)
+	cfg.RemoteLogID, next.ID = "next", "next"
+	d.l.Reconfigure(cfg)
+	meanwhile = func() { need(t, d.l.NoteTiered(next)) }
+	need(t, d.l.KeepTiered(next.ID))
+	if got := d.l.Tiered(); got.ID != next.ID || got.End() != 22 {
+		t.Errorf("the log knows the tiered part %q up to %d", got.ID, got.End())
+	}
+}
+
 var tieredChanges = map[string]tieredChange{
 	"first local deletion": {
 		before: tieredLog{lineage: committed, end: 22}, do: func(d *disks) error { return d.noteAndDelete(16) },
