@@ -38,11 +38,16 @@ type dataDir struct {
 	scannedBytes  atomic.Int64 // read by recovery at start
 	restoredBytes atomic.Int64 // taken from the journal at start
 	asideBatches  atomic.Int64 // taken out of the logs at start
-	stalePoints   atomic.Bool  // a log ended below its recovery point at start
 	lost          lossRecord   // see Manager.LostRecords
 	futures       []source     // found at start; see settleFutures
 	bytes         atomic.Int64 // appended since the last checkpoint
 	shortMs       atomic.Int64 // time of the last message about a shortage; see short
+
+	// staleRows is set from the start to the first checkpoint, if the rows on disk do not fit the logs. Nothing is
+	// appended meanwhile; see inventory.settle.
+	staleRows atomic.Bool
+	// movedFrom has the data directories that keep the rows of logs until then. checkpointMu guards it.
+	movedFrom map[types.TopicPartition]*dataDir
 
 	mu       sync.Mutex
 	dirty    []*Log    // appended to since the last checkpoint
@@ -243,6 +248,9 @@ func (d *dataDir) checkpointAtLeisure() error {
 	if err == nil {
 		err = d.writeCheckpoints()
 	}
+	if err == nil {
+		d.rowsSaved()
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if err == nil {
@@ -255,6 +263,15 @@ func (d *dataDir) checkpointAtLeisure() error {
 	}
 	d.redirty(logs, err != nil)
 	return err
+}
+
+// rowsSaved is called after a checkpoint. The caller holds d.checkpointMu.
+func (d *dataDir) rowsSaved() {
+	for tp, from := range d.movedFrom {
+		from.releaseRow(tp)
+	}
+	d.movedFrom = nil
+	d.staleRows.Store(false)
 }
 
 // mustHurry reports whether somebody waits for the checkpoint, or a removal or the next checkpoint is due.
@@ -412,7 +429,7 @@ func (d *dataDir) removeSegment(s *segment.Segment) error {
 
 // lowerRecoveryPoint is the last step of Log.cut. The caller holds l.cutMu.
 func (d *dataDir) lowerRecoveryPoint(l *Log) error {
-	if !l.pointAhead.Load() {
+	if !l.awaitsCheckpoint() {
 		return nil
 	}
 	d.noteChanged(l.tp)

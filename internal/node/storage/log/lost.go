@@ -88,6 +88,7 @@ func (d *dataDir) forgetLoss() error {
 	d.lost.mu.Lock()
 	found := d.lost.loss.Any()
 	d.lost.loss = Loss{}
+	d.lost.unsaved = false
 	d.lost.mu.Unlock()
 	if !found {
 		return nil
@@ -194,15 +195,23 @@ func (d *dataDir) markLoss(tp types.TopicPartition) error {
 func (m *Manager) saveLosses() error {
 	var errs []error
 	for _, d := range m.dirs {
-		if d.stalePoints.Load() {
+		if d.staleRows.Load() {
 			errs = append(errs, d.saveLoss())
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// saveLoss brings lostFile up to date.
+// saveLoss is like writeLoss, for a start. A full disk must not stop that, and the old checkpoint stays as the proof.
 func (d *dataDir) saveLoss() error {
+	if err := d.writeLoss(); !vfs.IsShortage(err) {
+		return err
+	}
+	return nil
+}
+
+// writeLoss brings lostFile up to date.
+func (d *dataDir) writeLoss() error {
 	d.lost.mu.Lock()
 	defer d.lost.mu.Unlock()
 	if !d.lost.unsaved {
@@ -216,9 +225,6 @@ func (d *dataDir) saveLoss() error {
 	d.lost.unsaved = err != nil
 	if vfs.IsShortage(err) {
 		err = d.emptyLostFile() // a list that lacks a partition must not stay
-	}
-	if vfs.IsShortage(err) {
-		return nil // a full disk must not stop the start, and it keeps the old checkpoint too
 	}
 	return err
 }

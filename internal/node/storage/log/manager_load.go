@@ -132,10 +132,10 @@ func (inv *inventory) giveUpMoves() {
 // settle runs when the logs of all data directories are loaded and fsynced. It saves what the start has found, and only
 // then removes the proof.
 //
-// The recovery points are written before anything is appended, in three cases. If there were none, this start could
-// not tell which holes are losses (holesFrom), and the next one should. If a recovery point was above the end of its
-// log, the next recovery would trust new records below it that were never fsynced. And a log that was moved here has
-// its row in another data directory.
+// The rows are written before anything is appended, in three cases. If there were no recovery points, this start could
+// not tell which holes are losses (holesFrom), and the next one should. If a recovery point or a cleaner's offset was
+// above the end of its log, the next start would take new records below it for fsynced or cleaned. And a log that was
+// moved here has its row in another data directory. After a shortage the start goes on, and appends try again.
 func (inv *inventory) settle() error {
 	d := inv.d
 	if err := d.saveLoss(); err != nil {
@@ -144,15 +144,15 @@ func (inv *inventory) settle() error {
 	if err := d.removeJournal(); err != nil {
 		return err
 	}
-	if inv.known.PointsKnown && !d.stalePoints.Load() && len(inv.movedHere) == 0 {
-		return nil
+	d.movedFrom = map[types.TopicPartition]*dataDir{}
+	for tp, from := range inv.movedHere {
+		d.movedFrom[tp] = from.d
 	}
-	err := d.checkpointNow()
-	d.retryCheckpoint(err)
-	if err == nil {
-		for tp, from := range inv.movedHere {
-			from.d.releaseRow(tp)
-		}
+	if !inv.known.PointsKnown || len(inv.movedHere) > 0 {
+		d.staleRows.Store(true)
+	}
+	if d.staleRows.Load() {
+		d.retryCheckpoint(d.checkpointNow())
 	}
 	return d.err()
 }
@@ -204,9 +204,11 @@ func (d *dataDir) loadOne(src source, scans chan struct{}) error {
 	<-scans
 	if err == nil {
 		err = l.settle()
-		if l.end.Load() < src.recoveryPoint {
-			d.stalePoints.Store(true)
+		if l.end.Load() < src.recoveryPoint || l.end.Load() < src.cleaned && src.cleaned > 1 {
+			d.staleRows.Store(true)
 			l.distrustCleaned()
+		}
+		if l.end.Load() < src.recoveryPoint {
 			d.reportLoss("the log of a partition ends below an offset that it had reached", src.tp, l.end.Load(), src.recoveryPoint)
 			l.reportOpenTransaction()
 		}

@@ -97,7 +97,7 @@ func (inv *inventory) leaveOut(tp types.TopicPartition) {
 	delete(inv.journaled, tp)
 	inv.known.Partitions.Delete(tp)
 	inv.d.noteStale(tp)
-	inv.d.stalePoints.Store(true)
+	inv.d.staleRows.Store(true)
 }
 
 // supersedes reports whether src, a log of this data directory, has taken the place of the one in older.

@@ -156,13 +156,16 @@ func (l *Log) cut(begin func() error) error {
 	return l.storage(err, "truncate the log")
 }
 
-// appendable is like usable, and also finishes a truncation that a shortage has delayed.
+// appendable is like usable, and also finishes a truncation, or the checkpoint of a start, that a shortage has delayed.
 func (l *Log) appendable() error {
-	if !l.pointAhead.Load() {
+	if !l.awaitsCheckpoint() {
 		return l.usable()
 	}
 	return l.cut(nil)
 }
+
+// awaitsCheckpoint reports whether the next start might take the row on disk for one about new records.
+func (l *Log) awaitsCheckpoint() bool { return l.pointAhead.Load() || l.home.staleRows.Load() }
 
 // retryCutMs is how long an unfinished truncation waits for its next try.
 const retryCutMs = 500
