@@ -9,6 +9,16 @@ import (
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
+// keepRowsOfCompleteCopies keeps a checkpoint from dropping the log start and the cleaner's offset of a copy that
+// settleFutures may still put into service.
+func (inv *inventory) keepRowsOfCompleteCopies() {
+	for _, left := range inv.d.futures {
+		if strings.HasSuffix(left.path, completeSuffix) && inv.logs[left.tp] == nil {
+			inv.d.keepRow(left.tp, inv.known.Partitions.Get(left.tp))
+		}
+	}
+}
+
 // settleFutures deals with the copies that the last process has left, when all logs are loaded.
 // Future.Switch lists the states that it may find. A lack of descriptors ends the start, as in loadAll.
 func (m *Manager) settleFutures() error {
@@ -38,6 +48,9 @@ func (d *dataDir) settleFuture(left source, complete bool) error {
 	current, ok := m.Get(tp)
 	switch {
 	case ok:
+		if complete {
+			d.releaseRow(tp)
+		}
 		// The source may have been truncated or cleaned without this copy, so only the wish counts.
 		if current.home != d && current.Future() == nil {
 			if _, err := m.BeginFuture(tp, d.dir.ID); err != nil {
@@ -63,6 +76,7 @@ func (d *dataDir) settleFuture(left source, complete bool) error {
 		if err := errors.Join(d.loadOne(left, make(chan struct{}, 1)), d.saveLoss()); err != nil {
 			return err
 		}
+		d.releaseRow(tp)
 		d.mu.Lock()
 		delete(d.stale, tp)
 		d.mu.Unlock()

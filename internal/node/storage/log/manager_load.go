@@ -84,6 +84,7 @@ func (inv *inventory) load() error {
 			d.noteStale(tp)
 		}
 	}
+	inv.keepRowsOfCompleteCopies()
 	if !d.dir.CleanStart || len(inv.movedHere) > 0 {
 		// A process that was killed may not have fsynced the names of new partitions.
 		if err := d.syncNames(); err != nil {

@@ -11,7 +11,7 @@ import (
 // A checkpoint drops the row of a partition that has no log in its data directory. But if the log is missing, that row is
 // the only proof of it, and has the log start that the directory needs when somebody puts it back. So the row is kept
 // until the metadata shows that nobody waits for the directory. The row of a log that was moved by hand is kept too,
-// until its new data directory has saved one.
+// until its new data directory has saved one, and so is that of the complete copy of a move during a start.
 
 // keepRow keeps the row of a partition that has no log here. It is called before the first checkpoint.
 func (d *dataDir) keepRow(tp types.TopicPartition, row noderecord.Partition) {

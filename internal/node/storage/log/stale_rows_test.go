@@ -162,3 +162,28 @@ func TestNoCheckpointRemovesTheProofOfAnUnreportedLoss(t *testing.T) {
 		_ = h.stop(false)
 	}
 }
+
+// A crash has interrupted the last step of a move. The next start writes a checkpoint for another reason, and ends before
+// it has finished the move.
+func TestTheCompleteCopyOfAMoveKeepsItsRowUntilItIsInService(t *testing.T) {
+	mem := vfs.NewMem()
+	b := mustOpenTwoDisks(t, mem, true).register().write()
+	want := b.state()
+	b.kill()
+	complete := "/a/t-0" + completeSuffix
+	need(t, mem.Rename("/a/t-0", complete), mem.Rename("/b/t-1", "/a/t-1"))
+	var always atomic.Bool
+	always.Store(true)
+	mustOpenTwoDisks(t, failing(mem, &always, syscall.EIO, func(op errfs.Op) bool {
+		return op.Kind == errfs.Rename && op.Path == complete
+	}), true).kill()
+
+	b = mustOpenTwoDisks(t, mem, true)
+	defer b.kill()
+	if got := b.state(); got != want {
+		t.Errorf("\n got %s\nwant %s", got, want)
+	}
+	if _, kept := b.m.dirs[0].keptRow(testTP); kept {
+		t.Error("the row is still kept")
+	}
+}
