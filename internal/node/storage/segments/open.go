@@ -93,6 +93,11 @@ func Open(options func() segment.Options, from Start) (*List, Opened, error) {
 		}
 		v = l.View()
 	}
+	if len(v) == 0 && from.Offset > 0 {
+		if err := l.syncStartOffset(); err != nil {
+			return nil, Opened{}, err
+		}
+	}
 	if len(v) == 0 {
 		if err := l.setTailsAside(from.Offset, &from); err != nil {
 			return nil, Opened{}, err
@@ -316,6 +321,9 @@ func (l *List) cut(i int) error {
 // startAnew handles a log that ends before its start offset, because segments were lost.
 // Nothing in it may be read any more, so startAnew replaces it with an empty log.
 func (l *List) startAnew(opened *Opened, offset int64) error {
+	if err := l.syncStartOffset(); err != nil {
+		return err
+	}
 	l.logger.Warn("the log ends before its start offset; deleting its segments",
 		"directory", l.dir.Path(), "endOffset", opened.End, "logStartOffset", offset)
 	l.unsettled = nil
@@ -323,6 +331,10 @@ func (l *List) startAnew(opened *Opened, offset int64) error {
 	gone, err := l.RestartAt(offset)
 	return errors.Join(err, removeAll(gone))
 }
+
+// syncStartOffset comes before a log begins anew at Start.Offset. The owner may have that offset from a file in this
+// directory, whose name is not durable if the last process was killed.
+func (l *List) syncStartOffset() error { return l.fs.SyncDir(l.dir.Path()) }
 
 func removeAll(segs []*segment.Segment) error {
 	for _, s := range slices.Backward(segs) { // see TruncateTo

@@ -72,3 +72,43 @@ func compactWithoutLastSync(t *testing.T, mem *vfs.Mem) *segments.List {
 	}
 	return list
 }
+
+// A start finds the .swap file of a process that was killed before it had fsynced that name. If the start removed the old
+// segments first, a power cut could turn the file into a .cleaned file again, which the next start deletes.
+func TestAStartFsyncsTheSwapFileBeforeItRemovesTheOldSegments(t *testing.T) {
+	recovered := segments.Start{RecoveryPoint: 4, HolesFrom: 4}
+	mem := vfs.NewMem()
+	list, _, err := open(mem, segments.Start{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	fill(t, list, 0, 4)
+	fresh, err := list.CreateCleaned(list.View()[:1])
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = errors.Join(fresh.Append(batchAt(t, 2).Bytes), fresh.Seal(), fresh.Sync(), mem.SyncDir("/"), fresh.Rename(segment.SwapSuffix))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var left []*vfs.Mem
+	_, _, err = open(errfs.Wrap(mem, errfs.Hooks{After: func(op errfs.Op, _ error) {
+		for seed := range uint64(20) {
+			if op.Kind.Changes() {
+				left = append(left, mem.CrashClone(vfs.CrashOptions{UnsyncedPercent: 50, Seed: seed}))
+			}
+		}
+	}}), recovered)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, disk := range left {
+		after, _, err := open(disk, recovered)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := offsets(after); !strings.HasSuffix(got, "2 3]") {
+			t.Fatalf("the log has the offsets %s after power cut %d: %v", got, i, err)
+		}
+	}
+}

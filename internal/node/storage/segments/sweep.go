@@ -122,6 +122,9 @@ func (l *List) finishSwap(swapped, names []string) ([]string, error) {
 			kept[name] = true
 		}
 	}
+	if err := l.fs.SyncDir(l.dir.Path()); err != nil { // after a kill, the .swap names may not be durable
+		return nil, err
+	}
 	if err := l.removeFiles(replaced); err != nil {
 		return nil, err
 	}
