@@ -91,7 +91,7 @@ func (w *world) clusterSettings() []string {
 		fmt.Sprint("transaction.state.log.min.isr=", inSync),
 		fmt.Sprint("share.coordinator.state.topic.min.isr=", inSync),
 		fmt.Sprint("log.journal.bytes=", choose(w, "journal-bytes", 0, 256<<10)),
-		fmt.Sprint("replica.fetch.max.bytes=", choose(w, "replica-fetch-bytes", 200, 1<<20)),
+		fmt.Sprint("replica.fetch.max.bytes=", w.fetchBytes()),
 		fmt.Sprint("replica.fetch.backoff.ms=", choose(w, "replica-backoff-ms", 100, 1000)),
 		fmt.Sprint("replica.high.watermark.checkpoint.interval.ms=", choose(w, "watermark-checkpoint-ms", 300, 5000)),
 		fmt.Sprint("replication.move.rate=", w.moveRate()),

@@ -40,7 +40,7 @@ func transact(w *world) {
 					return
 				}
 				time.Sleep(w.UpTo(pace))
-				for w.awaitsSlowMove() {
+				for w.awaitsSlowCopy() {
 					time.Sleep(pace)
 				}
 			}

@@ -3,7 +3,6 @@ package world
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -116,7 +115,7 @@ func (w *world) produce(t *topic, partitions ...*partition) {
 		go func() {
 			unanswered := 0
 			for ; !w.isOver; time.Sleep(w.UpTo(pace)) {
-				if waitsForAnswers && unanswered > 0 || w.awaitsSlowMove() {
+				if waitsForAnswers && unanswered > 0 || w.awaitsSlowCopy() {
 					continue
 				}
 				for range min(1+w.Random.IntN(5), maxUnanswered-unanswered) {
@@ -131,26 +130,6 @@ func (w *world) produce(t *topic, partitions ...*partition) {
 	}
 }
 
-// offsetsToCopy returns how far all replicas together are behind their leaders.
-func (w *world) offsetsToCopy() (offsets int64) {
-	for _, p := range w.partitions {
-		if p.state == nil || p.state.Leader < 0 {
-			continue
-		}
-		for _, id := range p.state.Replicas {
-			offsets += p.replicas[p.state.Leader].end - p.replicas[id].end
-		}
-	}
-	return offsets
-}
-
-// awaitsSlowMove reports whether the recovery waits for a move, which could never finish if the producers wrote more than
-// the limit for moves.
-func (w *world) awaitsSlowMove() bool {
-	isMoving := func(p *partition) bool { return p.state != nil && p.isMoving() }
-	return w.isCalm && slices.ContainsFunc(w.partitions, isMoving) && w.moveRate() > 0
-}
-
 // produceWithoutIdempotence leaves out compacted topics, where a repeated record would hide a newer one. An answer
 // with acks=1 is a promise only under the faults for which durability.md says so.
 func (w *world) produceWithoutIdempotence(acks kgo.Acks) {
@@ -158,7 +137,7 @@ func (w *world) produceWithoutIdempotence(acks kgo.Acks) {
 	isPromise := w.faults.areGentle && acks == kgo.LeaderAck()
 	for ; !w.isOver; time.Sleep(w.UpTo(60 * time.Millisecond)) {
 		p := pick(w, pick(w, w.topics...).partitions...)
-		if p.topic.isCompacted || client.BufferedProduceRecords() > 4*maxUnanswered || w.awaitsSlowMove() {
+		if p.topic.isCompacted || client.BufferedProduceRecords() > 4*maxUnanswered || w.awaitsSlowCopy() {
 			continue
 		}
 		wr := w.newWrite(p, nil)

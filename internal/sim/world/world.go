@@ -58,6 +58,8 @@ type world struct {
 	faults faults
 	// isCalm is set while there may be no faults, isOver once the workloads must end, and isJudged after their checks.
 	isCalm, isOver, isJudged bool
+	// isOutrunning is set while the producers pause for followers that copy all the time, and do not catch up.
+	isOutrunning bool
 	// isThrottling and isChangingVoters are set during those steps. voterChanges counts the latter when they end.
 	isThrottling, isChangingVoters bool
 	voterChanges                   int
@@ -139,10 +141,12 @@ func (w *world) finish() {
 	w.report(w.result)
 }
 
-// await repeats try until it returns nil. After patience, the promise counts as broken, unless moves that have a
-// low limit have gained on their leaders.
+// await repeats try until it returns nil. After patience, the promise counts as broken, unless the producers pause for
+// a slow copy, and the followers gain on their leaders.
 func (w *world) await(promise string, try func(context.Context) error) {
 	leastToCopy := w.offsetsToCopy()
+	defer func() { w.isOutrunning = false }()
+	var copied copyProgress
 	for until := machine.Now() + patience; ; time.Sleep(200 * time.Millisecond) {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		err := try(ctx)
@@ -150,7 +154,14 @@ func (w *world) await(promise string, try func(context.Context) error) {
 		if err == nil {
 			return
 		}
-		if toCopy := w.offsetsToCopy(); machine.Now() > until && toCopy < leastToCopy && w.awaitsSlowMove() {
+		copied = copied.next(w.partitions)
+		if machine.Now() > until && !w.isOutrunning && w.fetchesOneBatch() && copied.allGoOn() {
+			w.tell("the producers pause, because they outrun followers that get one batch with each fetch")
+			w.isOutrunning = true
+			leastToCopy = w.offsetsToCopy()
+			until = machine.Now() + patience
+		}
+		if toCopy := w.offsetsToCopy(); machine.Now() > until && toCopy < leastToCopy && w.awaitsSlowCopy() {
 			leastToCopy = toCopy
 			until = machine.Now() + patience
 		}
