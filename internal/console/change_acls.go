@@ -34,11 +34,7 @@ func (v *viewer) changeACLs(r *http.Request, apply bool) (preview, error) {
 }
 
 func (v *viewer) planACLs(ctx context.Context, r *http.Request, verb string) (*admin.Plan, error) {
-	rules, err := access.ReadRules(ctx, v.reader)
-	if err != nil {
-		return nil, err
-	}
-	change, err := aclChange(r, rules.Entries)
+	rules, change, err := access.ReadChange(ctx, v.reader, func(rules access.Rules) (access.Change, error) { return aclChange(r, rules.Entries) })
 	if err != nil {
 		return nil, err
 	}

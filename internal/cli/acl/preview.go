@@ -78,11 +78,7 @@ func (c *changer) run(ctx context.Context, a *app.App, changeOf func(access.Rule
 }
 
 func readConsequences(ctx context.Context, r *cluster.Reader, changeOf func(access.Rules) (access.Change, error)) (*consequences, error) {
-	rules, err := access.ReadRules(ctx, r)
-	if err != nil {
-		return nil, err
-	}
-	change, err := changeOf(rules)
+	rules, change, err := access.ReadChange(ctx, r, changeOf)
 	if err != nil {
 		return nil, err
 	}

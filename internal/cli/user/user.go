@@ -2,11 +2,13 @@ package user
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/cli/preview"
@@ -128,7 +130,7 @@ func set(cmd *cobra.Command, a *app.App, name string, o *setOptions) error {
 	if _, err := o.credentials(cmd, nil); err != nil {
 		return err
 	}
-	u, err := find(cmd, a, name)
+	u, err := find(cmd, a, name, access.FindUser)
 	switch exists := len(u.Credentials) > 0; {
 	case err != nil:
 		return err
@@ -212,9 +214,12 @@ func mechanismsOf(u access.User) string {
 	return strings.Join(names, " and ")
 }
 
-func find(cmd *cobra.Command, a *app.App, name string) (u access.User, err error) {
+// finder is access.FindUser or access.FindUserAnywhere.
+type finder func(context.Context, *cluster.Reader, string) (access.User, error)
+
+func find(cmd *cobra.Command, a *app.App, name string, read finder) (u access.User, err error) {
 	err = a.WithReader(cmd.Context(), func(ctx context.Context, r *cluster.Reader) error {
-		if u, err = access.FindUser(ctx, r, name); err != nil {
+		if u, err = read(ctx, r, name); err != nil {
 			return app.From(err)
 		}
 		return nil
@@ -255,7 +260,7 @@ func deleteCommand(a *app.App) *cobra.Command {
 		Short: "Delete a user's password; its ACLs stay",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			u, err := find(cmd, a, args[0])
+			u, err := find(cmd, a, args[0], access.FindUserAnywhere)
 			switch {
 			case err != nil:
 				return err
@@ -270,7 +275,11 @@ func deleteCommand(a *app.App) *cobra.Command {
 				return err
 			}
 			return a.WithReader(cmd.Context(), func(ctx context.Context, r *cluster.Reader) error {
-				if err := access.DeleteUser(ctx, r, u); err != nil {
+				err := access.DeleteUser(ctx, r, u)
+				if ifExists && errors.Is(err, kerr.ResourceNotFound) && !access.MayHaveChanged(err) { // a broker was behind
+					return printDeleted(a, u.Name, false)
+				}
+				if err != nil {
 					return app.From(err)
 				}
 				noteRemains(ctx, a, r, "User:"+u.Name)

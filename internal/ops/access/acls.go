@@ -39,12 +39,12 @@ func Records(entries ...acl.Entry) []Record {
 }
 
 // ReadACLs returns all ACLs, sorted.
-func ReadACLs(ctx context.Context, r *cluster.Reader) ([]acl.Entry, error) {
+func ReadACLs(ctx context.Context, from kmsg.Requestor) ([]acl.Entry, error) {
 	const what = "read the ACLs"
 	req := kmsg.NewPtrDescribeACLsRequest()
 	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
 	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
-	resp, err := req.RequestWith(ctx, r)
+	resp, err := req.RequestWith(ctx, from)
 	if err != nil {
 		return nil, cluster.Failed(err, what)
 	}
@@ -131,6 +131,33 @@ func (r Rules) policy(entries []acl.Entry) *acl.Policy {
 
 // batchEntries is how many ACLs go into one request. Kafka takes 10,000.
 const batchEntries = 1000
+
+// ReadChange reads the rules, and returns them with what changeOf wants changed. That is nothing only if all brokers
+// agree; see cluster.ConfirmDone.
+func ReadChange(ctx context.Context, r *cluster.Reader, changeOf func(Rules) (Change, error)) (Rules, Change, error) {
+	rules, err := ReadRules(ctx, r)
+	if err != nil {
+		return Rules{}, Change{}, err
+	}
+	change, refusal := changeOf(rules)
+	if refusal == nil && !change.Empty() {
+		return rules, change, nil
+	}
+	entries := cluster.ConfirmDone(ctx, r, rules.Entries, ReadACLs, func(entries []acl.Entry) bool {
+		if slices.Equal(entries, rules.Entries) {
+			return true
+		}
+		other := rules
+		other.Entries = entries
+		needed, err := changeOf(other)
+		return err != nil || needed.Empty()
+	})
+	if !slices.Equal(entries, rules.Entries) {
+		rules.Entries = entries
+		change, refusal = changeOf(rules)
+	}
+	return rules, change, refusal
+}
 
 // Requests returns how many times the time of one request a change may take.
 func Requests(c Change) int { return 1 + (len(c.Add)+len(c.Remove))/batchEntries }

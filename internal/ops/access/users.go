@@ -88,18 +88,32 @@ func Users(ctx context.Context, r *cluster.Reader) ([]User, error) {
 
 // FindUser returns one user. It has no credentials if it does not exist.
 func FindUser(ctx context.Context, r *cluster.Reader, name string) (User, error) {
-	found, err := describeUsers(ctx, r, []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: name}})
+	return findUser(ctx, r, name)
+}
+
+func findUser(ctx context.Context, from kmsg.Requestor, name string) (User, error) {
+	found, err := describeUsers(ctx, from, []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: name}})
 	if len(found) == 0 {
 		return User{Name: name}, err
 	}
 	return found[0], nil
 }
 
-func describeUsers(ctx context.Context, r *cluster.Reader, names []kmsg.DescribeUserSCRAMCredentialsRequestUser) ([]User, error) {
+// FindUserAnywhere is like FindUser, and finds the user if any broker knows it; see cluster.ConfirmDone.
+func FindUserAnywhere(ctx context.Context, r *cluster.Reader, name string) (User, error) {
+	u, err := FindUser(ctx, r, name)
+	if err != nil {
+		return u, err
+	}
+	read := func(ctx context.Context, from kmsg.Requestor) (User, error) { return findUser(ctx, from, name) }
+	return cluster.ConfirmDone(ctx, r, u, read, func(u User) bool { return len(u.Credentials) == 0 }), nil
+}
+
+func describeUsers(ctx context.Context, from kmsg.Requestor, names []kmsg.DescribeUserSCRAMCredentialsRequestUser) ([]User, error) {
 	const what = "read the users"
 	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
 	req.Users = names
-	resp, err := req.RequestWith(ctx, r)
+	resp, err := req.RequestWith(ctx, from)
 	if err != nil {
 		return nil, cluster.Failed(err, what)
 	}

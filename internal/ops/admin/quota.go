@@ -53,6 +53,11 @@ func (e *Entity) parts() []entityPart {
 	return []entityPart{{"user", "user", &e.User}, {"client-id", "client id", &e.ClientID}, {"ip", "address", &e.IP}}
 }
 
+// canHave reports whether one of QuotaNames is for such an entity.
+func (e Entity) canHave(name string) bool {
+	return (name == "connection_creation_rate") == (e.IP != nil)
+}
+
 // String names the entity for people.
 func (e Entity) String() string {
 	var said []string
@@ -75,8 +80,8 @@ type Quota struct {
 }
 
 // Quotas reads all quotas, sorted.
-func Quotas(ctx context.Context, r *cluster.Reader) ([]Quota, error) {
-	resp, err := kmsg.NewPtrDescribeClientQuotasRequest().RequestWith(ctx, r)
+func Quotas(ctx context.Context, from kmsg.Requestor) ([]Quota, error) {
+	resp, err := kmsg.NewPtrDescribeClientQuotasRequest().RequestWith(ctx, from)
 	if err != nil {
 		return nil, cluster.Failed(err, "describe the quotas")
 	}
@@ -148,10 +153,13 @@ func PlanQuota(ctx context.Context, r *cluster.Reader, e Entity, set map[string]
 	if err != nil {
 		return nil, cluster.Failed(err, "list the brokers")
 	}
-	var now map[string]float64
-	if i := slices.IndexFunc(all, func(q Quota) bool { return q.String() == e.String() }); i >= 0 {
-		now = all[i].Limits
+	names := slices.Concat(slices.Sorted(maps.Keys(set)), unset)
+	isDone := func(all []Quota) bool {
+		now := limitsOf(e, all)
+		return !slices.ContainsFunc(names, func(name string) bool { return now[name] != set[name] })
 	}
+	all = cluster.ConfirmDone(ctx, r, all, Quotas, isDone)
+	now := limitsOf(e, all)
 	p := &Plan{Title: "Change the quota of " + e.String(), Done: "changed the quota of " + e.String(), Head: []string{"Quota", "Now", "Then"}}
 	text := func(limits map[string]float64, name string) string {
 		if limit, ok := limits[name]; ok {
@@ -160,12 +168,13 @@ func PlanQuota(ctx context.Context, r *cluster.Reader, e Entity, set map[string]
 		return "none of its own"
 	}
 	var ops []kmsg.AlterClientQuotasRequestEntryOp
-	for _, name := range slices.Concat(slices.Sorted(maps.Keys(set)), unset) {
+	for _, name := range names {
 		if !slices.Contains(QuotaNames, name) && now[name] == 0 {
 			return nil, wrong(name, "use one of "+strings.Join(QuotaNames, ", "), "there is no such quota")
 		}
 		limit, sets := set[name]
-		if p.row(name, text(now, name), text(set, name)); limit != now[name] {
+		p.row(name, text(now, name), text(set, name))
+		if limit != now[name] || e.canHave(name) { // a limit that looks right is sent too, because the broker may be behind
 			ops = append(ops, kmsg.AlterClientQuotasRequestEntryOp{Key: name, Value: limit, Remove: !sets})
 		}
 		switch {
@@ -176,7 +185,7 @@ func PlanQuota(ctx context.Context, r *cluster.Reader, e Entity, set map[string]
 			p.note("%s counts on each broker: up to %s on all %d brokers.", name, LimitText(name, limit*float64(len(nodes.Brokers))), len(nodes.Brokers))
 		}
 	}
-	if len(ops) == 0 {
+	if isDone(all) {
 		p.Notes, p.Needless = nil, "It has these limits already."
 		return p, nil
 	}
@@ -190,6 +199,14 @@ func PlanQuota(ctx context.Context, r *cluster.Reader, e Entity, set map[string]
 	p.count("brokers", int64(len(nodes.Brokers)))
 	p.whoIsLimited(ctx, r, e, len(unset) > 0)
 	return p, alterQuota(ctx, r, e, ops, true)
+}
+
+// limitsOf returns nil if the entity has no quota.
+func limitsOf(e Entity, all []Quota) map[string]float64 {
+	if i := slices.IndexFunc(all, func(q Quota) bool { return q.String() == e.String() }); i >= 0 {
+		return all[i].Limits
+	}
+	return nil
 }
 
 // checkUser looks for a slip in the name of a user who gets a first quota.

@@ -38,19 +38,22 @@ func PlanSettings(ctx context.Context, r *cluster.Reader, timeout time.Duration,
 	if of.Type == kmsg.ConfigResourceTypeTopic && !slices.Contains(names, tiering.EnableSetting) {
 		needed = append(needed, tiering.EnableSetting)
 	}
-	now, err := p.present(ctx, r, of, needed)
+	isDone := func(now []cluster.Setting) bool {
+		return !slices.ContainsFunc(names, func(name string) bool {
+			s, _ := settingIn(now, name)
+			_, changes := editOf(of, s, c)
+			return changes
+		})
+	}
+	now, err := p.present(ctx, r, of, needed, isDone)
 	if err != nil {
 		return nil, err
 	}
 	var edits []edit
 	for _, name := range names {
-		i := slices.IndexFunc(now, func(s cluster.Setting) bool { return s.Name == name })
-		if i < 0 && of.Type == kmsg.ConfigResourceTypeTopic {
+		s, listed := settingIn(now, name)
+		if !listed && of.Type == kmsg.ConfigResourceTypeTopic {
 			return nil, wrong("change "+of.String(), "see the list of all its settings", "topics have no setting %s", name)
-		}
-		s := cluster.Setting{Name: name}
-		if i >= 0 {
-			s = orCoarser(now[i], now)
 		}
 		e, changes := editOf(of, s, c)
 		if of.Type == kmsg.ConfigResourceTypeTopic && name == "retention.ms" && e.after == unknownDefault {
@@ -84,12 +87,36 @@ func PlanSettings(ctx context.Context, r *cluster.Reader, timeout time.Duration,
 	return p, nil
 }
 
-// present reads the settings that are about to change. The cluster itself describes only those that
-// were set for it, so its brokers are asked, and their own values are taken off.
-func (p *Plan) present(ctx context.Context, r *cluster.Reader, of cluster.Resource, names []string) ([]cluster.Setting, error) {
-	if of.Type != kmsg.ConfigResourceTypeBroker || of.Name != "" {
-		return r.Settings(ctx, of, names...)
+// settingIn returns a setting without a value if all does not list it.
+func settingIn(all []cluster.Setting, name string) (_ cluster.Setting, listed bool) {
+	i := slices.IndexFunc(all, func(s cluster.Setting) bool { return s.Name == name })
+	if i < 0 {
+		return cluster.Setting{Name: name}, false
 	}
+	return orCoarser(all[i], all), true
+}
+
+// present reads the settings that are about to change. If the brokers disagree, it prefers an answer for which isDone
+// is false; see cluster.ConfirmDone.
+func (p *Plan) present(
+	ctx context.Context, r *cluster.Reader, of cluster.Resource, names []string, isDone func([]cluster.Setting) bool,
+) ([]cluster.Setting, error) {
+	if of.Type == kmsg.ConfigResourceTypeBroker && of.Name == "" {
+		return p.presentOfAllBrokers(ctx, r, names, isDone)
+	}
+	now, err := r.Settings(ctx, of, names...)
+	if err != nil || of.OfOneBroker() { // which no other broker can describe
+		return now, err
+	}
+	read := func(ctx context.Context, from kmsg.Requestor) ([]cluster.Setting, error) {
+		return cluster.SettingsFrom(ctx, from, of, names...)
+	}
+	return cluster.ConfirmDone(ctx, r, now, read, isDone), nil
+}
+
+// presentOfAllBrokers is present for the cluster. That describes only the settings that were set for it, so its brokers
+// are asked, and their own values are taken off.
+func (p *Plan) presentOfAllBrokers(ctx context.Context, r *cluster.Reader, names []string, isDone func([]cluster.Setting) bool) ([]cluster.Setting, error) {
 	nodes, err := r.Nodes(ctx)
 	if err != nil {
 		return nil, cluster.Failed(err, "list the brokers")
@@ -108,13 +135,16 @@ func (p *Plan) present(ctx context.Context, r *cluster.Reader, of cluster.Resour
 			p.Gaps = append(p.Gaps, cluster.GapOf("the settings of broker "+strconv.Itoa(int(ids[i])), err))
 			continue
 		}
-		common, answered = got.settings, answered+1
-		for j, s := range common {
+		for j, s := range got.settings {
 			if s.Layer() == "broker" {
 				p.note("Broker %d keeps its own value of %s.", ids[i], s.Name)
-				common[j] = below(s)
+				got.settings[j] = below(s)
 			}
 		}
+		if answered == 0 || !isDone(got.settings) {
+			common = got.settings
+		}
+		answered++
 	}
 	if answered == 0 {
 		return nil, err

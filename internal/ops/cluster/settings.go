@@ -116,6 +116,11 @@ func Notes(entries []Setting) []string {
 // Settings returns the settings of a resource by name: all, or only those with the given
 // names.
 func (r *Reader) Settings(ctx context.Context, of Resource, names ...string) ([]Setting, error) {
+	return SettingsFrom(ctx, r.holder(of, r), of, names...)
+}
+
+// SettingsFrom is like Reader.Settings, and asks the broker that from chooses.
+func SettingsFrom(ctx context.Context, from kmsg.Requestor, of Resource, names ...string) ([]Setting, error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.IncludeSynonyms, req.IncludeDocumentation = true, true
 	res := kmsg.NewDescribeConfigsRequestResource()
@@ -124,7 +129,7 @@ func (r *Reader) Settings(ctx context.Context, of Resource, names ...string) ([]
 		res.ConfigNames = names // nil means all; some clusters do not accept an empty list
 	}
 	req.Resources = append(req.Resources, res)
-	resp, err := req.RequestWith(ctx, r.holder(of, r))
+	resp, err := req.RequestWith(ctx, from)
 	if err != nil {
 		return nil, Failed(err, "describe %s", of)
 	}
