@@ -130,7 +130,7 @@ func set(cmd *cobra.Command, a *app.App, name string, o *setOptions) error {
 	if _, err := o.credentials(cmd, nil); err != nil {
 		return err
 	}
-	u, err := find(cmd, a, name, access.FindUser)
+	u, err := find(cmd, a, name)
 	switch exists := len(u.Credentials) > 0; {
 	case err != nil:
 		return err
@@ -214,12 +214,9 @@ func mechanismsOf(u access.User) string {
 	return strings.Join(names, " and ")
 }
 
-// finder is access.FindUser or access.FindUserAnywhere.
-type finder func(context.Context, *cluster.Reader, string) (access.User, error)
-
-func find(cmd *cobra.Command, a *app.App, name string, read finder) (u access.User, err error) {
+func find(cmd *cobra.Command, a *app.App, name string) (u access.User, err error) {
 	err = a.WithReader(cmd.Context(), func(ctx context.Context, r *cluster.Reader) error {
-		if u, err = read(ctx, r, name); err != nil {
+		if u, err = access.FindUser(ctx, r, name); err != nil {
 			return app.From(err)
 		}
 		return nil
@@ -260,7 +257,7 @@ func deleteCommand(a *app.App) *cobra.Command {
 		Short: "Delete a user's password; its ACLs stay",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			u, err := find(cmd, a, args[0], access.FindUserAnywhere)
+			u, err := find(cmd, a, args[0])
 			switch {
 			case err != nil:
 				return err

@@ -63,11 +63,11 @@ func TestAUserIsFoundIfAnyBrokerKnowsIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	fallBehind()
-	if first, err := FindUser(t.Context(), r, "ann"); err != nil || len(first.Credentials) > 0 {
+	if first, err := Users(t.Context(), r); err != nil || len(first) > 0 {
 		t.Fatalf("the first answer is %v, %v", first, err)
 	}
 	for name, credentials := range map[string]int{"ann": 1, "bob": 0} {
-		if u, err := FindUserAnywhere(t.Context(), r, name); err != nil || len(u.Credentials) != credentials {
+		if u, err := FindUser(t.Context(), r, name); err != nil || len(u.Credentials) != credentials {
 			t.Errorf("%s is %v, %v", name, u, err)
 		}
 	}

@@ -86,26 +86,20 @@ func Users(ctx context.Context, r *cluster.Reader) ([]User, error) {
 	return describeUsers(ctx, r, []kmsg.DescribeUserSCRAMCredentialsRequestUser{})
 }
 
-// FindUser returns one user. It has no credentials if it does not exist.
+// FindUser returns one user. It has no credentials if no broker knows it. On the word of one broker that is behind, a
+// command would replace the password of a new user, or not delete it.
 func FindUser(ctx context.Context, r *cluster.Reader, name string) (User, error) {
-	return findUser(ctx, r, name)
-}
-
-func findUser(ctx context.Context, from kmsg.Requestor, name string) (User, error) {
-	found, err := describeUsers(ctx, from, []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: name}})
-	if len(found) == 0 {
-		return User{Name: name}, err
+	read := func(ctx context.Context, from kmsg.Requestor) (User, error) {
+		found, err := describeUsers(ctx, from, []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: name}})
+		if len(found) == 0 {
+			return User{Name: name}, err
+		}
+		return found[0], nil
 	}
-	return found[0], nil
-}
-
-// FindUserAnywhere is like FindUser, and finds the user if any broker knows it; see cluster.ConfirmDone.
-func FindUserAnywhere(ctx context.Context, r *cluster.Reader, name string) (User, error) {
-	u, err := FindUser(ctx, r, name)
+	u, err := read(ctx, r)
 	if err != nil {
 		return u, err
 	}
-	read := func(ctx context.Context, from kmsg.Requestor) (User, error) { return findUser(ctx, from, name) }
 	return cluster.ConfirmDone(ctx, r, u, read, func(u User) bool { return len(u.Credentials) == 0 }), nil
 }
 
