@@ -183,7 +183,7 @@ func (v *viewer) denials(r *http.Request) (page, error) {
 	})
 	d := accessPage{Tab: "denials", Running: running}
 	if reading != nil && err == nil {
-		all, gaps := reading.Seen()
+		all, gaps := cover.Seen(*reading)
 		rows := make([]denialRow, len(all.List))
 		for i := range all.List {
 			rows[i] = denialRow{all.List[i]}

@@ -48,7 +48,7 @@ func (v *viewer) failOver(r *http.Request, apply bool) (preview, error) {
 	if err != nil || !apply {
 		return p, err
 	}
-	losses, gaps := result.Seen()
+	losses, gaps := cover.Seen(result)
 	if len(gaps) > 0 {
 		return p, unfinishedFailover(gaps)
 	}
@@ -86,7 +86,7 @@ func (v *viewer) skipGone(r *http.Request, apply bool) (preview, error) {
 			if err != nil {
 				return nil, missing(err)
 			}
-			whole, gaps := reading.Whole()
+			whole, gaps := cover.WholeOf(reading)
 			if whole == nil {
 				return nil, unseen("The mirror "+topic, gaps)
 			}

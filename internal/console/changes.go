@@ -75,7 +75,7 @@ func (v *viewer) changesUnderWay(r *http.Request) (page, error) {
 func (v *viewer) readUnderWay(ctx context.Context) (*underWay, error) {
 	u := &underWay{}
 	moves, err := v.reader.Moves(ctx)
-	if u.Moves, u.Unseen = moves.Seen(); err != nil { // the journals may tell why
+	if u.Moves, u.Unseen = cover.Seen(moves); err != nil { // the journals may tell why
 		u.Unseen = cover.Gaps{cluster.GapOf("the moves", err)}
 	}
 	if len(v.changeDirs) == 0 {

@@ -86,7 +86,7 @@ func (v *viewer) clients(r *http.Request) (page, error) {
 		return page{}, err
 	}
 	var d clientsPage
-	pushed, gaps := reading.Seen()
+	pushed, gaps := cover.Seen(reading)
 	rows := d.gather(pushed)
 	d.Unseen = gaps
 	switch {

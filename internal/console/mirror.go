@@ -116,7 +116,7 @@ func (v *viewer) mirror(r *http.Request) (page, error) {
 		p.Refresh = refreshSoon
 		return p, nil
 	}
-	status, gaps := read.Seen()
+	status, gaps := cover.Seen(*read)
 	switch {
 	case status == nil && len(gaps) > 0:
 		return p, unseen("The mirror "+name, gaps)

@@ -47,7 +47,7 @@ func (v *viewer) mirrors(r *http.Request) (page, error) {
 		}
 		return p, err
 	}
-	all, gaps := read.Seen()
+	all, gaps := cover.Seen(*read)
 	rows := slices.Clone(all) // other requests share the reading
 	slices.SortStableFunc(rows, func(a, b mirror.Status) int { return min(len(b.Troubles), 1) - min(len(a.Troubles), 1) })
 	var troubles []mirror.Trouble

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/groups"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
@@ -29,7 +30,9 @@ type queuePage struct {
 
 // Whole reports whether all was read that the cluster tells. Unseen also has the losses that Apache Kafka does not
 // report, on which no other number depends.
-func (p queuePage) Whole() bool { return len(survey.Covering([]survey.View{p.Group.View}).Gaps()) == 0 }
+func (p queuePage) Whole() bool {
+	return len(cover.GapsOf(survey.Covering([]survey.View{p.Group.View}))) == 0
+}
 
 // queueDetails is what the watcher does not keep.
 type queueDetails struct {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/subjects"
 )
 
@@ -63,7 +64,7 @@ func (v *viewer) addFacts(rows []topicRow) (awaited bool) {
 	type byTopic = map[string][]cluster.Setting
 	// The list is shown without these settings too: a user may describe a topic, and yet not its settings.
 	settings, running, _ := later(v.jobs, "facts "+strings.Join(names, " "), func(ctx context.Context, _ func(byTopic)) (byTopic, error) {
-		seen, _ := v.reader.TopicSettings(ctx, names, cleanupPolicySetting, mirroring.SourceSetting, mirroring.StateSetting).Seen()
+		seen, _ := cover.Seen(v.reader.TopicSettings(ctx, names, cleanupPolicySetting, mirroring.SourceSetting, mirroring.StateSetting))
 		return seen, nil
 	})
 	subjectsOf, awaited := v.subjectsByTopic()

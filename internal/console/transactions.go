@@ -54,7 +54,7 @@ func (v *viewer) transactions(r *http.Request) (page, error) {
 		}
 		return p, err
 	}
-	open, gaps := read.Seen()
+	open, gaps := cover.Seen(*read)
 	rows := make([]openTransaction, len(open))
 	for i, o := range open {
 		if rows[i] = (openTransaction{Open: o, Held: -1}); o.SinceMs > 0 {
@@ -99,7 +99,7 @@ func (v *viewer) transactionAt(ctx context.Context, r *http.Request) (txns.Open,
 	if err != nil {
 		return txns.Open{}, err
 	}
-	seen, gaps := txns.Read(ctx, v.reader, []cluster.TopicPartition{{Topic: r.PostFormValue("name"), Partition: at.partition}}).Whole()
+	seen, gaps := cover.WholeOf(txns.Read(ctx, v.reader, []cluster.TopicPartition{{Topic: r.PostFormValue("name"), Partition: at.partition}}))
 	if seen == nil {
 		return txns.Open{}, &problem{http.StatusBadGateway, "Nothing was changed, because the transaction could not be seen whole.", "Not seen: " + gaps.String()}
 	}
@@ -112,7 +112,7 @@ func (v *viewer) transactionAt(ctx context.Context, r *http.Request) (txns.Open,
 
 // heldBack returns a row for each partition, with the offsets from its last stable one to its end.
 func (v *viewer) heldBack(ctx context.Context, partitions kadm.TopicsSet) (rows [][]string) {
-	logs, _ := v.reader.Bounds(ctx, partitions.Topics()...).Seen()
+	logs, _ := cover.Seen(v.reader.Bounds(ctx, partitions.Topics()...))
 	for _, t := range partitions.Sorted() {
 		for _, id := range t.Partitions {
 			stable, err := logs.Find(logs.LastStable, t.Topic, id)

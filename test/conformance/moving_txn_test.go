@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/txns"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
@@ -85,7 +86,7 @@ func finishTransactions(t *testing.T, bootstrap, server string, want ...string) 
 		t.Errorf("committed records:\n%swant %v", got, want)
 	}
 	read, err := txns.Scan(t.Context(), cluster.New(cl, time.Minute), "payments")
-	if open, gaps := read.Seen(); len(open) > 0 || len(gaps) > 0 || err != nil {
+	if open, gaps := cover.Seen(read); len(open) > 0 || len(gaps) > 0 || err != nil {
 		t.Errorf("still open: %+v, %v, %v", open, gaps, err)
 	}
 }

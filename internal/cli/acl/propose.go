@@ -43,7 +43,7 @@ func propose(ctx context.Context, a *app.App, r *cluster.Reader, atLeast time.Du
 	if err != nil {
 		return app.From(err)
 	}
-	p, gaps := reading.Seen()
+	p, gaps := cover.Seen(reading)
 	verdict := cover.Judge(reading, func(p access.Proposal) bool { return len(p.LeftOut) > 0 })
 	return a.End(app.Ending{
 		Verdict: verdict, Text: func() { a.PrintLines(p.File(gaps)) },

@@ -69,7 +69,7 @@ func listDenials(ctx context.Context, a *app.App, who string, since time.Duratio
 		} else if err != nil {
 			return app.From(err)
 		}
-		d, gaps := reading.Seen()
+		d, gaps := cover.Seen(reading)
 		verdict := cover.Judge(reading, access.Denials.Standing)
 		end := a.End(app.Ending{
 			Verdict: verdict, Finding: "clients are denied", Text: func() { printDenials(a, d, who, since, len(gaps) == 0) },
@@ -161,7 +161,7 @@ func explain(ctx context.Context, a *app.App, g access.Grant) error {
 			return app.From(err)
 		}
 		reading := rules.Explain(asked)
-		all, _ := reading.Seen()
+		all, _ := cover.Seen(reading)
 		verdict := cover.Judge(reading, func(all []access.Explanation) bool {
 			return slices.ContainsFunc(all, func(x access.Explanation) bool { return x.Status == access.Denied })
 		})

@@ -54,7 +54,7 @@ func verify(ctx context.Context, a *app.App, dir string, watch bool) error {
 	} else if err != nil {
 		return explain(err, "read "+c.Plan.Topic)
 	}
-	r, _ := read.Seen()
+	r, _ := cover.Seen(read)
 	v := cover.Judge(read, change.Routing.Faulty)
 	finding := fmt.Sprintf("the order of %s is not kept: %s", words.Of(r.Split, "key"), r.First)
 	if r.Split == 0 && r.Stale > 0 {

@@ -118,9 +118,9 @@ func askBrokers(parent context.Context, a *app.App, from *cluster.Reader) (*desc
 	var ofMoves, ofReports cover.Gaps
 	var reports cluster.BrokerReports
 	asking.Go(func() { quorumErr = d.readQuorum(ctx, from) })
-	asking.Go(func() { d.Moves, ofMoves = readMoves(ctx, from).Seen() })
-	asking.Go(func() { reports, ofReports = from.BrokerReports(ctx, nodes.IDs()).Seen() })
-	asking.Go(func() { d.Logs, d.unreadLogs = readTroubledLogs(ctx, from).Seen() })
+	asking.Go(func() { d.Moves, ofMoves = cover.Seen(readMoves(ctx, from)) })
+	asking.Go(func() { reports, ofReports = cover.Seen(from.BrokerReports(ctx, nodes.IDs())) })
+	asking.Go(func() { d.Logs, d.unreadLogs = cover.Seen(readTroubledLogs(ctx, from)) })
 	asking.Go(func() { unreached = from.Ping(ctx) })
 	topics, minISR, gaps := d.readReplication(ctx, from)
 	d.Features, _ = from.Features(ctx) // they are shown if the cluster tells

@@ -30,8 +30,8 @@ func readTroubledLogs(ctx context.Context, from *cluster.Reader) cover.Reading[[
 	if err != nil {
 		return cover.Of(troubled, cluster.GapOf("the states of the logs", err))
 	}
-	logs, unread := from.Bounds(ctx, mirroredOrTiered(ctx, from, names)...).Seen()
-	states, untold := from.LogStates(ctx, logs).Seen()
+	logs, unread := cover.Seen(from.Bounds(ctx, mirroredOrTiered(ctx, from, names)...))
+	states, untold := cover.Seen(from.LogStates(ctx, logs))
 	for _, at := range states.Partitions() {
 		log := logstate.Log{Mirror: states[at].Mirror, Tier: states[at].Tier}
 		state := log.State()
@@ -51,7 +51,7 @@ func readTroubledLogs(ctx context.Context, from *cluster.Reader) cover.Reading[[
 
 // mirroredOrTiered leaves out the topics whose settings show that they are neither, so that their leaders need not be asked.
 func mirroredOrTiered(ctx context.Context, from *cluster.Reader, topics []string) []string {
-	settings, unread := from.TopicSettings(ctx, topics, mirroring.StateSetting, tiering.IDSetting).Seen()
+	settings, unread := cover.Seen(from.TopicSettings(ctx, topics, mirroring.StateSetting, tiering.IDSetting))
 	isSet := func(s cluster.Setting) bool { return s.Value != nil && *s.Value != "" }
 	return slices.DeleteFunc(topics, func(topic string) bool {
 		known := len(unread) == 0 || settings[topic] != nil

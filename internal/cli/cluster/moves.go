@@ -43,7 +43,7 @@ func readMoves(ctx context.Context, from *cluster.Reader) cover.Reading[[]cluste
 }
 
 func listMoves(a *app.App, read cover.Reading[[]cluster.Move]) error {
-	moves, gaps := read.Seen()
+	moves, gaps := cover.Seen(read)
 	v := cover.Judge(read, func([]cluster.Move) bool { return false })
 	return a.End(app.Ending{
 		Verdict: v,
@@ -153,7 +153,7 @@ func choose(ctx context.Context, from *cluster.Reader, names []string) (chosen [
 	for _, name := range names {
 		topic, number, single := strings.Cut(name, "/")
 		read, err := from.Layout(ctx, []string{topic})
-		layout, gaps := read.Seen()
+		layout, gaps := cover.Seen(read)
 		switch t := layout.Topic(topic); {
 		case err != nil:
 			return nil, app.Explain(err, "", "describe %s", topic)

@@ -41,19 +41,19 @@ type lacking struct {
 // readReplication reads the fenced brokers. It returns the topics, nil if they could not be read,
 // and min.insync.replicas of those that lack replicas.
 func (d *description) readReplication(ctx context.Context, from *cluster.Reader) (topics []cluster.Topic, minISR map[string]int, gaps cover.Gaps) {
-	d.Fenced, gaps = from.Fenced(ctx).Seen()
+	d.Fenced, gaps = cover.Seen(from.Fenced(ctx))
 	reading, err := from.Partitions(ctx, nil)
 	if err != nil {
 		return nil, nil, append(gaps, cluster.GapOf("the partitions", err))
 	}
-	layout, hidden := reading.Seen()
+	layout, hidden := cover.Seen(reading)
 	var weak []string
 	for _, t := range layout.Topics {
 		if slices.ContainsFunc(t.Partitions, func(p cluster.Partition) bool { return len(p.ISR) < len(p.Replicas) }) {
 			weak = append(weak, t.Name)
 		}
 	}
-	settings, unread := from.TopicSettings(ctx, weak).Seen()
+	settings, unread := cover.Seen(from.TopicSettings(ctx, weak))
 	minISR = map[string]int{}
 	for topic, all := range settings {
 		if i := slices.IndexFunc(all, func(s cluster.Setting) bool { return s.Name == "min.insync.replicas" }); i >= 0 {

@@ -12,6 +12,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/preview"
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
@@ -76,11 +77,11 @@ func mayUnregister(ctx context.Context, from *cluster.Reader, id int32, force bo
 	if err != nil {
 		return false, app.Explain(err, "", "describe the cluster")
 	}
-	layout, hidden := read.Seen()
+	layout, hidden := cover.Seen(read)
 	if slices.Contains(layout.IDs(), id) {
 		return false, app.Refused("broker %d runs, and would register again", id).Fix("see \"tidemark change plan remove-node %d\"", id)
 	}
-	known, unseen := from.Registered(ctx).Seen()
+	known, unseen := cover.Seen(from.Registered(ctx))
 	if len(unseen) > 0 {
 		return false, app.Undecided(unseen)
 	}

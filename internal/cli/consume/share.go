@@ -15,6 +15,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/client/clientfile"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/groups"
 	"github.com/tidemark-io/tidemark/internal/text/moment"
 	"github.com/tidemark-io/tidemark/internal/text/words"
@@ -178,7 +179,7 @@ func (w *worker) loop(ctx context.Context) error {
 
 // unfinished returns a partition in which the group has not reached the end, or nil.
 func (w *worker) unfinished(ctx context.Context) *partition {
-	found, _ := w.cluster.ReadGroups(ctx, []string{w.o.share}).Seen() // what was not read is not finished
+	found, _ := cover.Seen(w.cluster.ReadGroups(ctx, []string{w.o.share})) // what was not read is not finished
 	starts := map[partition]int64{}
 	for _, q := range found[0].Queues {
 		p := partition{q.Topic, q.Partition}

@@ -49,7 +49,7 @@ func readDirs(ctx context.Context, from *cluster.Reader, wanted []int32) (read c
 	if len(wanted) > 0 && !slices.ContainsFunc(wanted, func(id int32) bool { return !slices.Contains(up, id) }) {
 		return from.LogDirs(ctx, slices.Compact(slices.Sorted(slices.Values(wanted)))), nil
 	}
-	fenced, gaps := from.Fenced(ctx).Seen()
+	fenced, gaps := cover.Seen(from.Fenced(ctx))
 	for _, id := range wanted {
 		if len(gaps) == 0 && !slices.Contains(up, id) && !slices.ContainsFunc(fenced, func(b cluster.Broker) bool { return b.ID == id }) {
 			return read, app.Failed("there is no broker %d", id).Fix("see \"tidemark cluster describe\"")
@@ -61,7 +61,7 @@ func readDirs(ctx context.Context, from *cluster.Reader, wanted []int32) (read c
 			gaps = append(gaps, cover.Gap{What: fmt.Sprintf("the data directories of broker %d", b.ID), Why: "it is down", Cause: cover.Silent})
 		}
 	}
-	return from.LogDirs(ctx, slices.DeleteFunc(up, unwanted)).Lacking(gaps...), nil
+	return cover.Lacking(from.LogDirs(ctx, slices.DeleteFunc(up, unwanted)), gaps...), nil
 }
 
 // directory is a data directory in the output.
@@ -88,7 +88,7 @@ func directoryOf(d cluster.Dir) directory {
 func offline(d cluster.Dir) bool { return d.Err != nil }
 
 func list(a *app.App, read cover.Reading[[]cluster.Dir], names []string, everyReplica bool) error {
-	dirs, gaps := read.Seen()
+	dirs, gaps := cover.Seen(read)
 	replicas, shown := replicasIn(dirs, names), []directory{}
 	for _, d := range dirs {
 		shown = append(shown, directoryOf(d))

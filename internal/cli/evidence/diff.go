@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 )
 
@@ -48,7 +49,7 @@ func diff(a *app.App, before, after string) error {
 		return app.Usage("the first evidence, %q, is newer than the second, %q", before, after).Fix("name the older evidence first")
 	}
 	compared := evidence.Compare(both[0], both[1])
-	checks, _ := compared.Seen()
+	checks, _ := cover.Seen(compared)
 	v := evidence.Judge(compared)
 	judged := app.JudgedBy(v)
 	finding, fix := firstFinding(checks)

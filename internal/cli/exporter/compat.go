@@ -76,14 +76,14 @@ func readTopics(ctx context.Context, r *cluster.Reader) cover.Reading[topics] {
 	if err != nil {
 		return cover.Of(topics{}, cluster.GapOf("leaders and replicas", err))
 	}
-	layout, gaps := read.Seen()
+	layout, gaps := cover.Seen(read)
 	var names []string
 	for _, t := range layout.Topics {
 		if t.Err == nil {
 			names = append(names, t.Name)
 		}
 	}
-	logs, unread := r.Bounds(ctx, names...).Seen()
+	logs, unread := cover.Seen(r.Bounds(ctx, names...))
 	return cover.Of(topics{layout, logs}, append(gaps, unread...)...)
 }
 

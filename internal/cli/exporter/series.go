@@ -119,8 +119,8 @@ func one(is bool) float64 {
 
 // gapsOf returns what a survey and the layout lack, each once.
 func gapsOf(groups cover.Reading[[]survey.View], layout cover.Reading[topics]) cover.Gaps {
-	gaps := groups.Gaps()
-	for _, g := range layout.Gaps() {
+	gaps := cover.GapsOf(groups)
+	for _, g := range cover.GapsOf(layout) {
 		if !slices.Contains(gaps, g) {
 			gaps = append(gaps, g)
 		}
@@ -138,11 +138,11 @@ func (e *emitter) survey(groups cover.Reading[[]survey.View], layout cover.Readi
 	for cause, n := range causes {
 		e.gauge(surveyGaps, n, string(cause))
 	}
-	views, _ := groups.Seen()
+	views, _ := cover.Seen(groups)
 	for i := range views {
 		e.view(&views[i])
 	}
-	seen, _ := layout.Seen()
+	seen, _ := cover.Seen(layout)
 	e.compatTopics(seen)
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/groups"
 	"github.com/tidemark-io/tidemark/internal/ops/messages"
 	"github.com/tidemark-io/tidemark/internal/text/words"
@@ -54,7 +55,7 @@ func translateImported(ctx context.Context, a *app.App, s groups.Saved, exports 
 	if err != nil {
 		return s, app.From(err)
 	}
-	layout, _ := reading.Seen() // a topic that is not described keeps its old id, which is then refused
+	layout, _ := cover.Seen(reading) // a topic that is not described keeps its old id, which is then refused
 	s.Offsets = slices.Clone(s.Offsets)
 	for i, o := range s.Offsets {
 		if t, topic := translations[o.Topic], layout.Topic(o.Topic); t != nil && topic != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 )
 
 type listOptions struct {
@@ -85,7 +86,7 @@ func list(cmd *cobra.Command, a *app.App, o listOptions) error {
 	ctx, cancel := a.Request(cmd.Context())
 	defer cancel()
 	reading, err := from.GroupsAndNotes(ctx)
-	groups, gaps := reading.Seen()
+	groups, gaps := cover.Seen(reading)
 	if err == nil && len(groups) == 0 && len(gaps) > 0 {
 		err = from.Ping(cmd.Context())
 	}

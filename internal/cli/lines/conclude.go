@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/text/words"
@@ -64,7 +65,7 @@ func lackingRights(all reading, given string) error {
 			continue
 		}
 		question := words.Shell(v.Group)
-		if len(survey.Covering([]survey.View{v}).Gaps()) > 0 {
+		if len(cover.GapsOf(survey.Covering([]survey.View{v}))) > 0 {
 			question += " --topic " + strings.Join(slices.Compact(topics), ",")
 		}
 		return e.Fix(`ask about what you may see, as in "tidemark lines %s%s"`, question, given)

@@ -27,7 +27,7 @@ type reading struct {
 func readingOf(r cover.Reading[[]survey.View]) reading {
 	all := reading{verdict: survey.Judge(r)}
 	all.Judged = app.JudgedBy(all.verdict)
-	all.Groups, _ = r.Seen()
+	all.Groups, _ = cover.Seen(r)
 	if gaps := survey.Unlisted(r); len(gaps) > 0 {
 		all.Missing = "some groups may be missing: " + gaps.String()
 		all.unlisted = len(gaps.Failures()) > 0

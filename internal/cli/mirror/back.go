@@ -82,7 +82,7 @@ func (l *backLog) write(reading cover.Reading[[]back.Progress]) (more bool) {
 			l.log.Log(context.Background(), level, text)
 		}
 	}
-	all, gaps := reading.Seen()
+	all, gaps := cover.Seen(reading)
 	for _, gap := range gaps {
 		once(slog.LevelWarn, "not seen: %v", gap)
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
@@ -45,7 +46,7 @@ func check(ctx context.Context, a *app.App, source string, patterns []string) er
 	if err != nil {
 		return app.From(err)
 	}
-	found, _ := reading.Seen()
+	found, _ := cover.Seen(reading)
 	verdict := mirror.JudgeReadiness(reading)
 	return a.End(app.Ending{
 		Verdict: verdict,

@@ -73,7 +73,7 @@ func failover(ctx context.Context, a *app.App, f mirror.Failover, yes bool) (err
 	if err != nil {
 		return err
 	}
-	losses, gaps := reading.Seen()
+	losses, gaps := cover.Seen(reading)
 	if losses.Unnoted != "" {
 		a.Note("note: the ends of the copies are not noted, so \"mirror verify\" will list more than was lost: %s", losses.Unnoted)
 	}

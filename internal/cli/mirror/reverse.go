@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror"
 )
 
@@ -16,7 +17,7 @@ func reverse(ctx context.Context, a *app.App, pair *mirror.Pair, chosen mirror.S
 	if err != nil {
 		return app.From(err)
 	}
-	plan, _ := reading.Seen()
+	plan, _ := cover.Seen(reading)
 	if len(plan.Obstacles) > 0 {
 		for _, text := range plan.Obstacles[:min(len(plan.Obstacles), maxShown)] {
 			a.Note("%s", text)
@@ -25,7 +26,7 @@ func reverse(ctx context.Context, a *app.App, pair *mirror.Pair, chosen mirror.S
 			Fix("check that this command ran against the cluster that is to become the copy, because a topic here may be the " +
 				"original. If it did, see \"When the old site returns\" in docs/mirror.md")
 	}
-	whole, gaps := reading.Whole()
+	whole, gaps := cover.WholeOf(reading)
 	if whole == nil {
 		return app.Undecided(gaps)
 	}

@@ -66,7 +66,7 @@ func verify(ctx context.Context, a *app.App, source string, o mirror.VerifyOptio
 	if err != nil {
 		return app.From(err)
 	}
-	proof, _ := reading.Seen()
+	proof, _ := cover.Seen(reading)
 	if proof.Unsaved != "" {
 		a.Note("note: the next run cannot go on from here: %s", proof.Unsaved)
 	}

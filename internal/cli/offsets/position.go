@@ -64,9 +64,9 @@ func (p *position) write(ctx context.Context, a *app.App, r *cluster.Reader, top
 	if err != nil {
 		return p.explainUnread(ctx, r, topic, err)
 	}
-	b, unseen := found.Seen()
-	anchored := replay.Anchor(ctx, r, topic, b).Lacking(unseen...)
-	b, _ = anchored.Seen()
+	b, unseen := cover.Seen(found)
+	anchored := cover.Lacking(replay.Anchor(ctx, r, topic, b), unseen...)
+	b, _ = cover.Seen(anchored)
 	s := replay.Saved{Boundary: b, Of: of, Anchored: true}
 	if p.snapshot != "" {
 		if s.Snapshot, err = replay.Identify(p.snapshot); err != nil {
@@ -113,7 +113,7 @@ func (p *position) explainUnread(ctx context.Context, r *cluster.Reader, topic s
 // noGroup returns the error for a group that does not exist, with the names of similar ones.
 func noGroup(ctx context.Context, r *cluster.Reader, group string) error {
 	reading, _ := r.Groups(ctx) // without an answer there is no suggestion
-	listed, _ := reading.Seen()
+	listed, _ := cover.Seen(reading)
 	var names []string
 	for _, g := range listed {
 		names = append(names, g.Name)
@@ -172,7 +172,7 @@ func (p *position) judge(ctx context.Context, a *app.App, r *cluster.Reader, top
 	if err != nil {
 		return app.Explain(err, "", "offsets of %s", topic)
 	}
-	verdicts, _ := read.Seen()
+	verdicts, _ := cover.Seen(read)
 	end := app.Ending{Verdict: replay.Conclude(read), Text: func() {
 		t := app.NewTable(">PARTITION", ">FROM", ">START", ">END", "VERDICT")
 		for _, v := range verdicts {
@@ -242,8 +242,8 @@ func (p *position) start(ctx context.Context, a *app.App, r *cluster.Reader, top
 // explainState returns an error with the state of the first log of a topic that needs attention, or nil if none does. A
 // search by time reads the bucket, and a client is told of its faults only as those of a disk.
 func explainState(ctx context.Context, r *cluster.Reader, topic string) error {
-	logs, _ := r.Bounds(ctx, topic).Seen()
-	states, _ := r.LogStates(ctx, logs).Seen() // without them the error of the search stands
+	logs, _ := cover.Seen(r.Bounds(ctx, topic))
+	states, _ := cover.Seen(r.LogStates(ctx, logs)) // without them the error of the search stands
 	for _, at := range states.Partitions() {
 		switch state := states[at].State(); state.Condition {
 		case logstate.Damaged:

@@ -14,6 +14,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/client/clientfile"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/messages"
 	"github.com/tidemark-io/tidemark/internal/text/similar"
 )
@@ -43,7 +44,7 @@ func inspect(parent context.Context, a *app.App, topic string, creates bool) (li
 	ctx, cancel := a.Request(parent)
 	defer cancel()
 	if reading, err := from.Layout(ctx, []string{topic}); err == nil {
-		layout, _ := reading.Seen()
+		layout, _ := cover.Seen(reading)
 		if t := layout.Topic(topic); t != nil && errors.Is(t.Err, kerr.UnknownTopicOrPartition) {
 			if creates {
 				noteMisspelling(ctx, a, from, topic)

@@ -159,7 +159,7 @@ func noteReaders(a *app.App, reading cover.Reading[[]quarantine.Reader]) []quara
 	for _, note := range quarantine.ReaderNotes(reading) {
 		a.Note("%s", note)
 	}
-	readers, _ := reading.Seen()
+	readers, _ := cover.Seen(reading)
 	return readers
 }
 

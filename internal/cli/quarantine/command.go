@@ -223,7 +223,7 @@ func load(ctx context.Context, a *app.App, from *cluster.Reader, topic string) (
 		}
 		return nil, explain(err)
 	}
-	c, _ := reading.Seen() // it has its gaps, by their kinds
+	c, _ := cover.Seen(reading) // it has its gaps, by their kinds
 	if c.Foreign() {
 		return nil, app.Failed("%s is not a quarantine topic: none of its %s has an origin", topic, words.Of(int64(len(c.Records)), "record")).
 			Fix("name the QuarantineTopic of the consumers, or the dead-letter topic of a share group; see \"tidemark topic list\"")

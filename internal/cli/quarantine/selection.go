@@ -29,9 +29,9 @@ func (s *selection) bind(cmd *cobra.Command, all string) {
 // verdict passes if every record that the selection may be about was seen. Handled records
 // expire too, so those that are gone get only a note unless they were asked about.
 func (s *selection) verdict(a *app.App, c *quarantine.Contents) cover.Verdict {
-	seen := cover.Of(c, c.Unread...).Lacking(c.Unmarked...)
+	seen := cover.Lacking(cover.Of(c, c.Unread...), c.Unmarked...)
 	if s.expired {
-		seen = seen.Lacking(c.Removed...)
+		seen = cover.Lacking(seen, c.Removed...)
 	} else if len(c.Removed) > 0 {
 		a.Note("note: this leaves out %s", c.Removed.String())
 	}

@@ -80,7 +80,7 @@ func checkTopic(ctx context.Context, a *app.App, b *remote.Bucket, topic string,
 	if err != nil {
 		return explain(err)
 	}
-	checked, _ := reading.Seen()
+	checked, _ := cover.Seen(reading)
 	verdict := remote.JudgeCheck(reading)
 	return a.End(app.Ending{
 		Verdict: verdict,

@@ -9,6 +9,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/cli/preview"
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/remote"
 )
 
@@ -42,7 +43,7 @@ func remove(ctx context.Context, a *app.App, b *remote.Bucket, wanted string, cl
 	if err := b.NoteUploads(ctx, prefix); err != nil {
 		return explain(err)
 	}
-	holding, _ := b.Measure(ctx, prefix).Seen() // a damaged prefix can be deleted too
+	holding, _ := cover.Seen(b.Measure(ctx, prefix)) // a damaged prefix can be deleted too
 	owners := askOwners(ctx, a)
 	holding.State = owners.StateOf(prefix)
 	switch gaps, err := remote.MayDelete(prefix, owners, clusterGone); {

@@ -32,13 +32,13 @@ func list(ctx context.Context, a *app.App, b *remote.Bucket) error {
 	if err != nil {
 		return explain(err)
 	}
-	found, _ := reading.Seen()
+	found, _ := cover.Seen(reading)
 	if len(found.Prefixes) > 0 {
 		owners := askOwners(ctx, a)
 		for i := range found.Prefixes {
 			found.Prefixes[i].State = owners.StateOf(found.Prefixes[i].Prefix)
 		}
-		reading = reading.Lacking(owners.Gaps...)
+		reading = cover.Lacking(reading, owners.Gaps...)
 	}
 	return a.End(app.Ending{
 		Verdict: cover.Judge(reading, func(remote.Inventory) bool { return false }),
@@ -46,7 +46,7 @@ func list(ctx context.Context, a *app.App, b *remote.Bucket) error {
 		JSON: struct {
 			remote.Inventory
 			Gaps cover.Gaps `json:"gaps"`
-		}{found, append(cover.Gaps{}, reading.Gaps()...)},
+		}{found, append(cover.Gaps{}, cover.GapsOf(reading)...)},
 		Text: func() {
 			showHoldings(a, found.Prefixes)
 			if found.Foreign > 0 {

@@ -51,13 +51,13 @@ func repair(ctx context.Context, a *app.App, b *remote.Bucket, topic string, fla
 		if err != nil {
 			return nil, explain(err)
 		}
-		planned, gaps := reading.Seen()
+		planned, gaps := cover.Seen(reading)
 		return planned.Describe(leaders.Topic, gaps), nil
 	})
 	if err != nil || flags.DryRun {
 		return err
 	}
-	planned, _ := reading.Seen()
+	planned, _ := cover.Seen(reading)
 	if err := planned.Apply(ctx); err != nil {
 		return explain(err).Fix("the same command repairs what is left")
 	}

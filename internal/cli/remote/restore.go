@@ -189,7 +189,7 @@ func apply(ctx context.Context, a *app.App, plan *remote.Restore, wait time.Dura
 		return explainRestore(err, "the same command goes on with the copy")
 	}
 	reading := plan.Await(ctx, wait)
-	served, _ := reading.Seen()
+	served, _ := cover.Seen(reading)
 	verdict := plan.Judge(reading)
 	ending := app.Ending{
 		Verdict: verdict,

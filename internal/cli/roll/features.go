@@ -55,7 +55,7 @@ func listFeatures(ctx context.Context, a *app.App, levels *roll.Levels) error {
 	if err != nil {
 		return err
 	}
-	features, _ := reading.Seen()
+	features, _ := cover.Seen(reading)
 	verdict := cover.Judge(reading, func([]roll.Feature) bool { return false })
 	return a.End(app.Ending{
 		Verdict: verdict,
@@ -95,7 +95,7 @@ func setFeatures(ctx context.Context, a *app.App, levels *roll.Levels, changes [
 	if err != nil {
 		return err
 	}
-	features, gaps := reading.Seen()
+	features, gaps := cover.Seen(reading)
 	var needed []roll.Change
 	var texts []string
 	for i, c := range changes {

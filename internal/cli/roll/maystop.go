@@ -101,7 +101,7 @@ func (m *mayStop) run(ctx context.Context, node int32) error {
 	if err != nil {
 		return err
 	}
-	view, _ := reading.Seen()
+	view, _ := cover.Seen(reading)
 	verdict := cover.Judge(reading, func(v roll.View) bool { return !v.Verdict.Yes(g.Accept) })
 	p := permission{Judged: app.JudgedBy(verdict), Node: node, MayStop: verdict.Outcome() == cover.Pass, Verdict: view.Verdict}
 	if p.MayStop && view.Leases && !m.dry {

@@ -14,6 +14,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/extension/stopping"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/roll"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
@@ -72,7 +73,7 @@ func (r *rolling) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	plan, gaps := reading.Whole()
+	plan, gaps := cover.WholeOf(reading)
 	if plan == nil {
 		return app.Undecided(gaps)
 	}

@@ -38,7 +38,7 @@ func MayShrinkCommand(a *app.App) *cobra.Command {
 }
 
 func endShrink(a *app.App, reading cover.Reading[[]roll.Duty], last int32) error {
-	duties, _ := reading.Seen()
+	duties, _ := cover.Seen(reading)
 	verdict := cover.Judge(reading, func(duties []roll.Duty) bool { return len(duties) > 0 })
 	return a.End(app.Ending{
 		Verdict: verdict,

@@ -99,7 +99,7 @@ func (l *leveling) plan(ctx context.Context, levels *roll.Levels) (roll.Change, 
 	if err != nil {
 		return roll.Change{}, err
 	}
-	features, gaps := reading.Seen()
+	features, gaps := cover.Seen(reading)
 	l.features = features
 	i := slices.IndexFunc(features, func(f roll.Feature) bool { return f.Name == roll.OwnFeature })
 	switch {
@@ -202,7 +202,7 @@ func (l *leveling) downgrade(ctx context.Context, from *cluster.Reader) error {
 	if err != nil {
 		return err
 	}
-	holding, _ := reading.Seen()
+	holding, _ := cover.Seen(reading)
 	verdict := cover.Judge(reading, func(holding []int32) bool { return len(holding) > 0 })
 	return l.a.End(app.Ending{
 		Verdict: verdict,

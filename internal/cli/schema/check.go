@@ -79,7 +79,7 @@ func check(ctx context.Context, a *app.App, registry *sr.Client, c subjects.Chec
 	if err != nil {
 		return app.From(err)
 	}
-	report, _ := read.Seen()
+	report, _ := cover.Seen(read)
 	verdict := cover.Judge(read, (*subjects.Report).Faulty)
 	fix := "change the schema so that it reads them, or keep it from consumers until they have passed them"
 	if c.Reader == nil {

@@ -84,8 +84,8 @@ type comparison struct {
 }
 
 func (c copying) compare(ctx context.Context) cover.Reading[comparison] {
-	source, sourceGaps := subjects.ReadContents(ctx, c.from, "the source").Whole()
-	target, targetGaps := subjects.ReadContents(ctx, c.to, "the target").Whole()
+	source, sourceGaps := cover.WholeOf(subjects.ReadContents(ctx, c.from, "the source"))
+	target, targetGaps := cover.WholeOf(subjects.ReadContents(ctx, c.to, "the target"))
 	if source == nil || target == nil {
 		return cover.Of(comparison{Differences: []string{}}, slices.Concat(sourceGaps, targetGaps)...)
 	}
@@ -95,7 +95,7 @@ func (c copying) compare(ctx context.Context) cover.Reading[comparison] {
 
 func (c copying) run(ctx context.Context, flags preview.Flags) error {
 	read := c.compare(ctx)
-	before, _ := read.Seen()
+	before, _ := cover.Seen(read)
 	if before.copy == nil {
 		return c.end(read, 0)
 	}
@@ -172,7 +172,7 @@ func urlsOf(registry *sr.Client) string {
 
 func (c copying) end(read cover.Reading[comparison], copied int) error {
 	a := c.app
-	after, _ := read.Seen()
+	after, _ := cover.Seen(read)
 	verdict := cover.Judge(read, func(c comparison) bool { return len(c.Differences) > 0 })
 	return a.End(app.Ending{
 		Verdict: verdict,

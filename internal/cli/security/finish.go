@@ -93,7 +93,7 @@ func (f *finisher) check(ctx context.Context) ([]exposure.Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	whole, gaps := reading.Whole()
+	whole, gaps := cover.WholeOf(reading)
 	if whole == nil {
 		return nil, app.Undecided(gaps)
 	}
@@ -163,7 +163,7 @@ func (f *finisher) end(ctx context.Context) error {
 func (f *finisher) awaitClosed(ctx context.Context) ([]exposure.Report, error) {
 	for deadline := time.Now().Add(f.a.Timeout); ; {
 		reading, err := look(ctx, f.a, f.from)
-		reports, gaps := reading.Seen()
+		reports, gaps := cover.Seen(reading)
 		if err != nil {
 			gaps = cover.Gaps{cluster.GapOf("the nodes", err)}
 		}

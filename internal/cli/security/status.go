@@ -58,10 +58,10 @@ func status(ctx context.Context, a *app.App, quiet time.Duration) error {
 	if err != nil {
 		return err
 	}
-	reports, _ := reading.Seen()
+	reports, _ := cover.Seen(reading)
 	finding, fix := fault(reports, quiet)
 	verdict := cover.Judge(reading, func([]exposure.Report) bool { return finding != "" })
-	if _, gaps := reading.Whole(); len(gaps) > 0 {
+	if _, gaps := cover.WholeOf(reading); len(gaps) > 0 {
 		// An open way is no news during a transition, and a script must not take this for "only that".
 		verdict = cover.Judge(reading, func([]exposure.Report) bool { return false })
 	}

@@ -71,7 +71,7 @@ func addJSON[T any](b *bundle, name string, value T, err error) {
 
 // seen returns the data of a reading, and notes its gaps.
 func seen[T any](b *bundle, reading cover.Reading[T]) T {
-	data, gaps := reading.Seen()
+	data, gaps := cover.Seen(reading)
 	b.lacks(gaps...)
 	return data
 }

@@ -194,7 +194,7 @@ func describe(cmd *cobra.Command, a *app.App, names []string) error {
 	if err != nil {
 		return app.Explain(err, "", "describe topics")
 	}
-	layout, _ := reading.Seen() // its gaps are the errors of its topics
+	layout, _ := cover.Seen(reading) // its gaps are the errors of its topics
 	out := []description{}
 	var forbidden cover.Gaps
 	for _, name := range names {
@@ -239,8 +239,8 @@ func describe(cmd *cobra.Command, a *app.App, names []string) error {
 func askLeaders(ctx context.Context, a *app.App, from *cluster.Reader, names []string, topics []description) (gaps cover.Gaps) {
 	ctx, cancel := a.Request(ctx)
 	defer cancel()
-	logs, _ := from.Bounds(ctx, names...).Seen()
-	states, gaps := from.LogStates(ctx, logs).Seen()
+	logs, _ := cover.Seen(from.Bounds(ctx, names...))
+	states, gaps := cover.Seen(from.LogStates(ctx, logs))
 	for _, d := range topics {
 		if cluster.IsTrue(d.Settings[tiering.EnableSetting]) {
 			logs.AskTiers(ctx, from, d.Topic)

@@ -94,7 +94,7 @@ func grow(ctx context.Context, a *app.App, name string, partitions int32, flags 
 func needsQuestion(ctx context.Context, a *app.App, r *cluster.Reader, name string) bool {
 	ctx, cancel := context.WithTimeout(ctx, 3*a.Timeout)
 	defer cancel()
-	set, gaps := dependents.Find(ctx, r, name).Seen()
+	set, gaps := cover.Seen(dependents.Find(ctx, r, name))
 	var hiddenState cover.Gaps
 	for _, streams := range set.Applications {
 		hiddenState = append(hiddenState, streams.Unseen...)

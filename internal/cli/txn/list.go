@@ -51,7 +51,7 @@ func listOpen(ctx context.Context, a *app.App, r *cluster.Reader, topics []strin
 	if err != nil {
 		return app.From(err)
 	}
-	open, gaps := read.Seen()
+	open, gaps := cover.Seen(read)
 	table := app.NewTable("PARTITION", ">FROM OFFSET", "TRANSACTIONAL ID", ">PRODUCER", ">EPOCH", ">AGE", "VERDICT")
 	for _, o := range open {
 		table.Row(fmt.Sprintf("%s/%d", o.Topic, o.Partition), o.FirstOffset, cmp.Or(o.ID, "-"), o.ProducerID, o.ProducerEpoch, age(o.SinceMs), o.Verdict)
@@ -69,7 +69,7 @@ func listOpen(ctx context.Context, a *app.App, r *cluster.Reader, topics []strin
 
 func listIDs(ctx context.Context, a *app.App, r *cluster.Reader) error {
 	read := txns.List(ctx, r, nil)
-	all, gaps := read.Seen()
+	all, gaps := cover.Seen(read)
 	table := app.NewTable("TRANSACTIONAL ID", "STATE", ">PRODUCER", ">COORDINATOR")
 	for _, l := range all {
 		table.Row(l.ID, l.State, l.ProducerID, l.Coordinator)

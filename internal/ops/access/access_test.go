@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/tidemark-io/tidemark/internal/extension/denials"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/security/acl"
 	"github.com/tidemark-io/tidemark/internal/security/principal"
 )
@@ -145,11 +146,11 @@ func TestADenialNamesTheDenyOrTheNearestMiss(t *testing.T) {
 func TestAWideQuestionDoesNotPassWhileADenyTakesAPartOfIt(t *testing.T) {
 	rules := Rules{Entries: mustRead(t, "allow a --consume * --group g", "deny a --consume secret", "deny a --group g --host 192.0.2.1")}
 	for line, gaps := range map[string]int{"--consume t": 0, "--consume s --prefix": 1, "--group g": 1, "--group g --host 192.0.2.2": 0, "--group g --host 192.0.2.0/24": 1} {
-		if got := rules.Explain(mustRead(t, "allow a "+line)).Gaps(); len(got) != gaps {
+		if got := cover.GapsOf(rules.Explain(mustRead(t, "allow a "+line))); len(got) != gaps {
 			t.Errorf("%s: %v", line, got)
 		}
 	}
-	if got := (Rules{Open: true, Unsure: true}).Explain(mustRead(t, "allow a --consume t")).Gaps(); len(got) != 1 {
+	if got := cover.GapsOf((Rules{Open: true, Unsure: true}).Explain(mustRead(t, "allow a --consume t"))); len(got) != 1 {
 		t.Errorf("a cluster that hides its default: %v", got)
 	}
 }

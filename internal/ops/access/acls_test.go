@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/security/acl"
 )
 
@@ -78,7 +79,7 @@ func TestAStoredNetworkCountsOnlyWhereBrokersMatchIt(t *testing.T) {
 		if rules.Open, rules.Unsure = false, false; c.mixed {
 			rules.networks = networksUnsure
 		}
-		x, gaps := rules.Explain(asked).Seen()
+		x, gaps := cover.Seen(rules.Explain(asked))
 		removal := Change{Remove: stored[:1]}
 		losses, _ := rules.Effects(removal)
 		if got := fmt.Sprintf("%s, %s; %d gaps, %d losses, %d caveats", x[0].Status, x[1].Status, len(gaps), len(losses), len(rules.Caveats(removal))); got != c.want {

@@ -72,7 +72,7 @@ func askAll(ctx context.Context, r *cluster.Reader, q denials.Question, what str
 		Names:             func(a denials.Answer) (brokers, controllers []int32) { return nil, a.Controllers },
 		RetryAsController: true,
 	})
-	answers, gaps := reading.Seen()
+	answers, gaps := cover.Seen(reading)
 	var none cover.Reading[[]denials.Answer]
 	switch {
 	case err != nil:

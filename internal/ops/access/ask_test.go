@@ -86,7 +86,7 @@ func outcome[A any](reading cover.Reading[[]A], err error, nodeOf func(A) int32)
 	if err != nil {
 		return err.Error()
 	}
-	answers, gaps := reading.Seen()
+	answers, gaps := cover.Seen(reading)
 	var words []string
 	for _, a := range answers {
 		words = append(words, fmt.Sprint(nodeOf(a)))

@@ -34,7 +34,7 @@ func Propose(ctx context.Context, r *cluster.Reader, atLeast time.Duration) (cov
 	if err != nil {
 		return cover.Reading[Proposal]{}, err
 	}
-	answers, gaps := reading.Seen()
+	answers, gaps := cover.Seen(reading)
 	var nodes []Node
 	var uses, browsed []denials.Key
 	for _, a := range answers {

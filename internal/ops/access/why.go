@@ -334,7 +334,7 @@ func ReadDenials(ctx context.Context, r *cluster.Reader, who string, since time.
 	if err != nil {
 		return cover.Reading[Denials]{}, err
 	}
-	answers, gaps := reading.Seen()
+	answers, gaps := cover.Seen(reading)
 	all, merged := Denials{Nodes: []Node{}, List: []Denial{}}, map[denials.Key]*Denial{}
 	for _, a := range answers {
 		all.Nodes, all.Own = append(all.Nodes, nodeOf(a)), cmp.Or(all.Own, a.Own)

@@ -32,7 +32,7 @@ func chosen(ctx context.Context, r *cluster.Reader, topic string, partitions []i
 	if err != nil {
 		return cluster.Layout{}, nil, cluster.Failed(err, what)
 	}
-	l, gaps := reading.Seen()
+	l, gaps := cover.Seen(reading)
 	if t := l.Topic(topic); t != nil && partitions != nil {
 		for _, id := range partitions {
 			if id < 0 || int(id) >= len(t.Partitions) {
@@ -145,9 +145,9 @@ func PlanUnclean(ctx context.Context, r *cluster.Reader, topic string, partition
 	}
 	ends, brokers := map[int32]map[cluster.TopicPartition]int64{}, l.IDs()
 	for i, got := range cluster.Each(brokers, func(id int32) cover.Reading[map[cluster.TopicPartition]int64] { return r.LogEnds(ctx, id, asked) }) {
-		ends[brokers[i]], _ = got.Seen() // a broker lacks the partitions of others; the table says where it matters
+		ends[brokers[i]], _ = cover.Seen(got) // a broker lacks the partitions of others; the table says where it matters
 	}
-	d, _ := dependents.Find(ctx, r, topic).Seen() // only commits count here
+	d, _ := cover.Seen(dependents.Find(ctx, r, topic)) // only commits count here
 	p.Gaps = append(p.Gaps, d.UnseenReaders...)
 	p.apply = elect(r, cluster.Unclean, p.unclean(topic, leaderless, ends, d.Readers))
 	p.stakeGaps()

@@ -69,7 +69,7 @@ func describe(ctx context.Context, r *cluster.Reader, what, name string) (*clust
 	if err != nil {
 		return nil, cluster.Nodes{}, cluster.Failed(err, "%s", what)
 	}
-	l, _ := reading.Seen() // its gap is the error of the topic
+	l, _ := cover.Seen(reading) // its gap is the error of the topic
 	t := l.Topic(name)
 	if t == nil {
 		return nil, l.Nodes, cluster.Failed(kerr.UnknownTopicOrPartition, "%s", what)
@@ -79,7 +79,7 @@ func describe(ctx context.Context, r *cluster.Reader, what, name string) (*clust
 
 // dependentsOf finds what depends on a topic, and notes what could not be seen of that.
 func (p *Plan) dependentsOf(ctx context.Context, r *cluster.Reader, topic string) *dependents.Set {
-	set, gaps := dependents.Find(ctx, r, topic).Seen()
+	set, gaps := cover.Seen(dependents.Find(ctx, r, topic))
 	for _, gap := range gaps {
 		if !slices.Contains(p.Gaps, gap) {
 			p.Gaps = append(p.Gaps, gap)

@@ -84,7 +84,7 @@ func PlanReassign(ctx context.Context, r *cluster.Reader, a Assignment) (*Plan, 
 	if err != nil {
 		return nil, Assignment{}, cluster.Failed(err, what)
 	}
-	l, _ := reading.Seen() // each topic has its error
+	l, _ := cover.Seen(reading) // each topic has its error
 	for _, to := range a.Partitions {
 		if t := l.Topic(to.Topic); t != nil && t.Err != nil {
 			return nil, Assignment{}, cluster.Failed(t.Err, "reassign %s", to.place())
@@ -104,7 +104,7 @@ func PlanReassign(ctx context.Context, r *cluster.Reader, a Assignment) (*Plan, 
 	var dirs []cluster.Dir
 	var gaps cover.Gaps
 	if p.Blocked == "" && (len(moves) > 0 || slices.ContainsFunc(a.Partitions, Replicas.namesDirs)) {
-		dirs, gaps = r.LogDirs(ctx, l.IDs()).Seen()
+		dirs, gaps = cover.Seen(r.LogDirs(ctx, l.IDs()))
 	}
 	var toDirs []dirMove
 	if p.Blocked == "" {

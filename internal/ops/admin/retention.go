@@ -156,7 +156,7 @@ func (p *Plan) weighTopic(ctx context.Context, r *cluster.Reader, timeout time.D
 		return
 	}
 	reading, err := retention.Meter{Cluster: r, Timeout: cmp.Or(timeout, cluster.DefaultTimeout)}.Preview(ctx, topic, shorter)
-	risks, gaps := reading.Seen()
+	risks, gaps := cover.Seen(reading)
 	if err != nil {
 		gaps = cover.Gaps{cluster.GapOf("the groups", err)}
 	}
@@ -207,14 +207,14 @@ func allTopicSettings(ctx context.Context, r *cluster.Reader) (map[string][]clus
 	if err != nil {
 		return nil, cover.Gaps{cluster.GapOf("the topics", err)}
 	}
-	l, gaps := reading.Seen()
+	l, gaps := cover.Seen(reading)
 	var names []string
 	for _, t := range l.Topics {
 		if t.Err == nil && !t.Internal {
 			names = append(names, t.Name)
 		}
 	}
-	settings, unread := r.TopicSettings(ctx, names).Seen()
+	settings, unread := cover.Seen(r.TopicSettings(ctx, names))
 	return settings, append(gaps, unread...)
 }
 
@@ -255,7 +255,7 @@ func (p *Plan) weigh(ctx context.Context, r *cluster.Reader, e edit, of scope) b
 
 // overAge counts the offsets before the first record that is younger than ms, for topics that have any.
 func overAge(ctx context.Context, r *cluster.Reader, of scope, ms int64) (map[string]int64, cover.Gaps) {
-	logs, gaps := r.Bounds(ctx, of.topics...).Seen()
+	logs, gaps := cover.Seen(r.Bounds(ctx, of.topics...))
 	old, unread := olderThan(ctx, r, logs, time.Now().Add(-milliseconds(ms)))
 	over := map[string]int64{}
 	for topic, s := range old {
@@ -272,7 +272,7 @@ func overSize(ctx context.Context, r *cluster.Reader, of scope, limit int64) (ma
 	if err != nil {
 		return nil, cover.Gaps{cluster.GapOf("the brokers", err)}
 	}
-	dirs, gaps := r.LogDirs(ctx, nodes.IDs()).Seen()
+	dirs, gaps := cover.Seen(r.LogDirs(ctx, nodes.IDs()))
 	largest, over := map[cluster.TopicPartition]int64{}, map[string]int64{}
 	for _, d := range dirs {
 		for at, size := range d.Sizes {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/mask"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
 	"github.com/tidemark-io/tidemark/internal/ops/subjects"
@@ -55,7 +56,7 @@ func (s Subject) records(ctx context.Context, r *cluster.Reader, p *Plan, reader
 	if err != nil {
 		return nil, err
 	}
-	report, gaps := read.Seen()
+	report, gaps := cover.Seen(read)
 	p.Gaps = append(p.Gaps, gaps...)
 	return report, nil
 }

@@ -19,7 +19,7 @@ func (e edit) endsTiering() bool {
 // tieredSizes returns the sizes of the tiered partitions in a scope, as retention.bytes counts them.
 func tieredSizes(ctx context.Context, r *cluster.Reader, of scope) (map[cluster.TopicPartition]int64, cover.Gaps) {
 	tiered := slices.DeleteFunc(slices.Clone(of.topics), func(topic string) bool { return !cluster.IsTiered(of.settings[topic]) })
-	logs, gaps := r.Bounds(ctx, tiered...).Seen()
+	logs, gaps := cover.Seen(r.Bounds(ctx, tiered...))
 	sizes := map[cluster.TopicPartition]int64{}
 	for _, topic := range tiered {
 		for _, partition := range logs.Topics[topic].Partitions {
@@ -50,7 +50,7 @@ func (p *Plan) countRemoteBytes(logs *logbounds.Bounds, topic string) {
 
 // weighEndOfTiering counts what it may cost to turn tiering off.
 func (p *Plan) weighEndOfTiering(ctx context.Context, r *cluster.Reader, topic string) {
-	logs, gaps := r.Bounds(ctx, topic).Seen()
+	logs, gaps := cover.Seen(r.Bounds(ctx, topic))
 	logs.AskTiers(ctx, r, topic)
 	p.Gaps = append(p.Gaps, gaps...)
 	whole := len(gaps) == 0

@@ -108,7 +108,7 @@ func (c *Change) replaced(ctx context.Context, t Tools) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	layout, _ := reading.Seen() // the request that sets something back meets the same error
+	layout, _ := cover.Seen(reading) // the request that sets something back meets the same error
 	topic := layout.Topic(c.Plan.Topic)
 	return topic != nil && topic.Err == nil && c.Plan.IsOther(&c.State, topic.ID), nil
 }

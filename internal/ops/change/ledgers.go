@@ -75,7 +75,7 @@ func acked(ctx context.Context, p *staged.Plan, t Tools, now *evidence.Evidence)
 			return cover.Reading[staged.Sent]{}, fmt.Errorf("ledger (sent): %w", err)
 		}
 		// Offsets are all that is needed here.
-		gaps = append(gaps, slices.DeleteFunc(read.Gaps(), func(g cover.Gap) bool { return g.Cause == cover.NoID })...)
+		gaps = append(gaps, slices.DeleteFunc(cover.GapsOf(read), func(g cover.Gap) bool { return g.Cause == cover.NoID })...)
 	}
 	if unplaced > 0 {
 		gaps = append(gaps, cover.Gap{Cause: cover.Unused, What: words.Of(unplaced, "acknowledged record") + " of the ledgers", Why: "no partition of " + p.Topic + " and offset"})

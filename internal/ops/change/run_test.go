@@ -273,8 +273,8 @@ func TestVerifyDoesNotPassATopicThatIsGone(t *testing.T) {
 	adm := kadm.NewClient(tools.Cluster.Client())
 	verify := func(state string, wantGaps int) {
 		t.Helper()
-		if read, err := c.Verify(t.Context(), tools, false); err != nil || len(read.Gaps()) != wantGaps {
-			t.Errorf("the topic is %s: gaps %v, error %v", state, read.Gaps(), err)
+		if read, err := c.Verify(t.Context(), tools, false); err != nil || len(cover.GapsOf(read)) != wantGaps {
+			t.Errorf("the topic is %s: gaps %v, error %v", state, cover.GapsOf(read), err)
 		}
 	}
 	verify("there", 0)

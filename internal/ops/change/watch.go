@@ -115,7 +115,7 @@ func readTopic(ctx context.Context, t Tools, p *staged.Plan, needs staged.Needs,
 	if needs.Has(staged.NeedDependents) {
 		ctx, cancel := context.WithTimeout(ctx, 3*t.Timeout)
 		defer cancel()
-		r.Dependents, r.DependentGaps = dependents.Find(ctx, t.Cluster, p.Topic).Seen()
+		r.Dependents, r.DependentGaps = cover.Seen(dependents.Find(ctx, t.Cluster, p.Topic))
 	}
 }
 

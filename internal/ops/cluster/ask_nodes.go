@@ -61,7 +61,7 @@ func AskNodes[A any](ctx context.Context, r *Reader, q NodeQuestion[A]) (cover.R
 		r: r, q: q,
 		answers: map[int32]A{}, missing: map[int32]error{}, controllers: map[int32]bool{},
 	}
-	fenced, gaps := r.Fenced(ctx).Seen()
+	fenced, gaps := cover.Seen(r.Fenced(ctx))
 	for _, b := range fenced {
 		p.expect(b.ID)
 	}

@@ -57,33 +57,33 @@ func TestAHealthyNodeIsReadWithoutGaps(t *testing.T) {
 	commit(t, cl, "billing", "orders", 1)
 	first := cluster.TopicPartition{Topic: "orders"}
 
-	layout, gaps := must(r.Partitions(ctx, nil)).Seen()
+	layout, gaps := cover.Seen(must(r.Partitions(ctx, nil)))
 	if orders := layout.Topic("orders"); len(gaps) > 0 || len(orders.Partitions) != 2 || orders.Partitions[1].ELR == nil {
 		t.Errorf("layout %+v, gaps %v", layout, gaps)
 	}
-	listed, gaps := must(r.Groups(ctx)).Seen()
+	listed, gaps := cover.Seen(must(r.Groups(ctx)))
 	if len(gaps) > 0 || len(listed) != 1 || listed[0].Name != "billing" {
 		t.Errorf("groups %+v, gaps %v", listed, gaps)
 	}
-	groups, gaps := r.ReadGroups(ctx, []string{"billing", "nobody"}).Seen()
+	groups, gaps := cover.Seen(r.ReadGroups(ctx, []string{"billing", "nobody"}))
 	if c := groups[0].Commits; len(gaps) > 0 || len(c) != 1 || c[0].TopicPartition != first || c[0].Offset != 1 || c[0].LeaderEpoch != 0 || c[0].SinceMs == 0 {
 		t.Errorf("groups %+v, gaps %v", groups, gaps)
 	}
 	if g := groups[1]; g.Type != "" || len(g.Commits) > 0 {
 		t.Errorf("a group that does not exist: %+v", g)
 	}
-	bounds, gaps := r.Bounds(ctx, "orders", "none").Seen()
+	bounds, gaps := cover.Seen(r.Bounds(ctx, "orders", "none"))
 	if end, err := bounds.Find(bounds.HighWatermark, "orders", 0); len(gaps) > 0 || err != nil || end.Offset != 2 {
 		t.Errorf("end %v, %v, gaps %v", end, err, gaps)
 	}
 	epoch := cluster.Epoch{TopicPartition: first}
-	if ends, gaps := r.EpochEnds(ctx, []cluster.Epoch{epoch}).Seen(); len(gaps) > 0 || ends[epoch].End != 2 {
+	if ends, gaps := cover.Seen(r.EpochEnds(ctx, []cluster.Epoch{epoch})); len(gaps) > 0 || ends[epoch].End != 2 {
 		t.Errorf("epochs %v, gaps %v", ends, gaps)
 	}
-	if ends, gaps := r.LogEnds(ctx, layout.Brokers[0].ID, []cluster.TopicPartition{first}).Seen(); len(gaps) > 0 || ends[first] != 2 {
+	if ends, gaps := cover.Seen(r.LogEnds(ctx, layout.Brokers[0].ID, []cluster.TopicPartition{first})); len(gaps) > 0 || ends[first] != 2 {
 		t.Errorf("log ends %v, gaps %v", ends, gaps)
 	}
-	if dirs, gaps := r.LogDirs(ctx, layout.IDs()).Seen(); len(gaps) > 0 || dirs[0].Sizes[first] == 0 {
+	if dirs, gaps := cover.Seen(r.LogDirs(ctx, layout.IDs())); len(gaps) > 0 || dirs[0].Sizes[first] == 0 {
 		t.Errorf("directories %v, gaps %v", dirs, gaps)
 	}
 	if q := must(r.Quorum(ctx)); len(q.Voters) != 1 || q.Leader != q.Voters[0] {
@@ -92,7 +92,7 @@ func TestAHealthyNodeIsReadWithoutGaps(t *testing.T) {
 	if err := r.Alter(ctx, cluster.OfTopic("orders"), cluster.Change{Set: map[string]string{"retention.ms": "77000"}}, false); err != nil {
 		t.Fatal(err)
 	}
-	settings, gaps := r.TopicSettings(ctx, []string{"orders"}).Seen()
+	settings, gaps := cover.Seen(r.TopicSettings(ctx, []string{"orders"}))
 	if len(gaps) > 0 || !slices.ContainsFunc(settings["orders"], func(s cluster.Setting) bool { return s.Text() == "77000" }) {
 		t.Errorf("settings %v, gaps %v", settings, gaps)
 	}
@@ -135,20 +135,20 @@ func TestASilentBrokerCostsOnlyItsOwnPart(t *testing.T) {
 			return nil, nil, false
 		})
 		ctx, r := t.Context(), cluster.New(newClient(), 9*time.Second)
-		if _, gaps := must(r.Groups(ctx)).Seen(); len(gaps) != 1 || !hasGap(gaps, cover.Silent, "the groups of broker 0") {
+		if _, gaps := cover.Seen(must(r.Groups(ctx))); len(gaps) != 1 || !hasGap(gaps, cover.Silent, "the groups of broker 0") {
 			t.Errorf("gaps of the list: %v", gaps)
 		}
-		groups, _ := r.ReadGroups(ctx, names).Seen()
+		groups, _ := cover.Seen(r.ReadGroups(ctx, names))
 		for _, g := range groups {
 			if silent := fake.CoordinatorFor(g.Name) == 0; silent != (g.Err != nil) || !silent && g.Commits[0].Topic != "orders" {
 				t.Errorf("group %+v", g)
 			}
 		}
-		if gaps := r.Bounds(ctx, "orders").Gaps(); len(gaps) != 1 || !hasGap(gaps, cover.Silent, "the log of orders/0: broker 0") {
+		if gaps := cover.GapsOf(r.Bounds(ctx, "orders")); len(gaps) != 1 || !hasGap(gaps, cover.Silent, "the log of orders/0: broker 0") {
 			t.Errorf("gaps of the bounds: %v", gaps)
 		}
 		close(resume)
-		for tick := time.Tick(10 * time.Millisecond); len(r.Bounds(ctx, "orders").Gaps()) > 0; {
+		for tick := time.Tick(10 * time.Millisecond); len(cover.GapsOf(r.Bounds(ctx, "orders"))) > 0; {
 			<-tick
 		}
 	})
@@ -197,7 +197,7 @@ func TestGroupsWithoutACoordinatorAreAGap(t *testing.T) {
 				}
 				return nil, nil, false
 			})
-			gaps := must(cluster.New(cl, time.Minute).Groups(t.Context())).Gaps()
+			gaps := cover.GapsOf(must(cluster.New(cl, time.Minute).Groups(t.Context())))
 			if c.gap == "" && len(gaps) > 0 || c.gap != "" && !hasGap(gaps, c.gap, "__consumer_offsets") {
 				t.Errorf("gaps %v, want %q", gaps, c.gap)
 			}
@@ -209,11 +209,11 @@ func TestWhatACLsFilterOutIsAGap(t *testing.T) {
 	fake := testkit.StartGuardedFake(t, kfake.SeedTopics(1, "orders", "secret"))
 	cl := connect(t, fake.ListenAddrs()...)
 	ctx, r := t.Context(), cluster.New(cl, time.Minute)
-	if gaps := append(r.HiddenTopics(ctx, nil), must(r.Groups(ctx)).Gaps()...); len(gaps) > 0 {
+	if gaps := append(r.HiddenTopics(ctx, nil), cover.GapsOf(must(r.Groups(ctx)))...); len(gaps) > 0 {
 		t.Errorf("a user who may see everything: %v", gaps)
 	}
 	testkit.DenyTopic(t, fake, "secret")
-	if layout, gaps := must(r.Layout(ctx, nil)).Seen(); layout.Topic("secret") != nil || !hasGap(gaps, cover.Permission, "secret") {
+	if layout, gaps := cover.Seen(must(r.Layout(ctx, nil))); layout.Topic("secret") != nil || !hasGap(gaps, cover.Permission, "secret") {
 		t.Errorf("topics %v, gaps %v", layout.Topics, gaps)
 	}
 	if gaps := r.HiddenTopics(ctx, []string{"orders"}); len(gaps) > 0 {
@@ -221,7 +221,7 @@ func TestWhatACLsFilterOutIsAGap(t *testing.T) {
 	}
 	deny := kadm.NewACLs().Clusters().ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpAll).Deny("User:ANONYMOUS").DenyHosts("*")
 	must(kadm.NewClient(cl).CreateACLs(ctx, deny))
-	if gaps := must(r.Groups(ctx)).Gaps(); !hasGap(gaps, cover.Permission, "Describe on the cluster") {
+	if gaps := cover.GapsOf(must(r.Groups(ctx))); !hasGap(gaps, cover.Permission, "Describe on the cluster") {
 		t.Errorf("without rights on the cluster: %v", gaps)
 	}
 }
@@ -242,7 +242,7 @@ func TestWhatIsHiddenWithoutADenyIsAGap(t *testing.T) {
 		"the user has the prefix of the probe": {read("ANONYMOUS", "tidemark", kadm.ACLPatternPrefixed), read("bob", "*", kadm.ACLPatternLiteral)},
 	} {
 		testkit.Until(t, "all topics without a gap", func() bool {
-			layout, gaps := must(r.Layout(ctx, nil)).Seen()
+			layout, gaps := cover.Seen(must(r.Layout(ctx, nil)))
 			return layout.Topic("orders-eu") != nil && len(gaps) == 0
 		})
 		for _, b := range acls {

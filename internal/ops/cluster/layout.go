@@ -271,7 +271,7 @@ func (r *Reader) Partitions(ctx context.Context, topics []string) (cover.Reading
 	}
 	without, err := r.Layout(ctx, topics)
 	if err == nil && !Unsupported(failed) {
-		without = without.Lacking(GapOf("eligible leader replicas", failed))
+		without = cover.Lacking(without, GapOf("eligible leader replicas", failed))
 	}
 	return without, err
 }

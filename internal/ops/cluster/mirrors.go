@@ -56,7 +56,7 @@ func (r *Reader) MirrorsAmong(ctx context.Context, logs *logbounds.Bounds) cover
 			probes = append(probes, answered[topic][0])
 		}
 	}
-	probed, _ := r.MirrorReports(ctx, probes).Seen()
+	probed, _ := cover.Seen(r.MirrorReports(ctx, probes))
 	var suspects, ordinary []TopicPartition
 	for _, at := range probes {
 		if report, told := probed[at]; !told || report.State != "" {
@@ -65,7 +65,7 @@ func (r *Reader) MirrorsAmong(ctx context.Context, logs *logbounds.Bounds) cover
 			ordinary = append(ordinary, answered[at.Topic]...)
 		}
 	}
-	reports, gaps := r.MirrorReports(ctx, suspects).Seen()
+	reports, gaps := cover.Seen(r.MirrorReports(ctx, suspects))
 	for _, at := range ordinary {
 		reports[at] = mirroring.Ordinary()
 	}

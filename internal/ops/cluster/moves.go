@@ -49,8 +49,8 @@ func (r *Reader) Moves(ctx context.Context) (cover.Reading[[]Move], error) {
 	if err != nil {
 		return cover.Of(moves, GapOf("the partitions that move", err)), nil
 	}
-	layout, hidden := reading.Seen()
-	dirs, unread := r.LogDirs(ctx, layout.IDs()).Seen()
+	layout, hidden := cover.Seen(reading)
+	dirs, unread := cover.Seen(r.LogDirs(ctx, layout.IDs()))
 	Weigh(moves, &layout, dirs)
 	return cover.Of(moves, slices.Concat(hidden, unread)...), nil
 }

@@ -32,7 +32,7 @@ func (s LogStates) Partitions() []TopicPartition {
 // left out without a gap, because a read of the damaged part fails for them too.
 func (r *Reader) LogStates(ctx context.Context, logs *logbounds.Bounds) cover.Reading[LogStates] {
 	states := LogStates{}
-	mirrors, gaps := r.MirrorsAmong(ctx, logs).Seen()
+	mirrors, gaps := cover.Seen(r.MirrorsAmong(ctx, logs))
 	for at, report := range mirrors {
 		if report.State != "" {
 			states[at] = logstate.Log{Mirror: &report}
@@ -56,7 +56,7 @@ func (r *Reader) addBrokerFaults(ctx context.Context, states LogStates, partitio
 		return cover.Gaps{GapOf("the leaders of the logs", err)}
 	}
 	delete(led, -1)
-	reports, gaps := r.brokerReports(ctx, slices.Sorted(maps.Keys(led)), strayreport.UnservedTag, strayreport.BucketTag).Seen()
+	reports, gaps := cover.Seen(r.brokerReports(ctx, slices.Sorted(maps.Keys(led)), strayreport.UnservedTag, strayreport.BucketTag))
 	for _, u := range reports.Unserved {
 		if at := (TopicPartition{u.Topic, u.Partition}); slices.Contains(led[u.Broker], at) {
 			log := states[at]

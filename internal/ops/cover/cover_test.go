@@ -15,14 +15,14 @@ func TestWhatWasNeverReadDoesNotPass(t *testing.T) {
 	for name, v := range map[string]cover.Verdict{
 		"zero verdict": {},
 		"zero reading": cover.Judge(unread, isTrue),
-		"derived":      cover.Judge(cover.Map(unread, isTrue).Lacking(), isTrue),
+		"derived":      cover.Judge(cover.Lacking(cover.Map(unread, isTrue)), isTrue),
 		"joined":       cover.All(cover.Judge(cover.Of(false), isTrue), cover.Verdict{}),
 	} {
 		if v.Outcome() != cover.Undecided || v.Gaps().String() == "" {
 			t.Errorf("%s: %s with the gaps %q", name, v.Outcome(), v.Gaps())
 		}
 	}
-	if w, _ := unread.Whole(); w != nil {
+	if w, _ := cover.WholeOf(unread); w != nil {
 		t.Error("a reading that was never made is whole")
 	}
 }
@@ -41,7 +41,7 @@ func TestHiddenPartsGiveTheTrueOutcomeOrUndecided(t *testing.T) {
 				anyHidden = true
 				part = cover.Of(false, cover.Gap{Cause: cover.Silent, What: "a part", Why: "hidden"})
 			}
-			if w, _ := part.Whole(); (w == nil) != hidden {
+			if w, _ := cover.WholeOf(part); (w == nil) != hidden {
 				t.Fatalf("hidden is %v, and the whole is %v", hidden, w)
 			}
 			all = cover.All(all, cover.Judge(part, isTrue))

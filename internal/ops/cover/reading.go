@@ -3,6 +3,9 @@ package cover
 import "slices"
 
 // Reading is data together with what is missing from it.
+//
+// It has functions and no methods, because Go would compile each method again for every kind of reading, in every
+// package that can reach one.
 type Reading[T any] struct {
 	data T
 	gaps Gaps
@@ -11,32 +14,37 @@ type Reading[T any] struct {
 
 // Of returns the reading of data that lacks gaps.
 func Of[T any](data T, gaps ...Gap) Reading[T] {
-	return Reading[T]{data: data, gaps: slices.Clone(gaps), read: true}
+	return Reading[T]{data: data, gaps: joinGaps(true, gaps, nil), read: true}
 }
 
 // Seen returns the data and its gaps, to show them or to build another reading on them.
-func (r Reading[T]) Seen() (T, Gaps) { return r.data, r.Gaps() }
+func Seen[T any](r Reading[T]) (T, Gaps) { return r.data, joinGaps(r.read, r.gaps, nil) }
 
-// Gaps returns what is missing.
-func (r Reading[T]) Gaps() Gaps {
-	if !r.read {
-		return nothingRead()
-	}
-	return slices.Clone(r.gaps)
-}
+// GapsOf returns what is missing from a reading.
+func GapsOf[T any](r Reading[T]) Gaps { return joinGaps(r.read, r.gaps, nil) }
 
 // Lacking returns the same data with further gaps.
-func (r Reading[T]) Lacking(gaps ...Gap) Reading[T] {
-	return Of(r.data, append(r.Gaps(), gaps...)...)
+func Lacking[T any](r Reading[T], gaps ...Gap) Reading[T] {
+	return Reading[T]{data: r.data, gaps: joinGaps(r.read, r.gaps, gaps), read: true}
 }
 
 // Map derives new data from a reading, and keeps its gaps.
 func Map[T, U any](r Reading[T], derive func(T) U) Reading[U] {
-	return Of(derive(r.data), r.Gaps()...)
+	return Reading[U]{data: derive(r.data), gaps: joinGaps(r.read, r.gaps, nil), read: true}
+}
+
+// joinGaps returns a new list with the gaps of a reading, and more. A reading that was never made lacks everything.
+//
+//go:noinline
+func joinGaps(read bool, own, more Gaps) Gaps {
+	if !read {
+		own = nothingRead()
+	}
+	return append(slices.Clone(own), more...)
 }
 
 // Whole is data of which nothing is missing. A step that must not act on a
-// partial view takes one as its argument. Only [Reading.Whole] makes one.
+// partial view takes one as its argument. Only [WholeOf] makes one.
 type Whole[T any] interface {
 	// Data returns what was read.
 	Data() T
@@ -48,9 +56,9 @@ type whole[T any] struct{ data T }
 func (w whole[T]) Data() T { return w.data }
 func (whole[T]) whole()    {}
 
-// Whole returns the data if the reading has no gaps. Otherwise it returns nil and the gaps.
-func (r Reading[T]) Whole() (Whole[T], Gaps) {
-	if gaps := r.Gaps(); len(gaps) > 0 {
+// WholeOf returns the data if the reading has no gaps. Otherwise it returns nil and the gaps.
+func WholeOf[T any](r Reading[T]) (Whole[T], Gaps) {
+	if gaps := GapsOf(r); len(gaps) > 0 {
 		return nil, gaps
 	}
 	return whole[T]{r.data}, nil

@@ -24,7 +24,7 @@ type Verdict struct {
 
 // Judge asks faulty whether the part that was seen shows a fault.
 func Judge[T any](r Reading[T], faulty func(T) bool) Verdict {
-	return Verdict{judged: true, faulty: r.read && faulty(r.data), gaps: r.Gaps()}
+	return Verdict{judged: true, faulty: r.read && faulty(r.data), gaps: GapsOf(r)}
 }
 
 // All joins verdicts: it fails if one fails, and passes only if all do.

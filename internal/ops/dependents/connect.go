@@ -10,6 +10,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/client/logread"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 )
 
 // Kafka Connect keeps the state of each connector in its status topic, and each topic that the connector has used
@@ -80,7 +81,7 @@ type statusLog struct {
 
 // read reports whether a topic is a status topic, and was read to its end.
 func (s *statusLog) read(ctx context.Context, r *cluster.Reader, name string) bool {
-	logs, gaps := r.Bounds(ctx, name).Seen()
+	logs, gaps := cover.Seen(r.Bounds(ctx, name))
 	if len(gaps) > 0 {
 		return false
 	}

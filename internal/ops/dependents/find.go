@@ -40,12 +40,12 @@ func AllGroups(ctx context.Context, r *cluster.Reader) ([]cluster.Group, cover.G
 	if err != nil {
 		return nil, cover.Gaps{cluster.GapOf("the groups", err)}
 	}
-	listed, gaps := reading.Seen()
+	listed, gaps := cover.Seen(reading)
 	var names []string
 	for _, g := range listed {
 		names = append(names, g.Name)
 	}
-	groups, unread := r.ReadGroups(ctx, names).Seen()
+	groups, unread := cover.Seen(r.ReadGroups(ctx, names))
 	return groups, append(gaps, unread...)
 }
 
@@ -86,11 +86,11 @@ func readerOf(g *cluster.Group, topic string) (Reader, bool) {
 // readSettings finds out whether the topic is compacted, and reports whether queues may write dead letters to it.
 func (f *finder) readSettings(ctx context.Context) (takesLetters bool) {
 	topic := f.set.Topic
-	settings, gaps := f.r.TopicSettings(ctx, []string{topic}).Seen()
+	settings, gaps := cover.Seen(f.r.TopicSettings(ctx, []string{topic}))
 	f.set.UnseenKeys = gaps
 	f.set.Tiered = cluster.IsTiered(settings[topic])
 	if strings.Contains(valueOf(settings[topic], "cleanup.policy"), "compact") {
-		logs, unread := f.r.Bounds(ctx, topic).Seen()
+		logs, unread := cover.Seen(f.r.Bounds(ctx, topic))
 		f.set.UnseenKeys = append(f.set.UnseenKeys, unread...)
 		for _, partition := range logs.Topics[topic].Partitions {
 			start, startErr := logs.Find(logs.LogStart, topic, partition)

@@ -143,7 +143,7 @@ func (f *finder) listTopics(ctx context.Context) (names []string, gaps cover.Gap
 	if err != nil {
 		return nil, cover.Gaps{cluster.GapOf("the internal topics of streams applications", err)}
 	}
-	layout, gaps := reading.Seen()
+	layout, gaps := cover.Seen(reading)
 	for _, t := range layout.Topics {
 		names = append(names, t.Name)
 	}

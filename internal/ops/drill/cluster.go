@@ -17,6 +17,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/wait"
 )
@@ -186,7 +187,7 @@ func (c *connection) ends(ctx context.Context, topic string, partitions int) (ou
 }
 
 func (c *connection) tryEnds(ctx context.Context, topic string, partitions int) ([]int64, error) {
-	logs, _ := c.reader.Bounds(ctx, topic).Seen() // Find returns the error behind each gap
+	logs, _ := cover.Seen(c.reader.Bounds(ctx, topic)) // Find returns the error behind each gap
 	out := make([]int64, partitions)
 	for p := range out {
 		end, err := logs.Find(logs.HighWatermark, topic, int32(p))
@@ -225,7 +226,7 @@ func (c *connection) awaitTopic(ctx context.Context, topic string) (cluster.Layo
 	defer cancel()
 	for {
 		reading, err := c.reader.Layout(ctx, []string{topic})
-		layout, _ := reading.Seen()
+		layout, _ := cover.Seen(reading)
 		if t := layout.Topic(topic); t == nil || !errors.Is(t.Err, kerr.UnknownTopicOrPartition) {
 			return layout, err
 		}

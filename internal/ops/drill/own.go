@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 )
 
 // ownMember is a member that runs a command of the user. All that is known of it is which records it
@@ -99,7 +101,7 @@ func (c *connection) commitAll(ctx context.Context, name string, partitions int,
 
 // protocolOf says which protocol the clients of the user have chosen.
 func (c *connection) protocolOf(ctx context.Context, group string) string {
-	groups, _ := c.reader.ReadGroups(ctx, []string{group}).Seen()
+	groups, _ := cover.Seen(c.reader.ReadGroups(ctx, []string{group}))
 	if len(groups) != 1 || len(groups[0].Members) == 0 {
 		return "the cluster did not tell which protocol the members use"
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
@@ -109,7 +110,7 @@ func (s *stage) expire(ctx context.Context) error {
 		}
 	}
 	return patiently(ctx, func() error {
-		logs, _ := s.reader.Bounds(ctx, s.name).Seen()
+		logs, _ := cover.Seen(s.reader.Bounds(ctx, s.name))
 		if start, err := logs.Find(logs.LogStart, s.name, 0); err != nil || start.Offset != retentionOld {
 			return fmt.Errorf("the old records were not removed within %v; a broker looks for them every log.retention.check.interval.ms", s.o.Timeout)
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
@@ -228,7 +229,7 @@ func TestCompare(t *testing.T) {
 	} {
 		before, after := healthy(), healthy()
 		c.change(before, after)
-		checks, _ := Compare(before, after).Seen()
+		checks, _ := cover.Seen(Compare(before, after))
 		if diff := cmp.Diff(c.want, texts(checks)); diff != "" || len(checks) != 10 {
 			t.Errorf("%s: %d checks\n%s", name, len(checks), diff)
 		}
@@ -274,7 +275,7 @@ func TestEmptyEpochHidesNoCut(t *testing.T) {
 	for asked := int32(9); asked >= 0; {
 		asked = p.addEpoch(asked, ends[asked])
 	}
-	if checks, _ := Compare(healthy(), after).Seen(); Cut(checks) != 23 {
+	if checks, _ := cover.Seen(Compare(healthy(), after)); Cut(checks) != 23 {
 		t.Errorf("CUT %d, want 23: %v", Cut(checks), p.Epochs)
 	}
 }

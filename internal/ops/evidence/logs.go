@@ -15,8 +15,8 @@ import (
 
 // bounds reads where the logs of the leaders start and end.
 func (t taker) bounds(ctx context.Context) {
-	logs, gaps := t.r.Bounds(ctx, t.e.topicNames()...).Seen()
-	states, unreported := t.r.LogStates(ctx, logs).Seen()
+	logs, gaps := cover.Seen(t.r.Bounds(ctx, t.e.topicNames()...))
+	states, unreported := cover.Seen(t.r.LogStates(ctx, logs))
 	t.e.Manifest.miss(gaps...)
 	t.e.Manifest.missIn(statesOfLogs, unreported)
 	for _, p := range t.e.led() {
@@ -50,7 +50,7 @@ func (t taker) tiers(ctx context.Context) {
 			untold = append(untold, topic.Name)
 		}
 	}
-	logs, _ := t.r.Bounds(ctx, untold...).Seen() // no check rests on the result
+	logs, _ := cover.Seen(t.r.Bounds(ctx, untold...)) // no check rests on the result
 	logs.AskTiers(ctx, t.r, untold...)
 	for _, topic := range untold {
 		for _, p := range t.e.PartitionsOf(topic) {
@@ -79,7 +79,7 @@ func (t taker) ends(ctx context.Context) {
 	for i, read := range cluster.Each(brokers, func(id int32) cover.Reading[map[cluster.TopicPartition]int64] {
 		return t.r.LogEnds(ctx, id, places(held[id]))
 	}) {
-		ends, gaps := read.Seen()
+		ends, gaps := cover.Seen(read)
 		t.e.Manifest.miss(gaps...)
 		for _, p := range held[brokers[i]] {
 			if end, ok := ends[p.Place()]; ok {
@@ -100,7 +100,7 @@ func (t taker) epochs(ctx context.Context) {
 		ask = append(ask, cluster.Epoch{TopicPartition: p.Place(), Epoch: p.LeaderEpoch})
 	}
 	for round := 0; round < maxEpochs && len(ask) > 0; round++ {
-		ends, gaps := t.r.EpochEnds(ctx, ask).Seen()
+		ends, gaps := cover.Seen(t.r.EpochEnds(ctx, ask))
 		t.e.Manifest.miss(gaps...)
 		var next []cluster.Epoch
 		for _, asked := range ask {
@@ -149,7 +149,7 @@ func (t taker) marks(ctx context.Context) {
 				ask.Put(p.Topic, p.Partition, spans[round])
 			}
 		}
-		marks, gaps := replay.ReadMarks(ctx, t.r, ask).Seen()
+		marks, gaps := cover.Seen(replay.ReadMarks(ctx, t.r, ask))
 		for at, m := range marks {
 			p := t.e.Find(at.Topic, at.Partition)
 			p.Marks = append(p.Marks, m)

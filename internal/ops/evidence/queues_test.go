@@ -56,7 +56,7 @@ func TestAQueuePassesOnlyIfItsLossesInBetweenWereSeen(t *testing.T) {
 		"reset, and finished once again": {withQueue(1000, &notes{GivenUp: 2}), withQueue(1423, &notes{}), cover.Undecided},
 	} {
 		compared := Compare(c.before, c.after)
-		if checks, _ := compared.Seen(); Judge(compared).Outcome() != c.want {
+		if checks, _ := cover.Seen(compared); Judge(compared).Outcome() != c.want {
 			t.Errorf("%s: %s, want %s\n%s", name, Judge(compared).Outcome(), c.want, texts(checks))
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/extension/lineage"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
@@ -32,7 +33,7 @@ func TestRecordsThatWentIntoQuarantineInBetweenAreAFinding(t *testing.T) {
 		before, after := healthy(), healthy()
 		c.before(before)
 		c.after(after)
-		checks, _ := Compare(before, after).Seen()
+		checks, _ := cover.Seen(Compare(before, after))
 		got := texts(checks)
 		if strings.Contains(got, "QUARANTINED") != (c.want != "") || !strings.Contains(got, c.want) || c.want != "" && !strings.Contains(got, "effects finding") {
 			t.Errorf("%s: %s, want %q", name, got, c.want)
@@ -51,7 +52,7 @@ func TestARestoredTopicIsComparedWithTheOneThatItContinues(t *testing.T) {
 		after.Topics[0].ID = types.UUID{2}
 		after.Partitions[0].TopicID = types.UUID{2}
 		after.Topics[0].Settings[lineage.Setting] = lineage.Continuing(types.UUID{2}, earlier, nil).String()
-		checks, _ := Compare(healthy(), after).Seen()
+		checks, _ := cover.Seen(Compare(healthy(), after))
 		if got := texts(checks); !strings.Contains(got, want) || strings.Contains(got, "finding") != (want != "") {
 			t.Errorf("%+v: %s, want %q", shared, got, want)
 		}

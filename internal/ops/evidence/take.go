@@ -84,7 +84,7 @@ func (t taker) partitions(ctx context.Context) error {
 		return err
 	}
 	e := t.e
-	layout, gaps := read.Seen()
+	layout, gaps := cover.Seen(read)
 	e.Manifest.Cluster, e.Cluster.ID, e.Cluster.Nodes = layout.ID, layout.ID, layout.Brokers
 	for _, g := range gaps {
 		if !strings.HasPrefix(g.What, oneTopic) { // those are noted below, also if the topic does not exist
@@ -111,7 +111,7 @@ func (t taker) partitions(ctx context.Context) error {
 }
 
 func (t taker) fenced(ctx context.Context) {
-	fenced, gaps := t.r.Fenced(ctx).Seen()
+	fenced, gaps := cover.Seen(t.r.Fenced(ctx))
 	t.e.Cluster.Fenced = fenced
 	t.e.Manifest.miss(gaps...)
 }
@@ -125,7 +125,7 @@ func (t taker) quorum(ctx context.Context) {
 
 func (t taker) groups(read cover.Reading[[]survey.View]) {
 	e := t.e
-	e.Groups, _ = read.Seen()
+	e.Groups, _ = cover.Seen(read)
 	unread := survey.Unlisted(read)
 	for _, g := range e.Groups {
 		for _, gap := range g.Gaps {
@@ -135,7 +135,7 @@ func (t taker) groups(read cover.Reading[[]survey.View]) {
 		}
 	}
 	e.Manifest.missIn(listOfGroups, unread)
-	for _, gap := range read.Gaps() {
+	for _, gap := range cover.GapsOf(read) {
 		if !slices.Contains(unread, gap) { // a value of a line, which is UNKNOWN
 			gap.What = "in a group, " + gap.What
 			e.Manifest.miss(gap)
@@ -171,7 +171,7 @@ func (e *Evidence) topicNames() []string {
 }
 
 func (t taker) producers(ctx context.Context) {
-	found, gaps := txns.Producers(ctx, t.r, places(t.e.led())).Seen()
+	found, gaps := cover.Seen(txns.Producers(ctx, t.r, places(t.e.led())))
 	t.e.Manifest.miss(gaps...)
 	t.e.Producers = make([]Producer, len(found))
 	for i, p := range found {
@@ -185,7 +185,7 @@ func (t taker) producers(ctx context.Context) {
 // settings saves those that decide what can be lost, and those that were set for the topic.
 func (t taker) settings(ctx context.Context) {
 	e := t.e
-	found, gaps := t.r.TopicSettings(ctx, e.topicNames()).Seen()
+	found, gaps := cover.Seen(t.r.TopicSettings(ctx, e.topicNames()))
 	e.Manifest.miss(gaps...)
 	least := map[string]Offset{}
 	for i := range e.Topics {

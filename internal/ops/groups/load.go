@@ -11,13 +11,14 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // Load describes a group.
 func Load(ctx context.Context, from *cluster.Reader, name string) (View, error) {
-	found, _ := from.ReadGroups(ctx, []string{name}).Seen()
+	found, _ := cover.Seen(from.ReadGroups(ctx, []string{name}))
 	g := &found[0]
 	switch {
 	case g.DescribeErr != nil:
@@ -42,7 +43,7 @@ func (v *View) findSilent(ctx context.Context, from *cluster.Reader) {
 			}
 		}
 	}
-	logs, _ := from.Bounds(ctx, topics...).Seen()
+	logs, _ := cover.Seen(from.Bounds(ctx, topics...))
 	for i := range v.Members {
 		m := &v.Members[i]
 		var idle []int64
@@ -71,7 +72,7 @@ func (m Member) idle(readers []readerreport.Reader) (ms []int64) {
 // not exist.
 func absent(ctx context.Context, from *cluster.Reader, name string) error {
 	listed, _ := from.Groups(ctx) // its coordinator has answered, so the gaps do not matter
-	groups, _ := listed.Seen()
+	groups, _ := cover.Seen(listed)
 	if i := slices.IndexFunc(groups, func(g cluster.Listed) bool { return g.Name == name }); i >= 0 {
 		return &cluster.Error{
 			What: "describe group " + name, Err: fmt.Errorf("it is a %s group in state %s", groups[i].Type, groups[i].State),

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/text/moment"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
@@ -172,7 +173,7 @@ func withTopics(ctx context.Context, from *cluster.Reader, rows []Position, spec
 		}
 		parsed, names = append(parsed, s), append(names, s.topic)
 	}
-	logs, _ := from.Bounds(ctx, names...).Seen() // each row gets its own error
+	logs, _ := cover.Seen(from.Bounds(ctx, names...)) // each row gets its own error
 	for _, s := range parsed {
 		t := logs.Topics[s.topic]
 		if t.Err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/logstate"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/text/moment"
@@ -43,7 +44,7 @@ type SavedOffset struct {
 // Save reads the commits of a group. specs are as for Plan. It fails unless it has seen them all.
 func Save(ctx context.Context, from *cluster.Reader, group string, specs []string) (Saved, error) {
 	what := "the offsets of group " + group
-	found, gaps := from.ReadGroups(ctx, []string{group}).Seen()
+	found, gaps := cover.Seen(from.ReadGroups(ctx, []string{group}))
 	if err := found[0].Err; err != nil {
 		return Saved{}, cluster.Failed(err, "%s", what)
 	}
@@ -74,7 +75,7 @@ func Save(ctx context.Context, from *cluster.Reader, group string, specs []strin
 	if err != nil {
 		return Saved{}, cluster.Failed(err, "%s", what)
 	}
-	l, _ := reading.Seen() // a commit is worth saving without the id of its topic
+	l, _ := cover.Seen(reading) // a commit is worth saving without the id of its topic
 	s.ClusterID = l.ID
 	for i, o := range s.Offsets {
 		if t := l.Topic(o.Topic); t != nil && t.ID != (types.UUID{}) {
@@ -180,7 +181,7 @@ func PlanRestore(ctx context.Context, from *cluster.Reader, v View, s Saved, any
 	if err != nil {
 		return nil, nil, cluster.Failed(err, "the ids of the topics")
 	}
-	l, _ := reading.Seen() // a topic that is not described has no id that fits
+	l, _ := cover.Seen(reading) // a topic that is not described has no id that fits
 	continued := continuedTopics(ctx, from, s, &l)
 	for _, r := range rows {
 		o := saved[cluster.TopicPartition{Topic: r.Topic, Partition: r.Partition}]

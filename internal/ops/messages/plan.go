@@ -15,6 +15,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/text/moment"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
@@ -48,7 +49,7 @@ func NewPlan(ctx context.Context, r *cluster.Reader, topic string) (*Plan, error
 	if err != nil {
 		return nil, cluster.Failed(err, "describe topic %s", topic)
 	}
-	layout, _ := read.Seen()
+	layout, _ := cover.Seen(read)
 	t := layout.Topic(topic)
 	switch {
 	case t == nil || t.Err == nil && len(t.Partitions) == 0:
@@ -233,12 +234,12 @@ func (p *Plan) AddsToOthers(ctx context.Context, cl *kgo.Client) bool {
 func (p *Plan) FindReaders(ctx context.Context, r *cluster.Reader) {
 	const named = 5
 	listed, err := r.Groups(ctx)
-	all, unlisted := listed.Seen()
+	all, unlisted := cover.Seen(listed)
 	var names, readers []string
 	for _, g := range all {
 		names = append(names, g.Name)
 	}
-	groups, unread := r.ReadGroups(ctx, names).Seen()
+	groups, unread := cover.Seen(r.ReadGroups(ctx, names))
 	r.FlagForeign(ctx, groups)
 	whole := err == nil && len(unlisted)+len(unread) == 0
 	for _, g := range groups {

@@ -76,7 +76,7 @@ func (p *Pair) Check(ctx context.Context, chosen Selection) (cover.Reading[Readi
 	c := checker{Pair: p, Readiness: Readiness{
 		Topics: []CheckedTopic{}, Obstacles: []Advice{}, Remarks: []Advice{}, ACLs: []string{}, Users: []string{},
 	}}
-	layout, gaps := reading.Seen()
+	layout, gaps := cover.Seen(reading)
 	c.source = layout
 	c.gaps = append(unread, AtSource(gaps)...).Failures()
 	if len(gaps.Forbidden()) > 0 {
@@ -147,11 +147,11 @@ func (c *checker) checkRights(ctx context.Context, topics []string) bool {
 }
 
 func (c *checker) checkTopics(ctx context.Context, names []string, here []Topic, mayCreate bool) {
-	theirs, gaps := c.Source.TopicSettings(ctx, names, comparedSettings...).Seen()
+	theirs, gaps := cover.Seen(c.Source.TopicSettings(ctx, names, comparedSettings...))
 	c.gaps = append(c.gaps, AtSource(gaps)...)
-	dirs, _ := c.Source.LogDirs(ctx, c.source.IDs()).Seen() // a size that is not told is absent
+	dirs, _ := cover.Seen(c.Source.LogDirs(ctx, c.source.IDs())) // a size that is not told is absent
 	tiered := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !cluster.IsTiered(theirs[name]) })
-	logs, _ := c.Source.Bounds(ctx, tiered...).Seen()
+	logs, _ := cover.Seen(c.Source.Bounds(ctx, tiered...))
 	for _, name := range names {
 		t := c.source.Topic(name)
 		row := CheckedTopic{Name: name, Partitions: len(t.Partitions), SizeBytes: sizeOf(t, dirs), Here: "new"}
@@ -235,7 +235,7 @@ func (c *checker) checkExisting(ctx context.Context, t Topic, source values) str
 		c.obstacle(fix, "%s: it is the mirror of another topic or cluster than %s has now", t.Name, c.Name)
 		return "other mirror"
 	}
-	ours, gaps := c.Here.TopicSettings(ctx, []string{t.Name}, comparedSettings...).Seen()
+	ours, gaps := cover.Seen(c.Here.TopicSettings(ctx, []string{t.Name}, comparedSettings...))
 	c.gaps = append(c.gaps, gaps...)
 	if len(gaps) == 0 {
 		_, notFollowed := follow(source, valuesOf(ours[t.Name]))
@@ -269,7 +269,7 @@ func (c *checker) checkBrokers(ctx context.Context) {
 func (c *checker) checkClientFile(ctx context.Context, here []Topic) {
 	mirrors := slices.DeleteFunc(slices.Clone(here), func(t Topic) bool { return t.Mirror.Source != c.Name })
 	places := Places(mirrors)
-	reports, _ := c.Here.MirrorReports(ctx, places).Seen() // "mirror status" names the leaders that do not answer
+	reports, _ := cover.Seen(c.Here.MirrorReports(ctx, places)) // "mirror status" names the leaders that do not answer
 	if len(reports) == 0 && len(c.Obstacles) == 0 {
 		fix := fmt.Sprintf("each broker needs it in its %s; after \"mirror run\", \"tidemark mirror status %s\" shows whether it works",
 			mirroring.SourcesDirSetting, c.Name)
@@ -284,7 +284,7 @@ func (c *checker) checkClientFile(ctx context.Context, here []Topic) {
 }
 
 func (c *checker) checkUnits(reading cover.Reading[Units], chosen []string) {
-	units, gaps := reading.Seen()
+	units, gaps := cover.Seen(reading)
 	c.Readiness.Units = units.List
 	if units.ProducersRefused {
 		c.remark("name all topics of a producer together in the plan of a cut-over",
@@ -367,7 +367,7 @@ func (c *checker) checkQuotas(ctx context.Context) {
 
 // checkGroupSettings adds a remark for each setting that a group of some topics has at the source, and not here.
 func (c *checker) checkGroupSettings(ctx context.Context, topics []string) {
-	groups, _ := c.Groups(ctx, topics).Seen() // the units have named what is missing
+	groups, _ := cover.Seen(c.Groups(ctx, topics)) // the units have named what is missing
 	for _, g := range groups {
 		mismatches, err := c.GroupMismatches(ctx, g.Name, g.Source.Type)
 		if !c.compared("settings of group "+g.Name, err) {

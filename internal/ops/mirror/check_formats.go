@@ -10,6 +10,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/client/logread"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
 )
 
@@ -23,7 +24,7 @@ func (c *checker) checkFormats(ctx context.Context, names []string) {
 	if len(names) == 0 {
 		return
 	}
-	logs, _ := c.Source.Bounds(ctx, names...).Seen()
+	logs, _ := cover.Seen(c.Source.Bounds(ctx, names...))
 	spans := logread.Spans{}
 	for _, name := range names {
 		for _, p := range c.source.Topic(name).Partitions {

@@ -47,6 +47,6 @@ func TestUnitsNameATopicThatTheSourceHasNotListed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, gaps := units.Seen()
+	_, gaps := cover.Seen(units)
 	wantGap(t, gaps, "at the source, the producers of topic payments")
 }

@@ -36,7 +36,7 @@ func (p *Pair) Groups(ctx context.Context, topics []string, also ...string) cove
 		return slices.ContainsFunc(all, func(g cluster.Group) bool { return g.Name == name })
 	})
 	if len(unlisted) > 0 { // a group without commits ends with its last member
-		ended, unread := p.Source.ReadGroups(ctx, unlisted).Seen()
+		ended, unread := cover.Seen(p.Source.ReadGroups(ctx, unlisted))
 		all = append(all, ended...)
 		gaps = append(gaps, unread...)
 	}
@@ -49,7 +49,7 @@ func (p *Pair) Groups(ctx context.Context, topics []string, also ...string) cove
 	for i, g := range all {
 		names[i] = g.Name
 	}
-	here, unread := p.Here.ReadGroups(ctx, names).Seen()
+	here, unread := cover.Seen(p.Here.ReadGroups(ctx, names))
 	var groups []Group
 	for i, g := range all {
 		if here[i].Err == nil && here[i].DescribeErr == nil {

@@ -132,7 +132,7 @@ func (f Failover) begin(ctx context.Context) (*failing, []Topic, cover.Gaps, err
 	}
 	run.Losses.Topics = Names(topics)
 	run.CommitsAgeMs = commitsAge(Places(topics), notes, time.Now().UnixMilli())
-	unheard := withReports(ctx, f.Here, topics).Gaps()
+	unheard := cover.GapsOf(withReports(ctx, f.Here, topics))
 	for _, t := range topics {
 		run.count(t)
 		if t.Mirror.State == mirroring.Starting {
@@ -149,7 +149,7 @@ func (f Failover) begin(ctx context.Context) (*failing, []Topic, cover.Gaps, err
 func (f *failing) readNotes(ctx context.Context) (Notes, cover.Gaps) {
 	ctx, cancel := context.WithTimeout(ctx, f.Timeout)
 	defer cancel()
-	return ReadNotes(ctx, f.Here, f.Source).Seen()
+	return cover.Seen(ReadNotes(ctx, f.Here, f.Source))
 }
 
 // count replaces the losses of a topic by those that its reports show.
@@ -177,7 +177,7 @@ func (f *failing) count(t Topic) {
 func (f *failing) open(ctx context.Context, topics ...Topic) ([]txns.Producer, cover.Gaps) {
 	ctx, cancel := context.WithTimeout(ctx, f.Timeout)
 	defer cancel()
-	producers, gaps := txns.Producers(ctx, f.Here, Places(topics)).Seen()
+	producers, gaps := cover.Seen(txns.Producers(ctx, f.Here, Places(topics)))
 	return slices.DeleteFunc(producers, func(p txns.Producer) bool { return p.CurrentTxnStartOffset < 0 }), gaps
 }
 
@@ -247,7 +247,7 @@ func (f *failing) round(ctx context.Context, begun []string) ([]string, cover.Ga
 	topics = slices.DeleteFunc(topics, func(t Topic) bool {
 		return t.Mirror.Source != f.Source && (t.Mirror.IsMirror() || !slices.Contains(begun, t.Name))
 	})
-	gaps = append(gaps, withReports(limited, f.Here, topics).Gaps()...)
+	gaps = append(gaps, cover.GapsOf(withReports(limited, f.Here, topics))...)
 	for _, t := range topics {
 		if !slices.Contains(begun, t.Name) {
 			begun = append(begun, t.Name)

@@ -20,7 +20,7 @@ func (f Failover) Plan(ctx context.Context, result *cover.Reading[Losses]) (p *a
 	if *result, err = f.Preview(ctx); err != nil {
 		return nil, err
 	}
-	losses, gaps := result.Seen()
+	losses, gaps := cover.Seen(*result)
 	p = &admin.Plan{
 		Title: "Fail over from " + f.Source, Typed: f.Source, Gaps: gaps, Timeout: admin.NoTimeout,
 		Head: []string{"Partition", "Ends at", "Lost at least"}, Stakes: stakesOf(losses),

@@ -30,7 +30,7 @@ func (p *Pair) PlanReverse(ctx context.Context, chosen Selection) (cover.Reading
 	if err != nil {
 		return cover.Reading[Reversal]{}, cluster.Failed(err, "list the topics of %s", p.Name)
 	}
-	source, hidden := reading.Seen()
+	source, hidden := cover.Seen(reading)
 	gaps = append(gaps, AtSource(hidden)...).Failures() // neither login need see other topics
 	topics := slices.DeleteFunc(here, func(t Topic) bool {
 		theirs := source.Topic(t.Name)
@@ -40,9 +40,9 @@ func (p *Pair) PlanReverse(ctx context.Context, chosen Selection) (cover.Reading
 	if len(topics) == 0 {
 		return cover.Of(r, gaps...), nil
 	}
-	ours, unread := p.Here.Bounds(ctx, Names(topics)...).Seen()
-	theirs, unreadThere := p.Source.Bounds(ctx, Names(topics)...).Seen()
-	settings, untold := p.Source.TopicSettings(ctx, Names(topics), mirroring.StateSetting).Seen()
+	ours, unread := cover.Seen(p.Here.Bounds(ctx, Names(topics)...))
+	theirs, unreadThere := cover.Seen(p.Source.Bounds(ctx, Names(topics)...))
+	settings, untold := cover.Seen(p.Source.TopicSettings(ctx, Names(topics), mirroring.StateSetting))
 	gaps = slices.Concat(gaps, unread, AtSource(unreadThere), AtSource(untold))
 	for _, t := range topics {
 		// Not starting, in which a partition may drop what it has.
@@ -65,7 +65,7 @@ func (p *Pair) PlanReverse(ctx context.Context, chosen Selection) (cover.Reading
 	if err != nil {
 		return cover.Reading[Reversal]{}, err
 	}
-	proof, gaps := verified.Seen()
+	proof, gaps := cover.Seen(verified)
 	for _, found := range proof.Partitions {
 		if found.Faulty() {
 			r.refuse("%s", found.FirstFault())

@@ -65,7 +65,7 @@ func (r *Runner) Round(ctx context.Context) (Round, error) {
 		return Round{}, cluster.Failed(err, "list the topics of %s", r.Pair.Name)
 	}
 	c := round{Pair: r.Pair}
-	layout, hidden := reading.Seen()
+	layout, hidden := cover.Seen(reading)
 	c.source = layout
 	c.Gaps = append(gaps, AtSource(hidden)...).Failures() // neither login need see other topics
 	absent := c.absent(r.Topics, topics)
@@ -74,8 +74,8 @@ func (r *Runner) Round(ctx context.Context) (Round, error) {
 		return !t.Mirror.State.Copies() || original(&c.source, t) == nil
 	})
 	c.readSettings(ctx, Names(running), absent)
-	groups, unread := c.Groups(ctx, Names(running)).Seen() // before the reports, so that fewer commits lie beyond them
-	c.Gaps = slices.Concat(c.Gaps, unread, withReports(ctx, c.Here, mirrors).Gaps())
+	groups, unread := cover.Seen(c.Groups(ctx, Names(running))) // before the reports, so that fewer commits lie beyond them
+	c.Gaps = slices.Concat(c.Gaps, unread, cover.GapsOf(withReports(ctx, c.Here, mirrors)))
 	c.Commits, err = c.CopyCommits(ctx, groups, running)
 	failing := c.failed(err) || len(unread) > 0
 	notes := c.note(ctx, running, failing)
@@ -143,15 +143,15 @@ func notOurs(t Topic) string {
 
 func (c *round) readSettings(ctx context.Context, mirrors, absent []string) {
 	var ours, theirs cover.Gaps
-	c.ours, ours = c.Here.TopicSettings(ctx, mirrors, comparedSettings...).Seen()
-	c.theirs, theirs = c.Source.TopicSettings(ctx, slices.Concat(mirrors, absent), comparedSettings...).Seen()
+	c.ours, ours = cover.Seen(c.Here.TopicSettings(ctx, mirrors, comparedSettings...))
+	c.theirs, theirs = cover.Seen(c.Source.TopicSettings(ctx, slices.Concat(mirrors, absent), comparedSettings...))
 	c.Gaps = slices.Concat(c.Gaps, ours, AtSource(theirs))
 }
 
 // note writes a new note on each partition, and returns all notes. It writes none unless it has read the old ones,
 // which may say that deletions are missing. failing tells that some commits were not read or not written.
 func (c *round) note(ctx context.Context, mirrors []Topic, failing bool) Notes {
-	notes, gaps := ReadNotes(ctx, c.Here, c.Name).Seen()
+	notes, gaps := cover.Seen(ReadNotes(ctx, c.Here, c.Name))
 	if len(gaps) > 0 {
 		c.Gaps = append(c.Gaps, gaps...)
 		return Notes{}

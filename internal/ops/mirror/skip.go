@@ -73,7 +73,7 @@ func awaitGoneWhileFollowing(ctx context.Context, here *cluster.Reader, t Topic)
 			return cluster.Failed(err, "wait for the leaders of %s", t.Name)
 		}
 		asked := time.Now()
-		reports, _ := here.MirrorReports(ctx, gone).Seen() // a leader that is missing is asked again
+		reports, _ := cover.Seen(here.MirrorReports(ctx, gone)) // a leader that is missing is asked again
 		gone = slices.DeleteFunc(gone, func(at cluster.TopicPartition) bool {
 			r := reports[at]
 			since, obeys := obeysSince[at]

@@ -47,11 +47,11 @@ func ReadStatus(ctx context.Context, here *cluster.Reader, source string) (cover
 	if err != nil {
 		return cover.Reading[[]Status]{}, err
 	}
-	topics, gaps := reading.Seen()
+	topics, gaps := cover.Seen(reading)
 	notes := map[string]Notes{}
 	for _, t := range topics {
 		if _, read := notes[t.Mirror.Source]; !read {
-			found, unread := ReadNotes(ctx, here, t.Mirror.Source).Seen()
+			found, unread := cover.Seen(ReadNotes(ctx, here, t.Mirror.Source))
 			notes[t.Mirror.Source] = found
 			gaps = append(gaps, unread...)
 		}

@@ -16,14 +16,14 @@ func ReadTopicStatus(ctx context.Context, here *cluster.Reader, topic string) (c
 	if err != nil {
 		return cover.Reading[*Status]{}, err
 	}
-	topics, gaps := reading.Seen()
+	topics, gaps := cover.Seen(reading)
 	if len(topics) == 0 {
 		return cover.Of[*Status](nil, gaps...), nil
 	}
 	if !topics[0].Mirror.IsMirror() {
 		return cover.Of[*Status](nil), nil
 	}
-	notes, unread := ReadNotes(ctx, here, topics[0].Mirror.Source).Seen()
+	notes, unread := cover.Seen(ReadNotes(ctx, here, topics[0].Mirror.Source))
 	status := statusOf(topics[0], notes, time.Now().UnixMilli())
 	return cover.Of(&status, slices.Concat(gaps, unread, statusGaps([]Status{status}))...), nil
 }

@@ -41,7 +41,7 @@ func Read(ctx context.Context, here *cluster.Reader, source string) (cover.Readi
 	mirrors := slices.DeleteFunc(all, func(t Topic) bool {
 		return !t.Mirror.IsMirror() || source != "" && t.Mirror.Source != source
 	})
-	return withReports(ctx, here, mirrors).Lacking(gaps...), nil
+	return cover.Lacking(withReports(ctx, here, mirrors), gaps...), nil
 }
 
 // Sources returns the sorted names of the sources that have a mirror here, as far as they can be read.
@@ -64,7 +64,7 @@ func ReadTopics(ctx context.Context, here *cluster.Reader, names []string) (cove
 	if err != nil {
 		return cover.Reading[[]Topic]{}, err
 	}
-	return withReports(ctx, here, topics).Lacking(gaps...), nil
+	return cover.Lacking(withReports(ctx, here, topics), gaps...), nil
 }
 
 // readSettings finds out which of some topics are mirrors, or of all for nil. It leaves out those of which that is
@@ -74,7 +74,7 @@ func readSettings(ctx context.Context, here *cluster.Reader, names []string) ([]
 	if err != nil {
 		return nil, nil, cluster.Failed(err, "list the topics")
 	}
-	layout, gaps := reading.Seen()
+	layout, gaps := cover.Seen(reading)
 	var visible []string
 	for _, t := range layout.Topics {
 		switch {
@@ -84,7 +84,7 @@ func readSettings(ctx context.Context, here *cluster.Reader, names []string) ([]
 			return nil, nil, cluster.Failed(t.Err, "topic %s", t.Name)
 		}
 	}
-	settings, unread := here.TopicSettings(ctx, visible, mirroring.SettingNames()...).Seen()
+	settings, unread := cover.Seen(here.TopicSettings(ctx, visible, mirroring.SettingNames()...))
 	var topics []Topic
 	for _, name := range visible {
 		if len(unread) > 0 && settings[name] == nil {
@@ -106,7 +106,7 @@ func readSettings(ctx context.Context, here *cluster.Reader, names []string) ([]
 
 // withReports asks the leaders of topics, and replaces the reports in their partitions.
 func withReports(ctx context.Context, here *cluster.Reader, topics []Topic) cover.Reading[[]Topic] {
-	reports, gaps := here.MirrorReports(ctx, Places(topics)).Seen()
+	reports, gaps := cover.Seen(here.MirrorReports(ctx, Places(topics)))
 	for _, t := range topics {
 		for i := range t.Partitions {
 			p := &t.Partitions[i]

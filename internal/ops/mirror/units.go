@@ -54,7 +54,7 @@ func (p *Pair) Units(ctx context.Context, topics []string, apart ...string) (cov
 	if err != nil {
 		return cover.Reading[Units]{}, cluster.Failed(err, "list the topics of %s", p.Name)
 	}
-	layout, gaps := reading.Seen()
+	layout, gaps := cover.Seen(reading)
 	gaps = gaps.Failures() // a login for the mirror need not see other topics
 	var names []string
 	for i := range layout.Topics {
@@ -69,7 +69,7 @@ func (p *Pair) Units(ctx context.Context, topics []string, apart ...string) (cov
 		}
 	}
 	groups, unread := dependents.AllGroups(ctx, p.Source)
-	internal, untold := dependents.StreamsTopics(ctx, p.Source, groups, names).Seen()
+	internal, untold := cover.Seen(dependents.StreamsTopics(ctx, p.Source, groups, names))
 	var ties []tie
 	for i := range groups {
 		g := &groups[i]
@@ -77,8 +77,8 @@ func (p *Pair) Units(ctx context.Context, topics []string, apart ...string) (cov
 			ties = append(ties, tie{group: g.Name, topics: append(topicsOf(g), internal[g.Name]...)})
 		}
 	}
-	producers, unasked := txns.Producers(ctx, p.Source, wanted).Seen()
-	elsewhere, unaskedElsewhere := txns.Producers(ctx, p.Source, others).Seen()
+	producers, unasked := cover.Seen(txns.Producers(ctx, p.Source, wanted))
+	elsewhere, unaskedElsewhere := cover.Seen(txns.Producers(ctx, p.Source, others))
 	producers = append(producers, elsewhere...)
 	units := unitsOf(topics, append(ties, transactionTies(producers)...))
 	addAlsoWritten(units, producers)
@@ -94,10 +94,10 @@ func OtherTopicsOfProducers(ctx context.Context, from *cluster.Reader, topics []
 	if err != nil {
 		return cover.Of[[]string](nil, cluster.GapOf("the topics", err))
 	}
-	layout, gaps := reading.Seen()
+	layout, gaps := cover.Seen(reading)
 	wanted, others := partitionsOf(&layout, topics)
-	producers, unasked := txns.Producers(ctx, from, wanted).Seen()
-	elsewhere, unaskedElsewhere := txns.Producers(ctx, from, others).Seen()
+	producers, unasked := cover.Seen(txns.Producers(ctx, from, wanted))
+	elsewhere, unaskedElsewhere := cover.Seen(txns.Producers(ctx, from, others))
 	producers = slices.DeleteFunc(append(producers, elsewhere...), func(p txns.Producer) bool {
 		return mirroring.IsCopiedProducerID(p.ProducerID)
 	})

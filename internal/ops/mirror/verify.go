@@ -172,13 +172,13 @@ func (v *verification) readTopics(ctx context.Context) ([]Topic, error) {
 		return nil, cluster.Failed(err, "list the topics of %s", v.Name)
 	}
 	var hidden, ours, theirs cover.Gaps
-	v.source, hidden = reading.Seen()
+	v.source, hidden = cover.Seen(reading)
 	present := slices.DeleteFunc(Names(topics), func(name string) bool {
 		return v.source.Topic(name) == nil || v.source.Topic(name).Err != nil
 	})
-	v.ours, ours = v.Here.TopicSettings(ctx, present, cleanupPolicy).Seen()
-	v.theirs, theirs = v.Source.TopicSettings(ctx, present, cleanupPolicy).Seen()
-	notes, unread := ReadNotes(ctx, v.Here, v.Name).Seen()
+	v.ours, ours = cover.Seen(v.Here.TopicSettings(ctx, present, cleanupPolicy))
+	v.theirs, theirs = cover.Seen(v.Source.TopicSettings(ctx, present, cleanupPolicy))
+	notes, unread := cover.Seen(ReadNotes(ctx, v.Here, v.Name))
 	v.notes = notes
 	if v.AsMirrors { // what was noted is of another time
 		v.notes.Promoted = nil
@@ -193,7 +193,7 @@ func (v *verification) readTopics(ctx context.Context) ([]Topic, error) {
 // readBounds reads the logs of both sides, after the copy has had time to catch up.
 func (v *verification) readBounds(ctx context.Context, topics []Topic) {
 	atSource := func() *logbounds.Bounds {
-		logs, gaps := v.Source.Bounds(ctx, Names(topics)...).Seen()
+		logs, gaps := cover.Seen(v.Source.Bounds(ctx, Names(topics)...))
 		v.lacks(AtSource(gaps)...)
 		return logs
 	}
@@ -202,11 +202,11 @@ func (v *verification) readBounds(ctx context.Context, topics []Topic) {
 	for deadline := time.Now().Add(v.Wait); ; {
 		reports := withReports(ctx, v.Here, topics)
 		if !slices.ContainsFunc(topics, v.catchingUp) || time.Now().After(deadline) || wait.Sleep(ctx, pollEvery) != nil {
-			v.lacks(reports.Gaps()...)
+			v.lacks(cover.GapsOf(reports)...)
 			break
 		}
 	}
-	here, gaps := v.Here.Bounds(ctx, Names(topics)...).Seen()
+	here, gaps := cover.Seen(v.Here.Bounds(ctx, Names(topics)...))
 	v.lacks(gaps...)
 	v.here = here
 	v.latest = atSource()
@@ -353,7 +353,7 @@ func (v *verification) side(ctx context.Context, from *cluster.Reader, at cluste
 			return &l
 		},
 		Stable: func() (int64, error) {
-			logs, gaps := from.Bounds(ctx, at.Topic).Seen()
+			logs, gaps := cover.Seen(from.Bounds(ctx, at.Topic))
 			now, known := boundsOf(logs, at)
 			if !known {
 				return 0, fmt.Errorf("%sits end was not read again: %v", template.where, gaps)

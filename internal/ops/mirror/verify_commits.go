@@ -38,7 +38,7 @@ func (v *verification) readGroups(ctx context.Context, topics []Topic) []Group {
 	if v.WithoutCommits || len(running) == 0 {
 		return nil
 	}
-	groups, gaps := v.Groups(ctx, Names(running)).Seen()
+	groups, gaps := cover.Seen(v.Groups(ctx, Names(running)))
 	v.lacks(gaps...)
 	return groups
 }
@@ -52,7 +52,7 @@ func (v *verification) compareCommits(ctx context.Context, groups []Group) Commi
 		names[i] = g.Name
 	}
 	for deadline := time.Now().Add(v.Wait); ; {
-		here, gaps := v.Here.ReadGroups(ctx, names).Seen()
+		here, gaps := cover.Seen(v.Here.ReadGroups(ctx, names))
 		for i := range groups {
 			groups[i].Here = here[i]
 		}
@@ -62,7 +62,7 @@ func (v *verification) compareCommits(ctx context.Context, groups []Group) Commi
 			break
 		}
 	}
-	latest, gaps := v.Source.ReadGroups(ctx, names).Seen()
+	latest, gaps := cover.Seen(v.Source.ReadGroups(ctx, names))
 	v.lacks(AtSource(gaps)...)
 	v.Source.ReadReports(ctx, latest)
 	for i := range groups {

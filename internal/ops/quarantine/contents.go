@@ -54,7 +54,7 @@ func Load(ctx context.Context, cl *kgo.Client, topic string) (*Contents, error) 
 	if err != nil {
 		return nil, err
 	}
-	c, _ := reading.Seen()
+	c, _ := cover.Seen(reading)
 	if gaps := slices.Concat(c.Unread, c.Unmarked); len(gaps) > 0 {
 		return nil, &Error{"read " + topic, &UnreadError{gaps}}
 	}
@@ -124,7 +124,7 @@ func (c *Contents) readOld(ctx context.Context, reader *cluster.Reader) {
 	if !slices.ContainsFunc(c.Records, func(r *kgo.Record) bool { return !c.handled(r) }) {
 		return
 	}
-	groups, _ := reader.ReadGroups(ctx, []string{handledGroup(c.Topic)}).Seen() // its members do not matter
+	groups, _ := cover.Seen(reader.ReadGroups(ctx, []string{handledGroup(c.Topic)})) // its members do not matter
 	err, commits := groups[0].Err, map[int32]cluster.Commit{}
 	for _, commit := range groups[0].Commits {
 		if commit.Topic == c.Topic {

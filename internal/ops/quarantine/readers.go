@@ -38,12 +38,12 @@ func OtherReaders(ctx context.Context, r *cluster.Reader, steps []Step) cover.Re
 	if err != nil {
 		return cover.Of(readers, cluster.GapOf("the list of groups", err))
 	}
-	listed, unlisted := listing.Seen()
+	listed, unlisted := cover.Seen(listing)
 	var names []string
 	for _, g := range listed {
 		names = append(names, g.Name)
 	}
-	groups, unread := r.ReadGroups(ctx, names).Seen()
+	groups, unread := cover.Seen(r.ReadGroups(ctx, names))
 	for _, g := range groups {
 		for topic, by := range gaveUp {
 			if onlyOwn := len(by) == 1 && by[g.Name]; !onlyOwn && reads(g, topic) {
@@ -63,7 +63,7 @@ const maxNamedReaders = 20
 // ReaderNotes returns the sentences that tell who else gets the records. What could not be seen is a note too, and
 // no reason to refuse, because the redrive is the same whoever reads it.
 func ReaderNotes(reading cover.Reading[[]Reader]) (notes []string) {
-	readers, gaps := reading.Seen()
+	readers, gaps := cover.Seen(reading)
 	var names []string
 	for _, r := range readers[:min(len(readers), maxNamedReaders)] {
 		names = append(names, words.Name(r.Group)+" on "+r.Topic)

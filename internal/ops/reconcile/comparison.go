@@ -127,11 +127,11 @@ func (c *comparison) judge(classes []match.Class) Judgement {
 	for _, k := range classes {
 		switch events := words.Of(k.Count, "event"); k.Word {
 		case match.InHand:
-			seen = seen.Lacking(cover.Gap{Cause: cover.NotRead, What: "the effects of " + events, Why: "IN HAND, so they may still come"})
+			seen = cover.Lacking(seen, cover.Gap{Cause: cover.NotRead, What: "the effects of " + events, Why: "IN HAND, so they may still come"})
 		case match.InOutbox:
-			seen = seen.Lacking(cover.Gap{Cause: cover.NotRead, What: "what becomes of " + events, Why: "IN OUTBOX, so they may still be published"})
+			seen = cover.Lacking(seen, cover.Gap{Cause: cover.NotRead, What: "what becomes of " + events, Why: "IN OUTBOX, so they may still be published"})
 		case match.Undecided:
-			seen = seen.Lacking(cover.Gap{Cause: cover.NotRead, What: "what became of " + events, Why: "see UNDECIDED"})
+			seen = cover.Lacking(seen, cover.Gap{Cause: cover.NotRead, What: "what became of " + events, Why: "see UNDECIDED"})
 		}
 	}
 	verdict := cover.Judge(seen, func(classes []match.Class) bool {
@@ -168,7 +168,7 @@ func (c *comparison) read(ctx context.Context, what string, ledgers []*source.Le
 		if err != nil {
 			return nil, fmt.Errorf("ledger (%s): %w", what, err)
 		}
-		tally, gaps := reading.Seen()
+		tally, gaps := cover.Seen(reading)
 		tallies = append(tallies, tally)
 		c.lacks(gaps...)
 	}
@@ -218,7 +218,7 @@ func (c *comparison) passed(ctx context.Context) (map[int32]int64, map[int32]*ma
 	}
 	asking, cancel := context.WithTimeout(ctx, 2*c.Timeout)
 	defer cancel()
-	groups, gaps := c.cluster.ReadGroups(asking, []string{c.Group}).Seen()
+	groups, gaps := cover.Seen(c.cluster.ReadGroups(asking, []string{c.Group}))
 	c.lacks(gaps...)
 	marks := map[int32]int64{}
 	for _, commit := range groups[0].Commits {

@@ -47,7 +47,7 @@ type log struct {
 func (c *comparison) open(ctx context.Context, topic string, from start) (*log, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*c.Timeout)
 	defer cancel()
-	bounds, gaps := c.cluster.Bounds(ctx, topic).Seen()
+	bounds, gaps := cover.Seen(c.cluster.Bounds(ctx, topic))
 	if err := bounds.Topics[topic].Err; err != nil { // not even its partitions are known
 		return nil, fmt.Errorf("topic %s: %w", topic, err)
 	}
@@ -57,7 +57,7 @@ func (c *comparison) open(ctx context.Context, topic string, from start) (*log, 
 		times = bounds.At(ctx, c.cluster, from.sinceMs)
 	}
 	l := &log{topic: topic, spans: map[int32]match.Span{}, starts: map[int32]int64{}}
-	l.states, gaps = c.cluster.LogStates(ctx, bounds).Seen()
+	l.states, gaps = cover.Seen(c.cluster.LogStates(ctx, bounds))
 	l.unstated = len(gaps) > 0
 	c.lacks(gaps...)
 	for _, partition := range bounds.Topics[topic].Partitions {

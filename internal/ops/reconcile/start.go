@@ -40,7 +40,7 @@ func (c *comparison) checkPosition(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*c.Timeout)
 	defer cancel()
-	logs, _ := c.cluster.Bounds(ctx, c.Topic).Seen() // open notes what is missing here
+	logs, _ := cover.Seen(c.cluster.Bounds(ctx, c.Topic)) // open notes what is missing here
 	if logs.Topics[c.Topic].Err != nil {
 		c.From = nil
 		return nil
@@ -55,7 +55,7 @@ func (c *comparison) checkPosition(ctx context.Context) error {
 			epochs = append(epochs, epochOf(p))
 		}
 	}
-	ends, gaps := c.cluster.EpochEnds(ctx, epochs).Seen()
+	ends, gaps := cover.Seen(c.cluster.EpochEnds(ctx, epochs))
 	for _, p := range points {
 		at, known := p.Next.Get()
 		shared, related := identity.Shared(p.TopicID, p.Partition)

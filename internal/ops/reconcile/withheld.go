@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 )
 
 // leaderEnds returns where the leaders' own logs end, for the partitions that lack a replica in sync.
@@ -13,7 +14,7 @@ func (c *comparison) leaderEnds(ctx context.Context) (ends map[int32]int64, ok b
 	ctx, cancel := context.WithTimeout(ctx, 2*c.Timeout)
 	defer cancel()
 	reading, err := c.cluster.Layout(ctx, []string{c.Topic})
-	layout, _ := reading.Seen()
+	layout, _ := cover.Seen(reading)
 	if err != nil || len(layout.Topics) != 1 || layout.Topics[0].Err != nil {
 		return nil, false
 	}
@@ -25,7 +26,7 @@ func (c *comparison) leaderEnds(ctx context.Context) (ends map[int32]int64, ok b
 	}
 	ends = map[int32]int64{}
 	for leader, partitions := range short {
-		found, gaps := c.cluster.LogEnds(ctx, leader, partitions).Seen()
+		found, gaps := cover.Seen(c.cluster.LogEnds(ctx, leader, partitions))
 		if len(gaps) > 0 {
 			return nil, false
 		}

@@ -17,7 +17,7 @@ import (
 func (f *fixture) check(b *Bucket, prefix string, full bool) (Checked, cover.Outcome) {
 	reading, err := b.Check(f.t.Context(), f.find(prefix), CheckOptions{Full: full})
 	f.must(err)
-	checked, _ := reading.Seen()
+	checked, _ := cover.Seen(reading)
 	return checked, JudgeCheck(reading).Outcome()
 }
 
@@ -212,7 +212,7 @@ func TestAForeignFolderThatCannotBeReadIsOnlyCounted(t *testing.T) {
 		})
 		reading, err := b.List(t.Context())
 		_, findErr := b.Find(t.Context(), "clicks")
-		if found, _ := reading.Seen(); (err == nil) != foreign || (findErr == nil) != foreign || (found.Foreign == 1) != foreign {
+		if found, _ := cover.Seen(reading); (err == nil) != foreign || (findErr == nil) != foreign || (found.Foreign == 1) != foreign {
 			t.Errorf("beside %s: %+v, %v, %v", folder, found, err, findErr)
 		}
 	}
@@ -222,7 +222,7 @@ func TestTheMarkerOfABucketIsNotForeign(t *testing.T) {
 	f := newFixture(t)
 	f.put("old/bucket-"+idOf(5), nil)
 	reading, err := f.List(t.Context())
-	if found, _ := reading.Seen(); err != nil || found.Foreign != 0 || len(found.Prefixes) != 1 {
+	if found, _ := cover.Seen(reading); err != nil || found.Foreign != 0 || len(found.Prefixes) != 1 {
 		t.Errorf("%+v, %v", found, err)
 	}
 }

@@ -265,7 +265,7 @@ func TestWhatRetentionHasDroppedComesBackOnlyWhenAskedFor(t *testing.T) {
 				t.Errorf("the copy shows %s, want %s: %v", got, c.want, r.Damage)
 			}
 			checked, outcome := f.check(f.Bucket, f.source, false)
-			listed, _ := f.Measure(t.Context(), f.find(f.source)).Seen()
+			listed, _ := cover.Seen(f.Measure(t.Context(), f.find(f.source)))
 			if outcome == cover.Pass && (!slices.Equal(checked.Restorable, r.Expired) || (listed.Restorable != nil) != (len(r.Expired) > 0)) {
 				t.Errorf("check tells %v, list %v, and the restore %v", checked.Restorable, listed.Restorable, r.Expired)
 			}
@@ -278,7 +278,7 @@ func (f *fixture) repair(b *Bucket, leader tiering.Report) (*Repair, cover.Outco
 	if err != nil {
 		return nil, cover.Undecided, err
 	}
-	r, _ := reading.Seen()
+	r, _ := cover.Seen(reading)
 	return r, JudgeRepair(reading).Outcome(), r.Apply(f.t.Context())
 }
 
@@ -350,7 +350,7 @@ func TestARepairLeavesTheLeadersOwnManifestsAlone(t *testing.T) {
 	reading, err := f.PlanRepair(t.Context(), Leaders{Prefix: f.source, Reports: map[int32]tiering.Report{0: {TieredEnd: 20}}})
 	f.must(err)
 	f.commit()
-	r, _ := reading.Seen()
+	r, _ := cover.Seen(reading)
 	if err := r.Apply(t.Context()); err == nil || !slices.Equal(f.get(f.manifestKey(3, 1)), f.manifest.Encode()) {
 		t.Errorf("after the leader has put its manifest back: %v", err)
 	}

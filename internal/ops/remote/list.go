@@ -28,14 +28,14 @@ func ReadOwners(ctx context.Context, r *cluster.Reader) (Owners, error) {
 	if err != nil {
 		return Owners{}, cluster.Failed(err, "list the topics")
 	}
-	layout, gaps := reading.Seen()
+	layout, gaps := cover.Seen(reading)
 	var names []string
 	for _, t := range layout.Topics {
 		if t.Err == nil && !t.Internal {
 			names = append(names, t.Name)
 		}
 	}
-	settings, unread := r.TopicSettings(ctx, names, tiering.IDSetting).Seen()
+	settings, unread := cover.Seen(r.TopicSettings(ctx, names, tiering.IDSetting))
 	o := Owners{ClusterID: layout.ID, Topics: map[string]string{}, Gaps: append(gaps, unread...)}
 	for topic, found := range settings {
 		if id := idAmong(found); id != "" {
@@ -118,7 +118,7 @@ func (b *Bucket) List(ctx context.Context) (cover.Reading[Inventory], error) {
 	found := Inventory{Prefixes: make([]Holding, len(all)), Foreign: foreign}
 	lacking := make([]cover.Gaps, len(all))
 	err = each(ctx, len(all), func(ctx context.Context, i int) error {
-		found.Prefixes[i], lacking[i] = b.Measure(ctx, all[i]).Seen()
+		found.Prefixes[i], lacking[i] = cover.Seen(b.Measure(ctx, all[i]))
 		return nil
 	})
 	var gaps cover.Gaps

@@ -18,6 +18,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
@@ -98,7 +99,7 @@ func (b *Bucket) PlanRestore(ctx context.Context, here *cluster.Reader, source *
 	if !isFolderName(nodes.ID) {
 		return nil, fmt.Errorf("the id of the cluster, %q, cannot name a folder", nodes.ID)
 	}
-	fenced, _ := here.Fenced(asking).Seen() // without them the plan shows fewer replicas
+	fenced, _ := cover.Seen(here.Fenced(asking)) // without them the plan shows fewer replicas
 	if err := r.chooseTarget(ctx, nodes.ID, o.StartAt); err != nil {
 		return nil, err
 	}

@@ -65,7 +65,7 @@ func ReadLeaders(ctx context.Context, r *cluster.Reader, wanted string) (Leaders
 			Fix: "a prefix that no topic has needs no repair: \"tidemark remote restore\" takes all of it that is whole",
 		}
 	}
-	logs, gaps := r.Bounds(ctx, l.Topic).Seen() // a leader that waits for the bucket tells no bounds, but its report
+	logs, gaps := cover.Seen(r.Bounds(ctx, l.Topic)) // a leader that waits for the bucket tells no bounds, but its report
 	if len(logs.Topics[l.Topic].Partitions) == 0 {
 		l.Gaps = append(gaps, cover.Gap{Cause: cover.NotRead, What: "the partitions of " + l.Topic, Why: "the cluster has named none"})
 	}

@@ -115,7 +115,7 @@ func (r *Restore) Await(ctx context.Context, patience time.Duration) cover.Readi
 func (r *Restore) askLeaders(ctx context.Context, visited map[int32]bool) cover.Reading[Served] {
 	asking, cancel := context.WithTimeout(ctx, r.timeout)
 	defer cancel()
-	logs, _ := r.here.Bounds(asking, r.Topic).Seen() // Find has the same errors
+	logs, _ := cover.Seen(r.here.Bounds(asking, r.Topic)) // Find has the same errors
 	served := Served{Ranges: []Range{}}
 	var gaps cover.Gaps
 	for _, p := range r.partitions {

@@ -115,7 +115,7 @@ func (c *checker) readBounds(found *logbounds.Bounds) {
 }
 
 func (c *checker) readSettings(ctx context.Context) {
-	settings, gaps := c.r.TopicSettings(ctx, []string{c.topic}).Seen()
+	settings, gaps := cover.Seen(c.r.TopicSettings(ctx, []string{c.topic}))
 	values := map[string]string{}
 	for _, s := range settings[c.topic] {
 		if s.Value != nil {
@@ -145,7 +145,7 @@ func (c *checker) readSettings(ctx context.Context) {
 }
 
 func (c *checker) readStates(ctx context.Context, found *logbounds.Bounds) {
-	states, gaps := c.r.LogStates(ctx, found).Seen()
+	states, gaps := cover.Seen(c.r.LogStates(ctx, found))
 	for i := range c.logs {
 		c.logs[i].Reports = states[c.at(i)]
 		c.logs[i].ReportsUnread = len(gaps) > 0
@@ -160,7 +160,7 @@ func (c *checker) readEpochs(ctx context.Context) {
 			ask = append(ask, cluster.Epoch{TopicPartition: c.at(i), Epoch: p.LeaderEpoch})
 		}
 	}
-	ends, gaps := c.r.EpochEnds(ctx, ask).Seen()
+	ends, gaps := cover.Seen(c.r.EpochEnds(ctx, ask))
 	for i, p := range c.points {
 		if e, ok := ends[cluster.Epoch{TopicPartition: c.at(i), Epoch: p.LeaderEpoch}]; ok && e.End >= 0 {
 			c.logs[i].EpochEnd = boundary.At(e.End)
@@ -189,9 +189,9 @@ func (c *checker) readRecords(ctx context.Context) {
 			before[p.Partition] = logread.Span{First: start, End: min(next, end)}
 		}
 	}
-	same, unchecked := ReadMarks(ctx, c.r, noted).Seen()
-	next, unreadAfter := ReadMarks(ctx, c.r, after).Seen()
-	earlier, unreadBefore := marksBefore(ctx, c.r, c.topic, before).Seen()
+	same, unchecked := cover.Seen(ReadMarks(ctx, c.r, noted))
+	next, unreadAfter := cover.Seen(ReadMarks(ctx, c.r, after))
+	earlier, unreadBefore := cover.Seen(marksBefore(ctx, c.r, c.topic, before))
 	for i, p := range c.points {
 		l := &c.logs[i]
 		if m, ok := same[c.at(i)]; ok {

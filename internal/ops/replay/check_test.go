@@ -12,6 +12,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
@@ -53,7 +54,7 @@ func TestAPositionCountsForATopicThatContinuesItsTopicUnderAnotherName(t *testin
 	}
 	b.Points = append(b.Points, boundary.Point{Topic: "orders-old", TopicID: earlier, Next: boundary.At(15), LeaderEpoch: -1})
 	read, err := Check(t.Context(), r, "orders", b)
-	if got, _ := read.Seen(); err != nil || len(got) != 1 || got[0].Word != Replaced || got[0].N != boundary.At(5) {
+	if got, _ := cover.Seen(read); err != nil || len(got) != 1 || got[0].Word != Replaced || got[0].N != boundary.At(5) {
 		t.Errorf("%+v, %v, want REPLACED 5", got, err)
 	}
 }

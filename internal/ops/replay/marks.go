@@ -64,7 +64,7 @@ func marksBefore(ctx context.Context, r *cluster.Reader, topic string, spans map
 		for partition, span := range spans {
 			ask.Put(topic, partition, logread.Span{First: max(span.First, span.End-back), End: span.End})
 		}
-		marks, gaps := ReadMarks(ctx, r, ask).Seen()
+		marks, gaps := cover.Seen(ReadMarks(ctx, r, ask))
 		if maps.Copy(found, marks); len(gaps) > 0 {
 			return cover.Of(found, gaps...)
 		}

@@ -89,7 +89,7 @@ var ErrNoGroup = errors.New("there is no such group")
 
 // Committed returns the commits of a group.
 func Committed(ctx context.Context, r *cluster.Reader, topic, group string) (boundary.Boundary, error) {
-	groups, _ := r.ReadGroups(ctx, []string{group}).Seen() // the errors that matter are in the group
+	groups, _ := cover.Seen(r.ReadGroups(ctx, []string{group})) // the errors that matter are in the group
 	if err := groups[0].Err; err != nil {
 		return boundary.Boundary{}, err
 	}
@@ -162,7 +162,7 @@ func Effects(ctx context.Context, r *cluster.Reader, topic, group string, effect
 // Anchor prepares a position to be saved. It notes a record before each point, and whether the
 // log has gone on beyond it already. The gaps are what a later check will not be able to tell.
 func Anchor(ctx context.Context, r *cluster.Reader, topic string, b boundary.Boundary) cover.Reading[boundary.Boundary] {
-	logs, gaps := r.Bounds(ctx, topic).Seen()
+	logs, gaps := cover.Seen(r.Bounds(ctx, topic))
 	b.Points = slices.Clone(b.Points)
 	before := map[int32]logread.Span{}
 	for i := range b.Points {
@@ -179,7 +179,7 @@ func Anchor(ctx context.Context, r *cluster.Reader, topic string, b boundary.Bou
 			before[p.Partition] = logread.Span{First: start.Offset, End: min(next, end.Offset)}
 		}
 	}
-	marks, unread := marksBefore(ctx, r, topic, before).Seen()
+	marks, unread := cover.Seen(marksBefore(ctx, r, topic, before))
 	for i := range b.Points {
 		if m, ok := marks[cluster.TopicPartition{Topic: topic, Partition: b.Points[i].Partition}]; ok {
 			b.Points[i].Mark = &m

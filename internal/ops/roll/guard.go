@@ -144,7 +144,7 @@ func (g *Guard) change(ctx context.Context, q stopping.Question) (*stopping.Answ
 // Take judges a node, and takes its lease after a yes if the cluster has leases.
 func (g *Guard) Take(ctx context.Context, node int32) (cover.Reading[View], error) {
 	reading, err := g.Look(ctx, node) // first, because the audit log has a line for each attempt to take
-	if view, _ := reading.Seen(); err != nil || !view.Leases || !view.Verdict.Yes(g.Accept) {
+	if view, _ := cover.Seen(reading); err != nil || !view.Leases || !view.Verdict.Yes(g.Accept) {
 		return reading, err
 	}
 	answer, err := g.change(ctx, g.question(stopping.Take, node))
@@ -183,7 +183,7 @@ func (g *Guard) Await(ctx context.Context, patience time.Duration, ask func() (c
 	tell := teller{to: waiting}
 	for deadline := time.Now().Add(patience); ; {
 		reading, err := ask()
-		view, gaps := reading.Seen()
+		view, gaps := cover.Seen(reading)
 		var why string
 		switch {
 		case err != nil, view.Verdict.NeedsAccept() && !g.Accept:

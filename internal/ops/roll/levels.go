@@ -220,7 +220,7 @@ func (l *Levels) Holding(ctx context.Context, level int16) (cover.Reading[[]int3
 	if err != nil {
 		return cover.Reading[[]int32]{}, err
 	}
-	fenced, gaps := l.Reader.Fenced(ctx).Seen()
+	fenced, gaps := cover.Seen(l.Reader.Fenced(ctx))
 	for _, b := range fenced {
 		all[b.ID] = nodeLevels{err: errors.New("it is fenced")}
 	}
@@ -261,7 +261,7 @@ func (l *Levels) ofController(ctx context.Context, address string) nodeLevels {
 func (l *Levels) AwaitSnapshots(ctx context.Context, level int16, patience time.Duration) (cover.Reading[[]int32], error) {
 	for deadline := time.Now().Add(patience); ; {
 		reading, err := l.Holding(ctx, level)
-		holding, gaps := reading.Seen()
+		holding, gaps := cover.Seen(reading)
 		if err == nil && len(holding)+len(gaps) == 0 || time.Now().After(deadline) || wait.Sleep(ctx, poll) != nil {
 			return reading, err
 		}

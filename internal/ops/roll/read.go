@@ -32,7 +32,7 @@ func (g *Guard) read(ctx context.Context, node int32) (cover.Reading[View], erro
 	if err != nil {
 		return cover.Reading[View]{}, cluster.Failed(err, "read the partitions")
 	}
-	layout, gaps := reading.Seen()
+	layout, gaps := cover.Seen(reading)
 	partitions, unread := g.readPartitions(ctx, layout, node)
 	set := nodeSet{}
 	gaps = slices.Concat(gaps, unread, g.readBrokers(ctx, layout, set), g.readVoters(ctx, layout, set))
@@ -59,7 +59,7 @@ func (g *Guard) readPartitions(ctx context.Context, layout cluster.Layout, node 
 			names = append(names, t.Name)
 		}
 	}
-	settings, gaps := g.Reader.TopicSettings(ctx, names).Seen()
+	settings, gaps := cover.Seen(g.Reader.TopicSettings(ctx, names))
 	adding := map[cluster.TopicPartition][]int32{}
 	if moves, err := g.listMoves(ctx, kmsg.NewPtrListPartitionReassignmentsRequest()); err != nil {
 		gaps = append(gaps, cluster.GapOf("the moves in progress", err))
@@ -101,7 +101,7 @@ func (g *Guard) readBrokers(ctx context.Context, layout cluster.Layout, set node
 			}
 		}
 	}
-	fenced, gaps := g.Reader.Fenced(ctx).Seen()
+	fenced, gaps := cover.Seen(g.Reader.Fenced(ctx))
 	silent := cluster.Each(layout.IDs(), func(id int32) bool {
 		_, err := g.Reader.Ask(ctx, id, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
 		return err != nil

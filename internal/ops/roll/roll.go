@@ -75,7 +75,7 @@ type Plan struct {
 // Plan judges some nodes, or all if ids is empty.
 func (r *Roll) Plan(ctx context.Context, ids []int32) (cover.Reading[Plan], error) {
 	reading, err := r.Look(ctx, stopping.NoNode)
-	view, gaps := reading.Seen()
+	view, gaps := cover.Seen(reading)
 	if err != nil || len(gaps) > 0 {
 		return cover.Of(Plan{}, gaps...), err
 	}
@@ -87,7 +87,7 @@ func (r *Roll) Plan(ctx context.Context, ids []int32) (cover.Reading[Plan], erro
 	plan := Plan{Leases: view.Leases}
 	for _, id := range inOrder(view.Nodes, ids) {
 		reading, err := r.Look(ctx, id)
-		view, gaps := reading.Seen()
+		view, gaps := cover.Seen(reading)
 		if err != nil || len(gaps) > 0 {
 			return cover.Of(Plan{}, gaps...), err
 		}
@@ -136,14 +136,14 @@ func (r *Roll) next(ctx context.Context, left []int32) (stopping.Node, error) {
 	id := left[0]
 	reading, err := r.Await(ctx, r.Wait, func() (cover.Reading[View], error) {
 		reading, err := r.Look(ctx, stopping.NoNode)
-		view, gaps := reading.Seen()
+		view, gaps := cover.Seen(reading)
 		if err != nil || len(gaps) > 0 {
 			return reading, err
 		}
 		id = inOrder(view.Nodes, left)[0]
 		return r.Take(ctx, id)
 	}, func(why string) { r.Tell(Event{id, Waiting, why}) })
-	view, gaps := reading.Seen()
+	view, gaps := cover.Seen(reading)
 	switch {
 	case err != nil:
 		return stopping.Node{}, err
@@ -215,7 +215,7 @@ func (r *Roll) untouched(ctx context.Context, before stopping.Node, w *witness) 
 		return false
 	}
 	reading, err := r.Look(ctx, stopping.NoNode)
-	view, _ := reading.Seen()
+	view, _ := cover.Seen(reading)
 	now := stopping.Find(view.Nodes, before.ID)
 	return err == nil && now != nil && now.Incarnation == before.Incarnation && (before.Down() || now.Lacks() == "" && !w.lost.Load())
 }
@@ -226,7 +226,7 @@ func (r *Roll) awaitReturn(ctx context.Context, before stopping.Node, w *witness
 	deadline, wellSince := time.Now().Add(r.Wait), time.Time{}
 	for {
 		reading, err := r.Look(ctx, stopping.NoNode)
-		view, gaps := reading.Seen()
+		view, gaps := cover.Seen(reading)
 		halt := &Halt{Node: before.ID}
 		var settles time.Duration
 		switch now := stopping.Find(view.Nodes, before.ID); {

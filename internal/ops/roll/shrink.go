@@ -22,7 +22,7 @@ func DutiesAbove(ctx context.Context, from *cluster.Reader, last int32) (cover.R
 	if err != nil {
 		return cover.Reading[[]Duty]{}, cluster.Failed(err, "read the partitions")
 	}
-	layout, gaps := reading.Seen()
+	layout, gaps := cover.Seen(reading)
 	replicas := map[int32]int{}
 	for _, t := range layout.Topics {
 		for _, p := range t.Partitions {

@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/tidemark-io/tidemark/internal/client/ledger"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 	"github.com/tidemark-io/tidemark/internal/text/textfile"
 )
@@ -132,7 +133,7 @@ func FuzzFile(f *testing.F) {
 		switch {
 		case err != nil && (!strings.Contains(err.Error(), path) || strings.Contains(err.Error(), "cannot unmarshal")):
 			t.Fatalf("an error without the file, or in Go's words: %v", err)
-		case lines == 0 && len(reading.Gaps()) == 0:
+		case lines == 0 && len(cover.GapsOf(reading)) == 0:
 			t.Fatal("no line, and no gap")
 		}
 	})

@@ -139,7 +139,7 @@ func scan(t *testing.T, spec string, o LedgerOptions) string {
 	if err != nil {
 		return "error: " + err.Error()
 	}
-	for _, gap := range reading.Gaps() {
+	for _, gap := range cover.GapsOf(reading) {
 		text = fmt.Appendf(text, "gap: %s\n", gap)
 	}
 	return strings.TrimSpace(string(text))
@@ -188,7 +188,7 @@ func TestTheTimeoutBoundsAQueryWhoseRowsKeepComing(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	read, err := l.Scan(ctx, func(*ledger.Entry) error { return nil })
-	if err != nil || !strings.Contains(read.Gaps().String(), "did not end within 300ms") {
-		t.Errorf("gaps %v, error %v", read.Gaps(), err)
+	if err != nil || !strings.Contains(cover.GapsOf(read).String(), "did not end within 300ms") {
+		t.Errorf("gaps %v, error %v", cover.GapsOf(read), err)
 	}
 }

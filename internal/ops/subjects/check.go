@@ -112,14 +112,14 @@ func (c *checking) spans(ctx context.Context) (logread.Spans, error) {
 	spans := logread.Spans{}
 	var commits map[int32]int64
 	if c.Group != "" {
-		groups, gaps := c.cluster.ReadGroups(ctx, []string{c.Group}).Seen()
+		groups, gaps := cover.Seen(c.cluster.ReadGroups(ctx, []string{c.Group}))
 		if len(gaps) > 0 { // a record that it may have passed proves nothing
 			c.gaps = gaps
 			return spans, nil
 		}
 		commits = c.commitsOf(&groups[0])
 	}
-	bounds, gaps := c.cluster.Bounds(ctx, c.Topic).Seen()
+	bounds, gaps := cover.Seen(c.cluster.Bounds(ctx, c.Topic))
 	topic := bounds.Topics[c.Topic]
 	if errors.Is(topic.Err, kerr.UnknownTopicOrPartition) {
 		return nil, cluster.Failed(topic.Err, "read topic %s", c.Topic)
@@ -321,14 +321,14 @@ func (c *checking) findGroups(ctx context.Context) {
 			c.gaps = append(c.gaps, cluster.GapOf("the groups", err))
 			return
 		}
-		all, unlisted := listed.Seen()
+		all, unlisted := cover.Seen(listed)
 		c.gaps = append(c.gaps, unlisted...)
 		names = nil
 		for _, g := range all {
 			names = append(names, g.Name)
 		}
 	}
-	groups, unread := c.cluster.ReadGroups(ctx, names).Seen()
+	groups, unread := cover.Seen(c.cluster.ReadGroups(ctx, names))
 	c.gaps = append(c.gaps, unread...)
 	for _, g := range groups {
 		commits := c.commitsOf(&g)

@@ -18,8 +18,8 @@ import (
 )
 
 func compare(source, target map[Place]Version) *Copy {
-	wholeSource, _ := cover.Of(&Contents{Versions: source}).Whole()
-	wholeTarget, _ := cover.Of(&Contents{Versions: target}).Whole()
+	wholeSource, _ := cover.WholeOf(cover.Of(&Contents{Versions: source}))
+	wholeTarget, _ := cover.WholeOf(cover.Of(&Contents{Versions: target}))
 	return Compare(wholeSource, wholeTarget)
 }
 
@@ -110,9 +110,9 @@ func TestAListThatARegistryCutsOffIsReadToItsEnd(t *testing.T) {
 
 func TestOnlyAReferenceThatIsProvedGoneIsCopied(t *testing.T) {
 	versions := map[Place]Version{{"a", 1}: {ID: 1, Schema: `"B"`, References: []sr.SchemaReference{{Name: "B", Subject: "b", Version: 1}}}}
-	empty, _ := cover.Of(&Contents{}).Whole()
+	empty, _ := cover.WholeOf(cover.Of(&Contents{}))
 	for _, gone := range []bool{false, true} {
-		source, _ := cover.Of(&Contents{Versions: versions, Gone: map[Place]bool{{"b", 1}: gone}}).Whole()
+		source, _ := cover.WholeOf(cover.Of(&Contents{Versions: versions, Gone: map[Place]bool{{"b", 1}: gone}}))
 		if conflicts := Compare(source, empty).Conflicts; (len(conflicts) == 0) != gone {
 			t.Errorf("with gone=%v the conflicts are %q", gone, conflicts)
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
@@ -209,7 +210,7 @@ func TestGroupsThatCannotBeJudgedAreGaps(t *testing.T) {
 		"":               {Groups: []string{"share", "connect", "nobody"}, Topics: []string{"orders"}},
 	} {
 		var named []string
-		for _, g := range survey.New(c.cl, survey.Options{}).Survey(t.Context(), scope, line.Options{}).Gaps() {
+		for _, g := range cover.GapsOf(survey.New(c.cl, survey.Options{}).Survey(t.Context(), scope, line.Options{})) {
 			named = append(named, g.What)
 		}
 		if got := strings.Join(named, ", "); got != want {

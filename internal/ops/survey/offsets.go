@@ -36,7 +36,7 @@ type Offsets struct {
 func ReadOffsets(ctx context.Context, from *cluster.Reader, groups, topics []string) Offsets {
 	o := Offsets{Groups: readGroups(ctx, from, groups, topics)}
 	from.ReadReports(ctx, o.Groups)
-	o.Logs, _ = from.Bounds(ctx, topicsOf(o.Groups)...).Seen()
+	o.Logs, _ = cover.Seen(from.Bounds(ctx, topicsOf(o.Groups)...))
 	var suspects []string
 	var at []int
 	for i := range o.Groups {
@@ -52,7 +52,7 @@ func ReadOffsets(ctx context.Context, from *cluster.Reader, groups, topics []str
 	for i, g := range again {
 		o.Groups[at[i]] = g
 	}
-	logs, _ := from.Bounds(ctx, topicsOf(again)...).Seen()
+	logs, _ := cover.Seen(from.Bounds(ctx, topicsOf(again)...))
 	for name, t := range logs.Topics {
 		if t.Err != nil && logs.HighWatermark == nil { // the cluster has stopped answering
 			delete(o.Logs.HighWatermark, name)
@@ -70,7 +70,7 @@ func ReadOffsets(ctx context.Context, from *cluster.Reader, groups, topics []str
 }
 
 func readGroups(ctx context.Context, from *cluster.Reader, names, topics []string) []cluster.Group {
-	groups, _ := from.ReadGroups(ctx, names).Seen()
+	groups, _ := cover.Seen(from.ReadGroups(ctx, names))
 	from.FlagForeign(ctx, groups)
 	if topics == nil {
 		return groups
@@ -230,7 +230,7 @@ func readCommit(r *line.Reading, c cluster.Commit) {
 }
 
 func readEpoch(r *line.Reading, e cluster.Epoch, epochs cover.Reading[map[cluster.Epoch]cluster.EpochEnd]) {
-	ends, gaps := epochs.Seen()
+	ends, gaps := cover.Seen(epochs)
 	switch end, ok := ends[e]; {
 	case !ok:
 		r.Lacks(cover.Gap{Cause: gaps[0].Cause, What: "end of the commit's leader epoch", Why: gaps[0].Why})
@@ -242,7 +242,7 @@ func readEpoch(r *line.Reading, e cluster.Epoch, epochs cover.Reading[map[cluste
 // readMirror notes how far a mirror is behind. A partition without a report is ordinary, unless its leader was asked
 // in vain.
 func (o *Offsets) readMirror(r *line.Reading) {
-	reports, gaps := o.mirrors.Seen()
+	reports, gaps := cover.Seen(o.mirrors)
 	report, told := reports[cluster.TopicPartition{Topic: r.Topic, Partition: r.Partition}]
 	switch {
 	case told:

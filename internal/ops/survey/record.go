@@ -11,6 +11,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/client/logread"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 )
 
 // ErrNoRecord means that there is no record at or after an offset.
@@ -48,7 +49,7 @@ func Record(ctx context.Context, cl logread.Client, topic string, partition int3
 // Records reads the records at some offsets of a partition, and leaves out those that the log does not have. With
 // an error, it returns those that it has read. It waits for a broker no longer than timeout.
 func Records(ctx context.Context, from *cluster.Reader, timeout time.Duration, at cluster.TopicPartition, offsets []int64) (map[int64]*kgo.Record, error) {
-	logs, _ := from.Bounds(ctx, at.Topic).Seen()
+	logs, _ := cover.Seen(from.Bounds(ctx, at.Topic))
 	end, err := logs.Find(logs.HighWatermark, at.Topic, at.Partition)
 	if err != nil {
 		return nil, err

@@ -84,7 +84,7 @@ const maxBatch = 1000
 func (s *Surveyor) Survey(ctx context.Context, scope Scope, o line.Options) cover.Reading[[]View] {
 	names, gaps := scope.Groups, cover.Gaps(nil)
 	if names == nil {
-		names, gaps = s.names(ctx).Seen()
+		names, gaps = cover.Seen(s.names(ctx))
 		if scope.Match != nil {
 			names = slices.DeleteFunc(names, func(name string) bool { return !scope.Match(name) })
 		}
@@ -115,7 +115,7 @@ func (s *Surveyor) Survey(ctx context.Context, scope Scope, o line.Options) cove
 
 // ReadAll reads some groups and judges their lines. Each view has its gaps.
 func (s *Surveyor) ReadAll(ctx context.Context, names []string, o line.Options) []View {
-	views, _ := s.Survey(ctx, Scope{Groups: append([]string{}, names...)}, o).Seen()
+	views, _ := cover.Seen(s.Survey(ctx, Scope{Groups: append([]string{}, names...)}, o))
 	return views
 }
 
@@ -127,7 +127,7 @@ func (s *Surveyor) Settle(ctx context.Context, scope Scope, o line.Options, wait
 
 // Confirm is the second half of Settle, for a command that has more to read in between.
 func (s *Surveyor) Confirm(ctx context.Context, first cover.Reading[[]View], scope Scope, o line.Options, waiting func(time.Duration)) cover.Reading[[]View] {
-	views, _ := first.Seen()
+	views, _ := cover.Seen(first)
 	if !slices.ContainsFunc(views, func(v View) bool { return v.unrated() }) {
 		return first
 	}
@@ -141,7 +141,7 @@ func (s *Surveyor) Confirm(ctx context.Context, first cover.Reading[[]View], sco
 			scope.Groups = append(scope.Groups, v.Group)
 		}
 	}
-	again, _ := s.Survey(ctx, scope, o).Seen()
+	again, _ := cover.Seen(s.Survey(ctx, scope, o))
 	confirmed := slices.Clone(views)
 	for i, v := range views {
 		if v.unrated() {
@@ -155,7 +155,7 @@ func (s *Surveyor) Confirm(ctx context.Context, first cover.Reading[[]View], sco
 // Names returns the groups that may read records, sorted. If some may be missing, it returns the
 // others together with an error.
 func (s *Surveyor) Names(ctx context.Context) ([]string, error) {
-	names, gaps := s.names(ctx).Seen()
+	names, gaps := cover.Seen(s.names(ctx))
 	if len(gaps) > 0 {
 		return names, errors.New(gaps.String())
 	}

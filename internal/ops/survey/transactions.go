@@ -7,6 +7,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/ops/txns"
 )
@@ -26,7 +27,7 @@ func (s *Surveyor) nameTransactions(ctx context.Context, readings []line.Reading
 	if len(held) == 0 {
 		return
 	}
-	open, gaps := txns.Read(ctx, s.from, slices.Collect(maps.Keys(held))).Seen()
+	open, gaps := cover.Seen(txns.Read(ctx, s.from, slices.Collect(maps.Keys(held))))
 	for i := range readings {
 		r := &readings[i]
 		if !held[cluster.TopicPartition{Topic: r.Topic, Partition: r.Partition}] {

@@ -98,9 +98,9 @@ func Covering(views []View, unlisted ...cover.Gap) cover.Reading[[]View] {
 // Unlisted returns the gaps of a survey that belong to none of its views: whole groups that
 // may be missing.
 func Unlisted(r cover.Reading[[]View]) cover.Gaps {
-	views, gaps := r.Seen()
+	views, gaps := cover.Seen(r)
 	own := map[cover.Gap]bool{}
-	for _, g := range Covering(views).Gaps() {
+	for _, g := range cover.GapsOf(Covering(views)) {
 		own[g] = true
 	}
 	return slices.DeleteFunc(gaps, func(g cover.Gap) bool { return own[g] })
@@ -109,8 +109,8 @@ func Unlisted(r cover.Reading[[]View]) cover.Gaps {
 // Judge is the one judgement of groups. The terminal, JSON, the console and the metrics all get
 // their verdict from it.
 func Judge(r cover.Reading[[]View]) cover.Verdict {
-	seen, _ := r.Seen()
-	return cover.Judge(r.Lacking(unreportedLosses(seen)...), func(views []View) bool {
+	seen, _ := cover.Seen(r)
+	return cover.Judge(cover.Lacking(r, unreportedLosses(seen)...), func(views []View) bool {
 		return slices.ContainsFunc(views, func(v View) bool {
 			return v.Obstacle != "" || slices.ContainsFunc(v.Lines, func(l line.Line) bool { return l.Verdict.NeedsAttention() })
 		})

@@ -24,7 +24,7 @@ func TestANamedQueuePassesOnlyWhereItsLossesAreCounted(t *testing.T) {
 			Group: "resize", Topic: "jobs", State: "Stable", LogStart: boundary.At(0), HighWatermark: end, LastStable: end, Committed: end,
 			Queue: &line.Queue{Unfinished: boundary.At(0), Report: report},
 		}, line.Options{})}}
-		if got, gaps := v.Verdict().Outcome(), Covering([]View{v}).Gaps(); got != want || len(gaps) > 0 {
+		if got, gaps := v.Verdict().Outcome(), cover.GapsOf(Covering([]View{v})); got != want || len(gaps) > 0 {
 			t.Errorf("%+v: %s, want %s; the reading lacks %v", report, got, want, gaps)
 		}
 		v.Named = false

@@ -92,9 +92,9 @@ func (s *Surveyor) Why(ctx context.Context, group, topic string, partition int32
 	scope := Scope{Groups: []string{group}, AllEffects: true}
 	var views []View
 	if waiting != nil {
-		views, _ = s.Settle(ctx, scope, o, waiting).Seen()
+		views, _ = cover.Seen(s.Settle(ctx, scope, o, waiting))
 	} else {
-		views, _ = s.Survey(ctx, scope, o).Seen()
+		views, _ = cover.Seen(s.Survey(ctx, scope, o))
 	}
 	v := views[0]
 	i, err := v.find(topic, partition)

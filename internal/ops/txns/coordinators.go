@@ -39,7 +39,7 @@ func List(ctx context.Context, r *cluster.Reader, producers []int64) cover.Readi
 	if err != nil {
 		return cover.Of(all, cluster.GapOf("the transaction coordinators", err))
 	}
-	layout, gaps := read.Seen()
+	layout, gaps := cover.Seen(read)
 	brokers := layout.IDs()
 	if topic := layout.Topic(stateTopic); topic != nil {
 		if i := slices.IndexFunc(topic.Partitions, func(p cluster.Partition) bool { return !slices.Contains(brokers, p.Leader) }); i >= 0 {
@@ -47,7 +47,7 @@ func List(ctx context.Context, r *cluster.Reader, producers []int64) cover.Readi
 		}
 	}
 	for _, read := range cluster.Each(brokers, func(broker int32) cover.Reading[[]Listed] { return listOn(ctx, r, broker, producers) }) {
-		some, lacking := read.Seen()
+		some, lacking := cover.Seen(read)
 		all, gaps = append(all, some...), append(gaps, lacking...)
 	}
 	slices.SortFunc(all, func(a, b Listed) int { return cmp.Compare(a.ID, b.ID) })

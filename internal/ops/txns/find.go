@@ -56,7 +56,7 @@ func Scan(ctx context.Context, r *cluster.Reader, topics ...string) (cover.Readi
 	if err != nil {
 		return cover.Reading[[]Open]{}, cluster.Failed(err, "list topics")
 	}
-	layout, gaps := read.Seen()
+	layout, gaps := cover.Seen(read)
 	var names []string
 	for _, t := range layout.Topics {
 		switch {
@@ -66,7 +66,7 @@ func Scan(ctx context.Context, r *cluster.Reader, topics ...string) (cover.Readi
 			return cover.Reading[[]Open]{}, cluster.Failed(t.Err, "topic %s", t.Name)
 		}
 	}
-	logs, unread := r.Bounds(ctx, names...).Seen()
+	logs, unread := cover.Seen(r.Bounds(ctx, names...))
 	// A partition may know thousands of producers, so ask only where something is open.
 	var unstable []cluster.TopicPartition
 	logs.LastStable.Each(func(stable kadm.ListedOffset) {
@@ -77,7 +77,7 @@ func Scan(ctx context.Context, r *cluster.Reader, topics ...string) (cover.Readi
 	own := cover.Map(Read(ctx, r, unstable), func(open []Open) []Open {
 		return slices.DeleteFunc(open, func(o Open) bool { return o.Verdict == Mirrored })
 	})
-	return own.Lacking(append(gaps, unread...)...), nil
+	return cover.Lacking(own, append(gaps, unread...)...), nil
 }
 
 // Judge fails if a transaction hangs.
@@ -144,7 +144,7 @@ func (o *Open) judge(d kadm.DescribedTransaction) {
 }
 
 func askLeaders(ctx context.Context, r *cluster.Reader, partitions []cluster.TopicPartition) ([]Open, cover.Gaps) {
-	producers, gaps := Producers(ctx, r, partitions).Seen()
+	producers, gaps := cover.Seen(Producers(ctx, r, partitions))
 	open := []Open{}
 	for _, p := range producers {
 		if p.CurrentTxnStartOffset >= 0 {
@@ -171,7 +171,7 @@ func judgeCopied(ctx context.Context, r *cluster.Reader, open []Open) cover.Gaps
 			places = append(places, open[i].place())
 		}
 	}
-	reports, gaps := r.MirrorReports(ctx, slices.Compact(places)).Seen()
+	reports, gaps := cover.Seen(r.MirrorReports(ctx, slices.Compact(places)))
 	for i := range open {
 		o := &open[i]
 		switch report, told := reports[o.place()]; {
@@ -198,7 +198,7 @@ func askCoordinators(ctx context.Context, r *cluster.Reader, open []Open) cover.
 		return nil
 	}
 	slices.Sort(producers)
-	listed, unlisted := List(ctx, r, slices.Compact(producers)).Seen()
+	listed, unlisted := cover.Seen(List(ctx, r, slices.Compact(producers)))
 	known, undescribed := describe(ctx, r, listed)
 	var unnamed []*Open
 	for i := range open {

@@ -31,7 +31,7 @@ func Producers(ctx context.Context, r *cluster.Reader, partitions []cluster.Topi
 	for _, read := range cluster.Each(slices.Sorted(maps.Keys(led)), func(leader int32) cover.Reading[[]Producer] {
 		return producersOn(ctx, r, leader, led[leader])
 	}) {
-		some, lacking := read.Seen()
+		some, lacking := cover.Seen(read)
 		all, gaps = append(all, some...), append(gaps, lacking...)
 	}
 	slices.SortFunc(all, func(a, b Producer) int {
@@ -53,7 +53,7 @@ func leaders(ctx context.Context, r *cluster.Reader, partitions []cluster.TopicP
 	if err != nil {
 		return nil, cover.Gaps{cluster.GapOf("producers", err)}
 	}
-	layout, gaps := read.Seen()
+	layout, gaps := cover.Seen(read)
 	led, asked := map[int32]byTopic{}, map[cluster.TopicPartition]bool{}
 	for _, p := range partitions {
 		if asked[p] { // a broker may refuse a request that has a partition twice

@@ -81,7 +81,7 @@ var orders = []cluster.TopicPartition{{Topic: "orders"}}
 func TestOnlyWhatIsStillOpenHangs(t *testing.T) {
 	for second, want := range map[int64]int{10: 1, 12: 0, -1: 0} {
 		_, r := leader(t, kerr.SecurityDisabled, 10, second)
-		if open, gaps := Read(t.Context(), r, orders).Seen(); len(gaps) > 0 || len(open) != want || want > 0 && open[0].Verdict != Hanging {
+		if open, gaps := cover.Seen(Read(t.Context(), r, orders)); len(gaps) > 0 || len(open) != want || want > 0 && open[0].Verdict != Hanging {
 			t.Errorf("open from 10, then from %d: %+v, %v", second, open, gaps)
 		}
 	}
@@ -125,7 +125,7 @@ func TestATransactionWithoutATimestampIsNotTakenForOld(t *testing.T) {
 func wantUnknown(t *testing.T, r *cluster.Reader) {
 	t.Helper()
 	read := Read(t.Context(), r, orders)
-	open, gaps := read.Seen()
+	open, gaps := cover.Seen(read)
 	if Judge(read).Outcome() != cover.Undecided || len(open) != 1 || open[0].Verdict != Unknown {
 		t.Fatalf("%+v, %v", open, gaps)
 	}

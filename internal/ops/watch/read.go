@@ -24,7 +24,7 @@ func (w *Watcher) read(ctx context.Context, prev *Snapshot) *Snapshot {
 	s.readEligible(ctx, w.from)
 	s.readQuorum(ctx, w.from)
 	groups := w.groups.Survey(ctx, survey.Scope{}, w.o.Lines)
-	views, _ := groups.Seen()
+	views, _ := cover.Seen(groups)
 	for _, v := range views {
 		s.Groups = append(s.Groups, groupOf(v))
 	}
@@ -43,7 +43,7 @@ func Once(ctx context.Context, from *cluster.Reader) (*Snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	layout, gaps := reading.Seen()
+	layout, gaps := cover.Seen(reading)
 	s := &Snapshot{Gaps: slices.Clone(gaps), TopicGaps: gaps, Cluster: clusterOf(layout.Nodes)}
 	var names []string
 	for _, t := range layout.Topics {
@@ -51,7 +51,7 @@ func Once(ctx context.Context, from *cluster.Reader) (*Snapshot, error) {
 			names = append(names, t.Name)
 		}
 	}
-	logs, gaps := from.Bounds(ctx, names...).Seen()
+	logs, gaps := cover.Seen(from.Bounds(ctx, names...))
 	s.At = time.Now() // of the offsets, so that a slow answer below does not distort the rates
 	s.Gaps = append(s.Gaps, gaps...)
 	for i := range s.Topics {
@@ -146,7 +146,7 @@ func (t *Topic) tier(b *logbounds.Bounds) {
 
 // readDirs reads the sizes of the logs. That of a partition is its leader's.
 func (s *Snapshot) readDirs(ctx context.Context, from *cluster.Reader, brokers []int32) {
-	dirs, gaps := from.LogDirs(ctx, brokers).Seen()
+	dirs, gaps := cover.Seen(from.LogDirs(ctx, brokers))
 	s.DirsForbidden = len(gaps.Forbidden()) > 0
 	s.Gaps = append(s.Gaps, gaps...)
 	for _, d := range dirs {
@@ -181,7 +181,7 @@ func (s *Snapshot) readEligible(ctx context.Context, from *cluster.Reader) {
 		return
 	}
 	reading, err := from.Partitions(ctx, weak)
-	layout, gaps := reading.Seen()
+	layout, gaps := cover.Seen(reading)
 	if err != nil {
 		gaps = cover.Gaps{cluster.GapOf("eligible leader replicas", err)}
 	}

@@ -94,7 +94,7 @@ func (h *Engine) readPrerequisites(ctx context.Context, r *staged.HandoverReadin
 // readProducers names the topics that stay behind although a producer of the plan's topics writes to them.
 func (h *Engine) readProducers(ctx context.Context, r *staged.HandoverReading) {
 	left, target := h.names()
-	others, gaps := mirror.OtherTopicsOfProducers(ctx, h.sides().Source, h.plan.Handover.Names()).Seen()
+	others, gaps := cover.Seen(mirror.OtherTopicsOfProducers(ctx, h.sides().Source, h.plan.Handover.Names()))
 	gaps, refused := mirror.WithoutRefusals(gaps)
 	r.Gaps = append(r.Gaps, h.ofLeft(gaps)...)
 	if refused {
@@ -114,7 +114,7 @@ func (h *Engine) readProducers(ctx context.Context, r *staged.HandoverReading) {
 // takesWrites reports whether a topic is known to be an ordinary one here, as after an earlier cut-over.
 func (h *Engine) takesWrites(ctx context.Context, topic string) bool {
 	reading, err := mirror.ReadTopics(ctx, h.t.Cluster, []string{topic})
-	found, _ := reading.Seen()
+	found, _ := cover.Seen(reading)
 	return err == nil && len(found) == 1 && !found[0].Mirror.IsMirror()
 }
 

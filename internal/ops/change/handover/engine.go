@@ -216,7 +216,7 @@ func (h *Engine) compare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	found, gaps := reading.Seen()
+	found, gaps := cover.Seen(reading)
 	proof := &staged.Proof{Text: "the copy is the same as " + h.pair.Name}
 	if i := slices.IndexFunc(found.Partitions, mirror.PartitionProof.Faulty); i >= 0 {
 		proof.Fault = fmt.Sprintf("%s. See \"tidemark mirror verify %s %s\"", found.Partitions[i].FirstFault(), h.pair.Name, found.Partitions[i].Topic)

@@ -13,6 +13,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/dependents"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror/back"
@@ -39,7 +40,7 @@ func (h *Engine) readGroups(ctx context.Context, r *staged.HandoverReading) {
 	limited, cancel := context.WithTimeout(ctx, 3*h.t.Timeout)
 	defer cancel()
 	noted := slices.Sorted(maps.Keys(h.state.Handed.Begins))
-	groups, gaps := h.sides().Groups(limited, h.plan.Handover.Names(), noted...).Seen()
+	groups, gaps := cover.Seen(h.sides().Groups(limited, h.plan.Handover.Names(), noted...))
 	if h.toSource() {
 		gaps = mirror.SwapSides(gaps)
 	}

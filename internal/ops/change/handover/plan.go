@@ -131,7 +131,7 @@ func (h *Engine) findUnit(ctx context.Context) (notes []string, gaps cover.Gaps,
 	if err != nil {
 		return nil, nil, err
 	}
-	mirrors, gaps := reading.Seen()
+	mirrors, gaps := cover.Seen(reading)
 	for _, name := range named {
 		if slices.Contains(mirror.Names(mirrors), name) {
 			continue
@@ -145,7 +145,7 @@ func (h *Engine) findUnit(ctx context.Context) (notes []string, gaps cover.Gaps,
 	if err != nil {
 		return nil, nil, err
 	}
-	units, unseen := found.Seen()
+	units, unseen := cover.Seen(found)
 	var tied []string
 	for _, u := range units.List {
 		tied = append(tied, u.Topics...)

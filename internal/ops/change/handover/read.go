@@ -102,7 +102,7 @@ func leaderEnds(
 	if err != nil {
 		return nil, cover.Gaps{cluster.GapOf("the leaders", err)}
 	}
-	layout, gaps := reading.Seen()
+	layout, gaps := cover.Seen(reading)
 	led := map[int32][]cluster.TopicPartition{}
 	for _, l := range logs {
 		if p := layout.Partition(l.At); p != nil && p.Leader >= 0 {
@@ -113,7 +113,7 @@ func leaderEnds(
 	}
 	ends := map[cluster.TopicPartition]int64{}
 	for _, leader := range slices.Sorted(maps.Keys(led)) {
-		some, unread := from.LogEnds(ctx, leader, led[leader]).Seen()
+		some, unread := cover.Seen(from.LogEnds(ctx, leader, led[leader]))
 		maps.Copy(ends, some)
 		gaps = append(gaps, unread...)
 	}
@@ -133,11 +133,11 @@ func (h *Engine) readCopy(ctx context.Context, r *staged.HandoverReading, onlyHe
 		r.Gaps = append(r.Gaps, cluster.GapOf("the mirrors", err))
 		return
 	}
-	mirrors, gaps := reading.Seen()
+	mirrors, gaps := cover.Seen(reading)
 	r.Gaps = append(r.Gaps, gaps...)
 	source := &logbounds.Bounds{}
 	if !onlyHere {
-		source, gaps = h.t.Source.Bounds(limited, h.plan.Handover.Names()...).Seen()
+		source, gaps = cover.Seen(h.t.Source.Bounds(limited, h.plan.Handover.Names()...))
 		r.Gaps = append(r.Gaps, mirror.AtSource(gaps)...)
 	}
 	for _, t := range h.plan.Handover.Topics {
@@ -200,7 +200,7 @@ func (h *Engine) round(ctx context.Context, r *staged.HandoverReading, topics []
 		r.Broken = err.Error()
 		return nil
 	}
-	all, gaps := reading.Seen()
+	all, gaps := cover.Seen(reading)
 	r.Gaps = append(r.Gaps, gaps...)
 	for _, p := range all {
 		r.AddLate(p.Place(), p.Late)
@@ -250,7 +250,7 @@ func (h *Engine) readWayBack(ctx context.Context, r *staged.HandoverReading) {
 	if r.Broken != "" || len(r.Gaps) > 0 {
 		return
 	}
-	proofs, gaps := h.way.Compare(ctx, h.proofs).Seen()
+	proofs, gaps := cover.Seen(h.way.Compare(ctx, h.proofs))
 	h.proofs = proofs
 	r.Gaps = gaps
 	r.Proof = &staged.Proof{Back: proofs}

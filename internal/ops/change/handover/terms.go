@@ -13,6 +13,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/dependents"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror"
 )
@@ -30,8 +31,8 @@ func (h *Engine) readTerms(ctx context.Context, r *staged.HandoverReading) {
 	ctx, cancel := context.WithTimeout(ctx, 4*h.t.Timeout)
 	defer cancel()
 	topics := h.plan.Handover.Names()
-	lefts, gaps := mirror.ReadTerms(ctx, h.t.Source, topics).Seen()
-	targets, unread := mirror.ReadTerms(ctx, h.t.Cluster, topics).Seen()
+	lefts, gaps := cover.Seen(mirror.ReadTerms(ctx, h.t.Source, topics))
+	targets, unread := cover.Seen(mirror.ReadTerms(ctx, h.t.Cluster, topics))
 	if len(gaps)+len(unread) > 0 {
 		r.Gaps = append(append(r.Gaps, mirror.AtSource(gaps)...), unread...)
 		return
@@ -113,7 +114,7 @@ func (h *Engine) readErased(ctx context.Context, r *staged.HandoverReading, topi
 // there is one. Its first call asks the cluster about the whole topic.
 func firstOffsets(ctx context.Context, from *cluster.Reader, topic string, sinceMs int64) func(int32) (staged.Offset, error) {
 	ask := sync.OnceValues(func() (*logbounds.Bounds, kadm.ListedOffsets) {
-		logs, _ := from.Bounds(ctx, topic).Seen() // Find returns the errors that matter
+		logs, _ := cover.Seen(from.Bounds(ctx, topic)) // Find returns the errors that matter
 		return logs, logs.At(ctx, from, sinceMs)
 	})
 	return func(partition int32) (staged.Offset, error) {

@@ -183,7 +183,7 @@ func createInternal(ctx context.Context, t loop.Tools) error {
 	}
 	_ = wait.Until(ctx, 100*time.Millisecond, func() (bool, error) {
 		reading, err := t.Cluster.Layout(ctx, staged.InternalTopics())
-		layout, _ := reading.Seen()
+		layout, _ := cover.Seen(reading)
 		return err == nil && !slices.ContainsFunc(layout.Topics, func(topic cluster.Topic) bool { return topic.Err != nil }), nil
 	})
 	return nil

@@ -48,15 +48,15 @@ func readCluster(ctx context.Context, p *staged.Plan, step staged.Name, t loop.T
 	if lacks("the partitions", err); err != nil {
 		return r, nil
 	}
-	layout, hidden := reading.Seen()
+	layout, hidden := cover.Seen(reading)
 	if r.Layout = layout; p.Cluster != "" && layout.ID != p.Cluster {
 		return nil, loop.ErrOtherCluster
 	}
 	if p.Kind.OfCluster() { // the others go by the sizes of the logs that they can see
 		r.Gaps = append(r.Gaps, hidden...)
 	}
-	fenced, unseen := t.Cluster.Registered(ctx).Seen()
-	dirs, unread := t.Cluster.LogDirs(ctx, layout.IDs()).Seen()
+	fenced, unseen := cover.Seen(t.Cluster.Registered(ctx))
+	dirs, unread := cover.Seen(t.Cluster.LogDirs(ctx, layout.IDs()))
 	r.Fenced, r.TellsFenced, r.Dirs, r.Gaps = fenced.Fenced, fenced.Told, dirs, slices.Concat(r.Gaps, unseen, unread, unexplained(dirs))
 	cluster.Weigh(r.Moves, &r.Layout, r.Dirs)
 	needs := p.Kind.Rules().Needs(step)
@@ -87,7 +87,7 @@ func readMinISR(ctx context.Context, t loop.Tools, r *staged.Survey) cover.Gaps 
 	for _, topic := range r.Layout.Topics {
 		names = append(names, topic.Name)
 	}
-	settings, gaps := t.Cluster.TopicSettings(ctx, names).Seen()
+	settings, gaps := cover.Seen(t.Cluster.TopicSettings(ctx, names))
 	r.OwnMinISR = map[string]int{}
 	for name, all := range settings {
 		if value := own(cluster.OfTopic(name), minISRKey, all); value != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/change/loop"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 )
 
 func TestAPlanSaysThatItCannotThrottle(t *testing.T) {
@@ -36,7 +37,7 @@ func TestAPlanSaysThatItCannotThrottle(t *testing.T) {
 	})
 	read, err := tools.Cluster.Layout(t.Context(), nil)
 	must(t, err)
-	layout, _ := read.Seen()
+	layout, _ := cover.Seen(read)
 	p := &staged.Plan{Kind: staged.Replicas, Placement: &staged.Placement{}}
 	must(t, inquire(t.Context(), p, tools, &layout))
 	if pl := p.Placement; pl.Throttle || !slices.ContainsFunc(pl.Notes, func(n string) bool { return strings.Contains(n, "full speed") }) {

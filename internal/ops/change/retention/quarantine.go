@@ -52,7 +52,7 @@ func (m Meter) quarantined(ctx context.Context, p *staged.Plan, r *staged.Readin
 	if err != nil {
 		return nil, cover.Gaps{cluster.GapOf("the records in quarantine", err)}
 	}
-	contents, _ := read.Seen() // what was removed earlier is no matter of this change
+	contents, _ := cover.Seen(read) // what was removed earlier is no matter of this change
 	var waiting []staged.Waiting
 	for _, record := range contents.Records {
 		if contents.Entry(record).Handled {

@@ -31,7 +31,7 @@ func (m Meter) Preview(ctx context.Context, topic string, settings map[string]st
 	r := &staged.Reading{Before: now, Now: now, NowMs: time.Now().UnixMilli()}
 	m.Weigh(ctx, p, r)
 	m.FindDependents(ctx, p, r)
-	return p.Risks(r).Lacking(now.GapsOfTopic(topic)...), nil
+	return cover.Lacking(p.Risks(r), now.GapsOfTopic(topic)...), nil
 }
 
 // Weigh adds to a reading what the logs would keep, and what waits in quarantine.
@@ -48,7 +48,7 @@ func (m Meter) FindDependents(ctx context.Context, p *staged.Plan, r *staged.Rea
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*m.Timeout)
 	defer cancel()
-	set, gaps := dependents.Find(ctx, m.Cluster, p.Topic).Seen()
+	set, gaps := cover.Seen(dependents.Find(ctx, m.Cluster, p.Topic))
 	r.Dependents = set
 	r.DependentGaps = slices.Concat(r.DependentGaps, gaps)
 }
@@ -63,7 +63,7 @@ func (m Meter) deletable(ctx context.Context, p *staged.Plan, r *staged.Reading)
 	defer cancel()
 	kept := map[int32]int64{}
 	if keepMs, byAge := limits.Of("retention.ms"); byAge {
-		logs, _ := m.Cluster.Bounds(ctx, p.Topic).Seen() // each partition has its error below
+		logs, _ := cover.Seen(m.Cluster.Bounds(ctx, p.Topic)) // each partition has its error below
 		young := logs.At(ctx, m.Cluster, max(0, r.NowMs-keepMs))
 		for _, at := range r.Now.PartitionsOf(p.Topic) {
 			first, err := logs.Find(young, p.Topic, at.Partition)

@@ -12,6 +12,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 )
 
@@ -65,7 +66,7 @@ func leaderSizes(ctx context.Context, r *cluster.Reader, partitions []*evidence.
 			leaders = append(leaders, at.Leader)
 		}
 	}
-	dirs, _ := r.LogDirs(ctx, leaders).Seen() // without a size, the other bounds remain
+	dirs, _ := cover.Seen(r.LogDirs(ctx, leaders)) // without a size, the other bounds remain
 	sizes := map[cluster.TopicPartition]int64{}
 	for _, dir := range dirs {
 		for _, at := range partitions {

@@ -36,7 +36,7 @@ func (p *Plan) seal(d Decision, r *Reading) Decision {
 			gaps = append(gaps, g)
 		}
 	}
-	whole, gaps := cover.Of(d.Facts, gaps...).Whole()
+	whole, gaps := cover.WholeOf(cover.Of(d.Facts, gaps...))
 	if whole == nil {
 		return undecided(gaps)
 	}

@@ -228,7 +228,7 @@ func NextHandover(p *Plan, s *State, r *HandoverReading) Order {
 	}
 	o := p.Kind.Rules().step(s.Step).handover(p, s, r)
 	if o.Word == Holds {
-		o.cleared, _ = cover.Of(o.Facts, r.Gaps...).Whole()
+		o.cleared, _ = cover.WholeOf(cover.Of(o.Facts, r.Gaps...))
 	}
 	return o
 }

@@ -92,7 +92,7 @@ func AtRisk(limits Limits, lines cover.Reading[[]*line.Line]) cover.Reading[[]Ri
 	if !limits.Delete() {
 		return cover.Of[[]Risk](nil) // whoever reads the topic
 	}
-	seen, gaps := lines.Seen()
+	seen, gaps := cover.Seen(lines)
 	lost := map[string]int64{}
 	for _, l := range seen {
 		n, unknown := limits.atRisk(l)
@@ -190,7 +190,7 @@ func (p *Plan) Limits(r *Reading) Limits {
 // Risks returns what the new retention may cost the groups of a plan, a quarantine, and the other dependents.
 func (p *Plan) Risks(r *Reading) cover.Reading[[]Risk] {
 	limits := p.Limits(r)
-	risks, gaps := AtRisk(limits, cover.Of(p.allLines(r.Now), p.groupGaps(r.Now)...)).Seen()
+	risks, gaps := cover.Seen(AtRisk(limits, cover.Of(p.allLines(r.Now), p.groupGaps(r.Now)...)))
 	var quarantine Risk
 	for _, w := range r.Quarantined {
 		if limits.deletes(w) {
@@ -223,7 +223,7 @@ func (p *Plan) untoldSizes(limits Limits, r *Reading) cover.Gaps {
 // expiring checks that a shorter retention deletes no more records than allowed before a
 // group has committed them.
 func (p *Plan) expiring(_ *State, r *Reading) Decision {
-	risks, gaps := p.Risks(r).Seen()
+	risks, gaps := cover.Seen(p.Risks(r))
 	switch {
 	case len(risks) > 0 && risks[0].AtMost > p.Loss:
 		return is(Halt, "%v, and %s", risks[0], p.Allowed())

@@ -84,7 +84,7 @@ func (p *Plan) reached(at *evidence.Partition, leaderEnd int64, r *Reading) (off
 			offset = max(offset, committed)
 		}
 	}
-	sent, gaps := r.Sent.Seen()
+	sent, gaps := cover.Seen(r.Sent)
 	acked, listed := sent.Acked[at.Partition]
 	gap := cover.Gap{Cause: cover.Unused, What: "how far " + at.Place().String() + " was acknowledged"}
 	switch seen := max(offset, leaderEnd); {

@@ -25,7 +25,7 @@ func TestElectionNeverLosesMoreThanAllowed(t *testing.T) {
 			sent(p, r, acked)
 		case "some lines":
 			sent(p, r, rapid.Int64Range(0, acked).Draw(t, "in the lines that are used"))
-			r.Sent = r.Sent.Lacking(cover.Gap{Cause: cover.Unused, What: "some lines", Why: "hidden"})
+			r.Sent = cover.Lacking(r.Sent, cover.Gap{Cause: cover.Unused, What: "some lines", Why: "hidden"})
 		case "the partition":
 			p.Sent, r.Sent = []string{"sent"}, cover.Of(Sent{})
 		}

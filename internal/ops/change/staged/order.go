@@ -78,7 +78,7 @@ func Next(p *Plan, s *State, r *Survey) Order {
 	}
 	o := p.next(s, r)
 	if o.Up = r.Layout.IDs(); o.Word == Holds {
-		o.cleared, _ = cover.Of(o.Facts, r.Gaps...).Whole()
+		o.cleared, _ = cover.WholeOf(cover.Of(o.Facts, r.Gaps...))
 	}
 	return o
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/tidemark-io/tidemark/internal/extension/tiering"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 )
 
@@ -25,7 +26,7 @@ func TestALimitOfBytesIsUndecidedWithoutThoseInTheBucket(t *testing.T) {
 			Partitions: []evidence.Partition{{Topic: "orders", Tier: c.report}},
 		}
 		p := &Plan{Kind: Retention, Topic: "orders", Settings: map[string]string{c.key: "10"}}
-		if gaps := p.Risks(&Reading{Before: now, Now: now}).Gaps(); (len(gaps) == 0) != c.decided {
+		if gaps := cover.GapsOf(p.Risks(&Reading{Before: now, Now: now})); (len(gaps) == 0) != c.decided {
 			t.Errorf("%s: the gaps are %v", c.name, gaps)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/client/logread"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 )
 
 const (
@@ -160,7 +161,7 @@ func (w *Way) dropPresent(ctx context.Context, l *lane, values map[keyHash]int64
 		case cut:
 			return errors.New("retention has removed records while the keys were compared")
 		}
-		logs, _ := w.here.Bounds(ctx, l.at.Topic).Seen() // Find returns the error that matters
+		logs, _ := cover.Seen(w.here.Bounds(ctx, l.at.Topic)) // Find returns the error that matters
 		stable, err := logs.Find(logs.LastStable, l.at.Topic, l.at.Partition)
 		if err != nil {
 			return err

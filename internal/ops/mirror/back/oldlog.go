@@ -13,6 +13,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/client/logread"
 	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/txns"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
@@ -113,8 +114,8 @@ func (l leader) lastSequence(ctx context.Context, producerID int64) (int32, int6
 	ctx, cancel := context.WithTimeout(ctx, l.timeout)
 	defer cancel()
 	only := []cluster.TopicPartition{l.at}
-	producers, gaps := txns.Producers(ctx, l.cluster, only).Seen()
-	ends, unread := l.cluster.LogEnds(ctx, l.broker, only).Seen()
+	producers, gaps := cover.Seen(txns.Producers(ctx, l.cluster, only))
+	ends, unread := cover.Seen(l.cluster.LogEnds(ctx, l.broker, only))
 	if len(gaps)+len(unread) > 0 {
 		return 0, 0, errors.New(append(gaps, unread...).String())
 	}

@@ -63,11 +63,11 @@ func (w *Way) survey(ctx context.Context) ([]*lane, cover.Gaps, error) {
 	old := w.old.Bounds(ctx, names...)
 	here := w.here.Bounds(ctx, names...)
 	settings := w.here.TopicSettings(ctx, names) // after the bounds: what lies below them was not copied if it is no mirror
-	s.leaders, _ = layout.Seen()
-	s.old, _ = old.Seen()
-	s.here, _ = here.Seen()
-	s.settings, _ = settings.Seen()
-	gaps := slices.Concat(layout.Gaps(), old.Gaps(), here.Gaps(), settings.Gaps())
+	s.leaders, _ = cover.Seen(layout)
+	s.old, _ = cover.Seen(old)
+	s.here, _ = cover.Seen(here)
+	s.settings, _ = cover.Seen(settings)
+	gaps := slices.Concat(cover.GapsOf(layout), cover.GapsOf(old), cover.GapsOf(here), cover.GapsOf(settings))
 	var lanes []*lane
 	for _, t := range w.topics {
 		seen, err := s.check(t)
@@ -94,7 +94,7 @@ func (w *Way) readNotes(ctx context.Context) cover.Gaps {
 	if w.notes != nil {
 		return nil
 	}
-	groups, gaps := w.here.ReadGroups(ctx, []string{w.group}).Seen()
+	groups, gaps := cover.Seen(w.here.ReadGroups(ctx, []string{w.group}))
 	if len(gaps) > 0 {
 		return gaps
 	}
