@@ -24,6 +24,7 @@ var layers = map[string]layer{
 	"security/scram":            foundation,
 	"security/tlsconf":          foundation,
 	"node/config":               foundation,
+	"node/sorted":               foundation,
 	"node/wire":                 foundation,
 	"node/coordinator/timeline": foundation,
 	"node/metadata/brokerlease": foundation,
@@ -91,13 +92,14 @@ var librariesOf = map[layer][]string{
 		"golang.org/x/crypto/scrypt",
 	},
 	core: {
-		"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kbin", "github.com/tidwall/btree", "github.com/zeebo/xxh3",
+		"github.com/twmb/franz-go/pkg/kmsg", "github.com/twmb/franz-go/pkg/kbin", "github.com/zeebo/xxh3",
 		"google.golang.org/protobuf/encoding/protowire",
 	},
 }
 
 // librariesOfPackage lists what one pure package may import beyond the libraries of its layer.
 var librariesOfPackage = map[string][]string{
+	"internal/node/sorted": {"github.com/tidwall/btree"},
 	"internal/protocol/schemas": {
 		"github.com/twmb/avro", "github.com/google/jsonschema-go", "github.com/bufbuild/protocompile",
 		"github.com/jhump/protoreflect/v2/protoprint", "google.golang.org/protobuf",

@@ -122,7 +122,7 @@ func dump(s *State) string {
 	for context, id := range s.highest.Scan {
 		fmt.Fprintln(&b, "highest", context, id)
 	}
-	fmt.Fprintln(&b, s.Contexts(), s.sizeBytes, s.history().EmptiedBy, s.settings.Items())
+	fmt.Fprintln(&b, s.Contexts(), s.sizeBytes, s.history().EmptiedBy, slices.Collect(s.settings.Scan))
 	return b.String()
 }
 

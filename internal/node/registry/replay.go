@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/node/sorted"
 )
 
 // TroubleKind says what is wrong with a record. It is the label of a metric.
@@ -64,7 +66,7 @@ func (s *State) Replay(r Record) *Trouble {
 		for context, id := range value.HighestIDs {
 			s.sawID(context, id)
 		}
-		s.emptiedBy.Clear()
+		s.emptiedBy = sorted.NewMap[string, string]()
 		for context, topic := range value.EmptiedBy {
 			s.emptiedBy.Set(context, topic)
 		}

@@ -8,7 +8,7 @@ import (
 	"math"
 	"strings"
 
-	"github.com/tidwall/btree"
+	"github.com/tidemark-io/tidemark/internal/node/sorted"
 )
 
 const (
@@ -56,26 +56,26 @@ type link struct {
 // State is what the records of _schemas add up to. It is not safe for concurrent use, but its snapshots are.
 type State struct {
 	// All four have the same versions, in different orders.
-	versions, byID, byGUID, byIdentity *btree.BTreeG[*Version]
+	versions, byID, byGUID, byIdentity sorted.Set[*Version]
 
-	links    *btree.BTreeG[link]
-	configs  *btree.Map[string, Config] // by scope
-	modes    *btree.Map[string, Mode]   // by scope
-	contexts *btree.Map[string, bool]   // those with a CONTEXT record
-	highest  *btree.Map[string, int32]  // the highest id that was ever seen, by context
+	links    sorted.Set[link]
+	configs  sorted.Map[string, Config] // by scope
+	modes    sorted.Map[string, Mode]   // by scope
+	contexts sorted.Map[string, bool]   // those with a CONTEXT record
+	highest  sorted.Map[string, int32]  // the highest id that was ever seen, by context
 	// lost has the contexts whose highest id is in no record of the log.
-	lost *btree.Map[string, bool]
+	lost sorted.Map[string, bool]
 	// emptiedBy has, for a context, the topic whose permanent deletion has first left it without versions.
-	emptiedBy *btree.Map[string, string]
+	emptiedBy sorted.Map[string, string]
 	// settings has the scope of each config and mode of a subject, ordered by the subject's topic.
-	settings *btree.BTreeG[setting]
+	settings sorted.Set[setting]
 
 	// spellings has, by the usual spelling of a key, the others under which the log may have a value. Compaction
 	// takes them for different keys, so each needs its own tombstone.
-	spellings *btree.Map[string, []string]
+	spellings sorted.Map[string, []string]
 	// hidden has the SCHEMA records that are in the log but not served, by their keys. A later record has cleared
 	// them, or an earlier one has their id. They would return if compaction removed that record.
-	hidden *btree.Map[string, *Version]
+	hidden sorted.Map[string, *Version]
 
 	sizeBytes int
 
@@ -100,12 +100,12 @@ func NewState() *State {
 			return cmp.Or(strings.Compare(a.toSubject, b.toSubject), cmp.Compare(a.toNumber, b.toNumber),
 				compareVersions(a.from, b.from))
 		}),
-		configs: new(btree.Map[string, Config]), modes: new(btree.Map[string, Mode]),
-		contexts: new(btree.Map[string, bool]), highest: new(btree.Map[string, int32]),
-		lost:      new(btree.Map[string, bool]),
-		emptiedBy: new(btree.Map[string, string]),
+		configs: sorted.NewMap[string, Config](), modes: sorted.NewMap[string, Mode](),
+		contexts: sorted.NewMap[string, bool](), highest: sorted.NewMap[string, int32](),
+		lost:      sorted.NewMap[string, bool](),
+		emptiedBy: sorted.NewMap[string, string](),
 		settings:  ordered(compareSettings),
-		spellings: new(btree.Map[string, []string]), hidden: new(btree.Map[string, *Version]),
+		spellings: sorted.NewMap[string, []string](), hidden: sorted.NewMap[string, *Version](),
 	}
 }
 
@@ -113,8 +113,8 @@ func compareVersions(a, b *Version) int {
 	return cmp.Or(strings.Compare(a.Subject, b.Subject), cmp.Compare(a.Number, b.Number))
 }
 
-func ordered[T any](compare func(a, b T) int) *btree.BTreeG[T] {
-	return btree.NewBTreeGOptions(func(a, b T) bool { return compare(a, b) < 0 }, btree.Options{NoLocks: true})
+func ordered[T any](compare func(a, b T) int) sorted.Set[T] {
+	return sorted.NewSet(func(a, b T) bool { return compare(a, b) < 0 })
 }
 
 // Snapshot returns a copy that later records do not change. It shares its memory with s, and costs next to nothing.
@@ -180,8 +180,8 @@ func (s *State) remove(subject string, number int32) {
 	s.sizeBytes -= v.sizeBytes
 }
 
-func (s *State) indexes() [4]*btree.BTreeG[*Version] {
-	return [...]*btree.BTreeG[*Version]{s.versions, s.byID, s.byGUID, s.byIdentity}
+func (s *State) indexes() [4]sorted.Set[*Version] {
+	return [...]sorted.Set[*Version]{s.versions, s.byID, s.byGUID, s.byIdentity}
 }
 
 // version returns a version, also a soft-deleted one, or nil.
@@ -191,7 +191,7 @@ func (s *State) version(subject string, number int32) *Version {
 }
 
 // run yields the items of an index from the first that is not below from, for as long as belongs is true.
-func run[T any](index *btree.BTreeG[T], from T, belongs func(T) bool) iter.Seq[T] {
+func run[T any](index sorted.Set[T], from T, belongs func(T) bool) iter.Seq[T] {
 	return func(yield func(T) bool) {
 		index.Ascend(from, func(item T) bool { return belongs(item) && yield(item) })
 	}

@@ -46,11 +46,11 @@ func NewConfig(c config.Sections) Config {
 type Shard struct {
 	cfg    Config
 	reg    *timeline.Registry
-	groups *timeline.Map[string, *groupState]
+	groups timeline.Map[string, *groupState]
 	shares *share.Groups
 	// pendingOffsets holds the offsets of open transactions, and pending their keys by producer id.
-	pendingOffsets *timeline.Map[pendingKey, Offset]
-	pending        *timeline.Map[int64, []pendingKey]
+	pendingOffsets timeline.Map[pendingKey, Offset]
+	pending        timeline.Map[int64, []pendingKey]
 	next           int64 // offset of the next record
 
 	// Soft state: not in the log, and built again when the shard is loaded.
@@ -62,13 +62,13 @@ type Shard struct {
 
 // groupState is what the log contains about one group.
 type groupState struct {
-	offsets *timeline.Map[types.TopicPartition, Offset]
+	offsets timeline.Map[types.TopicPartition, Offset]
 	// open maps a partition to the producers whose transactions have committed an offset
 	// of it and have not ended yet.
-	open *timeline.Map[types.TopicPartition, []int64]
+	open timeline.Map[types.TopicPartition, []int64]
 	// classic holds the last GroupMetadata record. A simple group, which only commits
 	// offsets, has none.
-	classic *timeline.Map[struct{}, *kmsg.GroupMetadataValue]
+	classic timeline.Map[struct{}, *kmsg.GroupMetadataValue]
 	// consumer is the group under KIP-848, or nil if it never used that protocol.
 	consumer *consumer.Group
 	// streams is the group under KIP-1071, or nil if it never used that protocol.

@@ -20,7 +20,7 @@ import (
 // kv is a minimal coordinator core: a map whose records set and delete keys.
 type kv struct {
 	reg  *timeline.Registry
-	m    *timeline.Map[string, string]
+	m    timeline.Map[string, string]
 	boom string // a key whose replay panics
 }
 

@@ -35,7 +35,7 @@ func (st State) Served() bool { return serial(st.Notes) > 0 }
 type Shard struct {
 	env       Env
 	history   timeline.Registry
-	states    *timeline.Map[types.QueueKey, State]
+	states    timeline.Map[types.QueueKey, State]
 	committed int64
 }
 

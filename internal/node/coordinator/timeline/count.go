@@ -1,7 +1,7 @@
 package timeline
 
 // Add changes a counter. One that reaches 0 is removed.
-func Add[K comparable](m *Map[K, int], offset int64, k K, by int) {
+func Add[K comparable](m Map[K, int], offset int64, k K, by int) {
 	n, _ := m.Get(k, Latest)
 	if n += by; n == 0 {
 		m.Delete(offset, k)

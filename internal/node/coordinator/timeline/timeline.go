@@ -52,7 +52,23 @@ func (r *Registry) Revert(offset int64) {
 func (r *Registry) Pending() int { return len(r.changes) }
 
 // Map is a map that can be read at an older offset. Create it with NewMap.
-type Map[K comparable, V any] struct {
+//
+// It is an interface so that only the package that makes a map compiles its methods; see package sorted.
+type Map[K comparable, V any] interface {
+	// Set stores v under k, for the record at offset.
+	Set(offset int64, k K, v V)
+	// Delete removes k, for the record at offset. It does nothing if k is absent.
+	Delete(offset int64, k K)
+	// Get returns the value of k after all changes below offset asOf. Use Latest for the newest value.
+	Get(k K, asOf int64) (V, bool)
+	// All yields the entries after all changes below offset asOf, in no particular order. Do
+	// not change the map during the iteration.
+	All(asOf int64) iter.Seq2[K, V]
+	// Len returns the number of entries in the newest state.
+	Len() int
+}
+
+type versionedMap[K comparable, V any] struct {
 	reg     *Registry
 	current map[K]V
 	history map[K][]version[V] // the value before each uncommitted change, oldest first
@@ -65,18 +81,16 @@ type version[V any] struct {
 }
 
 // NewMap returns an empty map that belongs to reg.
-func NewMap[K comparable, V any](reg *Registry) *Map[K, V] {
-	return &Map[K, V]{reg: reg, current: map[K]V{}, history: map[K][]version[V]{}}
+func NewMap[K comparable, V any](reg *Registry) Map[K, V] {
+	return &versionedMap[K, V]{reg: reg, current: map[K]V{}, history: map[K][]version[V]{}}
 }
 
-// Set stores v under k, for the record at offset.
-func (m *Map[K, V]) Set(offset int64, k K, v V) {
+func (m *versionedMap[K, V]) Set(offset int64, k K, v V) {
 	m.keep(offset, k)
 	m.current[k] = v
 }
 
-// Delete removes k, for the record at offset. It does nothing if k is absent.
-func (m *Map[K, V]) Delete(offset int64, k K) {
+func (m *versionedMap[K, V]) Delete(offset int64, k K) {
 	if _, ok := m.current[k]; !ok {
 		return
 	}
@@ -84,15 +98,13 @@ func (m *Map[K, V]) Delete(offset int64, k K) {
 	delete(m.current, k)
 }
 
-func (m *Map[K, V]) keep(offset int64, k K) {
+func (m *versionedMap[K, V]) keep(offset int64, k K) {
 	old, ok := m.current[k]
 	m.history[k] = append(m.history[k], version[V]{offset: offset, value: old, present: ok})
 	m.reg.changes = append(m.reg.changes, change{offset: offset, target: m, key: k})
 }
 
-// Get returns the value of k after all changes below offset asOf. Use Latest for the
-// newest value.
-func (m *Map[K, V]) Get(k K, asOf int64) (V, bool) {
+func (m *versionedMap[K, V]) Get(k K, asOf int64) (V, bool) {
 	for _, h := range m.history[k] {
 		if h.offset >= asOf {
 			return h.value, h.present
@@ -102,9 +114,7 @@ func (m *Map[K, V]) Get(k K, asOf int64) (V, bool) {
 	return v, ok
 }
 
-// All yields the entries after all changes below offset asOf, in no particular order. Do
-// not change the map during the iteration.
-func (m *Map[K, V]) All(asOf int64) iter.Seq2[K, V] {
+func (m *versionedMap[K, V]) All(asOf int64) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		for k := range m.current {
 			if v, ok := m.Get(k, asOf); ok && !yield(k, v) {
@@ -122,10 +132,9 @@ func (m *Map[K, V]) All(asOf int64) iter.Seq2[K, V] {
 	}
 }
 
-// Len returns the number of entries in the newest state.
-func (m *Map[K, V]) Len() int { return len(m.current) }
+func (m *versionedMap[K, V]) Len() int { return len(m.current) }
 
-func (m *Map[K, V]) forget(key any) {
+func (m *versionedMap[K, V]) forget(key any) {
 	k := key.(K)
 	h := m.history[k]
 	if len(h) <= 1 {
@@ -135,7 +144,7 @@ func (m *Map[K, V]) forget(key any) {
 	m.history[k] = h[1:]
 }
 
-func (m *Map[K, V]) undo(key any) {
+func (m *versionedMap[K, V]) undo(key any) {
 	k := key.(K)
 	h := m.history[k]
 	last := h[len(h)-1]

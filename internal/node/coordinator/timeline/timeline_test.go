@@ -12,7 +12,7 @@ import (
 func TestMapAgainstCopies(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		reg := &Registry{}
-		m := NewMap[int, int64](reg)
+		m := NewMap[int, int64](reg).(*versionedMap[int, int64])
 		copies := []map[int]int64{{}} // copies[i]: the state below offset i
 		committed := int64(0)
 		t.Repeat(map[string]func(*rapid.T){

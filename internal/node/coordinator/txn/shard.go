@@ -54,7 +54,7 @@ const (
 type Shard struct {
 	env       Env
 	history   timeline.Registry
-	states    *timeline.Map[string, State]
+	states    timeline.Map[string, State]
 	committed int64
 
 	timers     coordinator.Timers[timer]

@@ -177,7 +177,7 @@ func (c *Core) planShutdown(p *plan, in RegisterBrokerInput, stop lastStop) {
 		if !stop.clean {
 			u.intactDirs = stop.intactDirs
 			// It may be the last known leader of those without one.
-			for _, set := range []*keySet{p.inISR(broker), p.eligible(broker), p.leaderless()} {
+			for _, set := range []keySet{p.inISR(broker), p.eligible(broker), p.leaderless()} {
 				p.updateLeaders(u, set)
 			}
 			return
@@ -210,7 +210,7 @@ func (c *Core) UnregisterBroker(req *kmsg.UnregisterBrokerRequest) Result[*kmsg.
 	p := c.newPlan()
 	u := leaderUpdate{remove: b.ID, add: recordschema.NoLeader, unclean: recordschema.NoLeader}
 	p.beforeEnding(b.ID)
-	for _, set := range []*keySet{p.inISR(b.ID), p.eligible(b.ID)} {
+	for _, set := range []keySet{p.inISR(b.ID), p.eligible(b.ID)} {
 		p.updateLeaders(u, set)
 	}
 	p.add(&recordschema.UnregisterBrokerRecord{BrokerID: b.ID, BrokerEpoch: b.Epoch})

@@ -104,7 +104,7 @@ func recordIsOlder(req *kmsg.BrokerRegistrationRequest, last *image.Broker) bool
 }
 
 // replicasIn returns those partitions of a Damage of which a broker has a replica.
-func (c *Core) replicasIn(d Damage, broker int32) *keySet {
+func (c *Core) replicasIn(d Damage, broker int32) keySet {
 	set := newKeySet()
 	for name, numbers := range d.Partitions {
 		topic, ok := c.now().Topics.ByName(name)

@@ -197,7 +197,7 @@ func (p *plan) electPreferred(t *image.Topic, k types.PartitionKey) {
 }
 
 // eachPartition visits the partitions of a set until the plan has enough records.
-func (c *Core) eachPartition(set *keySet, p *plan, visit func(*image.Topic, types.PartitionKey)) {
+func (c *Core) eachPartition(set keySet, p *plan, visit func(*image.Topic, types.PartitionKey)) {
 	for k := range keys(set) {
 		if len(p.records) >= maxElectionsPerTick {
 			return

@@ -330,7 +330,7 @@ func checkIndex(t interface{ Fatalf(string, ...any) }, c *Core) {
 
 func formatIndex(c *Core) string {
 	var lines []string
-	set := func(name string, s *keySet) {
+	set := func(name string, s keySet) {
 		line := name
 		for k := range keys(s) {
 			line += fmt.Sprintf(" %s-%d", idName(k.TopicID), k.Partition)

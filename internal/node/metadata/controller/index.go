@@ -5,9 +5,8 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/node/sorted"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
@@ -21,11 +20,9 @@ func lessPartKey(a, b types.PartitionKey) bool {
 
 // keySet is an ordered set of partitions. The order of iteration decides the order of the
 // controller's records, so a Go map, with its random order, cannot be used.
-type keySet = btree.BTreeG[types.PartitionKey]
+type keySet = sorted.Set[types.PartitionKey]
 
-func newKeySet() *keySet {
-	return btree.NewBTreeGOptions(lessPartKey, btree.Options{NoLocks: true, Degree: 16})
-}
+func newKeySet() keySet { return sorted.NewSet(lessPartKey) }
 
 // partitionIndex finds partitions by broker or state without reading all of
 // them. It has the role of BrokersToIsrs, BrokersToElrs, imbalancedPartitions and
@@ -33,17 +30,17 @@ func newKeySet() *keySet {
 //
 // Invariant: its content depends only on the partitions in the image.
 type partitionIndex struct {
-	isr    map[int32]*keySet // by broker in the ISR
-	elr    map[int32]*keySet // by broker in the ELR or in Restarted
-	leader map[int32]*keySet // by leader; NoLeader for partitions without one
+	isr    map[int32]keySet // by broker in the ISR
+	elr    map[int32]keySet // by broker in the ELR or in Restarted
+	leader map[int32]keySet // by leader; NoLeader for partitions without one
 
-	imbalanced  *keySet // the leader is not the preferred replica
-	reassigning *keySet
+	imbalanced  keySet // the leader is not the preferred replica
+	reassigning keySet
 }
 
 func newPartitionIndex() *partitionIndex {
 	return &partitionIndex{
-		isr: map[int32]*keySet{}, elr: map[int32]*keySet{}, leader: map[int32]*keySet{},
+		isr: map[int32]keySet{}, elr: map[int32]keySet{}, leader: map[int32]keySet{},
 		imbalanced: newKeySet(), reassigning: newKeySet(),
 	}
 }
@@ -79,7 +76,7 @@ func entriesOf(p *image.Partition) entries {
 }
 
 // moveKey touches only the sets that a partition leaves or joins.
-func moveKey(m map[int32]*keySet, from, to []int32, k types.PartitionKey) {
+func moveKey(m map[int32]keySet, from, to []int32, k types.PartitionKey) {
 	for _, id := range from {
 		if !slices.Contains(to, id) {
 			removeKey(m, id, k)
@@ -92,7 +89,7 @@ func moveKey(m map[int32]*keySet, from, to []int32, k types.PartitionKey) {
 	}
 }
 
-func markKey(s *keySet, was, is bool, k types.PartitionKey) {
+func markKey(s keySet, was, is bool, k types.PartitionKey) {
 	switch {
 	case is && !was:
 		s.Load(k)
@@ -101,7 +98,7 @@ func markKey(s *keySet, was, is bool, k types.PartitionKey) {
 	}
 }
 
-func addKey(m map[int32]*keySet, id int32, k types.PartitionKey) {
+func addKey(m map[int32]keySet, id int32, k types.PartitionKey) {
 	s := m[id]
 	if s == nil {
 		s = newKeySet()
@@ -110,7 +107,7 @@ func addKey(m map[int32]*keySet, id int32, k types.PartitionKey) {
 	s.Load(k) // like Set, but faster for keys in order
 }
 
-func removeKey(m map[int32]*keySet, id int32, k types.PartitionKey) {
+func removeKey(m map[int32]keySet, id int32, k types.PartitionKey) {
 	s := m[id]
 	if s == nil {
 		return
@@ -122,7 +119,7 @@ func removeKey(m map[int32]*keySet, id int32, k types.PartitionKey) {
 }
 
 // keys yields the partitions of a set in order. A nil set is empty.
-func keys(s *keySet) iter.Seq[types.PartitionKey] {
+func keys(s keySet) iter.Seq[types.PartitionKey] {
 	return func(yield func(types.PartitionKey) bool) {
 		if s != nil {
 			s.Scan(yield)
@@ -132,4 +129,4 @@ func keys(s *keySet) iter.Seq[types.PartitionKey] {
 
 func (ix *partitionIndex) hasLeaderships(broker int32) bool { return ix.leader[broker] != nil }
 
-func (ix *partitionIndex) leaderless() *keySet { return ix.leader[recordschema.NoLeader] }
+func (ix *partitionIndex) leaderless() keySet { return ix.leader[recordschema.NoLeader] }

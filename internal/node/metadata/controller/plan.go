@@ -47,24 +47,24 @@ func (p *plan) partition(k types.PartitionKey) (*image.Partition, bool) {
 }
 
 // inISR returns the partitions that have a broker in their ISR after the changes planned so far.
-func (p *plan) inISR(id int32) *keySet {
+func (p *plan) inISR(id int32) keySet {
 	return p.adjusted(p.c.index.isr[id], func(part *image.Partition) bool { return part.InISR(id) })
 }
 
 // eligible is like inISR, for the ELR and Restarted.
-func (p *plan) eligible(id int32) *keySet {
+func (p *plan) eligible(id int32) keySet {
 	return p.adjusted(p.c.index.elr[id], func(part *image.Partition) bool {
 		return slices.Contains(part.ELR, id) || slices.Contains(part.Restarted, id)
 	})
 }
 
 // leaderless is like inISR, for the partitions without a leader.
-func (p *plan) leaderless() *keySet {
+func (p *plan) leaderless() keySet {
 	return p.adjusted(p.c.index.leaderless(), func(part *image.Partition) bool { return part.Leader == recordschema.NoLeader })
 }
 
 // adjusted returns a set of the index as it will be after the plan.
-func (p *plan) adjusted(set *keySet, belongs func(*image.Partition) bool) *keySet {
+func (p *plan) adjusted(set keySet, belongs func(*image.Partition) bool) keySet {
 	if len(p.changed) == 0 {
 		return set
 	}
@@ -176,7 +176,7 @@ type leaderUpdate struct {
 
 // updateLeaders adjusts ISR, ELR and leader of each partition in set after a change of
 // brokers (ReplicationControlManager.generateLeaderAndIsrUpdates).
-func (p *plan) updateLeaders(u leaderUpdate, set *keySet) {
+func (p *plan) updateLeaders(u leaderUpdate, set keySet) {
 	for k := range keys(set) {
 		p.updateLeader(u, k)
 	}

@@ -13,7 +13,7 @@ const returnCheckMs = 5000
 // A partition leaves the set for good once that broker leads it. So a leader that hands over
 // because its disk is full does not get the partition back every few seconds.
 type returning struct {
-	partitions *keySet
+	partitions keySet
 	nextMs     int64
 }
 

@@ -4,6 +4,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/tidemark-io/tidemark/internal/node/sorted"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
@@ -60,21 +61,21 @@ type Controller struct {
 
 // Cluster is the set of registered nodes.
 type Cluster struct {
-	brokers     tree[int32, *Broker]
-	controllers tree[int32, *Controller]
+	brokers     sorted.Map[int32, *Broker]
+	controllers sorted.Map[int32, *Controller]
 }
 
 // Broker returns a registered broker, fenced or not.
-func (c Cluster) Broker(id int32) (*Broker, bool) { return c.brokers.get(id) }
+func (c Cluster) Broker(id int32) (*Broker, bool) { return c.brokers.Get(id) }
 
 // All yields all brokers in id order, including fenced ones.
-func (c Cluster) All() iter.Seq[*Broker] { return c.brokers.values() }
+func (c Cluster) All() iter.Seq[*Broker] { return values(c.brokers) }
 
 // Len returns the number of registered brokers.
-func (c Cluster) Len() int { return c.brokers.len() }
+func (c Cluster) Len() int { return c.brokers.Len() }
 
 // Controller returns a registered controller.
-func (c Cluster) Controller(id int32) (*Controller, bool) { return c.controllers.get(id) }
+func (c Cluster) Controller(id int32) (*Controller, bool) { return c.controllers.Get(id) }
 
 // Controllers yields the controllers in id order.
-func (c Cluster) Controllers() iter.Seq[*Controller] { return c.controllers.values() }
+func (c Cluster) Controllers() iter.Seq[*Controller] { return values(c.controllers) }

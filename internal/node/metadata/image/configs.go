@@ -7,6 +7,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/sorted"
 )
 
 // ResourceType is the kind of resource that a config belongs to (ConfigResource.Type).
@@ -45,20 +46,27 @@ type Resource struct {
 	Name string
 }
 
-func (r Resource) key() string { return string([]byte{byte(r.Type)}) + r.Name }
+func (r Resource) less(other Resource) bool {
+	if r.Type != other.Type {
+		return r.Type < other.Type
+	}
+	return r.Name < other.Name
+}
 
 type resourceConfig struct {
 	resource Resource
 	values   map[string]string
 }
 
+func lessResourceConfig(a, b resourceConfig) bool { return a.resource.less(b.resource) }
+
 // Configs are the dynamic configs of all resources.
-type Configs struct{ byResource tree[string, resourceConfig] }
+type Configs struct{ byResource sorted.Set[resourceConfig] }
 
 // Get returns the configs set on a resource, or nil if there are none. Callers must not
 // change the map.
 func (c Configs) Get(t ResourceType, name string) map[string]string {
-	rc, _ := c.byResource.get(Resource{t, name}.key())
+	rc, _ := c.byResource.Get(resourceConfig{resource: Resource{t, name}})
 	return rc.values
 }
 
@@ -109,7 +117,7 @@ func (c Configs) Group(n config.Node, name string) config.Resolved {
 // All yields the resources that have configs, ordered by type and name.
 func (c Configs) All() iter.Seq2[Resource, map[string]string] {
 	return func(yield func(Resource, map[string]string) bool) {
-		for rc := range c.byResource.values() {
+		for rc := range c.byResource.Scan {
 			if !yield(rc.resource, rc.values) {
 				return
 			}
@@ -119,7 +127,7 @@ func (c Configs) All() iter.Seq2[Resource, map[string]string] {
 
 // set sets one key, or removes it if value is nil. It reports whether anything changed.
 func (c Configs) set(r Resource, key string, value *string) bool {
-	old, _ := c.byResource.get(r.key())
+	old, _ := c.byResource.Get(resourceConfig{resource: r})
 	cur, had := old.values[key]
 	if value == nil && !had || value != nil && had && cur == *value {
 		return false
@@ -134,9 +142,9 @@ func (c Configs) set(r Resource, key string, value *string) bool {
 		next[key] = *value
 	}
 	if len(next) == 0 {
-		c.byResource.del(r.key())
+		c.byResource.Delete(resourceConfig{resource: r})
 	} else {
-		c.byResource.set(r.key(), resourceConfig{resource: r, values: next})
+		c.byResource.Set(resourceConfig{resource: r, values: next})
 	}
 	return true
 }

@@ -203,7 +203,7 @@ func (d *Delta) ChangedConfigs() iter.Seq[Resource] {
 		list = append(list, r)
 	}
 	slices.SortFunc(list, func(a, b Resource) int {
-		if a.key() < b.key() {
+		if a.less(b) {
 			return -1
 		}
 		return 1

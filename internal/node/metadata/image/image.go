@@ -1,6 +1,9 @@
 package image
 
-import "github.com/tidemark-io/tidemark/internal/protocol/recordschema"
+import (
+	"github.com/tidemark-io/tidemark/internal/node/sorted"
+	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
+)
 
 // Image is the metadata at one offset. Empty and Delta.Apply create images.
 type Image struct {
@@ -28,27 +31,27 @@ func Empty() *Image {
 		Offset:       -1,
 		Epoch:        -1,
 		Features:     Features{},
-		Cluster:      Cluster{brokers: newTree[int32, *Broker](), controllers: newTree[int32, *Controller]()},
-		Topics:       Topics{byName: newTree[string, *Topic](), byID: newTree[string, *Topic]()},
-		Configs:      Configs{byResource: newTree[string, resourceConfig]()},
-		ClientQuotas: ClientQuotas{byEntity: newTree[string, *ClientQuota]()},
+		Cluster:      Cluster{brokers: sorted.NewMap[int32, *Broker](), controllers: sorted.NewMap[int32, *Controller]()},
+		Topics:       Topics{byName: sorted.NewMap[string, *Topic](), byID: sorted.NewSet(lessTopicID)},
+		Configs:      Configs{byResource: sorted.NewSet(lessResourceConfig)},
+		ClientQuotas: ClientQuotas{byEntity: sorted.NewMap[string, *ClientQuota]()},
 		ProducerIDs:  ProducerIDs{Next: -1},
-		ACLs:         ACLs{byID: newTree[string, *ACL]()},
-		Scram:        Scram{byUser: newTree[string, *ScramCredential]()},
-		Tokens:       Tokens{byID: newTree[string, *Token]()},
+		ACLs:         ACLs{byID: sorted.NewMap[string, *ACL]()},
+		Scram:        Scram{byUser: sorted.NewMap[string, *ScramCredential]()},
+		Tokens:       Tokens{byID: sorted.NewMap[string, *Token]()},
 	}
 }
 
 // fork returns an image whose trees can be changed without changing im.
 func (im *Image) fork() *Image {
 	next := *im
-	next.Cluster = Cluster{brokers: im.Cluster.brokers.fork(), controllers: im.Cluster.controllers.fork()}
-	next.Topics.byName = im.Topics.byName.fork()
-	next.Topics.byID = im.Topics.byID.fork()
-	next.Configs = Configs{byResource: im.Configs.byResource.fork()}
-	next.ClientQuotas = ClientQuotas{byEntity: im.ClientQuotas.byEntity.fork()}
-	next.ACLs.byID = im.ACLs.byID.fork()
-	next.Scram = Scram{byUser: im.Scram.byUser.fork()}
-	next.Tokens = Tokens{byID: im.Tokens.byID.fork()}
+	next.Cluster = Cluster{brokers: im.Cluster.brokers.Fork(), controllers: im.Cluster.controllers.Fork()}
+	next.Topics.byName = im.Topics.byName.Fork()
+	next.Topics.byID = im.Topics.byID.Fork()
+	next.Configs = Configs{byResource: im.Configs.byResource.Fork()}
+	next.ClientQuotas = ClientQuotas{byEntity: im.ClientQuotas.byEntity.Fork()}
+	next.ACLs.byID = im.ACLs.byID.Fork()
+	next.Scram = Scram{byUser: im.Scram.byUser.Fork()}
+	next.Tokens = Tokens{byID: im.Tokens.byID.Fork()}
 	return &next
 }

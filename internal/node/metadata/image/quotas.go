@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tidemark-io/tidemark/internal/node/sorted"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
 )
 
@@ -93,13 +94,15 @@ type ClientQuota struct {
 }
 
 // ClientQuotas are all quotas.
-type ClientQuotas struct{ byEntity tree[string, *ClientQuota] }
+type ClientQuotas struct {
+	byEntity sorted.Map[string, *ClientQuota]
+}
 
 // All yields the quotas in a stable order.
-func (q ClientQuotas) All() iter.Seq[*ClientQuota] { return q.byEntity.values() }
+func (q ClientQuotas) All() iter.Seq[*ClientQuota] { return values(q.byEntity) }
 
 // Get returns the quotas of an entity.
-func (q ClientQuotas) Get(e QuotaEntity) (*ClientQuota, bool) { return q.byEntity.get(e.String()) }
+func (q ClientQuotas) Get(e QuotaEntity) (*ClientQuota, bool) { return q.byEntity.Get(e.String()) }
 
 func (q ClientQuotas) replay(rec *recordschema.ClientQuotaRecord) {
 	var entity QuotaEntity
@@ -108,7 +111,7 @@ func (q ClientQuotas) replay(rec *recordschema.ClientQuotaRecord) {
 	}
 	key := entity.String()
 	next := &ClientQuota{Entity: entity, Values: map[string]float64{}}
-	if old, ok := q.byEntity.get(key); ok {
+	if old, ok := q.byEntity.Get(key); ok {
 		next.Values = maps.Clone(old.Values)
 	}
 	if rec.Remove {
@@ -117,8 +120,8 @@ func (q ClientQuotas) replay(rec *recordschema.ClientQuotaRecord) {
 		next.Values[rec.QuotaKey] = rec.Value
 	}
 	if len(next.Values) == 0 {
-		q.byEntity.del(key)
+		q.byEntity.Delete(key)
 	} else {
-		q.byEntity.set(key, next)
+		q.byEntity.Set(key, next)
 	}
 }

@@ -3,6 +3,7 @@ package image
 import (
 	"iter"
 
+	"github.com/tidemark-io/tidemark/internal/node/sorted"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/security/acl"
 )
@@ -24,7 +25,7 @@ type ACL struct {
 
 // ACLs are all access control entries.
 type ACLs struct {
-	byID  tree[string, *ACL]
+	byID  sorted.Map[string, *ACL]
 	index acl.Index
 }
 
@@ -33,14 +34,14 @@ func (a *ACLs) Index() *acl.Index { return &a.index }
 
 func (a *ACLs) add(e *ACL) {
 	a.remove(e.ID)
-	a.byID.set(uuidKey(e.ID), e)
+	a.byID.Set(uuidKey(e.ID), e)
 	a.index = a.index.With(e.ID, e.entry())
 }
 
 func (a *ACLs) remove(id types.UUID) bool {
 	old, ok := a.Get(id)
 	if ok {
-		a.byID.del(uuidKey(id))
+		a.byID.Delete(uuidKey(id))
 		a.index = a.index.Without(id, old.entry())
 	}
 	return ok
@@ -54,13 +55,13 @@ func (a *ACL) entry() acl.Entry {
 }
 
 // All yields the entries in id order.
-func (a *ACLs) All() iter.Seq[*ACL] { return a.byID.values() }
+func (a *ACLs) All() iter.Seq[*ACL] { return values(a.byID) }
 
 // Get returns the entry with an id.
-func (a *ACLs) Get(id types.UUID) (*ACL, bool) { return a.byID.get(uuidKey(id)) }
+func (a *ACLs) Get(id types.UUID) (*ACL, bool) { return a.byID.Get(uuidKey(id)) }
 
 // Len returns the number of entries.
-func (a *ACLs) Len() int { return a.byID.len() }
+func (a *ACLs) Len() int { return a.byID.Len() }
 
 // ScramCredential is the stored credential of one SCRAM user. Mechanism is 1 for
 // SCRAM-SHA-256 and 2 for SCRAM-SHA-512.
@@ -75,19 +76,19 @@ type ScramCredential struct {
 
 // Scram are all SCRAM credentials.
 type Scram struct {
-	byUser tree[string, *ScramCredential]
+	byUser sorted.Map[string, *ScramCredential]
 }
 
 // Get returns the credential of a user for one mechanism.
 func (s Scram) Get(mechanism int8, user string) (*ScramCredential, bool) {
-	return s.byUser.get(scramKey(mechanism, user))
+	return s.byUser.Get(scramKey(mechanism, user))
 }
 
 // All yields the credentials, ordered by mechanism and user.
-func (s Scram) All() iter.Seq[*ScramCredential] { return s.byUser.values() }
+func (s Scram) All() iter.Seq[*ScramCredential] { return values(s.byUser) }
 
 // Len returns the number of credentials.
-func (s Scram) Len() int { return s.byUser.len() }
+func (s Scram) Len() int { return s.byUser.Len() }
 
 func scramKey(mechanism int8, user string) string { return string([]byte{byte(mechanism)}) + user }
 
@@ -106,13 +107,13 @@ type Token struct {
 func (t *Token) Expired(wallMs int64) bool { return min(t.MaxMs, t.ExpirationMs) < wallMs }
 
 // Tokens are all delegation tokens.
-type Tokens struct{ byID tree[string, *Token] }
+type Tokens struct{ byID sorted.Map[string, *Token] }
 
 // Get returns the token with an id.
-func (t Tokens) Get(id string) (*Token, bool) { return t.byID.get(id) }
+func (t Tokens) Get(id string) (*Token, bool) { return t.byID.Get(id) }
 
 // All yields the tokens in id order.
-func (t Tokens) All() iter.Seq[*Token] { return t.byID.values() }
+func (t Tokens) All() iter.Seq[*Token] { return values(t.byID) }
 
 // Len returns the number of tokens.
-func (t Tokens) Len() int { return t.byID.len() }
+func (t Tokens) Len() int { return t.byID.Len() }

@@ -76,7 +76,7 @@ func (s *State) Replay(rec recordschema.MetadataRecord) error {
 func (s *State) replayNode(rec recordschema.MetadataRecord) (bool, error) {
 	switch r := rec.(type) {
 	case *recordschema.RegisterBrokerRecord:
-		s.cur.Cluster.brokers.set(r.BrokerID, brokerFromRecord(r))
+		s.cur.Cluster.brokers.Set(r.BrokerID, brokerFromRecord(r))
 		return true, nil
 	case *recordschema.UnregisterBrokerRecord:
 		return true, s.replayUnregister(r)
@@ -87,13 +87,13 @@ func (s *State) replayNode(rec recordschema.MetadataRecord) (bool, error) {
 	case *recordschema.BrokerRegistrationChangeRecord:
 		return true, s.replayRegistrationChange(r)
 	case *recordschema.RegisterControllerRecord:
-		s.cur.Cluster.controllers.set(r.ControllerID, controllerFromRecord(r))
+		s.cur.Cluster.controllers.Set(r.ControllerID, controllerFromRecord(r))
 		return true, nil
 	case *recordschema.UnregisterControllerRecord:
 		if _, ok := s.cur.Cluster.Controller(r.ControllerID); !ok {
 			return true, fmt.Errorf("%w: unregister controller %d: it is not registered", ErrReplay, r.ControllerID)
 		}
-		s.cur.Cluster.controllers.del(r.ControllerID)
+		s.cur.Cluster.controllers.Delete(r.ControllerID)
 		return true, nil
 	}
 	return false, nil
@@ -111,13 +111,13 @@ func (s *State) replaySecurity(rec recordschema.MetadataRecord) error {
 			return fmt.Errorf("%w: no ACL with id %s", ErrReplay, r.ID)
 		}
 	case *recordschema.UserScramCredentialRecord:
-		s.cur.Scram.byUser.set(scramKey(r.Mechanism, r.Name), scramFromRecord(r))
+		s.cur.Scram.byUser.Set(scramKey(r.Mechanism, r.Name), scramFromRecord(r))
 	case *recordschema.RemoveUserScramCredentialRecord:
-		s.cur.Scram.byUser.del(scramKey(r.Mechanism, r.Name))
+		s.cur.Scram.byUser.Delete(scramKey(r.Mechanism, r.Name))
 	case *recordschema.DelegationTokenRecord:
-		s.cur.Tokens.byID.set(r.TokenID, tokenFromRecord(r))
+		s.cur.Tokens.byID.Set(r.TokenID, tokenFromRecord(r))
 	case *recordschema.RemoveDelegationTokenRecord:
-		s.cur.Tokens.byID.del(r.TokenID)
+		s.cur.Tokens.byID.Delete(r.TokenID)
 	case *recordschema.ZkMigrationStateRecord,
 		*recordschema.BeginTransactionRecord, *recordschema.EndTransactionRecord,
 		*recordschema.AbortTransactionRecord:
@@ -135,7 +135,7 @@ func (s *State) replayUnregister(r *recordschema.UnregisterBrokerRecord) error {
 	if b.Epoch != r.BrokerEpoch {
 		return fmt.Errorf("%w: unregister broker %d of epoch %d: its epoch is %d", ErrReplay, r.BrokerID, r.BrokerEpoch, b.Epoch)
 	}
-	s.cur.Cluster.brokers.del(r.BrokerID)
+	s.cur.Cluster.brokers.Delete(r.BrokerID)
 	return nil
 }
 
@@ -149,7 +149,7 @@ func (s *State) changeBroker(id int32, epoch int64, change func(*Broker)) error 
 	}
 	next := *b
 	change(&next)
-	s.cur.Cluster.brokers.set(id, &next)
+	s.cur.Cluster.brokers.Set(id, &next)
 	return nil
 }
 

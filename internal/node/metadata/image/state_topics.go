@@ -157,7 +157,7 @@ func (s *State) replayRemoveTopic(r *recordschema.RemoveTopicRecord) error {
 	}
 	delete(s.owned, r.TopicID)
 	s.cur.Topics.remove(t)
-	s.cur.Configs.byResource.del(Resource{ResourceTopic, t.Name}.key())
+	s.cur.Configs.byResource.Delete(resourceConfig{resource: Resource{ResourceTopic, t.Name}})
 	return nil
 }
 

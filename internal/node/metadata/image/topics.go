@@ -1,9 +1,11 @@
 package image
 
 import (
+	"bytes"
 	"iter"
 	"slices"
 
+	"github.com/tidemark-io/tidemark/internal/node/sorted"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
@@ -78,19 +80,30 @@ func (p *Partition) Directory(replica int32) (types.UUID, bool) {
 
 // Topics are all topics of the cluster.
 type Topics struct {
-	byName     tree[string, *Topic]
-	byID       tree[string, *Topic]
+	byName     sorted.Map[string, *Topic]
+	byID       sorted.Set[topicByID]
 	partitions int
 }
 
+// topicByID has the id as a value, so that a request finds its topic without an allocation.
+type topicByID struct {
+	id    types.UUID
+	topic *Topic
+}
+
+func lessTopicID(a, b topicByID) bool { return bytes.Compare(a.id[:], b.id[:]) < 0 }
+
 // ByName returns the topic with a name.
-func (t Topics) ByName(name string) (*Topic, bool) { return t.byName.get(name) }
+func (t Topics) ByName(name string) (*Topic, bool) { return t.byName.Get(name) }
 
 // ByID returns the topic with an id.
-func (t Topics) ByID(id types.UUID) (*Topic, bool) { return t.byID.get(uuidKey(id)) }
+func (t Topics) ByID(id types.UUID) (*Topic, bool) {
+	found, ok := t.byID.Get(topicByID{id: id})
+	return found.topic, ok
+}
 
 // All yields the topics sorted by name.
-func (t Topics) All() iter.Seq[*Topic] { return t.byName.values() }
+func (t Topics) All() iter.Seq[*Topic] { return values(t.byName) }
 
 // Named yields the topic with a name, or all if the name is empty, as in a ClearElrRecord.
 func (t Topics) Named(name string) iter.Seq[*Topic] {
@@ -105,13 +118,21 @@ func (t Topics) Named(name string) iter.Seq[*Topic] {
 }
 
 // From yields the topics from name first on, sorted by name.
-func (t Topics) From(first string) iter.Seq[*Topic] { return t.byName.from(first) }
+func (t Topics) From(first string) iter.Seq[*Topic] {
+	return func(yield func(*Topic) bool) {
+		t.byName.Ascend(first, func(_ string, topic *Topic) bool { return yield(topic) })
+	}
+}
 
 // AllByID yields the topics in id order.
-func (t Topics) AllByID() iter.Seq[*Topic] { return t.byID.values() }
+func (t Topics) AllByID() iter.Seq[*Topic] {
+	return func(yield func(*Topic) bool) {
+		t.byID.Scan(func(entry topicByID) bool { return yield(entry.topic) })
+	}
+}
 
 // Len returns the number of topics.
-func (t Topics) Len() int { return t.byName.len() }
+func (t Topics) Len() int { return t.byName.Len() }
 
 // PartitionCount returns the number of partitions of all topics.
 func (t Topics) PartitionCount() int { return t.partitions }
@@ -130,16 +151,16 @@ func (t *Topics) put(topic *Topic) {
 		t.partitions -= len(old.Partitions)
 	}
 	t.partitions += len(topic.Partitions)
-	t.byName.set(topic.Name, topic)
-	t.byID.set(uuidKey(topic.ID), topic)
+	t.byName.Set(topic.Name, topic)
+	t.byID.Set(topicByID{topic.ID, topic})
 }
 
 // remove removes a topic. It keeps a newer topic with the same name.
 func (t *Topics) remove(topic *Topic) {
 	t.partitions -= len(topic.Partitions)
-	t.byID.del(uuidKey(topic.ID))
-	if named, ok := t.byName.get(topic.Name); ok && named.ID == topic.ID {
-		t.byName.del(topic.Name)
+	t.byID.Delete(topicByID{id: topic.ID})
+	if named, ok := t.byName.Get(topic.Name); ok && named.ID == topic.ID {
+		t.byName.Delete(topic.Name)
 	}
 }
 

@@ -4,8 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/tidwall/btree"
-
+	"github.com/tidemark-io/tidemark/internal/node/sorted"
 	"github.com/tidemark-io/tidemark/internal/security/principal"
 )
 
@@ -33,9 +32,9 @@ type Cache struct {
 	// lastUsed orders all sessions by their last use. The other two hold the sessions
 	// that a new one may evict, the least valuable first: byPrivileged for a new session
 	// of a follower, byAll for one of a consumer.
-	lastUsed     *btree.BTreeG[*session]
-	byAll        *btree.BTreeG[*session]
-	byPrivileged *btree.BTreeG[*session]
+	lastUsed     sorted.Set[*session]
+	byAll        sorted.Set[*session]
+	byPrivileged sorted.Set[*session]
 	partitions   int
 	evictions    int64
 	// held is what the consumers of each principal have. Followers do not count.
@@ -55,14 +54,13 @@ func NewCache(opts Options) *Cache {
 	if opts.MaxSessionPartitions == 0 {
 		opts.MaxSessionPartitions = 10_000
 	}
-	plain := btree.Options{NoLocks: true}
 	return &Cache{
 		opts: opts, sessions: map[int32]*session{}, held: map[principal.Principal]holding{},
-		lastUsed: btree.NewBTreeGOptions(func(a, b *session) bool {
+		lastUsed: sorted.NewSet(func(a, b *session) bool {
 			return cmp.Or(cmp.Compare(a.lastUsedMs, b.lastUsedMs), cmp.Compare(a.id, b.id)) < 0
-		}, plain),
-		byAll:        btree.NewBTreeGOptions(lessEvictable, plain),
-		byPrivileged: btree.NewBTreeGOptions(lessEvictable, plain),
+		}),
+		byAll:        sorted.NewSet(lessEvictable),
+		byPrivileged: sorted.NewSet(lessEvictable),
 	}
 }
 

@@ -6,8 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tidwall/btree"
-
+	"github.com/tidemark-io/tidemark/internal/node/sorted"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
@@ -114,7 +113,7 @@ func (p Partition) mayBe(topicID types.UUID) bool { return p.TopicID.MayBe(topic
 
 // Partitions has a row for each log, sorted. The zero value is empty. It is not safe for concurrent use.
 type Partitions struct {
-	rows *btree.BTreeG[row]
+	rows sorted.Set[row]
 }
 
 type row struct {
@@ -138,7 +137,7 @@ func (ps Partitions) Get(tp types.TopicPartition) Partition {
 // Set adds or replaces a row, and reports whether that is a change.
 func (ps *Partitions) Set(tp types.TopicPartition, p Partition) (changed bool) {
 	if ps.rows == nil {
-		ps.rows = btree.NewBTreeGOptions(rowBefore, btree.Options{NoLocks: true})
+		ps.rows = sorted.NewSet(rowBefore)
 	}
 	before, replaced := ps.rows.Set(row{tp, p})
 	return !replaced || before.Partition != p

@@ -4,8 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/tidwall/btree"
-
+	"github.com/tidemark-io/tidemark/internal/node/sorted"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
 )
@@ -20,7 +19,7 @@ type txn struct {
 // State holds the producers and transactions of one partition. It is a pure core: the
 // same calls in the same order always give the same state.
 type State struct {
-	producers     btree.Map[int64, *Entry] // copying it costs nothing; see Producers
+	producers     sorted.Map[int64, *Entry] // copying it costs nothing; see Producers
 	verifications map[int64]*verification
 	lastGuard     Guard
 
@@ -34,7 +33,7 @@ type State struct {
 
 // NewState returns the state of an empty log.
 func NewState() *State {
-	return &State{verifications: map[int64]*verification{}}
+	return &State{producers: sorted.NewMap[int64, *Entry](), verifications: map[int64]*verification{}}
 }
 
 // Update collects the effects of all batches of one append, so that every batch is
@@ -314,7 +313,7 @@ func (s *State) InTransaction(pid int64, epoch int16) bool {
 }
 
 // Producers holds all producers of a state as they were at one moment.
-type Producers struct{ byID *btree.Map[int64, *Entry] }
+type Producers struct{ byID sorted.Map[int64, *Entry] }
 
 // Producers returns the producers as they are now. This takes constant time, and later
 // appends do not change the result. So the log's lock is needed for the call, but not to
@@ -332,7 +331,7 @@ func (p Producers) Entries() []Entry {
 }
 
 // Entries returns copies of all entries, ordered by producer id.
-func (s *State) Entries() []Entry { return Producers{&s.producers}.Entries() }
+func (s *State) Entries() []Entry { return Producers{s.producers}.Entries() }
 
 // AddMissing adds what the state lacks of an earlier one, from the end of a slice of tiered storage: whole producers,
 // and the older batches of those that it has. Their transactions count as ended, because a slice has only records whose
@@ -404,6 +403,6 @@ func (s *State) load(e Entry) {
 // clear forgets producers, transactions and verifications.
 func (s *State) clear() {
 	clear(s.verifications)
-	s.producers.Clear()
+	s.producers = sorted.NewMap[int64, *Entry]()
 	s.ongoing, s.unreplicated = nil, nil
 }

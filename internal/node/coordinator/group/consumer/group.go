@@ -149,21 +149,21 @@ type Group struct {
 	env *Env
 
 	// What the records of the group contain.
-	meta        *timeline.Map[struct{}, meta]
-	targetMeta  *timeline.Map[struct{}, targetMeta]
-	members     *timeline.Map[string, *Member]
-	target      *timeline.Map[string, assignor.Assignment]
-	regexes     *timeline.Map[string, resolved]
-	oldMetadata *timeline.Map[struct{}, struct{}] // set if a ConsumerGroupPartitionMetadata exists
+	meta        timeline.Map[struct{}, meta]
+	targetMeta  timeline.Map[struct{}, targetMeta]
+	members     timeline.Map[string, *Member]
+	target      timeline.Map[string, assignor.Assignment]
+	regexes     timeline.Map[string, resolved]
+	oldMetadata timeline.Map[struct{}, struct{}] // set if a ConsumerGroupPartitionMetadata exists
 
 	// What derive computes from the members. The numbers count members.
-	owners    *timeline.Map[unit, string]   // partition -> member id
-	static    *timeline.Map[string, string] // instance id -> member id
-	byTopic   *timeline.Map[string, int]    // by topic name in the subscription
-	byRegex   *timeline.Map[string, int]    // by regular expression in the subscription
-	byChoice  *timeline.Map[string, int]    // by the assignor that they ask for
-	classics  *timeline.Map[struct{}, int]  // all classic members
-	protocols *timeline.Map[string, int]    // classic members by protocol
+	owners    timeline.Map[unit, string]   // partition -> member id
+	static    timeline.Map[string, string] // instance id -> member id
+	byTopic   timeline.Map[string, int]    // by topic name in the subscription
+	byRegex   timeline.Map[string, int]    // by regular expression in the subscription
+	byChoice  timeline.Map[string, int]    // by the assignor that they ask for
+	classics  timeline.Map[struct{}, int]  // all classic members
+	protocols timeline.Map[string, int]    // classic members by protocol
 
 	soft soft
 }

@@ -55,7 +55,7 @@ func (g *Group) Replay(offset int64, key recordschema.ConsumerGroupKey, value []
 }
 
 func replayOne[K comparable, V any, R recordschema.ConsumerGroupValue](
-	m *timeline.Map[K, V], offset int64, k K, value []byte, into R, turn func(R) V,
+	m timeline.Map[K, V], offset int64, k K, value []byte, into R, turn func(R) V,
 ) error {
 	if value == nil {
 		m.Delete(offset, k)

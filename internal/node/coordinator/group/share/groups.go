@@ -41,19 +41,19 @@ type Groups struct {
 	reg      *timeline.Registry
 	timers   *timers.Set
 	metadata func() consumer.Metadata
-	all      *timeline.Map[string, *group]
+	all      timeline.Map[string, *group]
 	hashes   topicHashes
 }
 
 // group has one map for each type of record. Those of the whole group have the empty key.
 type group struct {
 	id          string
-	meta        *timeline.Map[string, *rs.ShareGroupMetadataValue]
-	targetEpoch *timeline.Map[string, *rs.ConsumerGroupTargetMetadataValue]
-	queues      *timeline.Map[string, *rs.ShareGroupQueuesValue]
-	members     *timeline.Map[string, *rs.ShareGroupMemberMetadataValue]
-	targets     *timeline.Map[string, *rs.ConsumerGroupTargetMemberValue]
-	current     *timeline.Map[string, *rs.ShareGroupCurrentMemberValue]
+	meta        timeline.Map[string, *rs.ShareGroupMetadataValue]
+	targetEpoch timeline.Map[string, *rs.ConsumerGroupTargetMetadataValue]
+	queues      timeline.Map[string, *rs.ShareGroupQueuesValue]
+	members     timeline.Map[string, *rs.ShareGroupMemberMetadataValue]
+	targets     timeline.Map[string, *rs.ConsumerGroupTargetMemberValue]
+	current     timeline.Map[string, *rs.ShareGroupCurrentMemberValue]
 }
 
 // New returns no groups. They use the history and the timers of the shard.
@@ -114,7 +114,7 @@ func (gs *Groups) Replay(offset int64, key, value []byte) error {
 func replay[V any, P interface {
 	*V
 	rs.ConsumerGroupValue
-}](m *timeline.Map[string, P], offset int64, key string, value []byte) error {
+}](m timeline.Map[string, P], offset int64, key string, value []byte) error {
 	if value == nil {
 		m.Delete(offset, key)
 		return nil
@@ -128,7 +128,7 @@ func replay[V any, P interface {
 }
 
 // valueOf returns what a map has for key, or the zero value.
-func valueOf[V any](m *timeline.Map[string, *V], key string, asOf int64) (v V) {
+func valueOf[V any](m timeline.Map[string, *V], key string, asOf int64) (v V) {
 	if p, ok := m.Get(key, asOf); ok {
 		return *p
 	}

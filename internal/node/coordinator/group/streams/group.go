@@ -154,13 +154,13 @@ type Group struct {
 	env *Env
 
 	// What the records contain. Those of the whole group have the empty key.
-	meta       *timeline.Map[string, rs.StreamsGroupMetadataValue]
-	targetMeta *timeline.Map[string, rs.ConsumerGroupTargetMetadataValue]
-	topology   *timeline.Map[string, *topology]
-	members    *timeline.Map[string, member]
-	targets    *timeline.Map[string, tasks]
+	meta       timeline.Map[string, rs.StreamsGroupMetadataValue]
+	targetMeta timeline.Map[string, rs.ConsumerGroupTargetMetadataValue]
+	topology   timeline.Map[string, *topology]
+	members    timeline.Map[string, member]
+	targets    timeline.Map[string, tasks]
 	// seats counts how often the members take up each. While a compacted log loads, it may be several.
-	seats *timeline.Map[seat, int]
+	seats timeline.Map[seat, int]
 }
 
 // New returns a group without records. reg keeps the history of its changes.
@@ -191,7 +191,7 @@ func (g *Group) keep(s *soft) {
 // Forget drops the soft state, before the group is deleted.
 func (g *Group) Forget() { delete(g.env.soft, g.id) }
 
-func hasAny[V any](m *timeline.Map[string, V], asOf int64) bool {
+func hasAny[V any](m timeline.Map[string, V], asOf int64) bool {
 	for range m.All(asOf) {
 		return true
 	}

@@ -71,7 +71,7 @@ func (g *Group) Replay(offset int64, key rs.ConsumerGroupKey, value []byte) (err
 func replay[V, R any, P interface {
 	*R
 	rs.ConsumerGroupValue
-}](m *timeline.Map[string, V], offset int64, key string, value []byte, turn func(P) V) error {
+}](m timeline.Map[string, V], offset int64, key string, value []byte, turn func(P) V) error {
 	if value == nil {
 		m.Delete(offset, key)
 		return nil
