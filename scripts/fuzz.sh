@@ -59,7 +59,7 @@ mapfile -t files < <(grep -rlE --include='*_test.go' '^func Fuzz[A-Za-z0-9_]*\('
 mapfile -t packages < <(for f in "${files[@]}"; do echo "./$(dirname "${f#./}")"; done | sort -u)
 
 # "go test -fuzz" would compile the standard library, kgo and SQLite once more, to count their coverage.
-instrument=(-gcflags "$($GO list -m)/...=-d=libfuzzer")
+instrument=(-gcflags "$($GO list -m)/...=-d=libfuzzer -dwarf=false")
 if [ -n "${FUZZ_LIBRARIES:-}" ]; then
   instrument=(-fuzz .)
 fi

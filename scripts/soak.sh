@@ -22,6 +22,7 @@ GO=${GO:-go} checks=${SOAK_CHECKS:-20000} rounds=${SOAK_ROUNDS:-5} seeds=${SOAK_
 unset RAPID_SEED TESTKIT_SEED # new cases
 read -ra flags <<<"${SOAK_FLAGS:-}"
 read -ra build <<<"${SOAK_BUILD:-}"
+[[ ${SOAK_BUILD:-} != *-race* ]] || export CGO_ENABLED=1
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 failed=0

@@ -11,8 +11,7 @@ stop() {
   rm -rf "$dir"
 }
 trap stop EXIT
-export CGO_ENABLED=0 # with the flags of make, so that nothing is compiled twice
-go build -trimpath -o "$dir" ./cmd/tidemark ./examples/cluster
+scripts/quick.sh go build -o "$dir" ./cmd/tidemark ./examples/cluster
 
 servers=127.0.0.1:$port,127.0.0.1:$((port + 4)),127.0.0.1:$((port + 8))
 "$dir/tidemark" cluster init --open --nodes "$servers" --dir "$dir/nodes" >/dev/null

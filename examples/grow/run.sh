@@ -13,8 +13,7 @@ stop() {
   rm -rf "$dir"
 }
 trap stop EXIT
-export CGO_ENABLED=0 # with the flags of make, so that nothing is compiled twice
-go build -trimpath -o "$dir" ./cmd/tidemark ./examples/grow
+scripts/quick.sh go build -o "$dir" ./cmd/tidemark ./examples/grow
 cd "$dir"
 
 clients() { echo "127.0.0.1:$((port + 4 * ($1 - 1)))"; }

@@ -77,8 +77,7 @@ serve() { ./incident -bootstrap-server "$boot" "$@" >>service.log 2>&1 & service
 # count NAME: the number in that line of the report of reconcile.
 count() { sed -nE "s/^ *$1 +([0-9,]+).*/\1/p" report | grep . || echo 0; }
 
-export CGO_ENABLED=0 # with the flags of make, so that nothing is compiled twice
-go build -trimpath -o "$dir" ./cmd/tidemark ./examples/incident
+scripts/quick.sh go build -o "$dir" ./cmd/tidemark ./examples/incident
 cd "$dir"
 say "Three nodes of $system start. The topic orders has its replicas on the nodes 1 and 2."
 start >/dev/null

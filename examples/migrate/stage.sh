@@ -66,8 +66,8 @@ trap clean_up EXIT
 
 if [ -n "${TIDEMARK:-}" ]; then
   cp "$(command -v "$TIDEMARK")" "$dir/tidemark"
-else # with the flags of make, so that nothing is compiled twice
-  (cd "$here/../.." && CGO_ENABLED=0 go build -trimpath -o "$dir" ./cmd/tidemark)
+else
+  (cd "$here/../.." && scripts/quick.sh go build -o "$dir" ./cmd/tidemark)
 fi
 if [ -z "${PYTHON:-}" ]; then
   python3 -m venv "$dir/venv"

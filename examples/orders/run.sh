@@ -12,12 +12,11 @@ stop() {
   rm -rf "$dir"
 }
 trap stop EXIT
-export CGO_ENABLED=0 # with the flags of make, so that nothing is compiled twice
-go build -trimpath -o "$dir/orders" ./examples/orders
+scripts/quick.sh go build -o "$dir/orders" ./examples/orders
 addr=${1:-}
 if [ -z "$addr" ]; then
   # A free port: a node that runs on 9092 keeps its topics to itself.
-  go build -trimpath -o "$dir/tidemark" ./cmd/tidemark
+  scripts/quick.sh go build -o "$dir/tidemark" ./cmd/tidemark
   "$dir/tidemark" server --data-dir "$dir/data" --listen "127.0.0.1:${PORT:-0}" --admin none >"$dir/server.log" 2>&1 &
   pid=$!
   for _ in $(seq 100); do

@@ -14,7 +14,7 @@ stop() {
 trap stop EXIT
 programs=(./examples/queue)
 if [ -n "${TIDEMARK:-}" ]; then cp "$(command -v "$TIDEMARK")" "$dir/tidemark"; else programs+=(./cmd/tidemark); fi
-CGO_ENABLED=0 go build -trimpath -o "$dir" "${programs[@]}" # with the flags of make, so that nothing is compiled twice
+scripts/quick.sh go build -o "$dir" "${programs[@]}"
 cd "$dir"
 PATH=$dir:$PATH
 unset TIDEMARK_COMMAND_CONFIG TIDEMARK_CONTEXT

@@ -14,8 +14,8 @@ stop() {
 trap stop EXIT
 if [ -n "${TIDEMARK:-}" ]; then
   cp "$(command -v "$TIDEMARK")" "$dir/tidemark"
-else # with the flags of make, so that nothing is compiled twice
-  (cd "$(dirname "$0")/../.." && CGO_ENABLED=0 go build -trimpath -o "$dir" ./cmd/tidemark)
+else
+  (cd "$(dirname "$0")/../.." && scripts/quick.sh go build -o "$dir" ./cmd/tidemark)
 fi
 cd "$dir"
 PATH=$dir:$PATH

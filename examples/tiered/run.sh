@@ -16,7 +16,7 @@ trap stop EXIT
 if [ -n "${TIDEMARK:-}" ]; then
   cp "$(command -v "$TIDEMARK")" "$dir/tidemark"
 else
-  CGO_ENABLED=0 go build -trimpath -o "$dir" ./cmd/tidemark # with the flags of make, so that nothing is compiled twice
+  scripts/quick.sh go build -o "$dir" ./cmd/tidemark
 fi
 cd "$dir"
 PATH=$dir:$PATH

@@ -23,6 +23,7 @@ type MariaDB struct {
 // mariaTool returns the path of a program of MariaDB. Without it, it calls Missing.
 func mariaTool(t testing.TB, name string) string {
 	t.Helper()
+	NeedMoreThanGo(t)
 	path, _ := exec.LookPath(name)
 	forRoot, _ := exec.LookPath("/usr/sbin/" + name)
 	if path = cmp.Or(path, forRoot); path == "" {

@@ -51,8 +51,12 @@ func LeftOut(t testing.TB, what, howToGet string) {
 }
 
 // HasProgram reports whether a program is in the PATH, and calls LeftOut if not. debian is the package that has it.
+// "make test" uses no program, and leaves that part to "make test-all".
 func HasProgram(t testing.TB, program, debian string) bool {
 	t.Helper()
+	if onlyGo() {
+		return false
+	}
 	_, err := exec.LookPath(program)
 	if err != nil {
 		LeftOut(t, program, "apt-get install "+debian)
@@ -63,6 +67,7 @@ func HasProgram(t testing.TB, program, debian string) bool {
 // NeedProgram is HasProgram for a test that can do nothing without the program.
 func NeedProgram(t testing.TB, program, debian string) {
 	t.Helper()
+	NeedMoreThanGo(t)
 	if !HasProgram(t, program, debian) {
 		t.SkipNow()
 	}
@@ -71,6 +76,7 @@ func NeedProgram(t testing.TB, program, debian string) {
 // NeedRoot calls Missing unless the test runs as root.
 func NeedRoot(t testing.TB) {
 	t.Helper()
+	NeedMoreThanGo(t)
 	if os.Geteuid() != 0 {
 		Missing(t, "the rights of root", "run the tests as root")
 	}

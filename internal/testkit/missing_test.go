@@ -14,6 +14,8 @@ type ending struct {
 }
 
 func (e *ending) SkipNow()              { e.how = "skipped"; runtime.Goexit() }
+func (e *ending) Skip(...any)           { e.SkipNow() }
+func (e *ending) Skipf(string, ...any)  { e.SkipNow() }
 func (e *ending) Fatalf(string, ...any) { e.how = "failed"; runtime.Goexit() }
 
 func endOf(t *testing.T, test func(testing.TB)) string {
@@ -29,6 +31,7 @@ func endOf(t *testing.T, test func(testing.TB)) string {
 func TestWhatIsMissingIsListedOrFails(t *testing.T) {
 	list := filepath.Join(t.TempDir(), "left-out")
 	t.Setenv(envLeftOut, list)
+	t.Setenv(envTarget, "")
 	absent := func(t testing.TB) { NeedProgram(t, "no-such-program", "its-package") }
 	present := func(t testing.TB) { NeedProgram(t, "sh", "dash") }
 
@@ -43,5 +46,16 @@ func TestWhatIsMissingIsListedOrFails(t *testing.T) {
 	got, err := os.ReadFile(list)
 	if want := "no-such-program\tapt-get install its-package\tinternal/testkit " + t.Name() + "\n"; err != nil || string(got) != want {
 		t.Errorf("the list has %q, %v, want %q", got, err, want)
+	}
+}
+
+func TestEachTestRunsInOneTargetOrByHand(t *testing.T) {
+	withProgram := func(t testing.TB) { NeedProgram(t, "sh", "dash") }
+	withoutRace := func(t testing.TB) { WithoutRace(t, "it counts allocations") }
+	for target, want := range map[string]string{"test": "skipped passed", "test-all": "passed skipped", "": "passed passed"} {
+		t.Setenv(envTarget, target)
+		if got := endOf(t, withProgram) + " " + endOf(t, withoutRace); got != want {
+			t.Errorf("in the target %q, a test with a program and one without the race detector have %s, want %s", target, got, want)
+		}
 	}
 }

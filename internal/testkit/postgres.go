@@ -45,6 +45,7 @@ func postgresTool(name string) string {
 // NeedPostgres calls Missing if this machine has no PostgreSQL.
 func NeedPostgres(t testing.TB) {
 	t.Helper()
+	NeedMoreThanGo(t)
 	for _, tool := range []string{"initdb", "postgres", "createdb"} {
 		if postgresTool(tool) == "" {
 			Missing(t, "PostgreSQL", "apt-get install postgresql")

@@ -25,6 +25,7 @@ import (
 // server, from the socket to the response. More records must not cost more allocations,
 // and a request may cost ten at most. The test's client allocates nothing.
 func TestProduceAllocations(t *testing.T) {
+	testkit.WithoutRace(t, "it counts allocations")
 	for _, durability := range []string{"replicated", "strict"} {
 		t.Run(durability, func(t *testing.T) {
 			n := startNode(t, t.TempDir(), "durability="+durability)
@@ -39,7 +40,7 @@ func TestProduceAllocations(t *testing.T) {
 			few, many := produceAllocs(t, c, 10), produceAllocs(t, c, 600)
 			t.Logf("%.1f allocations a request with 10 records, %.1f with 600", few, many)
 			if raceEnabled {
-				return // the race detector allocates too, so "make unit" runs this test without it
+				return // the race detector allocates too, so "make test" runs this test without it
 			}
 			if few > 10 || many > 10 {
 				t.Errorf("%.1f and %.1f allocations a request, 10 are allowed", few, many)
@@ -53,6 +54,7 @@ func TestProduceAllocations(t *testing.T) {
 
 // TestProduceAllocationsWithACLs: neither Produce nor Fetch allocates more when 100,000 ACLs decide.
 func TestProduceAllocationsWithACLs(t *testing.T) {
+	testkit.WithoutRace(t, "it counts allocations")
 	if raceEnabled {
 		return // see above
 	}

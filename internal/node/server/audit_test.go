@@ -14,8 +14,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
-// The name makes "make unit" run it without the race detector, which allocates too.
 func TestProduceAllocationsWithAuditAndObserveMode(t *testing.T) {
+	testkit.WithoutRace(t, "it counts allocations")
 	if raceEnabled {
 		return
 	}

@@ -21,6 +21,7 @@ type Bucket struct {
 // NewBucket starts the server unless it runs. It calls testkit.Missing on a machine without SeaweedFS.
 func NewBucket(t testing.TB) *Bucket {
 	t.Helper()
+	testkit.NeedMoreThanGo(t)
 	addr, err := started()
 	if errors.Is(err, errNotInstalled) {
 		testkit.Missing(t, "SeaweedFS", "put weed, or micromamba, into the PATH")

@@ -1,4 +1,4 @@
-// Command cores prints the packages that "make cores" tests without the race detector.
+// Command cores prints the packages in which nothing can race, so that "make race" spares them the detector.
 package main
 
 import (

@@ -11,6 +11,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
+	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
 // answers holds the results of every kind of lookup that uses an index.
@@ -112,6 +113,7 @@ func damagedLog(t *testing.T, l *Log) {
 // TestDamagedIndexes: whatever happens to an index or a snapshot, the results equal those
 // of a full scan.
 func TestDamagedIndexes(t *testing.T) {
+	testkit.WithoutRace(t, manyStarts)
 	cfg := testConfig()
 	cfg.SegmentBytes = 2500
 	for _, clean := range []bool{true, false} {
@@ -255,3 +257,6 @@ func TestProducerStateSurvives(t *testing.T) {
 		}
 	}
 }
+
+// manyStarts is why a test runs without the race detector, which would only make it several times slower.
+const manyStarts = "it starts one log thousands of times from one goroutine"

@@ -10,6 +10,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/errfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
+	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
 // withoutSpace refuses all that may need a new block, for the paths for which isFull is true.
@@ -67,6 +68,7 @@ func wantEndKept(t *testing.T, disk vfs.FS, when string) {
 }
 
 func TestNoCrashLowersTheEndOfALogThatDeletesAllItsRecords(t *testing.T) {
+	testkit.WithoutRace(t, manyStarts)
 	deletions := map[string]func(l *Log){
 		"DeleteRecords": func(l *Log) {
 			_ = l.IncrementLogStartOffset(allDeletedAt)

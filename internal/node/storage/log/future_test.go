@@ -19,6 +19,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/errfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
+	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
 // disks is a manager with several data directories and without background work, and the history of its one log.
@@ -153,6 +154,7 @@ func (d *disks) holds(durable int64, histories ...[]record.Batch) (err error) {
 }
 
 func TestKIP113_PowerCutAfterEveryOperationOfAMove(t *testing.T) {
+	testkit.WithoutRace(t, manyStarts)
 	mem := vfs.NewMem()
 	dry := filledDisks(t, vfs.NewMem())
 	histories := [][]record.Batch{dry.batches}

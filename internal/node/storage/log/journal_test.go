@@ -151,6 +151,7 @@ func (r *journalRig) survivesPowerCut(mem *vfs.Mem) {
 }
 
 func TestJournalSurvivesAPowerCutAfterEveryOperation(t *testing.T) {
+	testkit.WithoutRace(t, manyStarts)
 	var (
 		r        *journalRig
 		mu       sync.Mutex // a checkpoint fsyncs in parallel

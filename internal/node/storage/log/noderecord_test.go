@@ -23,6 +23,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/errfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
 // twoDiskBroker takes the steps of a broker with the data directories /a and /b, and has no background work. Partition 0
@@ -222,6 +223,7 @@ func slipsOf(t *testing.T, older, disk vfs.FS, name string) map[string]map[strin
 }
 
 func TestOneSlipOfASideFileCostsNoRecordAndBringsNoneBack(t *testing.T) {
+	testkit.WithoutRace(t, manyStarts)
 	for _, clean := range []bool{true, false} {
 		older, whole, want := twoRuns(t, clean)
 		for _, name := range []string{
@@ -252,6 +254,7 @@ func TestOneSlipOfASideFileCostsNoRecordAndBringsNoneBack(t *testing.T) {
 }
 
 func TestAPartitionThatIsMovedByHandKeepsItsOffsetsAndItsJournal(t *testing.T) {
+	testkit.WithoutRace(t, manyStarts)
 	for _, clean := range []bool{true, false} {
 		_, disk, want := twoRuns(t, clean)
 		need(t, disk.Rename("/a/t-0", "/b/t-0"), disk.SyncDir("/a"), disk.SyncDir("/b"))
@@ -458,6 +461,7 @@ func TestWhatAnOlderReleaseHasWrittenCounts(t *testing.T) {
 }
 
 func TestNoPowerCutContradictsTheRecord(t *testing.T) {
+	testkit.WithoutRace(t, manyStarts)
 	_, disk, _ := twoRuns(t, false)
 	err := errfs.EachCrash(disk, func(disk vfs.FS, _ func()) error {
 		b := mustOpenTwoDisks(t, disk, true).register().write().journal()

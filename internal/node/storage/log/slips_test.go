@@ -20,6 +20,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/wire"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
+	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
 const slipDir = "/data/t-0/"
@@ -128,6 +129,7 @@ func copyAgain(t *testing.T, l *Log) {
 }
 
 func TestNoSlipOfAFileBesideTheSegmentsChangesWhatIsServed(t *testing.T) {
+	testkit.WithoutRace(t, manyStarts)
 	for _, segmentBytes := range []int{600, 1 << 20} { // with a summary, and without one
 		for _, clean := range []bool{true, false} {
 			s := newSlipScene(t, segmentBytes, clean)
@@ -239,6 +241,7 @@ func TestTransactionWhoseMarkerIsMissingIsNotServedAsCommitted(t *testing.T) {
 }
 
 func TestFlippedBitInABatchIsNeverServedAndIsCopiedAgain(t *testing.T) {
+	testkit.WithoutRace(t, manyStarts)
 	// The bits are in the base offset, the length, the largest timestamp and the last record.
 	bits := []int{7 * 8, 7*8 + 1, 6 * 8, 11 * 8, 37 * 8, 65 * 8}
 	for _, clean := range []bool{true, false} {
@@ -415,6 +418,7 @@ func TestNoStartChoosesBetweenALogAndOneOfItsSegmentsOnAnotherDisk(t *testing.T)
 
 // The index tells where the range of a fetch ends, and so which aborted transactions the consumer must know.
 func TestFlippedBitInAnIndexHidesNoAbortedTransaction(t *testing.T) {
+	testkit.WithoutRace(t, manyStarts)
 	s := newSlipScene(t, 1<<20, true)
 	path := slipDir + segment.FileName(0, ".index")
 	for bit := range 8 * len(contentOf(s.mem, path)) {

@@ -10,6 +10,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/errfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
+	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
 // replacement is a compaction that replaces old segments by new ones, with the files and
@@ -110,6 +111,7 @@ func heldOffsets(l *Log) (out []int64, err error) {
 // after every operation of the start that follows. The log must have either the old
 // records or the new ones, never both, and the new ones once the replacement was decided.
 func TestInterruptedSwap(t *testing.T) {
+	testkit.WithoutRace(t, manyStarts)
 	const before, after = "[0 1 2 3 4 5 6 7 8 9 10]", "[2 5 8 9 10]"
 	cfg := testConfig()
 	cfg.SegmentBytes = 3 * len(batchAt(0, "value"))

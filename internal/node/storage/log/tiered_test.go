@@ -307,6 +307,7 @@ func (c tieredChange) completes(t *testing.T, d *disks, mem *vfs.Mem) error {
 }
 
 func TestTieredLogSurvivesAPowerCutAfterEveryOperation(t *testing.T) {
+	testkit.WithoutRace(t, manyStarts)
 	base := testkit.Seed(t)
 	for name, c := range tieredChanges {
 		t.Run(name, func(t *testing.T) {
