@@ -72,7 +72,7 @@ func records(im *Image) []recordschema.MetadataRecord {
 }
 
 // sorted sorts what Kafka writes in the random order of its hash maps.
-func sortedCopy(recs []recordschema.MetadataRecord) []recordschema.MetadataRecord {
+func withSortedLists(recs []recordschema.MetadataRecord) []recordschema.MetadataRecord {
 	for _, r := range recs {
 		var f []recordschema.NodeFeature
 		switch r := r.(type) {
@@ -107,7 +107,7 @@ func TestGoldenLogEqualsSnapshot(t *testing.T) {
 	fromSnapshot := NewSnapshotDelta(Empty())
 	replayAll(t, fromSnapshot, readGolden(t, fmt.Sprintf("%020d-%010d.checkpoint", end, 1)))
 	b := fromSnapshot.Apply(end-1, 1)
-	if d := cmp.Diff(sortedCopy(records(a)), sortedCopy(records(b))); d != "" {
+	if d := cmp.Diff(withSortedLists(records(a)), withSortedLists(records(b))); d != "" {
 		t.Errorf("log against snapshot (-log +snapshot):\n%s", d)
 	}
 	if a.Topics.Len() != 2 || a.Topics.PartitionCount() != 6 {
