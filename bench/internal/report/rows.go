@@ -23,6 +23,7 @@ var rows = map[string]struct{ code, title string }{
 	"clients":         {title: "Connected clients, each with a waiting fetch"},
 	"start":           {"P7", "Start"},
 	"throwaway":       {title: "A cluster for a test"},
+	"build":           {title: "The build of make run with an empty build cache, and its ten costliest packages"},
 	"many-partitions": {"P8", "Ten thousand partitions"},
 	"large-group":     {"P9b", "One consumer group (KIP-848) of 1,000 members and 10,000 partitions"},
 	"rabbitmq":        {"P12", "The same work with RabbitMQ and NATS JetStream"},

@@ -119,6 +119,7 @@ var rows = []row{
 	{"logins", false, 3, (*Run).logins},
 	{"acls", false, 3, (*Run).acls},
 	{"balance", false, 1, (*Run).balance},
+	{"build", false, 3, (*Run).build},
 }
 
 // todo returns the rows of this run.
