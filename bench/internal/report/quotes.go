@@ -41,18 +41,11 @@ func ofTwo(corner string, quotes ...quote) table {
 var summary = table{
 	head: "| load | Apache Kafka | `replicated` × Kafka | `strict` × Kafka |", systems: threeSystems, ratios: true,
 	quotes: []quote{
-		quoted("lasting rate of producers, while retention deletes and a consumer reads", lastingRate),
-		quoted("the same for a topic that is still growing", growingRate),
-		quoted("the same promise: Kafka fsyncs too, with `flush.messages=1`", promiseRate),
-		quoted("p99 from producer to consumer at half of Kafka's lasting rate, while retention deletes", key{"tail", Deleting, "p99"}),
-		quoted("p99.9 of the same", key{"tail", Deleting, "p99.9"}),
-		quoted("p99 at that rate, while another consumer reads old records from the disk", key{"tail", OldReader, "p99"}),
-		quoted("p99.9 of the same", key{"tail", OldReader, "p99.9"}),
+		quoted("sustained throughput, while retention deletes and a consumer reads", lastingRate),
+		quoted("throughput if Kafka fsyncs too, with `flush.messages=1`", promiseRate),
 		quoted("p99 from producer to consumer at 1,000 records a second", slowLatency),
 		quoted("the same at 20,000 a second", fastLatency),
-		quoted("p99 at 1,000 a second on three nodes, with 1 ms each way between them", distant(1000, "p99")),
-		quoted("the same at 20,000 a second", distant(20_000, "p99")),
-		quoted("fetch, 1 MiB a partition", fetchRate),
+		quoted("throughput of a fetch", fetchRate),
 	},
 }
 
@@ -162,6 +155,6 @@ func (r *Results) diskSentences() (text string) {
 }
 
 func (r *Results) belowSummary(link string) string {
-	return "Rates are better above 1, and times below.\n" + ratioRule + "\n" + r.source(link) + r.diskSentences() +
+	return r.source(link) +
 		"[Performance](docs/performance.md) has more figures, and what is slow. `make bench-quick` measures your machine.\n"
 }
