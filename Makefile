@@ -33,11 +33,13 @@ RACE = $(shell scripts/race.sh)
 UNWATCHED := '-gcflags=modernc.org/sqlite/lib=-dwarf=false -l -race=false'
 
 # All packages with unit tests; tidy reads source only.
-UNIT = $(shell $(GO) list ./... | grep -v -e '/test/' -e '/internal/tidy$$' -e '/internal/sim')
+UNIT = $(shell $(GO) list ./... | grep -v -e '/test/' -e '/examples/' -e '/internal/tidy$$' -e '/internal/sim')
+# The tests of the examples build programs, and kill them for minutes. They run in the stage race only.
+EXAMPLES := ./examples/...
 # The packages in which nothing can race. The race detector would make their property tests several times slower.
 CORES = $(shell $(QUICK) $(GO) run ./internal/tidy/cores)
 # The packages that take longest. "go test" starts packages in the order given, so these do not run alone at the end.
-SLOW := $(addprefix ./,examples/orders internal/node/server consumer internal/cli internal/console internal/ops/drill \
+SLOW := $(addprefix ./,internal/node/server consumer internal/cli internal/console internal/ops/drill \
 	consumer/outbox internal/node/metadata/quorum internal/node/storage/log)
 # Suites that start servers and peers as processes: every package right below test/.
 SUITES := $(notdir $(patsubst %/,%,$(dir $(wildcard test/*/doc.go))))
@@ -144,9 +146,9 @@ kills: build-quick ## three real nodes and a real client, while the nodes are ki
 
 # Of the cores, Go's test cache leaves only those to run again that have a test which needs another program.
 .PHONY: race
-race: build-quick ## the unit tests with the race detector, and those that need other programs
+race: build-quick ## the unit tests with the race detector, those that need other programs, and those of the examples
 	@TESTKIT_BIN=$(CURDIR)/bin/tidemark $(QUICK) env CGO_ENABLED=$(if $(RACE),1,0) $(GO) test -vet=off $(RACE) $(UNWATCHED) $(UNIT_FLAGS) \
-		$(SLOW) $(filter-out $(shell $(GO) list $(CORES) $(SLOW)),$(UNIT))
+		$(EXAMPLES) $(SLOW) $(filter-out $(shell $(GO) list $(CORES) $(SLOW)),$(UNIT))
 	@$(GO_TEST) $(UNIT_FLAGS) $(CORES)
 
 .PHONY: simulator

@@ -71,7 +71,7 @@ func records(im *Image) []recordschema.MetadataRecord {
 	return out
 }
 
-// sorted sorts what Kafka writes in the random order of its hash maps.
+// withSortedLists sorts what Kafka writes in the random order of its hash maps.
 func withSortedLists(recs []recordschema.MetadataRecord) []recordschema.MetadataRecord {
 	for _, r := range recs {
 		var f []recordschema.NodeFeature
