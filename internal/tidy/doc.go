@@ -5,7 +5,7 @@
 // share), what a pure core may not use, the size of functions and files, a doc.go in every
 // package, that test/cases.md and test/fault-scenarios.md explain every id that the code
 // mentions, that our own formats have a level, that the prose of the pages is wrapped and their
-// links resolve, that the manual stays short and names old releases only in docs/upgrade.md,
+// links resolve, that the manual stays short and names releases only in the pages on upgrading,
 // names, licence and wording.
 //
 // Invariants: the only exceptions from a rule are those in exceptions.go, each with its

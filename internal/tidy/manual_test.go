@@ -33,8 +33,8 @@ func readManual(t *testing.T) map[string]string {
 // releaseHeading finds the number of a release in the changelog.
 var releaseHeading = regexp.MustCompile(`(?m)^## (\d+\.\d+\.\d+)$`)
 
-// TestOnlyThePageOnUpgradingNamesReleases: all other pages describe the present.
-func TestOnlyThePageOnUpgradingNamesReleases(t *testing.T) {
+// TestOnlyThePagesOnUpgradingNameReleases: all other pages describe the present.
+func TestOnlyThePagesOnUpgradingNameReleases(t *testing.T) {
 	base, err := root()
 	if err != nil {
 		t.Fatal(err)
@@ -50,11 +50,12 @@ func TestOnlyThePageOnUpgradingNamesReleases(t *testing.T) {
 	// The characters around it tell a release from a part of an address, such as 10.1.0.0.
 	named := regexp.MustCompile(`(?:^|[^\d.])(` + strings.Join(releases, "|") + `)(?:$|[^\d.]|\.(?:$|\D))`)
 	texts := readManual(t)
-	const upgrading = "docs/upgrade.md"
+	const upgrading = "docs/upgrade-reference.md"
 	if len(releases) == 0 || !named.MatchString(texts[upgrading]) {
 		t.Fatalf("the pattern %s is broken: it finds no release in %s", named, upgrading)
 	}
 	delete(texts, upgrading)
+	delete(texts, "docs/upgrade.md") // it has the level of each release
 	for _, name := range slices.Sorted(maps.Keys(texts)) {
 		for i, line := range strings.Split(texts[name], "\n") {
 			if m := named.FindStringSubmatch(line); m != nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
-// TestANewClusterGoesToTheSecondRelease needs the levels of Kafka 4.3, as docs/upgrade.md says. "cluster downgrade"
-// tells the operator of any other.
+// TestANewClusterGoesToTheSecondRelease needs the levels of Kafka 4.3, as docs/upgrade-reference.md says.
+// "cluster downgrade" tells the operator of any other.
 func TestANewClusterGoesToTheSecondRelease(t *testing.T) {
 	t.Parallel()
 	cluster := func(s *testkit.Server, code int, text string, args ...string) {
