@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
@@ -275,10 +276,35 @@ func TestRecordsWithoutATimestampAreKept(t *testing.T) {
 	t.Parallel()
 	c := tidemarktest.Start(t, tidemarktest.Options{
 		Topics:   []tidemarktest.Topic{{Name: "due"}, {Name: "orders"}},
-		Settings: map[string]string{"log.retention.check.interval.ms": "10"},
+		Settings: map[string]string{"log.retention.check.interval.ms": "10", "log.retention.hours": "168"},
 	})
 	cl := testkit.ClientOf(t, c.BootstrapServers())
 	must(t, cl.ProduceSync(patient(t), &kgo.Record{Topic: "orders", Value: []byte("timeless"), Timestamp: time.UnixMilli(-1)}).FirstErr())
+	awaitRetention(t, cl)
+	produce(t, cl, "last")
+	if got := readUpTo(t, c, "last"); got[0] != "timeless" {
+		t.Errorf("the topic has %q", got)
+	}
+}
+
+func TestRecordsWithOldTimestampsAreKeptUnlessATopicHasARetention(t *testing.T) {
+	t.Parallel()
+	c := tidemarktest.Start(t, tidemarktest.Options{
+		Topics:   []tidemarktest.Topic{{Name: "due", Settings: map[string]string{"retention.ms": "1000"}}, {Name: "orders"}},
+		Settings: map[string]string{"log.retention.check.interval.ms": "10"},
+	})
+	cl := testkit.ClientOf(t, c.BootstrapServers())
+	must(t, cl.ProduceSync(patient(t), &kgo.Record{Topic: "orders", Value: []byte("old"), Timestamp: time.UnixMilli(1)}).FirstErr())
+	awaitRetention(t, cl)
+	produce(t, cl, "last")
+	if got := readUpTo(t, c, "last"); got[0] != "old" {
+		t.Errorf("the topic has %q", got)
+	}
+}
+
+// awaitRetention returns when retention has looked at every topic. It needs the empty topic "due", with a time limit.
+func awaitRetention(t *testing.T, cl *kgo.Client) {
+	t.Helper()
 	for round := range int64(2) {
 		must(t, cl.ProduceSync(patient(t), &kgo.Record{Topic: "due", Timestamp: time.UnixMilli(1)}).FirstErr())
 		testkit.Await(t, "retention", func(ctx context.Context) error {
@@ -289,10 +315,56 @@ func TestRecordsWithoutATimestampAreKept(t *testing.T) {
 			return nil
 		})
 	}
-	produce(t, cl, "last")
-	if got := readUpTo(t, c, "last"); got[0] != "timeless" {
-		t.Errorf("the topic has %q", got)
+}
+
+func TestMembersOfAGroupAreToldToAskAgainSoonUnlessTheTestSaysOtherwise(t *testing.T) {
+	t.Parallel()
+	for wantMs, settings := range map[int32]map[string]string{
+		100:  nil,
+		20:   {"group.consumer.heartbeat.interval.ms": "20"},
+		3000: {"group.consumer.min.heartbeat.interval.ms": "3000", "group.consumer.min.assignment.interval.ms": "500"},
+	} {
+		c := tidemarktest.Start(t, tidemarktest.Options{Topics: orders, Settings: settings})
+		cl := testkit.ClientOf(t, c.BootstrapServers())
+		join := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+		join.Group = "billing"
+		join.MemberID = "first"
+		join.RebalanceTimeoutMillis = 60_000
+		join.SubscribedTopicNames = []string{"orders"}
+		join.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+		answer, err := join.RequestWith(patient(t), cl)
+		must(t, err)
+		must(t, kerr.ErrorForCode(answer.ErrorCode))
+		if answer.HeartbeatIntervalMillis != wantMs {
+			t.Errorf("with %v, the interval is %d ms", settings, answer.HeartbeatIntervalMillis)
+		}
 	}
+}
+
+func TestAClusterWithoutATestServesUntilItIsClosedAndPanicsAtASlip(t *testing.T) {
+	t.Parallel()
+	port := testkit.FreePorts(t, 1)
+	c := tidemarktest.NewCluster(tidemarktest.Options{Port: port, Topics: orders})
+	defer c.Close()
+	if want := fmt.Sprint("127.0.0.1:", port); c.BootstrapServers() != want {
+		t.Errorf("the cluster is on %s, want %s", c.BootstrapServers(), want)
+	}
+	t.Run("one test writes", func(t *testing.T) { produce(t, testkit.ClientOf(t, c.BootstrapServers()), "shared") })
+	t.Run("another reads", func(t *testing.T) { readUpTo(t, c, "shared") })
+	wantPanic(t, "there is no node 2", func() { c.Crash(2) })
+	wantPanic(t, "is taken", func() { tidemarktest.NewCluster(tidemarktest.Options{Port: port}) })
+	c.Close()
+	wantPanic(t, "the cluster has ended", func() { c.Restart(1) })
+}
+
+func wantPanic(t *testing.T, want string, call func()) {
+	t.Helper()
+	defer func() {
+		if got := fmt.Sprint(recover()); !strings.Contains(got, want) {
+			t.Errorf("the call panics with %q, want %q", got, want)
+		}
+	}()
+	call()
 }
 
 // failing is a test whose Fatal ends only the function that it runs.

@@ -16,5 +16,15 @@
 // A call that fails ends the test with Fatal, so make the calls from the test's own goroutine. A call waits for at most
 // a minute. A test that fails prints the last lines of the nodes' logs.
 //
+// Tests can also share one cluster. It belongs to no test, so a call that fails panics:
+//
+//	var cluster *tidemarktest.Cluster
+//
+//	func TestMain(m *testing.M) {
+//		cluster = tidemarktest.NewCluster(tidemarktest.Options{Nodes: 3})
+//		defer cluster.Close()
+//		m.Run()
+//	}
+//
 // The manual's page docs/testing.md lists the settings that differ from those of a production cluster.
 package tidemarktest

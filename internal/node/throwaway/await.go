@@ -17,6 +17,8 @@ type view struct {
 	running []int32
 }
 
+func (v view) isRunning(broker int32) bool { return slices.Contains(v.running, broker) }
+
 // views returns those of the running brokers, and then that of the controller.
 func (c *Cluster) views() (views []view) {
 	c.mu.Lock()
@@ -71,7 +73,7 @@ func (c *Cluster) awaitBrokers(ctx context.Context) error {
 	return c.await(ctx, func(v view) error {
 		for _, n := range c.brokers {
 			registration, found := v.Cluster.Broker(n.id)
-			if isListed := found && !registration.Fenced; isListed != slices.Contains(v.running, n.id) {
+			if isListed := found && !registration.Fenced; isListed != v.isRunning(n.id) {
 				return fmt.Errorf("the other nodes have not noticed that node %d has come or gone", n.id)
 			}
 		}

@@ -75,15 +75,15 @@ func (c *Cluster) start(ctx context.Context) error {
 
 // layOut gives every node its ports, its configuration and an empty disk.
 func (c *Cluster) layOut() (err error) {
-	if c.controller, err = c.newNode(controllerID, false); err != nil {
-		return err
-	}
-	for i := range c.spec.Nodes {
-		broker, err := c.newNode(int32(i+1), c.spec.Registry)
+	for id := 1; id <= c.spec.Nodes; id++ {
+		broker, err := c.newBroker(id)
 		if err != nil {
 			return err
 		}
 		c.brokers = append(c.brokers, broker)
+	}
+	if c.controller, err = c.newNode(controllerID, anyPort); err != nil {
+		return err
 	}
 	for _, n := range c.nodes() {
 		if n.config, err = c.configOf(n); err != nil {
@@ -96,22 +96,31 @@ func (c *Cluster) layOut() (err error) {
 	return nil
 }
 
-func (c *Cluster) newNode(id int32, hasRegistry bool) (n *node, err error) {
+func (c *Cluster) newBroker(id int) (*node, error) {
+	forClients, forRegistry := c.spec.portsOf(id)
+	n, err := c.newNode(int32(id), forClients)
+	if err != nil || !c.spec.Registry {
+		return n, err
+	}
+	if n.registryPort, err = c.reservePort(forRegistry); err != nil {
+		return nil, fmt.Errorf("the schema registry: %w", err)
+	}
+	return n, nil
+}
+
+func (c *Cluster) newNode(id int32, portNumber int) (n *node, err error) {
 	n = &node{id: id, disk: vfs.NewMem()}
 	n.disk.SetCapacity(diskBytes)
 	n.disk.SkipPowerCuts()
 	n.disk.SetClock(time.Now)
-	if n.port, err = c.reservePort(); err != nil {
-		return nil, err
+	if n.port, err = c.reservePort(portNumber); err != nil {
+		return nil, ofNode(n, err)
 	}
-	if hasRegistry {
-		n.registryPort, err = c.reservePort()
-	}
-	return n, err
+	return n, nil
 }
 
-func (c *Cluster) reservePort() (*port, error) {
-	p, err := reservePort()
+func (c *Cluster) reservePort(number int) (*port, error) {
+	p, err := reservePort(number)
 	if err == nil {
 		c.ports = append(c.ports, p)
 	}

@@ -1,4 +1,4 @@
-// Package throwaway runs a cluster inside this process, with its disks in memory and on free ports of loopback. Package
+// Package throwaway runs a cluster inside this process, with its disks in memory and its ports on loopback. Package
 // tidemarktest and the command "tidemark with" are built on it.
 //
 // The brokers have the ids 1, 2 and so on. One more node is the only controller, so any number of brokers may be down

@@ -6,7 +6,7 @@ import (
 	"syscall"
 )
 
-// port is a free TCP port that the system gives to nobody else until it is released.
+// port is a TCP port that the system gives to nobody else until it is released.
 //
 // Its socket is bound and never listens. While it has SO_REUSEADDR, a node can begin to listen on the same port of
 // loopback. While no node listens, a connection is refused, which is how the other nodes and the clients see that a
@@ -18,7 +18,10 @@ type port struct {
 	addr string
 }
 
-func reservePort() (*port, error) {
+// anyPort in place of a number lets the system choose a free port.
+const anyPort = 0
+
+func reservePort(number int) (*port, error) {
 	syscall.ForkLock.RLock()
 	socket, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
 	if err == nil {
@@ -28,22 +31,38 @@ func reservePort() (*port, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reserve a port: %w", err)
 	}
-	number, err := bindToFreePort(socket)
-	if err != nil {
-		return nil, fmt.Errorf("reserve a port: %w", errors.Join(err, syscall.Close(socket)))
+	p := &port{socket: socket}
+	if err := p.bind(number); err != nil {
+		return nil, errors.Join(cannotBind(number, err), p.release())
 	}
-	return &port{socket: socket, addr: fmt.Sprint("127.0.0.1:", number)}, nil
+	return p, nil
 }
 
-func bindToFreePort(socket int) (number int, err error) {
-	if err := syscall.Bind(socket, &syscall.SockaddrInet4{}); err != nil {
-		return 0, err
+func (p *port) bind(number int) error {
+	if number != anyPort { // the closed connections of the last run hold the port for another minute
+		if err := p.share(); err != nil {
+			return err
+		}
 	}
-	bound, err := syscall.Getsockname(socket)
+	if err := syscall.Bind(p.socket, &syscall.SockaddrInet4{Port: number}); err != nil {
+		return err
+	}
+	bound, err := syscall.Getsockname(p.socket)
 	if err != nil {
-		return 0, err
+		return err
 	}
-	return bound.(*syscall.SockaddrInet4).Port, nil
+	p.addr = fmt.Sprint("127.0.0.1:", bound.(*syscall.SockaddrInet4).Port)
+	return p.keep()
+}
+
+func cannotBind(number int, err error) error {
+	switch {
+	case number == anyPort:
+		return fmt.Errorf("reserve a port: %w", err)
+	case errors.Is(err, syscall.EADDRINUSE):
+		return fmt.Errorf("port %d is taken; end the program that has it, or choose another port", number)
+	}
+	return fmt.Errorf("reserve port %d: %w", number, err)
 }
 
 // share lets a listener bind the port. Until keep, that may be one of another program too.

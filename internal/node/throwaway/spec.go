@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -32,8 +33,12 @@ type Spec struct {
 	// Settings are for all nodes, and have the names of server.properties.
 	Settings map[string]string
 	Topics   []Topic
+	// Port is that of broker 1, and the other brokers have the next ones. With 0 they have free ports.
+	Port int
 	// Registry lets each broker serve the schema registry.
 	Registry bool
+	// RegistryPort is that of the registry of broker 1; 0 means a free one.
+	RegistryPort int
 	// Users has a password for each name. With users, clients must log in.
 	Users map[string]string
 	// Logger gets what the nodes log, with the node's id in the attribute "on". It may be nil.
@@ -61,6 +66,9 @@ func (s Spec) check() error {
 	if s.Nodes < 1 || s.Nodes > MaxNodes {
 		return fmt.Errorf("a cluster has 1 to %d nodes, not %d", MaxNodes, s.Nodes)
 	}
+	if err := s.checkPorts(); err != nil {
+		return err
+	}
 	for _, name := range ownSettings {
 		if _, found := s.Settings[name]; found {
 			return fmt.Errorf("%s cannot be set, because the cluster chooses its own nodes, directories and ports", name)
@@ -81,33 +89,28 @@ func (s Spec) check() error {
 	return nil
 }
 
-// defaults fit the replication to the number of brokers, and take out what a test would only wait for.
-func (s Spec) defaults() map[string]string {
-	replicas := fmt.Sprint(min(s.Nodes, 3))
-	inSync := fmt.Sprint((min(s.Nodes, 3) + 1) / 2)
-	return map[string]string{
-		"default.replication.factor":                       replicas,
-		"offsets.topic.replication.factor":                 replicas,
-		"transaction.state.log.replication.factor":         replicas,
-		"share.coordinator.state.topic.replication.factor": replicas,
-		"min.insync.replicas":                              inSync,
-		"transaction.state.log.min.isr":                    inSync,
-		"share.coordinator.state.topic.min.isr":            inSync,
-
-		"offsets.topic.num.partitions":                 "1",
-		"transaction.state.log.num.partitions":         "1",
-		"share.coordinator.state.topic.num.partitions": "1",
-		"group.initial.rebalance.delay.ms":             "0",
-		"group.streams.initial.rebalance.delay.ms":     "0",
-		"auto.leader.rebalance.enable":                 "false",
-		"log.retention.check.interval.ms":              "1000",
-
-		// A file in memory is copied when it grows.
-		"log.segment.bytes": "67108864",
-		// A disk in memory needs neither a reserve nor shared fsyncs.
-		"log.dir.reserve.bytes": "0",
-		"log.journal.bytes":     "0",
+func (s Spec) checkPorts() error {
+	if highest := math.MaxUint16 - (s.Nodes - 1); s.Port < 0 || s.Port > highest {
+		return fmt.Errorf("the port of the first broker must be 1 to %d, not %d", highest, s.Port)
 	}
+	if s.RegistryPort < 0 || s.RegistryPort > math.MaxUint16 {
+		return fmt.Errorf("the port of the schema registry must be 1 to %d, not %d", math.MaxUint16, s.RegistryPort)
+	}
+	if broker := s.RegistryPort - s.Port + 1; s.Port != anyPort && broker >= 1 && broker <= s.Nodes {
+		return fmt.Errorf("the schema registry cannot have port %d, because node %d has it", s.RegistryPort, broker)
+	}
+	return nil
+}
+
+// portsOf returns the ports that a broker must have, or anyPort.
+func (s Spec) portsOf(broker int) (forClients, forRegistry int) {
+	if s.Port != anyPort {
+		forClients = s.Port + broker - 1
+	}
+	if broker == 1 {
+		forRegistry = s.RegistryPort
+	}
+	return forClients, forRegistry
 }
 
 // configOf returns the configuration of one node.

@@ -90,8 +90,12 @@ func (c *Cluster) awaitLeader(ctx context.Context, topic string, partition int32
 		if err != nil {
 			return finalError{err}
 		}
+		if !slices.ContainsFunc(newest.Replicas, v.isRunning) {
+			return finalError{fmt.Errorf("partition %d of %s has no leader, because all its replicas are down; restart the nodes %v",
+				partition, topic, newest.Replicas)}
+		}
 		p, err := v.partition(topic, partition)
-		if err != nil || p.Leader != newest.Leader || !slices.Contains(v.running, p.Leader) {
+		if err != nil || p.Leader != newest.Leader || !v.isRunning(p.Leader) {
 			return fmt.Errorf("partition %d of %s has no leader; its replicas are on the nodes %v, and only %v run; restart the others",
 				partition, topic, newest.Replicas, v.running)
 		}
@@ -109,7 +113,7 @@ func (c *Cluster) MoveLeader(ctx context.Context, topic string, partition, to in
 		if err != nil || p.Leader == to {
 			return err
 		}
-		if !slices.Contains(c.views()[0].running, to) {
+		if !c.views()[0].isRunning(to) {
 			return errNotRunning
 		}
 		if err := c.awaitBrokers(ctx); err != nil { // a client would send its requests to a broker that has just crashed
