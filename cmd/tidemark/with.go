@@ -20,11 +20,13 @@ func (node) StartThrowaway(ctx context.Context, wanted with.Spec, log io.Writer)
 		level.Set(chosen)
 	}
 	spec := throwaway.Spec{
-		Nodes:    wanted.Nodes,
-		Settings: wanted.Settings,
-		Registry: true,
-		Logger:   telemetry.NewLogger(log, level, false),
-		Version:  cli.Version(),
+		Nodes:        wanted.Nodes,
+		Settings:     wanted.Settings,
+		Port:         wanted.Port,
+		Registry:     true,
+		RegistryPort: wanted.RegistryPort,
+		Logger:       telemetry.NewLogger(log, level, false),
+		Version:      cli.Version(),
 	}
 	for _, topic := range wanted.Topics {
 		spec.Topics = append(spec.Topics, throwaway.Topic{Name: topic.Name, Partitions: topic.Partitions})

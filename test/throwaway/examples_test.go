@@ -15,7 +15,7 @@ import (
 func runExample(t *testing.T, language, variable, passed string, command ...string) {
 	t.Helper()
 	program := testkit.Binary(t)
-	cmd := exec.Command(program, append([]string{"with", "--topic", "orders:6", "--"}, command...)...)
+	cmd := exec.Command(program, append([]string{"with", "--nodes", "3", "--topic", "orders:6", "--"}, command...)...)
 	cmd.Dir = t.TempDir()
 	must(t, os.CopyFS(cmd.Dir, os.DirFS(filepath.Join(testkit.Root(), "examples", "testing", language))))
 	cmd.Env = append(os.Environ(), variable, "PATH="+filepath.Dir(program)+":"+os.Getenv("PATH"))
@@ -27,21 +27,21 @@ func runExample(t *testing.T, language, variable, passed string, command ...stri
 func TestThePythonExample(t *testing.T) {
 	t.Parallel()
 	if python, ok := testkit.Python(t); ok {
-		runExample(t, "python", "PYTHONDONTWRITEBYTECODE=1", `Ran 2 tests`, python, "-m", "unittest")
+		runExample(t, "python", "PYTHONDONTWRITEBYTECODE=1", `Ran 3 tests`, python, "-m", "unittest")
 	}
 }
 
 func TestTheJavaScriptExample(t *testing.T) {
 	t.Parallel()
 	if libraries, ok := testkit.Node(t); ok {
-		runExample(t, "javascript", libraries, `pass 1\b`, "node", "--test")
+		runExample(t, "javascript", libraries, `pass 2\b`, "node", "--test")
 	}
 }
 
 func TestTheJavaExample(t *testing.T) {
 	t.Parallel()
 	testkit.NeedJava(t)
-	runExample(t, "java", "MAVEN_OPTS="+testkit.ToolOpts, `Tests run: 1, Failures: 0, Errors: 0, Skipped: 0`, "mvn", "--batch-mode", "test")
+	runExample(t, "java", "MAVEN_OPTS="+testkit.ToolOpts, `Tests run: 2, Failures: 0, Errors: 0, Skipped: 0`, "mvn", "--batch-mode", "test")
 }
 
 // The other module compiles the whole node again.

@@ -61,6 +61,14 @@ func start(t *testing.T, cmd *exec.Cmd) (in io.WriteCloser, readLine func() stri
 	}
 }
 
+// startWithoutCommand returns the input of "tidemark with", and the addresses that it prints.
+func startWithoutCommand(t *testing.T, cmd *exec.Cmd) (in io.WriteCloser, addrs map[string]string) {
+	t.Helper()
+	in, readLine := start(t, cmd)
+	must(t, json.Unmarshal([]byte(readLine()), &addrs))
+	return in, addrs
+}
+
 func exitCode(cmd *exec.Cmd) int {
 	_ = cmd.Wait() // the code says it
 	return cmd.ProcessState.ExitCode()
@@ -106,6 +114,10 @@ func TestExitCodesAndComplaints(t *testing.T) {
 		{[]string{"--set", "num.partitions", "echo"}, 1, "KEY=VALUE"},
 		{[]string{"--set", "num.partitons=2", "echo"}, 1, "num.partitons"},
 		{[]string{"--set", "log.dirs=data", "echo"}, 1, "log.dirs cannot be set"},
+		{[]string{"--port", "-1", "echo"}, 1, "must be 1 to 65535"},
+		{[]string{"--port", "65535", "--nodes", "2", "echo"}, 1, "must be 1 to 65534"},
+		{[]string{"--registry-port", "65536", "echo"}, 1, "must be 1 to 65535"},
+		{[]string{"--port", "9092", "--nodes", "3", "--registry-port", "9094", "echo"}, 1, "because node 3 has it"},
 		{[]string{"-b", "127.0.0.1:1", "echo"}, 1, "names another cluster"},
 	} {
 		cmd := with(t, c.args...)
@@ -179,6 +191,57 @@ func TestAKillEndsTheClusterAndTheCommand(t *testing.T) {
 	})
 	exitCode(cmd)
 	awaitClosed(t, addrs)
+}
+
+func TestFixedPortsAreRefusedWhileTakenAndFreeAgainAtOnce(t *testing.T) {
+	t.Parallel()
+	port := testkit.FreePorts(t, 4)
+	for range 2 {
+		cmd := with(t, "--nodes", "2", "--port", fmt.Sprint(port+1), "--registry-port", fmt.Sprint(port+3))
+		in, addrs := startWithoutCommand(t, cmd)
+		want := fmt.Sprintf("127.0.0.1:%d,127.0.0.1:%d http://127.0.0.1:%d", port+1, port+2, port+3)
+		if got := addrs["bootstrap_servers"] + " " + addrs["schema_registry_url"]; got != want {
+			t.Fatalf("the addresses are %s, want %s", got, want)
+		}
+		testkit.AwaitBrokers(t, testkit.ClientOf(t, addrs["bootstrap_servers"]), 2)
+		for want, flags := range map[string][]string{
+			fmt.Sprintf("node 2: port %d is taken", port+1):              {"--nodes", "2", "--port", fmt.Sprint(port)},
+			fmt.Sprintf("the schema registry: port %d is taken", port+3): {"--registry-port", fmt.Sprint(port + 3)},
+		} {
+			if said, err := with(t, flags...).CombinedOutput(); err == nil || !strings.Contains(string(said), want) {
+				t.Errorf("%q ends with %v and %q, want %q", flags, err, said, want)
+			}
+		}
+		must(t, in.Close())
+		must(t, cmd.Wait())
+	}
+}
+
+func TestTheConsoleShowsTheClusterOfAFailedCommandUntilTheInputCloses(t *testing.T) {
+	t.Parallel()
+	cmd := with(t, "--console", "--", "sh", "-c", "tidemark topic create left-by-the-test >/dev/null 2>&1; exit 3")
+	complaints, err := cmd.StderrPipe()
+	must(t, err)
+	in, _ := start(t, cmd)
+	var consoleURL string
+	for lines := bufio.NewScanner(complaints); consoleURL == "" && lines.Scan(); {
+		_, consoleURL, _ = strings.Cut(lines.Text(), "and the console on ")
+	}
+	if consoleURL == "" {
+		t.Fatal("it has not named the console after the failure")
+	}
+	testkit.Until(t, "the console to list the topic", func() bool {
+		_, page := send(t, "GET", consoleURL+"/topics")
+		return strings.Contains(page, "left-by-the-test")
+	})
+	must(t, in.Close())
+	if code := exitCode(cmd); code != 3 {
+		t.Errorf("the exit code is %d", code)
+	}
+
+	passing := with(t, "--console", "--", "true")
+	start(t, passing) // its input stays open
+	must(t, passing.Wait())
 }
 
 func TestWithoutACommandItRunsUntilItsInputCloses(t *testing.T) {

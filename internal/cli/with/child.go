@@ -72,6 +72,7 @@ func environment(inherited []string, addrs addresses) []string {
 		"KAFKA_BOOTSTRAP_SERVERS="+addrs.BootstrapServers,
 		"TIDEMARK_BOOTSTRAP_SERVER="+addrs.BootstrapServers,
 		"SCHEMA_REGISTRY_URL="+addrs.SchemaRegistryURL,
+		"TIDEMARK_CONTROL_URL="+addrs.ControlURL,
 	)
 }
 

@@ -2,7 +2,6 @@ package with
 
 import (
 	"context"
-	"errors"
 	"io"
 	"strconv"
 	"strings"
@@ -23,6 +22,10 @@ type Spec struct {
 	Nodes    int
 	Settings map[string]string
 	Topics   []Topic
+	// Port is that of broker 1, and the other brokers have the next ones. With 0 they have free ports.
+	Port int
+	// RegistryPort is 0 for a free port.
+	RegistryPort int
 }
 
 // Topic is a topic that exists from the start. Partitions is 0 for the cluster's default.
@@ -31,33 +34,44 @@ type Topic struct {
 	Partitions int32
 }
 
-// Cluster is a running cluster.
+// Cluster is a running cluster. Its methods return when their step is done, and several may be called at once.
 type Cluster interface {
 	Addrs() []string
 	RegistryURL() string
+	Leader(ctx context.Context, topic string, partition int32) (broker int32, err error)
+	Crash(broker int32) error
+	Stop(ctx context.Context, broker int32) error
+	Restart(ctx context.Context, broker int32) error
 	Close() error
 }
 
-// addresses is the line that is printed without a command.
-type addresses struct {
-	BootstrapServers  string `json:"bootstrap_servers"`
-	SchemaRegistryURL string `json:"schema_registry_url"`
-}
+const help = `Start a cluster with a schema registry on loopback, and run a command with KAFKA_BOOTSTRAP_SERVERS,
+SCHEMA_REGISTRY_URL, TIDEMARK_BOOTSTRAP_SERVER and TIDEMARK_CONTROL_URL set. The command gets the signals that this
+process receives, and its exit code is passed on. The records are kept in memory, and are gone when the command ends.
+
+Without a command, print the addresses as one line of JSON, and run until standard input closes.
+
+To test a failover, send these requests to the control URL. Each is answered when its step is done:
+
+  GET  /topics/TOPIC/partitions/NUMBER/leader
+  POST /brokers/ID/crash
+  POST /brokers/ID/stop
+  POST /brokers/ID/restart
+
+docs/testing.md has examples, and the settings that differ from those of a production cluster.`
 
 // Command returns the command "with".
 func Command(a *app.App, starter Starter) *cobra.Command {
-	var nodes int
+	var nodes, port, registryPort int
+	var hasConsole bool
 	var topics, settings []string
 	cmd := &cobra.Command{
 		Use:   "with [flags] [-- COMMAND [ARGUMENT...]]",
 		Short: "Run a command, such as your tests, with a throw-away cluster",
-		Long: "Start a cluster with a schema registry on free ports of loopback, and run a command with KAFKA_BOOTSTRAP_SERVERS,\n" +
-			"SCHEMA_REGISTRY_URL and TIDEMARK_BOOTSTRAP_SERVER set. The command gets the signals that this process receives, and\n" +
-			"its exit code is passed on. The records are kept in memory, and are gone when the command ends.\n\n" +
-			"Without a command, print the addresses as one line of JSON, and run until standard input closes.\n\n" +
-			"docs/testing.md has examples, and the settings that differ from those of a production cluster.",
+		Long:  help,
 		Example: `  tidemark with --nodes 3 --topic orders:6 -- pytest
   tidemark with --set auto.create.topics.enable=false -- mvn test
+  tidemark with --port 9092 --registry-port 8081 --console -- npm test
   tidemark with --topic orders`,
 		// No context or client file is read, so a broken one cannot stop the tests.
 		PersistentPreRun: func(*cobra.Command, []string) {},
@@ -74,7 +88,9 @@ func Command(a *app.App, starter Starter) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return run(cmd.Context(), a, starter, spec, args)
+			spec.Port = port
+			spec.RegistryPort = registryPort
+			return run(cmd.Context(), a, starter, spec, use{command: args, hasConsole: hasConsole, version: cmd.Root().Version})
 		},
 	}
 	f := cmd.Flags()
@@ -82,6 +98,9 @@ func Command(a *app.App, starter Starter) *cobra.Command {
 	f.IntVar(&nodes, "nodes", 1, "`NUMBER` of brokers, at most 16")
 	f.StringArrayVar(&topics, "topic", nil, "topic to create, as `NAME[:PARTITIONS]`; may be repeated")
 	f.StringArrayVar(&settings, "set", nil, "setting of the brokers as `KEY=VALUE`; may be repeated")
+	f.IntVar(&port, "port", 0, "`PORT` of broker 1, in place of a free one; the other brokers take the next ones")
+	f.IntVar(&registryPort, "registry-port", 0, "`PORT` of the schema registry, in place of a free one")
+	f.BoolVar(&hasConsole, "console", false, "serve the console; if the command fails, keep the cluster until Ctrl-C or the end of standard input")
 	return cmd
 }
 
@@ -112,49 +131,4 @@ func parseSpec(nodes int, topics, settings []string) (Spec, error) {
 		spec.Settings[strings.TrimSpace(key)] = value
 	}
 	return spec, nil
-}
-
-func run(ctx context.Context, a *app.App, starter Starter, spec Spec, command []string) error {
-	starting, cancel := a.Request(ctx)
-	cluster, err := starter.StartThrowaway(starting, spec, a.Err)
-	cancel()
-	if err != nil {
-		return app.Failed("the cluster does not start: %w", err)
-	}
-	addrs := addresses{BootstrapServers: strings.Join(cluster.Addrs(), ","), SchemaRegistryURL: cluster.RegistryURL()}
-	if len(command) == 0 {
-		err = serveUntilInputEnds(ctx, a, addrs)
-	} else {
-		err = runCommand(ctx, a, addrs, command)
-	}
-	if closeErr := cluster.Close(); closeErr != nil {
-		if err != nil { // the command's exit code stays
-			a.Report(closeErr)
-			return err
-		}
-		return app.Failed("%w", closeErr)
-	}
-	return err
-}
-
-func serveUntilInputEnds(ctx context.Context, a *app.App, addrs addresses) error {
-	if err := a.EmitLine(addrs); err != nil {
-		return err
-	}
-	if a.Interactive {
-		a.Note("the cluster runs until Ctrl-D or Ctrl-C")
-	}
-	ended := make(chan error, 1)
-	go func() {
-		_, err := io.Copy(io.Discard, a.In)
-		ended <- err
-	}()
-	select {
-	case err := <-ended:
-		if err != nil && !errors.Is(err, io.ErrClosedPipe) {
-			return app.Failed("standard input cannot be read: %w", err)
-		}
-	case <-ctx.Done():
-	}
-	return nil
 }
