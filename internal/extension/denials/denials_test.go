@@ -71,7 +71,7 @@ func TestRepeatsAreCountedWithoutAllocatingAndUsesForAllHosts(t *testing.T) {
 		l.Add(e, 1)
 		e.Host = netip.IPv6Loopback()
 		l.Add(e, 2)
-		if n := testing.AllocsPerRun(10, func() { l.Add(e, 3) }); n != 0 {
+		if n := testing.AllocsPerRun(1000, func() { l.Add(e, 3) }); n != 0 {
 			t.Errorf("%v allocations", n)
 		}
 	}
@@ -83,7 +83,7 @@ func TestRepeatsAreCountedWithoutAllocatingAndUsesForAllHosts(t *testing.T) {
 			t.Errorf("%+v: got %+v", q, got)
 		}
 	}
-	if e := told(&l, Question{Subject: Uses}, 5).Entries[0]; e.Count != 13 || e.FirstMs != 4 || e.LastMs != 2 {
+	if e := told(&l, Question{Subject: Uses}, 5).Entries[0]; e.Count != 1003 || e.FirstMs != 4 || e.LastMs != 2 {
 		t.Errorf("got %+v", e)
 	}
 }

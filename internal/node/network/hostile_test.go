@@ -16,18 +16,24 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/wire"
+	"github.com/tidemark-io/tidemark/internal/testkit/allocs"
 )
 
 // TestC008JunkOnThePort is field case C008: the server closes every junk connection at
 // once, allocates no buffer of the size it claims, and still serves a normal client.
 func TestC008JunkOnThePort(t *testing.T) {
+	const limit = 20 << 20
+	if used := allocs.Bytes(limit, func() { sendJunk(t) }); used > limit {
+		t.Errorf("200 junk sockets allocated %d bytes", used)
+	}
+}
+
+// sendJunk starts a server, and opens 200 connections with junk beside a normal one.
+func sendJunk(t *testing.T) {
 	s, w := startServer(t, Options{}, echo)
 	good := dial(t, s)
 	good.send(0, nil)
 	good.receive()
-	var before, after runtime.MemStats
-	runtime.GC()
-	runtime.ReadMemStats(&before)
 	junk := [][]byte{
 		[]byte("GET / HTTP/1.1\r\n\r\n"),
 		{0x16, 0x03, 0x01, 0x00, 0x05, 1, 2, 3},
@@ -53,10 +59,6 @@ func TestC008JunkOnThePort(t *testing.T) {
 	reasons := w.awaitClosed(t, 200)
 	if n := len(slices.DeleteFunc(reasons, func(r string) bool { return r == string(ReasonFrameSize) })); n != 0 {
 		t.Errorf("%d of 200 closed for another reason: %v", n, reasons)
-	}
-	runtime.ReadMemStats(&after)
-	if rise := int64(after.TotalAlloc - before.TotalAlloc); rise > 20<<20 {
-		t.Errorf("200 junk sockets allocated %d bytes", rise)
 	}
 }
 

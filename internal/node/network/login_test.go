@@ -21,6 +21,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/network/sasl"
 	"github.com/tidemark-io/tidemark/internal/security/principal"
 	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/internal/testkit/allocs"
 )
 
 // doorman takes the password "pw", and any token for a minute. The password "slow" takes half a minute.
@@ -347,17 +348,20 @@ func FuzzBeforeTheLogin(f *testing.F) {
 			}
 			r.NoResponse()
 		})
-		guarded(t, Options{}, h, func(s *Server, _ *watcher, connect func(byte) net.Conn) {
-			var before, after runtime.MemStats
-			runtime.ReadMemStats(&before)
-			c := connect(1)
-			go c.Write(stream)
-			io.Copy(io.Discard, c)
-			synctest.Wait()
-			runtime.ReadMemStats(&after)
-			if used := after.TotalAlloc - before.TotalAlloc; used > uint64(1<<20+64*len(stream)) || s.unauthenticatedBytes.Load() != 0 {
-				t.Errorf("%d bytes were allocated for %d, and %d are still charged", used, len(stream), s.unauthenticatedBytes.Load())
-			}
+		most := 1<<20 + 64*len(stream)
+		used := allocs.Bytes(most, func() {
+			guarded(t, Options{}, h, func(s *Server, _ *watcher, connect func(byte) net.Conn) {
+				c := connect(1)
+				go c.Write(stream)
+				io.Copy(io.Discard, c)
+				synctest.Wait()
+				if charged := s.unauthenticatedBytes.Load(); charged != 0 {
+					t.Errorf("%d bytes are still charged", charged)
+				}
+			})
 		})
+		if used > most {
+			t.Errorf("%d bytes were allocated for %d", used, len(stream))
+		}
 	})
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
+
+	"github.com/tidemark-io/tidemark/internal/testkit/allocs"
 )
 
 // kmsgProduce converts a request decoded by kmsg to a ProduceRequest.
@@ -127,13 +129,14 @@ func TestDecodeProduceAllocates(t *testing.T) {
 	for _, version := range []int16{3, 8, 9, 12, 13} {
 		body := produceBody(version, 5, 7, 100)
 		var into ProduceRequest
-		n := testing.AllocsPerRun(20, func() {
+		decode := func() {
 			if err := DecodeProduce(version, body, &into); err != nil {
 				t.Fatal(err)
 			}
-		})
-		if n > 0 {
-			t.Errorf("v%d: %v allocations, want none", version, n)
+		}
+		decode()
+		if got := allocs.Bytes(0, decode); got > 0 {
+			t.Errorf("v%d: %d bytes were allocated, want none", version, got)
 		}
 		into.Topics[2].Partitions[3].Records[50] = 9
 		if !bytes.Contains(body, []byte{9}) {

@@ -6,13 +6,13 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"runtime"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/protocol/apis"
+	"github.com/tidemark-io/tidemark/internal/testkit/allocs"
 )
 
 // forEachVersion runs f for every version of every API in the table.
@@ -168,23 +168,16 @@ func TestBounds(t *testing.T) {
 		{"null array", RequestHeader{Key: 19, Version: 2}, []byte{0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0, 0}, ErrMalformed},
 		{"null string", RequestHeader{Key: 10, Version: 0}, []byte{0xff, 0xff}, ErrMalformed},
 	} {
+		const limit = 64 << 10
 		var err error
-		got := allocatedBytes(func() { _, err = DecodeRequest(c.h, c.body) })
+		got := allocs.Bytes(limit, func() { _, err = DecodeRequest(c.h, c.body) })
 		if !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", c.name, err, c.want)
 		}
-		if got > 64<<10 {
+		if got > limit {
 			t.Errorf("%s: %d bytes were allocated", c.name, got)
 		}
 	}
-}
-
-func allocatedBytes(f func()) uint64 {
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	f()
-	runtime.ReadMemStats(&after)
-	return after.TotalAlloc - before.TotalAlloc
 }
 
 // TestEstimateCoversDecode: decoding never allocates more than EstimateHeapBytes
@@ -199,17 +192,19 @@ func TestEstimateCoversDecode(t *testing.T) {
 			filledRequest(a.Key, version, 3, 12).AppendTo(nil),
 			wideRequest(a.Key, version),
 		} {
-			estimate := EstimateHeapBytes(h, body)
-			var err error
-			got := allocatedBytes(func() { _, err = DecodeRequest(h, body) })
-			if err != nil {
-				t.Fatal(err)
+			var estimate int
+			if got := allocs.Bytes(0, func() { estimate = EstimateHeapBytes(h, body) }); got > 0 {
+				t.Errorf("the estimate itself allocates %d bytes", got)
 			}
-			if got > uint64(estimate) && !raceEnabled {
+			decode := func() {
+				if _, err := DecodeRequest(h, body); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if raceEnabled { // the detector allocates too
+				decode()
+			} else if got := allocs.Bytes(estimate, decode); got > estimate {
 				t.Errorf("%d bytes of body: estimated %d, allocated %d", len(body), estimate, got)
-			}
-			if n := testing.AllocsPerRun(5, func() { EstimateHeapBytes(h, body) }); n > 0 {
-				t.Errorf("the estimate itself allocates %v times", n)
 			}
 		}
 	})

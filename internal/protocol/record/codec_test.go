@@ -5,13 +5,15 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
-	"runtime"
 	"testing"
 
 	"github.com/klauspost/compress/snappy"
 	"github.com/klauspost/compress/zstd"
 	"pgregory.net/rapid"
+
+	"github.com/tidemark-io/tidemark/internal/testkit/allocs"
 )
 
 // TestCodecRoundTrip compresses with every codec and level and decompresses again. A
@@ -106,40 +108,31 @@ func bombs(t testing.TB) []bomb {
 	return append(out, bomb{"zstd wide window", Zstd, enc.EncodeAll(zeros, nil)})
 }
 
-// allocatedBytes returns how much f allocates in total, whether freed or not.
-func allocatedBytes(f func()) uint64 {
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	f()
-	runtime.ReadMemStats(&after)
-	return after.TotalAlloc - before.TotalAlloc
-}
-
 // TestBombs shows that decoding never allocates more than a small multiple of the limit,
 // and that the leader's scan allocates only its windows (fault scenario B3;
 // CVE-2023-34455, CVE-2026-111073).
 func TestBombs(t *testing.T) {
-	const limit = 2 << 20
+	const limit, most = 2 << 20, 48 << 20
 	for _, b := range bombs(t) {
 		t.Run(b.name, func(t *testing.T) {
 			var err error
-			got := allocatedBytes(func() { _, err = Decompress(nil, b.codec, b.data, limit) })
+			got := allocs.Bytes(most, func() { _, err = Decompress(nil, b.codec, b.data, limit) })
 			harmless := err == nil && b.name == "zstd nine-byte window" // it is valid, and empty
 			if !errors.Is(err, ErrTooLarge) && !errors.Is(err, ErrCorrupt) && !harmless {
 				t.Errorf("Decompress: %v, want a refusal", err)
 			}
-			if got > 48<<20 {
+			if got > most {
 				t.Errorf("Decompress allocated %d MiB for a limit of 2 MiB", got>>20)
 			}
 			raw := bombBatch(b)
-			got = allocatedBytes(func() {
+			got = allocs.Bytes(most, func() {
 				_, err = Validate(raw, ValidateOptions{TargetCodec: CodecProducer, ProduceVersion: 9, TimestampAfterMaxMs: 1, NowMs: 1, DecompressLimitBytes: limit})
 			})
 			var refused *InvalidError
 			if !errors.As(err, &refused) {
 				t.Errorf("Validate: %v, want a refusal", err)
 			}
-			if got > 48<<20 {
+			if got > most {
 				t.Errorf("Validate allocated %d MiB for a limit of 2 MiB", got>>20)
 			}
 		})
@@ -164,6 +157,10 @@ func TestLargeHonestBatch(t *testing.T) {
 	if testing.Short() {
 		t.Skip("inflates 160 MiB")
 	}
+	most := 20 << 20
+	if raceEnabled {
+		most = math.MaxInt // the detector makes pools forget
+	}
 	for _, c := range []Codec{Gzip, Snappy, LZ4, Zstd} {
 		b := NewBuilder(BuilderOptions{Codec: c, LeaderEpoch: NoLeaderEpoch})
 		value := make([]byte, 1<<20)
@@ -175,11 +172,11 @@ func TestLargeHonestBatch(t *testing.T) {
 			t.Fatal(err)
 		}
 		o := ValidateOptions{TargetCodec: CodecProducer, ProduceVersion: 9, TimestampBeforeMaxMs: 10, NowMs: 5}
-		got := allocatedBytes(func() { _, err = Validate(batch, o) })
+		got := allocs.Bytes(most, func() { _, err = Validate(batch, o) })
 		if err != nil {
 			t.Fatalf("%v: %v", c, err)
 		}
-		if got > 20<<20 && !raceEnabled {
+		if got > most {
 			t.Errorf("%v: scanning allocated %d MiB", c, got>>20)
 		}
 	}

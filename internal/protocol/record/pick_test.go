@@ -2,8 +2,11 @@ package record
 
 import (
 	"errors"
+	"math"
 	"reflect"
 	"testing"
+
+	"github.com/tidemark-io/tidemark/internal/testkit/allocs"
 )
 
 func TestPickHoldsOnlyTheWantedRecords(t *testing.T) {
@@ -29,8 +32,11 @@ func TestPickHoldsOnlyTheWantedRecords(t *testing.T) {
 				got, errs = append(got, r), append(errs, err)
 			}
 		}
-		// The other codecs have large windows, which come from pools that may be empty.
-		if used := allocatedBytes(pick); (codec == None || codec == Gzip) && used > uint64(builder.SizeBytes())/4 {
+		most := math.MaxInt
+		if codec == None || codec == Gzip { // the others have large windows, which come from pools that may be empty
+			most = builder.SizeBytes() / 4
+		}
+		if used := allocs.Bytes(most, pick); used > most {
 			t.Errorf("%s: %d bytes for one record of a batch of %d", codec, used, builder.SizeBytes())
 		}
 		want := []Record{{Offset: large}, {Offset: wanted, Timestamp: wanted, Key: []byte("k"), Value: make([]byte, 100), Headers: []Header{{"h", []byte("v")}}}}

@@ -4,23 +4,21 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"runtime"
 	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/descriptorpb"
+
+	"github.com/tidemark-io/tidemark/internal/testkit/allocs"
 )
 
 // wantLittleMemory fails if do allocates more than a few hundred times the size of the schemas in these tests.
 func wantLittleMemory(t *testing.T, what string, do func()) {
 	t.Helper()
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	do()
-	runtime.ReadMemStats(&after)
-	if mib := (after.TotalAlloc - before.TotalAlloc) >> 20; mib > 50 {
-		t.Errorf("%s takes %d MiB", what, mib)
+	const limit = 50 << 20
+	if got := allocs.Bytes(limit, do); got > limit {
+		t.Errorf("%s takes %d MiB", what, got>>20)
 	}
 }
 

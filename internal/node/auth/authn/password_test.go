@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"net/netip"
 	"regexp"
-	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -26,6 +25,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/security/jaas"
 	"github.com/tidemark-io/tidemark/internal/security/principal"
 	"github.com/tidemark-io/tidemark/internal/security/scram"
+	"github.com/tidemark-io/tidemark/internal/testkit/allocs"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -298,11 +298,8 @@ func TestADelegationTokenEndsOnTimeWithoutARecord(t *testing.T) {
 // withinMemory fails the test if work allocates more than the size of its input explains.
 func withinMemory(t *testing.T, inputBytes int, work func()) {
 	t.Helper()
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	work()
-	runtime.ReadMemStats(&after)
-	if used, most := after.TotalAlloc-before.TotalAlloc, uint64(1<<20+200*inputBytes); used > most {
+	most := 1<<20 + 200*inputBytes
+	if used := allocs.Bytes(most, work); used > most {
 		t.Fatalf("%d bytes were allocated for %d, more than %d", used, inputBytes, most)
 	}
 }

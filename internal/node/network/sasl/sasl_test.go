@@ -4,7 +4,6 @@ import (
 	"crypto/subtle"
 	"encoding/base64"
 	"errors"
-	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -15,6 +14,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/security/principal"
 	"github.com/tidemark-io/tidemark/internal/security/scram"
+	"github.com/tidemark-io/tidemark/internal/testkit/allocs"
 )
 
 // The example of RFC 7677, section 3, whose password is "pencil".
@@ -273,19 +273,19 @@ func FuzzExchanges(f *testing.F) {
 	f.Add("n,a=u,n=u,r=1,tokenauth=true"+strings.Repeat(",", 4000), strings.Repeat(",p=", 2000))
 	pencil()
 	f.Fuzz(func(t *testing.T, first, second string) {
-		var before, after runtime.MemStats
-		runtime.ReadMemStats(&before)
-		for _, mechanism := range []string{principal.Plain, principal.OAuthBearer, principal.Scram256} {
-			_, grant, err := play(begin(mechanism), first, second)
-			if grant == nil && err == nil {
-				t.Fatalf("%s goes on after two messages", mechanism)
+		most := 256<<10 + 32*(len(first)+len(second))
+		used := allocs.Bytes(most, func() {
+			for _, mechanism := range []string{principal.Plain, principal.OAuthBearer, principal.Scram256} {
+				_, grant, err := play(begin(mechanism), first, second)
+				if grant == nil && err == nil {
+					t.Fatalf("%s goes on after two messages", mechanism)
+				}
+				if grant != nil && mechanism == principal.Scram256 && !strings.HasSuffix(first, clientFirst[1:]) {
+					t.Fatalf("%v is let in without the password", grant.Principal)
+				}
 			}
-			if grant != nil && mechanism == principal.Scram256 && !strings.HasSuffix(first, clientFirst[1:]) {
-				t.Fatalf("%v is let in without the password", grant.Principal)
-			}
-		}
-		runtime.ReadMemStats(&after)
-		if used, most := after.TotalAlloc-before.TotalAlloc, uint64(256<<10+32*(len(first)+len(second))); used > most {
+		})
+		if used > most {
 			t.Fatalf("%d bytes were allocated, more than %d", used, most)
 		}
 	})

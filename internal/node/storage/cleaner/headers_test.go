@@ -1,10 +1,10 @@
 package cleaner
 
 import (
-	"runtime"
 	"testing"
 
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
+	"github.com/tidemark-io/tidemark/internal/testkit/allocs"
 )
 
 // A header takes two bytes in a batch and forty when it is decoded. A compressed batch of 13 KB
@@ -16,13 +16,14 @@ func TestLearningDecodesNoHeaders(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &Round{}
-	r.UseMap(make([]byte, 4096), 0.9)
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	more, err := r.Learn(built)
-	runtime.ReadMemStats(&after)
-	if got := after.TotalAlloc - before.TotalAlloc; !more || err != nil || got > 8<<20 {
+	const limit = 8 << 20
+	var more bool
+	got := allocs.Bytes(limit, func() {
+		r := &Round{}
+		r.UseMap(make([]byte, 4096), 0.9)
+		more, err = r.Learn(built)
+	})
+	if !more || err != nil || got > limit {
 		t.Errorf("Learn: %v, %v, and %d MiB allocated", more, err, got>>20)
 	}
 }

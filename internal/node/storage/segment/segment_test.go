@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -14,6 +13,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/errfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
+	"github.com/tidemark-io/tidemark/internal/testkit/allocs"
 )
 
 const dir = "/p-0"
@@ -325,14 +325,13 @@ func TestLookupByTimeKeepsNoRecords(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
-	found, ok, err := firstAt(batch, 1031, 0)
-	runtime.ReadMemStats(&after)
-	if !ok || err != nil || found.Offset != 31 || found.TimestampMs != 1031 {
-		t.Errorf("found %+v, %v, %v", found, ok, err)
-	}
-	if got := after.TotalAlloc - before.TotalAlloc; got > 16<<20 {
+	const limit = 16 << 20
+	got := allocs.Bytes(limit, func() {
+		if found, ok, err := firstAt(batch, 1031, 0); !ok || err != nil || found.Offset != 31 || found.TimestampMs != 1031 {
+			t.Errorf("found %+v, %v, %v", found, ok, err)
+		}
+	})
+	if got > limit {
 		t.Errorf("the lookup allocated %d MiB", got>>20)
 	}
 }

@@ -2,11 +2,11 @@ package consumer
 
 import (
 	"fmt"
-	"runtime"
 	"strings"
 	"testing"
 
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+	"github.com/tidemark-io/tidemark/internal/testkit/allocs"
 )
 
 // TestRegexLimits: an expression that needs gigabytes to compile, or seconds to match one
@@ -28,14 +28,13 @@ func TestRegexLimits(t *testing.T) {
 		{"made whole by the anchors", "a)|(b", false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			var before, after runtime.MemStats
-			runtime.ReadMemStats(&before)
-			err := CheckRegex(tc.expression)
-			runtime.ReadMemStats(&after)
+			const limit = 32 << 20
+			var err error
+			got := allocs.Bytes(limit, func() { err = CheckRegex(tc.expression) })
 			if tc.ok != (err == nil) || !tc.ok && kerrors.CodeOf(err) != kerrors.InvalidRegularExpression {
 				t.Error(err)
 			}
-			if got := after.TotalAlloc - before.TotalAlloc; got > 32<<20 {
+			if got > limit {
 				t.Errorf("took %d MiB", got>>20)
 			}
 			if err != nil && len(err.Error()) > 500 {
