@@ -84,7 +84,7 @@ func OnBoth(t *testing.T, run func(t *testing.T, bootstrap string)) {
 		if system == rig.Kafka {
 			run(t, SoakKafka(t))
 		} else {
-			run(t, StartServer(t, "", "--set", noRebalanceDelay).Bootstrap())
+			run(t, StartQuickServer(t).Bootstrap())
 		}
 	})
 }
