@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
@@ -227,17 +228,20 @@ func TestBug16_PausedKeepsItsMembership(t *testing.T) {
 	t.Parallel() // it waits more than it computes
 	everywhere(t, func(t *testing.T, cl *cluster) {
 		protocols(t, cl, func(t *testing.T, p Protocol) {
-			t.Parallel() // they have to wait for session timeouts
+			t.Parallel() // they have to wait for heartbeats
 			topic, group := cl.topic(t, 1), unique(t, "g")
 			cl.produce(t, topic, 0, 0, 500, 0)
 			g := hold("0")
 			defer g.free()
 			cfg := cl.config(group, topic)
 			cfg.Protocol, cfg.Order, cfg.PartitionRecords = p, OrderPartition, 10
+			var beats heartbeats
+			cfg.Options = append(cfg.Options, kgo.WithHooks(&beats))
 			c, ev := start(t, cfg, g.handle)
 			eventually(t, "the partition is paused", func() bool { ln, _ := lineOf(t, c, topic, 0); return ln.Paused == "records" })
 			before, _ := lineOf(t, c, topic, 0)
-			eventually(t, "two session timeouts pass", func() bool { ln, _ := lineOf(t, c, topic, 0); return ln.Oldest.Age > 2*cfg.SessionTimeout })
+			beats.Store(0)
+			eventually(t, "heartbeats go on for twelve seconds", func() bool { return beats.Load() >= 60 })
 			after, ok := lineOf(t, c, topic, 0)
 			if !ok || after.Generation != before.Generation || after.GroupGeneration != before.GroupGeneration || ev.count(EventLost)+ev.count(EventRevoked) > 0 {
 				t.Errorf("the membership changed: %+v, %+v", before, after)
@@ -365,16 +369,16 @@ func TestBug19_RevokeWaitsForRunningOnly(t *testing.T) {
 		topic, group := cl.topic(t, 1), unique(t, "g")
 		cl.produce(t, topic, 0, 0, 500, 0)
 		cfg := cl.config(group, topic)
-		cfg.Order, cfg.DrainTimeout, cfg.RebalanceTimeout = OrderPartition, 50*time.Second, 55*time.Second
+		cfg.Order, cfg.DrainTimeout, cfg.RebalanceTimeout = OrderPartition, time.Hour, 2*time.Hour
 		c, _ := start(t, cfg, func(context.Context, Record) Outcome { return Retry(time.Hour) })
 		eventually(t, "one waits and the rest is queued", func() bool {
 			ln, _ := lineOf(t, c, topic, 0)
 			return ln.RetryWait == 1 && ln.Queued >= 400
 		})
-		begun := time.Now()
-		stop(t, c)
-		if took := time.Since(begun); took > 40*time.Second {
-			t.Errorf("the close took %v: it waited for records that nobody runs", took)
+		ctx, cancel := context.WithTimeout(ctxOf(t), patience)
+		defer cancel()
+		if err := c.Close(ctx); ctx.Err() != nil {
+			t.Errorf("the close waited for records that nobody runs: %v", err)
 		}
 	})
 }

@@ -302,7 +302,8 @@ func TestBug08_OffsetAndMapOfOneMoment(t *testing.T) {
 	cfg.CommitInterval = time.Millisecond
 	var got seen
 	c, _ := start(t, cfg, func(_ context.Context, r Record) Outcome {
-		if r.Offset%37 == 0 && r.Attempt == 1 {
+		tooFewCommits := r.Offset%4000 == 0 && commits.Load() < r.Offset/4000 // the handlers may outrun them
+		if r.Offset%37 == 0 && r.Attempt == 1 || tooFewCommits {
 			return Retry(time.Millisecond)
 		}
 		got.add(r.Value)

@@ -18,6 +18,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
@@ -95,6 +97,8 @@ type round struct {
 const (
 	c071Records    = 1000
 	c071Partitions = 4
+	// cleanDrain is enough time to drain, even if the machine stalls.
+	cleanDrain = 30 * time.Second
 )
 
 func (r *round) spawn(drain, session time.Duration) *exec.Cmd {
@@ -166,7 +170,7 @@ func (r *round) firstUnfinished(p int64) int64 {
 func (r *round) run(clean bool) {
 	drain := func() time.Duration {
 		if clean {
-			return 5 * time.Second
+			return cleanDrain
 		}
 		return time.Duration(r.rng.IntN(1000)) * time.Millisecond
 	}
@@ -175,6 +179,9 @@ func (r *round) run(clean bool) {
 	session := 1500 * time.Millisecond
 	if clean {
 		session = time.Minute
+	}
+	if r.protocol == ProtocolConsumer {
+		r.setSession(session)
 	}
 	for steps := 0; r.check() < c071Partitions && steps < 40; steps++ {
 		a := r.spawn(drain(), session)
@@ -220,13 +227,25 @@ func (r *round) run(clean bool) {
 	}
 }
 
+// setSession sets the session timeout of a KIP-848 group, whose members cannot choose it.
+func (r *round) setSession(session time.Duration) {
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: r.group,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "consumer.session.timeout.ms", Value: new(fmt.Sprint(session.Milliseconds()))}},
+	}}
+	if resp, err := req.RequestWith(ctxOf(r.t), r.cl.client(r.t)); err != nil || resp.Resources[0].ErrorCode != 0 {
+		r.t.Errorf("setting the session: %+v, %v", resp, err)
+	}
+}
+
 // toTheEnd lets a last member finish the rest. On a slow machine the others may have read
 // only little, which is no fault.
 func (r *round) toTheEnd() {
 	if r.check() == c071Partitions {
 		return
 	}
-	last := r.spawn(5*time.Second, time.Minute)
+	last := r.spawn(cleanDrain, time.Minute)
 	if last == nil {
 		return
 	}

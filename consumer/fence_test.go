@@ -205,8 +205,11 @@ func TestClockSetBack(t *testing.T) {
 // TestCloseLeavesNothingBehind: no goroutine outlives Close.
 func TestCloseLeavesNothingBehind(t *testing.T) {
 	cl, _ := fake(t)
-	topic := cl.topic(t, 2)
-	cl.produce(t, topic, 0, 0, 500, 10)
+	var topic string
+	t.Run("fill", func(t *testing.T) { // its clients end with it, so none of them starts a goroutine later
+		topic = cl.topic(t, 2)
+		cl.produce(t, topic, 0, 0, 500, 10)
+	})
 	ignore := goleak.IgnoreCurrent()
 	cfg := cl.config(unique(t, "g"), topic)
 	cfg.QuarantineTopic = "q"

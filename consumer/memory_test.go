@@ -15,13 +15,13 @@ import (
 // TestBufferBound32MiB blocks all handlers of 64 partitions with far more than 32 MiB of
 // records waiting. The memory must stay within the bound of 32 MiB plus one fetch, the
 // member must stay in the group, and no record may be lost. By default each partition has
-// 1 MiB and the handlers block for three session timeouts. CONSUMER_SCENARIO=full uses
-// 8 MiB and a minute.
+// 1 MiB and the handlers block for 15 heartbeats, the time of 60 fetches.
+// CONSUMER_SCENARIO=full uses 8 MiB and a minute.
 func TestBufferBound32MiB(t *testing.T) {
 	everywhere(t, func(t *testing.T, cl *cluster) {
-		perPartition, blocked := 1<<20, 18*time.Second
+		perPartition, blockedBeats := 1<<20, int64(15)
 		if os.Getenv("CONSUMER_SCENARIO") == "full" {
-			perPartition, blocked = 8<<20, time.Minute
+			perPartition, blockedBeats = 8<<20, 300
 		}
 		const partitions, valueBytes = 64, 8 << 10
 		topic, group := cl.topic(t, partitions), unique(t, "g")
@@ -33,6 +33,8 @@ func TestBufferBound32MiB(t *testing.T) {
 		cfg := cl.config(group, topic)
 		cfg.TotalBytes, cfg.PartitionBytes, cfg.TotalRecords = 32<<20, 32<<20, 1<<20
 		cfg.PartitionRecords, cfg.Order, cfg.BeaconInterval = 1<<20, OrderNone, time.Second
+		var beats heartbeats
+		cfg.Options = append(cfg.Options, kgo.WithHooks(&beats))
 		gate := make(chan struct{})
 		var handled atomic.Int64
 		var mu sync.Mutex
@@ -51,7 +53,7 @@ func TestBufferBound32MiB(t *testing.T) {
 		})
 		first, _ := lineOf(t, c, topic, 0)
 		var peak, most int64
-		until := time.Now().Add(blocked)
+		beats.Store(0)
 		eventually(t, "the handlers were blocked long enough", func() bool {
 			bytes, _, lines := fullness(t, c)
 			if lines != partitions {
@@ -59,11 +61,11 @@ func TestBufferBound32MiB(t *testing.T) {
 			}
 			runtime.GC()
 			peak, most = max(peak, heapBytes()-before), max(most, bytes)
-			return !time.Now().Before(until)
+			return beats.Load() >= blockedBeats
 		})
 		fetch := cfg.TotalBytes / 4 // the default of FetchBytes
-		t.Logf("blocked %v with %d MiB waiting: %.1f MiB in hand (bound 32, one fetch %d), heap grew by %.1f MiB",
-			blocked, partitions*perPartition>>20, mib(most), fetch>>20, mib(peak))
+		t.Logf("blocked for %d heartbeats with %d MiB waiting: %.1f MiB in hand (bound 32, one fetch %d), heap grew by %.1f MiB",
+			blockedBeats, partitions*perPartition>>20, mib(most), fetch>>20, mib(peak))
 		if limit := int64(32<<20) + fetch; most > limit {
 			t.Errorf("%d bytes in hand, limit %d", most, limit)
 		}

@@ -335,10 +335,11 @@ func TestProcessingDeadline(t *testing.T) {
 		topic, group := cl.topic(t, 1), unique(t, "g")
 		cl.produce(t, topic, 0, 0, 3, 0)
 		cfg := cl.config(group, topic)
-		cfg.Order, cfg.ProcessingDeadline, cfg.StuckAfter, cfg.DrainTimeout = OrderPartition, 300*time.Millisecond, time.Second, 100*time.Millisecond
+		cfg.Order, cfg.ProcessingDeadline, cfg.DrainTimeout = OrderPartition, 300*time.Millisecond, 100*time.Millisecond
 		var cause atomic.Value
 		release := make(chan struct{})
-		c, ev := start(t, cfg, func(ctx context.Context, r Record) Outcome {
+		defer close(release)
+		handle := func(ctx context.Context, r Record) Outcome {
 			switch {
 			case r.Offset == 0 && r.Attempt == 1:
 				<-ctx.Done()
@@ -348,14 +349,22 @@ func TestProcessingDeadline(t *testing.T) {
 				<-release // ignores the end of its context
 			}
 			return Done
-		})
-		defer close(release)
+		}
+
+		// The handler that heeds the deadline must not count as stuck, however late it gets the CPU.
+		cfg.StuckAfter = time.Hour
+		c, _ := start(t, cfg, handle)
+		cl.awaitCommit(t, group, topic, 0, 1)
+		if cause.Load() != ErrProcessingDeadline.Error() {
+			t.Errorf("cause %v", cause.Load())
+		}
+		stop(t, c)
+
+		cfg.StuckAfter = 500 * time.Millisecond
+		c, ev := start(t, cfg, handle)
 		eventually(t, "the stuck handler ends the membership", func() bool { return errors.Is(c.Err(), ErrStuck) })
 		if err := c.Wait(ctxOf(t)); !errors.Is(err, ErrStuck) {
 			t.Errorf("Wait: %v", err)
-		}
-		if cause.Load() != ErrProcessingDeadline.Error() {
-			t.Errorf("cause %v", cause.Load())
 		}
 		if ev.count(EventDeadline) < 1 || ev.count(EventStuck) < 1 {
 			t.Error("deadline and stuck were not reported")

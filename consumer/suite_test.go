@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/testkit"
 	"github.com/tidemark-io/tidemark/internal/testkit/rig"
@@ -159,15 +160,16 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
+// shortSessions lets a test ask for a short session.
+var shortSessions = []string{"group.min.session.timeout.ms=1000", "group.consumer.min.session.timeout.ms=1000"}
+
 // kafka is the shared Apache Kafka of this package's tests.
 func kafka(t testing.TB) *cluster {
 	t.Helper()
 	testkit.Need(t, rig.Kafka, false)
 	testkit.NeedJava(t)
 	kafkaOnce.Do(func() {
-		k := testkit.StartKafka(lasting{t}, "group.initial.rebalance.delay.ms=0", "group.min.session.timeout.ms=1000",
-			"group.consumer.min.session.timeout.ms=1000", "group.consumer.session.timeout.ms=6000", "group.consumer.heartbeat.interval.ms=1000",
-			"group.consumer.min.heartbeat.interval.ms=500", "log.retention.check.interval.ms=500")
+		k := testkit.StartKafka(lasting{t}, slices.Concat(testkit.QuickSettings(), shortSessions, []string{"log.retention.check.interval.ms=500"})...)
 		kafkaNode = &cluster{name: "kafka", seeds: []string{k.Bootstrap()}, restart: k.Restart}
 	})
 	if kafkaNode == nil {
@@ -180,9 +182,7 @@ func kafka(t testing.TB) *cluster {
 func tidemark(t testing.TB) *cluster {
 	t.Helper()
 	tidemarkOnce.Do(func() {
-		s := testkit.StartServer(lasting{t}, "", "--set", "group.initial.rebalance.delay.ms=0", "--set", "group.min.session.timeout.ms=1000",
-			"--set", "group.consumer.min.session.timeout.ms=1000", "--set", "group.consumer.session.timeout.ms=6000",
-			"--set", "group.consumer.min.heartbeat.interval.ms=500", "--set", "group.consumer.heartbeat.interval.ms=1000")
+		s := testkit.StartQuickServer(lasting{t}, shortSessions...)
 		tidemarkNode = &cluster{name: "tidemark", seeds: []string{s.Bootstrap()}, restart: s.Restart}
 	})
 	if tidemarkNode == nil {
@@ -322,6 +322,15 @@ func within(d time.Duration, ok func() bool) bool {
 	return true
 }
 
+// heartbeats is a hook of franz-go that counts the answers to a member's heartbeats. They are what keeps its session.
+type heartbeats struct{ atomic.Int64 }
+
+func (h *heartbeats) OnBrokerE2E(_ kgo.BrokerMetadata, key int16, e2e kgo.BrokerE2E) {
+	if (key == kmsg.Heartbeat.Int16() || key == kmsg.ConsumerGroupHeartbeat.Int16()) && e2e.Err() == nil {
+		h.Add(1)
+	}
+}
+
 // events collects the events of a consumer.
 type events struct {
 	sync.Mutex
@@ -357,11 +366,12 @@ func (e *events) of(kind EventKind) (out []Event) {
 }
 
 // config returns a configuration for tests, with short intervals and without log output.
+// Its timeouts outlast a stall of the machine. A test that waits for one of them sets a short one.
 func (cl *cluster) config(group string, topics ...string) Config {
 	return Config{
 		Brokers: cl.seeds, Group: group, Topics: topics,
 		Concurrency: 16, FetchWait: 50 * time.Millisecond, CommitInterval: 50 * time.Millisecond, HeartbeatInterval: 200 * time.Millisecond,
-		SessionTimeout: 6 * time.Second, RebalanceTimeout: 20 * time.Second, DrainTimeout: 5 * time.Second,
+		SessionTimeout: 45 * time.Second, RebalanceTimeout: time.Minute, DrainTimeout: 30 * time.Second,
 		RetryBackoff: 10 * time.Millisecond, RetryBackoffMax: 100 * time.Millisecond,
 		Logger:  slog.New(slog.NewTextHandler(io.Discard, nil)),
 		Options: append([]kgo.Opt{kgo.MetadataMinAge(50 * time.Millisecond), kgo.MetadataMaxAge(time.Second), kgo.DisableClientMetrics()}, cl.dial...),

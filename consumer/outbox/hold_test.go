@@ -3,8 +3,6 @@ package outbox
 import (
 	"testing"
 	"time"
-
-	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // testHold holds an outbox while a publisher has its lease. Nobody can publish until the
@@ -14,11 +12,9 @@ func testHold(b *bench) {
 	b.run(1, 0)
 	b.add(order("a", 2), order("a", 3))
 	ctx, p := b.t.Context(), b.publisher()
-	for held := false; !held; _ = wait.Sleep(ctx, 5*time.Millisecond) { // the publisher of run may have kept its lease
-		var err error
-		if held, err = p.acquire(ctx); err != nil {
-			b.t.Fatal(err)
-		}
+	p.o.Lease = time.Hour // so that it does not run out by itself
+	if held, err := p.acquire(ctx); err != nil || !held {
+		b.t.Fatal(held, err)
 	}
 	for range 2 { // the second call changes nothing
 		if err := Hold(ctx, b.db, "shop", "a test"); err != nil {
@@ -36,6 +32,10 @@ func testHold(b *bench) {
 			b.t.Errorf("released %v %v, want %v", released, err, want)
 		}
 	}
+	if held, err := b.publisher().acquire(ctx); err != nil || held {
+		b.t.Errorf("the release has cut the last lease short: %v %v", held, err)
+	}
+	b.expireLease()
 	b.run(1, 0)
 	b.check([]string{"a"}, 3)
 }

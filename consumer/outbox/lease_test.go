@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -14,9 +15,9 @@ import (
 )
 
 // onFake returns a bench on an in-process cluster whose answers the test can delay.
-func onFake(t *testing.T) (*bench, *kfake.Cluster) {
+func onFake(t *testing.T, opts ...kfake.Opt) (*bench, *kfake.Cluster) {
 	t.Helper()
-	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
+	cluster, err := kfake.NewCluster(append(opts, kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,14 +31,23 @@ func onFake(t *testing.T) (*bench, *kfake.Cluster) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &bench{box, t, cluster.ListenAddrs()[0]}, cluster
+	return &bench{Outbox: box, t: t, addr: cluster.ListenAddrs()[0]}, cluster
+}
+
+// inMemory is onFake without sockets, for a test in virtual time.
+func inMemory(t *testing.T) (*bench, *kfake.Cluster) {
+	t.Helper()
+	var network kfake.VirtualNetwork
+	b, cluster := onFake(t, kfake.ListenFn(network.Listen), kfake.Ports(1))
+	b.dial = []kgo.Opt{kgo.Dialer(network.DialContext)}
+	return b, cluster
 }
 
 // claimed takes the lease and claims a round, as term does before it sends. The lease is
 // long, so that it does not run out on a slow machine: leaseOver ends it.
 func (b *bench) claimed(p *Publisher) (*sender, ends, []Row) {
 	b.t.Helper()
-	p.o.Lease = max(p.o.Lease, 10*time.Second)
+	p.o.Lease = time.Hour
 	if held, err := p.acquire(b.t.Context()); err != nil || !held {
 		b.t.Fatal(held, err)
 	}
@@ -60,11 +70,20 @@ func (b *bench) claimed(p *Publisher) (*sender, ends, []Row) {
 // leaseOver makes the lease of a publisher run out now.
 func (b *bench) leaseOver(p *Publisher) {
 	b.t.Helper()
+	b.expireLease()
+	p.renewed = p.renewed.Add(-p.o.Lease)
+}
+
+// expireLease ends the lease in the database, whoever has it.
+func (b *bench) expireLease() {
+	b.t.Helper()
 	if _, err := b.db.Exec("UPDATE tidemark_outbox_publisher SET expires_ms = 0"); err != nil {
 		b.t.Fatal(err)
 	}
-	p.renewed = p.renewed.Add(-p.o.Lease)
 }
+
+// leaveTime makes the next send of a publisher give up after so long.
+func leaveTime(p *Publisher, left time.Duration) { p.renewed = time.Now().Add(left - p.o.Lease/2) }
 
 func (b *bench) wantLog(want string) {
 	b.t.Helper()
@@ -119,8 +138,10 @@ func TestLateSettle(t *testing.T) {
 
 // TestNothingIsSentAfterSend checks that a broker which did not answer in time receives
 // nothing more of the round when it comes back.
-func TestNothingIsSentAfterSend(t *testing.T) {
-	b, cluster := onFake(t)
+func TestNothingIsSentAfterSend(t *testing.T) { synctest.Test(t, testNothingIsSentAfterSend) }
+
+func testNothingIsSentAfterSend(t *testing.T) {
+	b, cluster := inMemory(t)
 	back := make(chan struct{})
 	cluster.ControlKey(int16(kmsg.InitProducerID), func(kmsg.Request) (kmsg.Response, error, bool) {
 		cluster.SleepControl(func() { <-back })
@@ -129,7 +150,7 @@ func TestNothingIsSentAfterSend(t *testing.T) {
 	b.add(order("a", 1))
 	p := b.publisher()
 	cl, from, round := b.claimed(p)
-	p.renewed = p.renewed.Add(-p.o.Lease * 2 / 5)
+	leaveTime(p, time.Second)
 	results := p.send(t.Context(), cl, round)
 	close(back)
 	if err := p.settle(t.Context(), from, results); !errors.Is(err, errUnsettled) {

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -32,6 +33,8 @@ type bench struct {
 	*Outbox
 	t    *testing.T
 	addr string
+	// dial has the options without which a client cannot reach the cluster.
+	dial []kgo.Opt
 }
 
 var tests = []struct {
@@ -61,7 +64,7 @@ func runAll(t *testing.T, d Dialect, open func(t *testing.T) (*sql.DB, error), c
 			if err != nil {
 				t.Fatal(err)
 			}
-			c.run(&bench{box, t, cluster(t)})
+			c.run(&bench{Outbox: box, t: t, addr: cluster(t)})
 		})
 	}
 }
@@ -160,7 +163,7 @@ func order(key string, n int) Message {
 func (b *bench) publisher() *Publisher {
 	b.t.Helper()
 	p, err := NewPublisher(b.Outbox, PublisherOptions{
-		Brokers: []string{b.addr}, Lease: 5 * time.Second, Poll: 5 * time.Millisecond, RoundRows: 40, MaxAttempts: 1,
+		Brokers: []string{b.addr}, Options: b.dial, Lease: 5 * time.Second, Poll: 5 * time.Millisecond, RoundRows: 40, MaxAttempts: 1,
 		Logger: slog.New(slog.NewTextHandler(io.Discard, nil)),
 	})
 	if err != nil {
@@ -193,6 +196,7 @@ func (b *bench) run(publishers, held int) {
 	}
 	stop()
 	wg.Wait()
+	b.expireLease() // a publisher that is stopped in the middle of a query keeps it
 }
 
 // log returns the event ids in the topic, by key and in log order.
@@ -393,7 +397,7 @@ func TestDeniedTopic(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &bench{box, t, cluster.ListenAddrs()[0]}
+	b := &bench{Outbox: box, t: t, addr: cluster.ListenAddrs()[0]}
 	m := order("a", 1)
 	m.Topic = "secret"
 	b.add(m, order("b", 1))
@@ -407,17 +411,21 @@ func TestDeniedTopic(t *testing.T) {
 
 // TestMissingTopicHoldsNoOther checks that a row for a missing topic gets its answer
 // within the lease, that the rows of other topics go on, and that the log names the topic.
-func TestMissingTopicHoldsNoOther(t *testing.T) {
-	b, _ := onFake(t)
+func TestMissingTopicHoldsNoOther(t *testing.T) { synctest.Test(t, testMissingTopic) }
+
+func testMissingTopic(t *testing.T) {
+	b, _ := inMemory(t)
 	var logged bytes.Buffer
-	p, err := NewPublisher(b.Outbox, PublisherOptions{Brokers: []string{b.addr}, Logger: slog.New(slog.NewTextHandler(&logged, nil))})
+	p, err := NewPublisher(b.Outbox, PublisherOptions{Brokers: []string{b.addr}, Options: b.dial, Logger: slog.New(slog.NewTextHandler(&logged, nil))})
 	if err != nil {
 		t.Fatal(err)
 	}
 	m := order("a", 1)
 	m.Topic = "nowhere"
 	b.add(m)
+	limit := p.o.Lease / 2 // of the default
 	cl, from, round := b.claimed(p)
+	leaveTime(p, limit)
 	if err := p.settle(t.Context(), from, p.send(t.Context(), cl, round)); err != nil {
 		t.Fatal(err)
 	}
