@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -159,6 +160,18 @@ func (d *demo) booked(ctx context.Context, missing int) error {
 	})
 }
 
+// committed waits until all events have an effect, and the group has committed them.
+func (d *demo) committed(ctx context.Context) error {
+	if err := d.booked(ctx, 0); err != nil {
+		return err
+	}
+	return d.until(ctx, func() (bool, error) {
+		lines, err := d.consumer.Line(ctx)
+		behind := func(l consumer.Line) bool { return max(l.Committed, 0) < l.Position }
+		return !slices.ContainsFunc(lines, behind), err
+	})
+}
+
 func (d *demo) until(ctx context.Context, done func() (bool, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
@@ -196,7 +209,7 @@ func (d *demo) lines(ctx context.Context, more ...string) error {
 	if err := sleep(ctx, 1200*time.Millisecond); err != nil {
 		return err
 	}
-	d.tidemark(ctx, append([]string{"lines", group, "--once", "--stalled-after", "3s", "--working-up-to", "1s"}, more...)...)
+	d.tidemark(ctx, append([]string{"lines", group, "--once", "--working-up-to", "1s"}, more...)...)
 	return ctx.Err()
 }
 
@@ -207,7 +220,7 @@ func (d *demo) quiet(ctx context.Context) error {
 	if err := d.take(ctx, 30); err != nil {
 		return err
 	}
-	if err := d.booked(ctx, 0); err != nil {
+	if err := d.committed(ctx); err != nil {
 		return err
 	}
 	return d.lines(ctx)
@@ -239,7 +252,7 @@ func (d *demo) broken(ctx context.Context) error {
 	if err := sleep(ctx, 3*time.Second); err != nil { // until the record counts as stalled
 		return err
 	}
-	if err := d.lines(ctx); err != nil {
+	if err := d.lines(ctx, "--stalled-after", "3s"); err != nil {
 		return err
 	}
 	d.tidemark(ctx, "why", group, d.partitionOf(ctx, theOrder), "--stalled-after", "3s")
@@ -275,7 +288,7 @@ func (d *demo) redriven(ctx context.Context) error {
 	d.provider.setBroken(theOrder, false)
 	d.provider.setRefused(theOrder, false)
 	d.tidemark(ctx, "quarantine", "redrive", quarantine, "--all", "--yes")
-	if err := d.booked(ctx, 0); err != nil {
+	if err := d.committed(ctx); err != nil {
 		return err
 	}
 	return d.lines(ctx)
@@ -340,7 +353,7 @@ func (d *demo) mended(ctx context.Context) error {
 	if err := d.start(); err != nil {
 		return err
 	}
-	if err := d.booked(ctx, 0); err != nil {
+	if err := d.committed(ctx); err != nil {
 		return err
 	}
 	return d.lines(ctx)

@@ -1,8 +1,6 @@
 package main
 
 import (
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -14,7 +12,10 @@ import (
 )
 
 // TestDemoTidemark and TestDemoKafka run the demo and check the verdicts of each phase.
-func TestDemoTidemark(t *testing.T) { demoTest(t, testkit.StartServer(t, "").Bootstrap()) }
+func TestDemoTidemark(t *testing.T) {
+	t.Parallel() // the demo pauses between its phases
+	demoTest(t, testkit.StartQuickServer(t).Bootstrap())
+}
 
 func TestDemoKafka(t *testing.T) {
 	testkit.Need(t, rig.Kafka, false)
@@ -24,7 +25,7 @@ func TestDemoKafka(t *testing.T) {
 // TestDemoLeavesOthersAlone runs the demo on a cluster with another topic "orders", like
 // that of the README. Its records must not be quarantined or counted as booked.
 func TestDemoLeavesOthersAlone(t *testing.T) {
-	addr := testkit.StartServer(t, "").Bootstrap()
+	addr := testkit.StartQuickServer(t).Bootstrap()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.AllowAutoTopicCreation())
 	if err != nil {
 		t.Fatal(err)
@@ -40,9 +41,7 @@ func TestDemoLeavesOthersAlone(t *testing.T) {
 }
 
 func demoTest(t *testing.T, addr string) {
-	bin := filepath.Join(t.TempDir(), "orders")
-	build(t, bin)
-	out, err := exec.Command(bin, "demo", "-bootstrap-server", addr, "-dir", t.TempDir()).CombinedOutput()
+	out, err := example("demo", "-bootstrap-server", addr, "-dir", t.TempDir()).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
@@ -75,16 +74,5 @@ func demoTest(t *testing.T, addr string) {
 				t.Errorf("phase %d has %q:\n%s", i+1, w, phases[i])
 			}
 		}
-	}
-}
-
-// build compiles the example without cgo, like bin/tidemark, so that the packages which
-// both use are compiled once.
-func build(t *testing.T, bin string) {
-	t.Helper()
-	cmd := exec.Command("go", "build", "-o", bin, ".")
-	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os/exec"
-	"path/filepath"
 	"syscall"
 	"testing"
 	"time"
@@ -30,7 +29,8 @@ const orders = 600
 // times. In the end, every event must have its effect once and in order, and must be in
 // the topic once, although the publisher was killed too.
 func TestKillSQLiteTidemark(t *testing.T) {
-	killTest(t, testkit.StartServer(t, "").Bootstrap(), settings{})
+	t.Parallel() // it waits between its kills
+	killTest(t, testkit.StartQuickServer(t).Bootstrap(), settings{})
 }
 
 func TestKillPostgresKafka(t *testing.T) {
@@ -40,12 +40,10 @@ func TestKillPostgresKafka(t *testing.T) {
 
 func killTest(t *testing.T, addr string, s settings) {
 	s.dir, s.brokers = t.TempDir(), []string{addr}
-	bin := filepath.Join(t.TempDir(), "orders")
-	build(t, bin)
 	shared := []string{"-bootstrap-server", addr, "-dir", s.dir, "-postgres", s.postgres}
 	shopArgs := append([]string{"shop", "-orders", fmt.Sprint(orders), "-pause", "15ms", "-lease", "2s"}, shared...)
 	billingArgs := append([]string{"billing", "-instance", "billing-1", "-latency", "2ms"}, shared...)
-	shop, billing := start(t, bin, shopArgs), start(t, bin, billingArgs)
+	shop, billing := start(t, shopArgs), start(t, billingArgs)
 	rng := rand.New(rand.NewPCG(testkit.Seed(t), 1))
 	db := waitForEffects(t, s)
 	want := orders * len(steps)
@@ -68,9 +66,9 @@ func killTest(t *testing.T, addr string, s settings) {
 		billing.kill()
 		if n%5 == 4 {
 			shop.kill()
-			shop = start(t, bin, shopArgs)
+			shop = start(t, shopArgs)
 		}
-		billing = start(t, bin, billingArgs)
+		billing = start(t, billingArgs)
 	}
 	t.Logf("%d kills, %d of them after effects of that process; %d of %d effects at the last one", kills, productive, effects(t, db), want)
 	if productive < kills/4 {
@@ -135,9 +133,9 @@ type process struct {
 	done chan error
 }
 
-func start(t *testing.T, bin string, args []string) *process {
+func start(t *testing.T, args []string) *process {
 	t.Helper()
-	p := &process{cmd: exec.Command(bin, args...), out: &bytes.Buffer{}, done: make(chan error, 1)}
+	p := &process{cmd: example(args...), out: &bytes.Buffer{}, done: make(chan error, 1)}
 	p.cmd.Stdout, p.cmd.Stderr = p.out, p.out
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := p.cmd.Start(); err != nil {
