@@ -5,18 +5,28 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
 // TestAdvertisedOutOfReach uses a broker that advertises an address at which nobody
 // answers. Every command must end, and name the setting that is wrong.
 func TestAdvertisedOutOfReach(t *testing.T) {
+	t.Parallel()
 	b := testkit.StartServer(t, "", "--set", "advertised.listeners=PLAINTEXT://127.0.0.1:1").Bootstrap()
+	create := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "t", NumPartitions: 1, ReplicationFactor: 1}}}
+	if made := testkit.Do(testkit.Dial(t, b), create, &kmsg.CreateTopicsResponse{}).Topics[0]; made.ErrorCode != 0 {
+		t.Fatalf("%+v", made)
+	}
 	for _, args := range []string{"produce t", "consume t --count 1", "group list", "topic create t", "lines --once"} {
-		var out bytes.Buffer
-		code := Main(t.Context(), append(strings.Fields(args), "-b", b, "--timeout", "8s"), Streams{In: strings.NewReader("one\n"), Out: &out, Err: &out}, nil)
-		if code != 1 || !strings.Contains(out.String(), "127.0.0.1:1: connect: connection refused") || !strings.Contains(out.String(), "advertised.listeners") {
-			t.Errorf("%s: code %d\n%s", args, code, out.String())
-		}
+		t.Run(strings.Fields(args)[0], func(t *testing.T) {
+			t.Parallel() // a command may wait for its whole timeout
+			var out bytes.Buffer
+			code := Main(t.Context(), append(strings.Fields(args), "-b", b, "--timeout", "8s"), Streams{In: strings.NewReader("one\n"), Out: &out, Err: &out}, nil)
+			if code != 1 || !strings.Contains(out.String(), "127.0.0.1:1: connect: connection refused") || !strings.Contains(out.String(), "advertised.listeners") {
+				t.Errorf("%s: code %d\n%s", args, code, out.String())
+			}
+		})
 	}
 }

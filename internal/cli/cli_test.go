@@ -133,6 +133,7 @@ func runScripts(t *testing.T, broker string, files []string, start func(*testscr
 // startTidemark starts a server in this process and creates the topic "seeded".
 func startTidemark(e *testscript.Env) (string, error) {
 	cfg, err := config.LoadServer(config.ServerSources{
+		Set:   testkit.QuickSettings(),
 		Flags: config.Flags{DataDir: filepath.Join(e.WorkDir, "server-data"), Listen: "127.0.0.1:0", Admin: "none", NodeID: "0"},
 	})
 	if err != nil {

@@ -32,6 +32,7 @@ func (s shell) comesTo(code int, command, pattern string) {
 }
 
 func TestAQueueIsDescribedResetAndDeleted(t *testing.T) {
+	t.Parallel()
 	testkit.OnBoth(t, func(t *testing.T, bootstrap string) {
 		s := shell{t, bootstrap}
 		s.run(0, nil, "topic create jobs --partitions 1")
@@ -79,8 +80,8 @@ func TestAQueueIsDescribedResetAndDeleted(t *testing.T) {
 		s.comesTo(1, "consume jobs --share workers --key-has a", "would lose the records")
 	})
 	t.Run("a hidden topic", func(t *testing.T) {
-		s := shell{t, testkit.StartServer(t, "", "--set", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-			"--set", "allow.everyone.if.no.acl.found=true", "--set", "share.coordinator.state.topic.num.partitions=1").Bootstrap()}
+		s := shell{t, testkit.StartQuickServer(t, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+			"allow.everyone.if.no.acl.found=true").Bootstrap()}
 		s.run(0, nil, "topic create jobs --partitions 1")
 		s.comesTo(0, "queue reset workers --topic jobs --to start --yes", "jobs")
 		s.comesTo(0, "queue describe workers", "jobs")
@@ -94,7 +95,8 @@ func TestAQueueIsDescribedResetAndDeleted(t *testing.T) {
 
 // The reader goes as head -1 does, more often than a record may be delivered.
 func TestAWorkerWhoseReaderHasGoneLosesNoRecord(t *testing.T) {
-	s := shell{t, testkit.StartServer(t, "", "--set", "share.coordinator.state.topic.num.partitions=1").Bootstrap()}
+	t.Parallel()
+	s := shell{t, testkit.StartQuickServer(t).Bootstrap()}
 	s.run(0, nil, "topic create jobs --partitions 1")
 	s.run(0, strings.NewReader("0\n1\n2\n3\n4\n5\n6\n7\n"), "produce jobs")
 	s.run(0, nil, "config set --group heads share.delivery.count.limit=5")
@@ -125,9 +127,9 @@ func TestAWorkerWhoseReaderHasGoneLosesNoRecord(t *testing.T) {
 }
 
 func TestWhatIsSaidOfAQueueIsWhatWasSeen(t *testing.T) {
-	s := shell{t, testkit.StartServer(t, "", "--set", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-		"--set", "allow.everyone.if.no.acl.found=true", "--set", "share.coordinator.state.topic.num.partitions=1",
-		"--set", "offsets.topic.num.partitions=1").Bootstrap()}
+	t.Parallel()
+	s := shell{t, testkit.StartQuickServer(t, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"allow.everyone.if.no.acl.found=true").Bootstrap()}
 	adm := kadm.NewClient(testkit.ClientOf(t, s.bootstrap))
 	only := func(on *kadm.ACLBuilder, right kadm.ACLOperation) {
 		if _, err := adm.CreateACLs(t.Context(), on.Allow("User:ANONYMOUS").AllowHosts().Operations(right).ResourcePatternType(kadm.ACLPatternLiteral)); err != nil {

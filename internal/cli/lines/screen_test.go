@@ -37,7 +37,7 @@ func TestScreen(t *testing.T) {
 	}
 	defer screen.Fini()
 	screen.SetSize(80, 24)
-	a := &app.App{Out: io.Discard, Err: io.Discard, Bootstrap: cluster.ListenAddrs(), Timeout: 10 * time.Second}
+	a := &app.App{Out: io.Discard, Err: io.Discard, Bootstrap: cluster.ListenAddrs(), Timeout: time.Minute}
 	r := &reader{a: a, surveyor: survey.New(cl, survey.Options{}), group: "billing", o: options{interval: 20 * time.Millisecond}}
 	ended := make(chan error, 1)
 	go func() { ended <- loop(t.Context(), screen, r) }()

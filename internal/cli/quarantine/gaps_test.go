@@ -3,6 +3,7 @@ package quarantine
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -48,6 +49,7 @@ func TestRecordsThatExpiredUnhandledAreAGap(t *testing.T) {
 }
 
 func TestAPartitionThatCannotBeReadIsAGap(t *testing.T) {
+	t.Parallel()
 	b, c := benchWithRecords(t, 1)
 	c.ControlKey(int16(kmsg.Fetch), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		c.KeepControl()
@@ -56,13 +58,16 @@ func TestAPartitionThatCannotBeReadIsAGap(t *testing.T) {
 		return resp, nil, true
 	})
 	for _, command := range []string{"list " + dlq, "show " + dlq + " 0:0", "redrive " + dlq + " --all --yes", "drop " + dlq + " 0:0 --format json"} {
-		b.want(3, command+" --timeout 1s", "UNDECIDED", "the records of "+dlq, "!has no record at")
+		t.Run(strings.Fields(command)[0], func(t *testing.T) {
+			t.Parallel() // each waits for its timeout, which must also be enough for the requests that succeed
+			newBench(t, b.broker).want(3, command+" --timeout 6s", "UNDECIDED", "the records of "+dlq, "!has no record at")
+		})
 	}
 }
 
 func TestARedriveThatMayNotMarkSendsNothing(t *testing.T) {
-	b := newBench(t, testkit.StartServer(t, "", "--set", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-		"--set", "allow.everyone.if.no.acl.found=true", "--set", "offsets.topic.num.partitions=1").Bootstrap())
+	b := newBench(t, testkit.StartQuickServer(t, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"allow.everyone.if.no.acl.found=true").Bootstrap())
 	adm := kadm.NewClient(b.cl)
 	if _, err := adm.CreateTopics(t.Context(), 1, 1, nil, dlq, "orders"); err != nil {
 		t.Fatal(err)

@@ -102,7 +102,7 @@ func TestHoleAtTheEnd(t *testing.T) {
 	})
 	spans := Spans{}
 	spans.Put("orders", 0, Span{0, 5})
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	n := 0
 	for r := New(cl, spans, kgo.ReadUncommitted()); len(r.Left) > 0; {

@@ -273,27 +273,36 @@ func TestShortFile(t *testing.T) {
 }
 
 // TestSlowReaderOfFile reads a large range slowly. The write deadline only requires
-// progress, so the whole range arrives.
+// progress: it moves on while the range arrives.
 func TestSlowReaderOfFile(t *testing.T) {
 	useSendfile(t, 16<<10)
 	seg, data := newSegment(t, 8<<20)
+	served := make(chan *Conn, 1)
 	h := handlerFunc(func(_ context.Context, r *Request) {
+		served <- r.Conn
 		p := answer(r, nil)
 		p.AppendRange(seg.rng(0, len(data)))
 		r.RespondPayload(p)
 	})
-	s, _ := startServer(t, Options{WriteTimeout: 2 * time.Second, SendBufferBytes: 16 << 10, StorageShort: alwaysShort}, h)
+	s, _ := startServer(t, Options{WriteTimeout: testTimeout, SendBufferBytes: 16 << 10, StorageShort: alwaysShort}, h)
 	c := dial(t, s)
 	c.Conn.(*net.TCPConn).SetReadBuffer(16 << 10)
 	c.send(1, nil)
 	var got bytes.Buffer
 	buf := make([]byte, 64<<10)
+	conn, deadlines := <-served, map[int64]bool{}
 	for got.Len() < 8+len(data) {
 		n, err := io.ReadFull(c, buf[:min(len(buf), 8+len(data)-got.Len())])
 		if err != nil {
 			t.Fatalf("after %d bytes: %v", got.Len(), err)
 		}
 		got.Write(buf[:n])
+		if due := conn.send.due.Load(); due != 0 {
+			deadlines[due] = true
+		}
+	}
+	if len(deadlines) < 2 {
+		t.Errorf("the whole range had %d deadlines", len(deadlines))
 	}
 	if !bytes.Equal(got.Bytes()[8:], data) {
 		t.Error("the range arrived changed")

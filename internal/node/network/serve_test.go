@@ -19,6 +19,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/tidemark-io/tidemark/internal/node/wire"
+	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
 func TestRoundTrip(t *testing.T) {
@@ -515,7 +516,8 @@ func TestCreationRate(t *testing.T) {
 func TestDrainAnswersWhatIsInFlight(t *testing.T) {
 	held := make(chan *Request, 1)
 	h := handlerFunc(func(_ context.Context, r *Request) { held <- r })
-	s, w := startServer(t, Options{}, h)
+	addr := fmt.Sprint("127.0.0.1:", testkit.FreePort(t)) // nobody else gets it when the server lets it go
+	s, w := startServer(t, Options{Listeners: []Listener{{Name: "PLAINTEXT", Addr: addr}}}, h)
 	idle, busy := dial(t, s), dial(t, s)
 	busy.send(1, []byte("in flight"))
 	r := <-held
@@ -524,7 +526,7 @@ func TestDrainAnswersWhatIsInFlight(t *testing.T) {
 	go func() { drained <- s.Drain(context.Background()) }()
 	idle.wantEOF()
 	idle.Close()
-	if _, err := net.DialTimeout("tcp", busy.RemoteAddr().String(), time.Second); err == nil {
+	if _, err := net.Dial("tcp", addr); err == nil {
 		t.Error("a draining server accepted")
 	}
 	busy.Write(frame(2, []byte("too late")))

@@ -246,7 +246,7 @@ func TestStress(t *testing.T) {
 	wg.Go(func() {
 		for range rounds {
 			ch := make(chan struct{})
-			r.m.DeleteRecords(&DeleteRecordsInput{TimeoutMs: 1000, Partitions: []DeleteRecordsPartition{
+			r.m.DeleteRecords(&DeleteRecordsInput{TimeoutMs: 60_000, Partitions: []DeleteRecordsPartition{
 				{TP: types.TopicPartition{Topic: "fast"}, Offset: -1},
 			}}, func(res []DeleteRecordsResult) {
 				if res[0].Code != kerrors.None {

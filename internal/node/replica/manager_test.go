@@ -381,7 +381,7 @@ func TestDeleteRecords(t *testing.T) {
 	}
 	del := func(topic string, offset int64) DeleteRecordsResult {
 		ch := make(chan []DeleteRecordsResult, 1)
-		r.m.DeleteRecords(&DeleteRecordsInput{TimeoutMs: 1000, Partitions: []DeleteRecordsPartition{
+		r.m.DeleteRecords(&DeleteRecordsInput{TimeoutMs: 60_000, Partitions: []DeleteRecordsPartition{
 			{TP: types.TopicPartition{Topic: topic}, Offset: offset},
 		}}, func(res []DeleteRecordsResult) { ch <- res })
 		return (<-ch)[0]

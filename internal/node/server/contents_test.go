@@ -129,6 +129,7 @@ func TestInterruptedFirstStartIsRepeated(t *testing.T) {
 }
 
 func TestVotersWithPartitionsFoundNoNewCluster(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, combined, combined, combined)
 	c.set = []string{c.staticVoters(0, 1, 2), "default.replication.factor=3", "controller.quorum.election.timeout.ms=400"}
 	c.startWithID(testClusterID, 0, 1, 2)

@@ -90,6 +90,7 @@ func needsSpace(op errfs.Op) bool {
 // TestFullDiskIsSeen: an operator finds a full disk in the log and at /readyz, and a start
 // that fails for it names it.
 func TestFullDiskIsSeen(t *testing.T) {
+	t.Parallel() // its last start waits for a timeout
 	full := errfs.NoSpace()
 	fsys, dir := errfs.Wrap(vfs.OS(), errfs.Hooks{Before: full.Before}), t.TempDir()
 	n := startNodeOn(t, fsys, dir)
@@ -139,7 +140,7 @@ func TestFullDiskIsSeen(t *testing.T) {
 	n.end(t)
 
 	full.On(syscall.ENOSPC, needsSpace)
-	n = startNodeOn(t, fsys, dir, "initial.broker.registration.timeout.ms=1000")
+	n = startNodeOn(t, fsys, dir, "initial.broker.registration.timeout.ms=6000")
 	if err := <-n.done; !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("a start on a full disk ended with %v", err)
 	}

@@ -12,6 +12,7 @@ import (
 
 // TestUnregisterAController (KIP-1312): one that runs registers again, and one that has stopped stays away.
 func TestUnregisterAController(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, combined, combined, combined)
 	c.set = []string{c.staticVoters(0, 1, 2)}
 	c.format(config.Format{}, 0, 1, 2)

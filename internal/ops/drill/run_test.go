@@ -2,6 +2,7 @@ package drill
 
 import (
 	"context"
+	"fmt"
 	"testing"
 	"time"
 
@@ -13,18 +14,32 @@ import (
 // TestRebalance runs the whole drill on an in-process cluster. test/groups runs it on
 // real brokers.
 func TestRebalance(t *testing.T) {
-	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.GroupMinSessionTimeout(100*time.Millisecond), kfake.BrokerConfigs(map[string]string{
-		"group.consumer.session.timeout.ms": "4000", "group.consumer.heartbeat.interval.ms": "100",
+	t.Parallel()
+	protocols := Defaults().Protocols
+	if len(protocols) != 3 {
+		t.Fatalf("%d protocols", len(protocols))
+	}
+	for _, p := range protocols {
+		t.Run(string(p), func(t *testing.T) {
+			t.Parallel() // each waits for the session of a killed member
+			testRebalance(t, p)
+		})
+	}
+}
+
+func testRebalance(t *testing.T, protocol Protocol) {
+	const session = 10 * time.Second // so that a slow machine does not lose a live member
+	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.BrokerConfigs(map[string]string{
+		"group.consumer.session.timeout.ms": fmt.Sprint(session.Milliseconds()), "group.consumer.heartbeat.interval.ms": "100",
 	}))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
 	o := Defaults()
-	o.Bootstrap = c.ListenAddrs()
+	o.Bootstrap, o.Protocols = c.ListenAddrs(), []Protocol{protocol}
 	o.Members, o.Partitions, o.Rate = 2, 6, 100
-	// The session timeout is long enough that a slow machine does not lose a live member.
-	o.Session, o.Heartbeat, o.Settle = 4*time.Second, 100*time.Millisecond, 300*time.Millisecond
+	o.Session, o.Heartbeat, o.Settle = session, 100*time.Millisecond, 300*time.Millisecond
 	o.Progress = t.Logf
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
@@ -32,24 +47,20 @@ func TestRebalance(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(res.Protocols) != 3 {
-		t.Fatalf("%d protocols", len(res.Protocols))
+	p := res.Protocols[0]
+	if p.Missed != 0 || p.ProduceErrors != 0 || p.Produced == 0 || len(p.Events) != 3 {
+		t.Errorf("%+v", p)
 	}
-	for _, p := range res.Protocols {
-		if p.Missed != 0 || p.ProduceErrors != 0 || p.Produced == 0 || len(p.Events) != 3 {
-			t.Errorf("%s: %+v", p.Protocol, p)
+	for _, e := range p.Events {
+		if !e.Settled || e.Commits.Accepted == 0 {
+			t.Errorf("%s: %+v", e.Event, e)
 		}
-		for _, e := range p.Events {
-			if !e.Settled || e.Commits.Accepted == 0 {
-				t.Errorf("%s %s: %+v", p.Protocol, e.Event, e)
-			}
-			if p.Protocol != Eager && e.KeptStopped > 0 {
-				t.Errorf("%s %s: %d partitions stopped without moving: %+v", p.Protocol, e.Event, e.KeptStopped, e.Stops)
-			}
+		if protocol != Eager && e.KeptStopped > 0 {
+			t.Errorf("%s: %d partitions stopped without moving: %+v", e.Event, e.KeptStopped, e.Stops)
 		}
-		if join := p.Events[0]; p.Protocol == Eager && join.StoppedPartitions != o.Partitions {
-			t.Errorf("eager join stopped %d of %d partitions", join.StoppedPartitions, o.Partitions)
-		}
+	}
+	if join := p.Events[0]; protocol == Eager && join.StoppedPartitions != o.Partitions {
+		t.Errorf("eager join stopped %d of %d partitions", join.StoppedPartitions, o.Partitions)
 	}
 	wantClean(t, o.Bootstrap)
 }
@@ -57,6 +68,7 @@ func TestRebalance(t *testing.T) {
 // TestOtherScenarios runs the drills that change the group or the brokers in other ways,
 // with one protocol each.
 func TestOtherScenarios(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		scenario Scenario
 		static   bool
@@ -68,7 +80,7 @@ func TestOtherScenarios(t *testing.T) {
 	} {
 		t.Run(string(c.scenario), func(t *testing.T) {
 			t.Parallel()
-			cluster, err := kfake.NewCluster(kfake.NumBrokers(3), kfake.GroupMinSessionTimeout(100*time.Millisecond))
+			cluster, err := kfake.NewCluster(kfake.NumBrokers(3))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -76,7 +88,7 @@ func TestOtherScenarios(t *testing.T) {
 			o := Defaults()
 			o.Bootstrap, o.Scenario, o.Static, o.Protocols = cluster.ListenAddrs(), c.scenario, c.static, []Protocol{Cooperative}
 			o.Members, o.Grow, o.Partitions, o.Rate = 2, 2, 6, 100
-			o.Session, o.Heartbeat, o.Settle = 4*time.Second, 100*time.Millisecond, 300*time.Millisecond
+			o.Session, o.Heartbeat, o.Settle = 45*time.Second, 100*time.Millisecond, 300*time.Millisecond
 			o.Kill = func(_ context.Context, b Broker) error { return cluster.RemoveNode(b.ID) }
 			res, err := Run(t.Context(), o)
 			if err != nil {

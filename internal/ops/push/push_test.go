@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -32,7 +33,7 @@ func expect(t *testing.T, got contract.Answer, outcome contract.Outcome, reason 
 }
 
 func TestEndpoint(t *testing.T) {
-	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	srv := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		switch token := r.Header.Get("Authorization"); {
 		case r.URL.Path != "/":
@@ -54,6 +55,13 @@ func TestEndpoint(t *testing.T) {
 			}
 		}
 	}))
+	l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", testkit.FreePort(t))) // nobody else gets it when the server is down
+	if err != nil {
+		t.Fatal(err)
+	}
+	srv.Listener.Close()
+	srv.Listener = l
+	srv.Start()
 	defer srv.Close()
 	file := filepath.Join(t.TempDir(), "headers")
 	os.WriteFile(file, []byte("Authorization: Bearer s3cret-old\n"), 0o600)

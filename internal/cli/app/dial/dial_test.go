@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -17,8 +18,9 @@ import (
 // pausable is a listener whose broker can be stopped as by SIGSTOP.
 type pausable struct {
 	net.Listener
-	pause sync.RWMutex
-	asked atomic.Int32
+	dialer *Dialer
+	pause  sync.RWMutex
+	asked  atomic.Int32
 }
 
 type pausableConn struct {
@@ -38,7 +40,15 @@ func (c pausableConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
+// suspect gives the broker only the dialer's short patience.
+func (l *pausable) suspect() {
+	l.dialer.mu.Lock()
+	defer l.dialer.mu.Unlock()
+	delete(l.dialer.slow, l.Addr().String())
+}
+
 func (l *pausable) stop(t *testing.T) (resume func()) {
+	l.suspect()
 	l.pause.Lock()
 	resume = sync.OnceFunc(l.pause.Unlock)
 	t.Cleanup(resume)
@@ -46,11 +56,14 @@ func (l *pausable) stop(t *testing.T) (resume func()) {
 }
 
 // cluster returns a client whose requests would wait for a minute, and the listeners of its brokers.
+// Each broker has the whole minute until it is suspected, so that a stall of the machine makes no healthy one silent.
 func cluster(t *testing.T, brokers int, prepare ...func(*kfake.Cluster)) (*Dialer, *kgo.Client, []*pausable) {
+	d := New(nil, time.Minute)
+	d.patience = 300 * time.Millisecond
 	var listeners []*pausable
 	fake, err := kfake.NewCluster(kfake.NumBrokers(brokers), kfake.ListenFn(func(network, addr string) (net.Listener, error) {
 		l, err := net.Listen(network, addr)
-		listeners = append(listeners, &pausable{Listener: l})
+		listeners = append(listeners, &pausable{Listener: l, dialer: d})
 		return listeners[len(listeners)-1], err
 	}))
 	if err != nil {
@@ -60,8 +73,9 @@ func cluster(t *testing.T, brokers int, prepare ...func(*kfake.Cluster)) (*Diale
 	for _, do := range prepare {
 		do(fake)
 	}
-	d := New(nil, time.Minute)
-	d.patience = 300 * time.Millisecond
+	for _, addr := range fake.ListenAddrs() {
+		d.slow[addr] = time.Now().Add(time.Hour)
+	}
 	cl, err := kgo.NewClient(kgo.SeedBrokers(fake.ListenAddrs()...), kgo.Dialer(d.Dial), kgo.RequestTimeoutOverhead(time.Minute),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }))
 	if err != nil {
@@ -120,6 +134,29 @@ func TestABrokerThatFallsSilentIsLeftOutUntilItAnswers(t *testing.T) {
 	}
 }
 
+func TestABrokerThatAnswersInTimeIsNotSilent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := New(nil, time.Minute)
+		d.several.Store(true)
+		client, broker := net.Pipe()
+		c := &conn{Conn: client, dialer: d, addr: "127.0.0.1:1"}
+		defer c.Close()
+		go func() {
+			broker.Read(make([]byte, 100))
+			time.Sleep(d.patience - time.Millisecond)
+			broker.Write([]byte{0})
+		}()
+		c.Write(kmsg.NewRequestFormatter().AppendRequest(nil, kmsg.NewPtrMetadataRequest(), 0))
+		if _, err := c.Read(make([]byte, 1)); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(d.timeout)
+		if err := d.refusal(t.Context(), c.addr); err != nil || c.endWait(false) != nil {
+			t.Errorf("after its answer: %v, and the connection has %v", err, c.endWait(false))
+		}
+	})
+}
+
 func TestTheOnlyBrokerIsWaitedFor(t *testing.T) {
 	d, cl, listeners := cluster(t, 1)
 	if err := d.FirstContact(t.Context(), cl); err != nil {
@@ -133,7 +170,7 @@ func TestTheOnlyBrokerIsWaitedFor(t *testing.T) {
 
 func TestABrokerWithSlowMetadataIsWaitedForOnceItHasAnsweredTheProbe(t *testing.T) {
 	var delay atomic.Int64
-	d, cl, _ := cluster(t, 3, func(fake *kfake.Cluster) {
+	d, cl, listeners := cluster(t, 3, func(fake *kfake.Cluster) {
 		fake.ControlKey(kmsg.Metadata.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
 			if fake.KeepControl(); fake.CurrentNode() == 1 {
 				fake.SleepControl(func() { <-time.After(time.Duration(delay.Load())) })
@@ -145,6 +182,7 @@ func TestABrokerWithSlowMetadataIsWaitedForOnceItHasAnsweredTheProbe(t *testing.
 		t.Fatal(err)
 	}
 	askAnyBroker(t, cl)
+	listeners[1].suspect()
 	delay.Store(int64(2 * d.patience))
 	ask := func() error {
 		_, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), cl.Broker(1))

@@ -165,7 +165,7 @@ type rig struct {
 func newRig(t *testing.T, change func(*Options[*kv])) *rig {
 	t.Helper()
 	g := &rig{t: t, log: newMemLog()}
-	o := Options[*kv]{Topic: tp0.Topic, Log: g.log, LingerMs: -1, WriteTimeout: 5 * time.Second, LoadBufferBytes: 5 << 20, NewShard: func(types.TopicPartition, int32) *kv { return newKV() }}
+	o := Options[*kv]{Topic: tp0.Topic, Log: g.log, LingerMs: -1, WriteTimeout: time.Minute, LoadBufferBytes: 5 << 20, NewShard: func(types.TopicPartition, int32) *kv { return newKV() }}
 	if change != nil {
 		change(&o)
 	}

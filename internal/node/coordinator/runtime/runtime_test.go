@@ -559,7 +559,6 @@ func TestALateLoadTakesNothing(t *testing.T) {
 	begun, late := make(chan struct{}), make(chan struct{})
 	first := true // no data race: begun orders the two loaders
 	g := newRig(t, func(o *Options[*kv]) {
-		o.WriteTimeout = 20 * time.Second
 		o.NewShard = func(types.TopicPartition, int32) *kv {
 			if first {
 				first = false

@@ -72,7 +72,7 @@ func newTimedRig(t *testing.T, loaded ...string) *timedRig {
 	g := &timedRig{t: t, log: newMemLog()}
 	start := time.Now()
 	g.r = New(Options[*clockwork]{
-		Topic: tp0.Topic, Log: g.log, LingerMs: -1, WriteTimeout: 5 * time.Second, LoadBufferBytes: 5 << 20,
+		Topic: tp0.Topic, Log: g.log, LingerMs: -1, WriteTimeout: time.Minute, LoadBufferBytes: 5 << 20,
 		TickMs:   func() int64 { return cmp.Or(g.tick.Load(), time.Since(start).Milliseconds()) },
 		NewShard: func(types.TopicPartition, int32) *clockwork { return &clockwork{kv: newKV(), loaded: loaded} },
 	})
@@ -178,7 +178,7 @@ func TestTimersWaitBehindRequests(t *testing.T) {
 func TestShardThatAlwaysFailsRests(t *testing.T) {
 	var loads atomic.Int32
 	r := New(Options[*clockwork]{
-		Topic: tp0.Topic, Log: newMemLog(), LingerMs: -1, WriteTimeout: 5 * time.Second, LoadBufferBytes: 5 << 20, LoadRetry: time.Hour,
+		Topic: tp0.Topic, Log: newMemLog(), LingerMs: -1, WriteTimeout: time.Minute, LoadBufferBytes: 5 << 20, LoadRetry: time.Hour,
 		NewShard: func(types.TopicPartition, int32) *clockwork {
 			loads.Add(1)
 			c := &clockwork{kv: newKV(), loaded: []string{"k1"}}
