@@ -21,8 +21,9 @@ func describeCommand(a *app.App) *cobra.Command {
 		Short: "Show state, epochs and where groups stand in each partition",
 		Long: "Shows the state and epochs of consumer groups, and their offsets and lag in each partition.\n\n" +
 			"COMMITTED is the committed offset. UNCOMMITTED is the lag: the offsets from there to LOG END, whether they have been\n" +
-			"read and processed or not. POSITION is the offset that a consumer will fetch next; it is known only for consumers\n" +
-			"that report it with their commits. \"tidemark lines\" splits the lag into unread and unfinished records.",
+			"read and processed or not. POSITION is the offset that a consumer will fetch next; a Tidemark broker knows it for\n" +
+			"the members of a group. Otherwise it is known only for consumers that report it with their commits.\n" +
+			"\"tidemark lines\" splits the lag into unread and unfinished records.",
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: a.CompleteGroups,
 		Annotations:       map[string]string{"groups": "many"},

@@ -25,7 +25,7 @@ type Position struct {
 	LogStart  *int64 `json:"log_start"`
 	Committed *int64 `json:"committed"`
 	// Position and Effect are in the commit metadata of consumers that write a beacon.
-	// Other consumers do not report them.
+	// For other consumers, Position is where the partition's leader has seen the member fetch.
 	Position   *int64 `json:"position"`
 	Effect     *int64 `json:"effect,omitempty"`
 	ReportedMs *int64 `json:"reported_ms,omitempty"` // when they were reported
@@ -80,6 +80,9 @@ func Positions(ctx context.Context, from *cluster.Reader, v View) ([]Position, e
 			row.Member, row.Instance = m.ID, m.Instance
 		}
 	}
+	for p, position := range o.FetchPositions(&o.Groups[0]) {
+		at(p.Topic, p.Partition).fetchedUpTo(position)
+	}
 	for _, q := range o.Groups[0].Queues {
 		if row := seen[q.Topic][q.Partition]; row != nil {
 			row.finished = finishedAhead(o.Logs, q)
@@ -107,6 +110,18 @@ func (r *Position) commit(o cluster.Commit) {
 	if b, err := beacon.Decode(o.Metadata); err == nil {
 		r.Position, r.Effect, r.ReportedMs = &b.Position, &b.Effect, &b.AtMs
 	}
+}
+
+// fetchedUpTo takes the position that the leader has seen, unless the consumer reports its own. A consumer has read
+// what it commits, even if the leader has not seen its next fetch yet.
+func (r *Position) fetchedUpTo(position int64) {
+	if r.Position != nil {
+		return
+	}
+	if r.Committed != nil {
+		position = max(position, *r.Committed)
+	}
+	r.Position = &position
 }
 
 func withLogs(logs *logbounds.Bounds, seen map[string]map[int32]*Position) []Position {

@@ -29,6 +29,21 @@ func fetchesOf(m *cluster.Member, readers []readerreport.Reader) *line.Fetches {
 	return found
 }
 
+// FetchPositions returns the offset that the owner of each partition of a consumer group fetches next, where the
+// partition's leader knows it. Only Tidemark tells that.
+func (o *Offsets) FetchPositions(g *cluster.Group) map[cluster.TopicPartition]int64 {
+	if g.Type == cluster.ShareGroup { // its members have no position
+		return nil
+	}
+	positions := map[cluster.TopicPartition]int64{}
+	for at, owner := range ownersOf(g) {
+		if f := fetchesOf(owner, o.Logs.Readers[at.Topic][at.Partition]); f != nil && !f.Differ {
+			positions[at] = f.Position
+		}
+	}
+	return positions
+}
+
 // neverFetched reports whether a member is certainly none of the consumers that the leader sees. The
 // host does not count here, because a proxy may give each connection another one.
 func neverFetched(m *cluster.Member, readers []readerreport.Reader) bool {
