@@ -79,7 +79,7 @@ func Main(ctx context.Context, args []string, s Streams, node serve.Node) int {
 		return app.ExitError
 	}
 	if !errors.Is(err, app.ErrSaid) {
-		a.Report(explainUsage(cmd, err))
+		a.Report(explainUsage(cmd, args, err))
 	}
 	return app.Code(err)
 }
@@ -98,13 +98,10 @@ func Commands() *cobra.Command {
 // them in memory for as long as it runs.
 func newRoot(a *app.App, node serve.Node, serverOnly bool) *cobra.Command {
 	root := &cobra.Command{
-		Use:   "tidemark",
-		Short: "An event-streaming platform that speaks the Kafka protocol",
-		Long: "Tidemark is an event-streaming platform that speaks the Kafka protocol: a broker in one binary,\n" +
-			"and commands that work on it and on Apache Kafka alike.\n\n" +
-			"Messages name pages of the manual, such as docs/troubleshooting.md. They are in a checkout, and in\n" +
-			"share/doc/tidemark of an archive, of /usr after a package, or of /usr/local after \"make install\".\n\n" +
-			"Exit codes: 0 pass, 1 tool error, 2 finding, 3 inconclusive, 4 refused.",
+		Use:           "tidemark",
+		Short:         "An event-streaming platform that speaks the Kafka protocol",
+		Long:          "Tidemark is a Kafka-compatible broker in one binary, with commands that work on it and on Apache Kafka alike.",
+		Example:       rootExample,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		Version:       readBuildInfo().String(), // for --version
@@ -118,6 +115,8 @@ func newRoot(a *app.App, node serve.Node, serverOnly bool) *cobra.Command {
 	root.InitDefaultCompletionCmd()
 	root.SetFlagErrorFunc(explainFlag)
 	oneGrammar(root)
+	addAliases(root)
+	groupHelp(root)
 	return root
 }
 

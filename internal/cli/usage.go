@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -10,6 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/suggest"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // usageErrors are the beginnings of cobra's errors for a wrong command line.
@@ -21,7 +24,7 @@ var usageErrors = []string{
 var longFlag = regexp.MustCompile(`(?m)^ +(?:-\w, +)?--([\w-]+)`)
 
 // explainUsage adds a hint to cobra's errors about the command line.
-func explainUsage(cmd *cobra.Command, err error) error {
+func explainUsage(cmd *cobra.Command, args []string, err error) error {
 	var known *app.Error
 	if errors.As(err, &known) {
 		return err
@@ -33,12 +36,10 @@ func explainUsage(cmd *cobra.Command, err error) error {
 		}
 		text, _, _ = strings.Cut(text, "\n")
 		switch {
-		case prefix == "unknown flag":
-			text += didYouMean("--", flagsLike(cmd, strings.TrimPrefix(text, "unknown flag: --")))
 		case prefix == "unknown command" && !cmd.HasSubCommands():
 			text = fmt.Sprintf("%s takes no arguments, but there is %q", cmd.CommandPath(), cmd.Flags().Arg(0))
-		case prefix == "unknown command":
-			return unknownCommand(cmd, cmd.Flags().Arg(0), text)
+		case strings.HasPrefix(prefix, "unknown "):
+			return explainUnknown(cmd, text, suggest.For(Commands(), args))
 		case prefix == "accepts " || prefix == "requires ":
 			return app.Usage("%s", text).Fix("write %s; see \"%s --help\"", cmd.UseLine(), cmd.CommandPath())
 		}
@@ -47,13 +48,53 @@ func explainUsage(cmd *cobra.Command, err error) error {
 	return err
 }
 
-// unknownCommand returns an error that suggests similar commands.
-func unknownCommand(cmd *cobra.Command, name, text string) error {
-	if quoted := strings.Split(text, `"`); name == "" && len(quoted) > 1 { // the root command fails before it parses its arguments
-		name = quoted[1]
+// explainUnknown returns the error for an unknown command or flag of cmd. text is cobra's message.
+func explainUnknown(cmd *cobra.Command, text string, meant suggest.Suggestion) error {
+	if meant.Unknown != "" { // cobra may have stumbled over a flag behind it
+		text = fmt.Sprintf("unknown command %q for %q", meant.Unknown, cmd.CommandPath())
 	}
-	cmd.SuggestionsMinimumDistance = app.SuggestionDistance
-	return app.Usage("unknown command %q for %q%s", name, cmd.CommandPath(), didYouMean("", cmd.SuggestionsFor(name))).Fix("see \"%s --help\"", cmd.CommandPath())
+	if meant.Line != nil {
+		return app.Usage("%s", text).Fix("%s", shellLine(meant.Line))
+	}
+	target := cmp.Or(meant.Command, cmd)
+	hint := fmt.Sprintf("see \"%s --help\"", target.CommandPath())
+	if meant.IsScript {
+		hint += ", and docs/kafka-tools.md for the command in place of each script of Kafka"
+	}
+	flag, isFlag := strings.CutPrefix(text, "unknown flag: --")
+	switch {
+	case target.CommandPath() != cmd.CommandPath():
+		text += didYouMean("", namesFrom(cmd, target))
+		if meant.LacksFlag != "" {
+			text += " It has no flag --" + meant.LacksFlag
+		}
+	case isFlag && meant.Command != nil && meant.LacksFlag == "": // the flags are Kafka's, but make no whole line
+		hint = "write " + cmd.UseLine() + "; " + hint
+	case isFlag:
+		flag = cmp.Or(meant.LacksFlag, flag)
+		text = "unknown flag: --" + flag + didYouMean("--", flagsLike(cmd, flag))
+	default:
+		text += didYouMean("", namesFrom(cmd, meant.Candidates...))
+	}
+	return app.Usage("%s", text).Fix("%s", hint)
+}
+
+// shellLine returns a command line that people can copy into their shell.
+func shellLine(args []string) string {
+	quoted := make([]string, len(args))
+	for i, arg := range args {
+		quoted[i] = words.Shell(arg)
+	}
+	return strings.Join(quoted, " ")
+}
+
+// namesFrom returns what one types after parent to reach commands, or the whole path of one that is elsewhere.
+func namesFrom(parent *cobra.Command, commands ...*cobra.Command) []string {
+	var names []string
+	for _, cmd := range commands {
+		names = append(names, strings.TrimPrefix(cmd.CommandPath(), parent.CommandPath()+" "))
+	}
+	return names
 }
 
 func didYouMean(prefix string, names []string) string {
@@ -72,7 +113,7 @@ func flagsLike(cmd *cobra.Command, name string) []string {
 			flags = append(flags, m[1])
 		}
 	}
-	return app.Similar(name, flags)
+	return suggest.Similar(name, flags)
 }
 
 // refuseUnknown makes an unknown subcommand an error. By default cobra prints the help
@@ -82,7 +123,7 @@ func refuseUnknown(root *cobra.Command, refused *error) {
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
 		asked, _ := cmd.Flags().GetBool("help")
 		if name := cmd.Flags().Arg(0); name != "" && !asked && cmd.HasSubCommands() && !cmd.Runnable() {
-			*refused = unknownCommand(cmd, name, "")
+			*refused = fmt.Errorf("unknown command %q for %q", name, cmd.CommandPath())
 			return
 		}
 		help(cmd, args)

@@ -36,7 +36,8 @@ func commands(t *testing.T, binary string, command []string) (offers []string) {
 	return offers
 }
 
-var commandLists = regexp.MustCompile(`(?m)^[A-Z].* [Cc]ommands:\n((?:  .*\n)+)`)
+// commandLists finds the lists under titles such as "Available Commands:" and "To run a cluster:".
+var commandLists = regexp.MustCompile(`(?m)^(?:[A-Z].* [Cc]ommands|To [a-z ]+):\n((?:  .*\n)+)`)
 
 func subcommands(help string) (names []string) {
 	for _, list := range commandLists.FindAllStringSubmatch(help, -1) {

@@ -7,6 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/tidemark-io/tidemark/internal/cli"
 )
 
 // manPage returns a command's help in roff. The generator of cobra reads help as Markdown, which
@@ -22,11 +24,12 @@ func manPage(cmd *cobra.Command) string {
 			fmt.Fprintf(&w, ".PP\n%s\n", roff(paragraph))
 		}
 	}
+	if len(cmd.Aliases) > 0 {
+		fmt.Fprintf(&w, ".PP\nAlso called: %s\n", roff(strings.Join(cmd.Aliases, ", ")))
+	}
 	if cmd.HasAvailableSubCommands() {
 		w.WriteString(".SH COMMANDS\n")
-		for _, sub := range below(cmd) {
-			fmt.Fprintf(&w, ".TP\n.BR %s (1)\n%s\n", roff(pageName(sub)), roff(sub.Short))
-		}
+		manCommands(&w, cmd)
 	}
 	manFlags(&w, "OPTIONS", cmd.LocalFlags())
 	manFlags(&w, "GLOBAL OPTIONS", cmd.InheritedFlags())
@@ -39,8 +42,26 @@ func manPage(cmd *cobra.Command) string {
 	}
 	if cmd.HasParent() {
 		fmt.Fprintf(&w, ".SH SEE ALSO\n.BR %s (1)\n", roff(pageName(cmd.Parent())))
+	} else {
+		fmt.Fprintf(&w, ".SH SEE ALSO\n%s\n", roff(cli.WhereTheManualIs))
 	}
 	return w.String()
+}
+
+// manCommands lists the commands below cmd. Those of the first level are in groups, as in the help.
+func manCommands(w *strings.Builder, cmd *cobra.Command) {
+	groups := []cli.HelpGroup{{Commands: below(cmd)}}
+	if !cmd.HasParent() {
+		groups = cli.HelpGroups(cmd)
+	}
+	for _, group := range groups {
+		if group.Title != "" {
+			fmt.Fprintf(w, ".SS %s\n", roff(group.Title))
+		}
+		for _, sub := range group.Commands {
+			fmt.Fprintf(w, ".TP\n.BR %s (1)\n%s\n", roff(pageName(sub)), roff(sub.Short))
+		}
+	}
 }
 
 func manFlags(w *strings.Builder, title string, flags *pflag.FlagSet) {

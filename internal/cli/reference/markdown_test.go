@@ -31,9 +31,15 @@ func TestDocs(t *testing.T) {
 func markdown(root *cobra.Command) string {
 	var w strings.Builder
 	w.WriteString("# Commands\n\nGenerated from the commands' help by `make docs`. Do not edit. " +
-		"The same text is in `tidemark COMMAND --help` and in\n`man tidemark-COMMAND`.\n\n| command | what it does |\n|---|---|\n")
-	for _, cmd := range below(root) {
-		fmt.Fprintf(&w, "| [`%s`](#%s) | %s |\n", cmd.Name(), pageName(cmd), strings.ReplaceAll(cmd.Short, "|", `\|`))
+		"The same text is in `tidemark COMMAND --help` and in\n`man tidemark-COMMAND`.\n")
+	for i, group := range cli.HelpGroups(root) {
+		fmt.Fprintf(&w, "\n%s:\n\n| command | what it does |\n|---|---|\n", group.Title)
+		for _, cmd := range group.Commands {
+			fmt.Fprintf(&w, "| [`%s`](#%s) | %s |\n", cmd.Name(), pageName(cmd), strings.ReplaceAll(cmd.Short, "|", `\|`))
+		}
+		if i == 0 {
+			fmt.Fprintf(&w, "\n```text\n%s\n```\n", root.Example)
+		}
 	}
 	w.WriteString("\n## Exit codes\n\n| code | meaning |\n|---|---|\n")
 	for _, e := range exitCodes {

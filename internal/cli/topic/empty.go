@@ -24,7 +24,6 @@ func emptyCommand(a *app.App) *cobra.Command {
 			"do not empty a topic with cleanup.policy=compact.",
 		Example: "  tidemark topic empty orders\n  tidemark topic empty orders --before 7d\n" +
 			"  tidemark topic empty orders --partition 3 --before 1200 --yes",
-		SuggestFor:        []string{"purge", "truncate", "trim"},
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: a.CompleteTopics,
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -1,0 +1,194 @@
+package cli
+
+import (
+	"bytes"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/suggest"
+)
+
+// typed runs a command line that needs no cluster, and returns all that it printed.
+func typed(t *testing.T, code int, args ...string) string {
+	t.Helper()
+	var out bytes.Buffer
+	if got := Main(t.Context(), args, Streams{Out: &out, Err: &out}, nil); got != code {
+		t.Errorf("%q: exit code %d, want %d:\n%s", args, got, code, &out)
+	}
+	return out.String()
+}
+
+func TestEveryCommandIsInOneGroupOfTheHelp(t *testing.T) {
+	var grouped, commands []string
+	for _, group := range helpGroups {
+		grouped = append(grouped, strings.Fields(group.commands)...)
+	}
+	for _, cmd := range Commands().Commands() {
+		commands = append(commands, cmd.Name())
+	}
+	if diff := cmp.Diff(commands, slices.Sorted(slices.Values(grouped))); diff != "" {
+		t.Errorf("helpGroups must name each command once (-commands +grouped):\n%s", diff)
+	}
+}
+
+func TestTheHelpBeginsWithTheUsualCommandsAndAnExample(t *testing.T) {
+	first := regexp.MustCompile(`^(.*\n){5}The usual commands:\n  server .*\n  topic .*\n  produce .*\n  consume .*\n  lines .*\n\nExamples:\n`)
+	for _, args := range [][]string{{}, {"--help"}, {"help"}} {
+		if help := typed(t, 0, args...); !first.MatchString(help) {
+			t.Errorf("tidemark %q prints\n%s", args, help)
+		}
+	}
+}
+
+func TestOtherNamesOfCommandsWork(t *testing.T) {
+	for other, want := range map[string]string{
+		"lag": "lines", "topics ls": "topic list", "groups describe": "group describe", "acls ls": "acl list",
+		"configs set": "config set", "users tokens ls": "user token list", "transactions ls": "txn list",
+	} {
+		if cmd, _, err := Commands().Find(strings.Fields(other)); err != nil || cmd.CommandPath() != "tidemark "+want {
+			t.Errorf("%s is %s (%v), want %s", other, cmd.CommandPath(), err, want)
+		}
+	}
+}
+
+func TestNoAliasHidesAnotherCommand(t *testing.T) {
+	var visit func(parent *cobra.Command)
+	visit = func(parent *cobra.Command) {
+		taken := map[string]bool{}
+		for _, cmd := range parent.Commands() {
+			for _, name := range append([]string{cmd.Name()}, cmd.Aliases...) {
+				if taken[name] {
+					t.Errorf("%s has two commands %s", parent.CommandPath(), name)
+				}
+				taken[name] = true
+			}
+			visit(cmd)
+		}
+	}
+	visit(Commands())
+}
+
+func TestTheWordsOfOtherToolsLeadToTheWholeCommandLine(t *testing.T) {
+	for _, c := range []struct{ typed, want string }{
+		{"tail orders", "consume orders --from -10"},
+		{"-b k:1 tail -f -n 5 orders", "consume orders --from -5 -b k:1"},
+		{"consume --topic orders --from-beginning --max-messages=3", "consume orders --from start --count 3"},
+		{"produce --topic orders file", "produce orders file"},
+		{"topic describe --topic a --topic=b", "topic describe a b"},
+		{"lag --group billing --topic orders", "lines billing --topic orders"},
+		{"queue describe --group resize", "queue describe resize"},
+		{"schema describe --subject orders-value", "schema describe orders-value"},
+		{"topic rm orders --dry-run", "topic delete orders --dry-run"},
+		{"topic purge orders", "topic empty orders"},
+		{"cluster voters rm 3", "cluster voters remove 3"},
+		{"topic consume orders", "consume orders"},
+		{"topic tail orders", "consume orders --from -10"},
+		{"consume -t orders", "consume orders"},
+		{"list topics", "topic list"},
+		{"create topic orders -p 3", "topic create orders -p 3"},
+		{"topics --list --bootstrap-server k:1", "topic list --bootstrap-server k:1"},
+		{"groups --describe --group billing", "group describe billing"},
+		{"quotas --list", "quota list"},
+		{"bin/kafka-topics.sh --create --topic a --partitions 3 --config x=1", "topic create a --partitions 3 --config 'x=1'"},
+		{"kafka-topics --alter --topic a --partitions 6", "topic grow a --partitions 6"},
+		{"console-consumer --topic a --consumer.config c", "consume a --from end --command-config c"},
+		{"kafka-console-consumer --include a.* --from-beginning --formatter-property print.key=true", "consume --from start --regex 'a.*' --keys"},
+		{"kafka-console-producer --topic a --property key.separator=: --property parse.key=true", "produce a --key-separator :"},
+		{"kafka-console-producer --topic a --reader-property parse.key=true", `produce a --key-separator '\t'`},
+		{"kafka-consumer-groups --describe --group it's;$(x)", `group describe 'it'\''s;$(x)'`},
+		{"kafka-consumer-groups --group g --reset-offsets --topic a:0 --shift-by 2 --execute", "group reset g --topic a:0 --to '+2' --execute"},
+		{"kafka-consumer-groups --group g --reset-offsets --all-topics --shift-by -2", "group reset g --all-topics --to -2"},
+		{"kafka-configs --alter --entity-type topics --entity-name a --add-config x=1,y=[b,c]", "config set 'x=1' 'y=b,c' --topic a"},
+		{"kafka-acls --add --allow-principal User:ann --operation Read --topic a", "acl allow User:ann --operation Read --topic a"},
+		{"kafka-server-start.sh server.properties", "server --config server.properties"},
+	} {
+		if got := typed(t, 1, strings.Fields(c.typed)...); !strings.HasSuffix(got, "\nfix: tidemark "+c.want+"\n") {
+			t.Errorf("tidemark %s says\n%swant the fix: tidemark %s", c.typed, got, c.want)
+		}
+	}
+}
+
+func TestNoLineIsSuggestedThatDoesSomethingElseOrShowsAPassword(t *testing.T) {
+	for line, want := range map[string]string{
+		"kafka-topics --create --topic a --replica-assignment 1:2":                    "did you mean topic create? It has no flag --replica-assignment",
+		"kafka-acls --add --allow-principal User:a --allow-host 10.0.0.1 --topic a":   "did you mean acl allow? It has no flag --allow-host",
+		"kafka-share-groups --delete-offsets --group g":                               "did you mean queue?",
+		"kafka-configs --alter --broker 1 --add-config ssl.key.password=hunter2":      "did you mean config set?",
+		"lag --group g --effects postgres://ann:hunter2@db/app":                       "fix: write tidemark lines [GROUP]",
+		"kafka-consumer-groups --reset-offsets --group g --all-topics --to-offset -1": "It has no flag --to-offset",
+		"topic delete --topic=--yes a":                                                "unknown flag: --topic",
+		"consume --topic a --kyes":                                                    "unknown flag: --kyes; did you mean --keys?",
+		"group reset --group g":                                                       "fix: write tidemark group reset NAME --to WHERE",
+		"tail":                                                                        "did you mean consume?",
+		"ls":                                                                          "did you mean topic list or group list?",
+		"kafka-configs --alter --entity-type users --add-config SCRAM-SHA-256=hunter2": "docs/kafka-tools.md",
+	} {
+		got := typed(t, 1, strings.Fields(line)...)
+		if !strings.Contains(got, want) || strings.Contains(got, "fix: tidemark") || strings.Contains(got, "hunter2") {
+			t.Errorf("tidemark %s says\n%swant %q, and no command line", line, got, want)
+		}
+	}
+}
+
+func TestOnlyALikelyTypoGetsASuggestion(t *testing.T) {
+	for line, want := range map[string]string{
+		"gruop list": "group", "consmue a": "consume", "evid": "evidence", "topic lsit": "list", "topic list --fromat json": "--format",
+		"mail": "", "ps": "", "db": "", "help-me": "", "acl allow a --list": "", "offsets a --all": "",
+	} {
+		got := typed(t, 1, strings.Fields(line)...)
+		_, suggested, _ := strings.Cut(got, "did you mean ")
+		if suggested, _, _ = strings.Cut(suggested, "?"); suggested != want {
+			t.Errorf("tidemark %s says\n%swant the suggestion %q", line, got, want)
+		}
+	}
+}
+
+func TestEveryScriptOfKafkaLeadsToACommandOrToItsPage(t *testing.T) {
+	root := Commands()
+	for _, script := range kafkasScripts {
+		isKnown := suggest.For(root, []string{script + ".sh"}).IsScript
+		if !isKnown && script != "trogdor" { // whose name does not tell that it is Kafka's
+			t.Errorf("%s is not taken for a script of Kafka", script)
+		}
+	}
+	for _, script := range suggest.Scripts {
+		if !slices.Contains(kafkasScripts, script.Name) {
+			t.Errorf("Kafka has no script %s", script.Name)
+		}
+	}
+}
+
+func TestTheTranslationsNameRealCommandsAndFlags(t *testing.T) {
+	root := Commands()
+	check := func(line string) {
+		cmd, rest, err := root.Find(strings.Fields(line))
+		if err != nil || cmd.HasSubCommands() && len(rest) > 0 && !strings.HasPrefix(rest[0], "--") {
+			t.Errorf("there is no command %s", line)
+		}
+		for _, word := range rest {
+			if flag, ok := strings.CutPrefix(word, "--"); ok && cmd.Flag(flag) == nil {
+				t.Errorf("%s has no flag %s", cmd.CommandPath(), word)
+			}
+		}
+	}
+	for _, script := range slices.Concat(suggest.Scripts, suggest.Words) {
+		check(script.Noun)
+		for _, task := range script.Tasks {
+			check(task.To)
+		}
+	}
+	for _, flags := range suggest.Flags {
+		for _, rewrite := range flags.Rewrites {
+			if flags.Command == "config" { // its subcommands have the flags
+				check("config set " + rewrite.To)
+			} else {
+				check(flags.Command + " " + rewrite.To)
+			}
+		}
+	}
+}

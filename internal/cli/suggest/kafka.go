@@ -1,0 +1,203 @@
+package suggest
+
+// Script is a program whose tasks are commands of ours.
+type Script struct {
+	Name string
+	// Noun is our command whose subcommands do the tasks, so that "tidemark topics --list" is read like the script.
+	Noun string
+	// Tasks rewrite the flags that choose a task into a command. The first that matches counts.
+	Tasks []Rewrite
+}
+
+// Scripts are those of Apache Kafka that have a command. docs/kafka-tools.md has the same for people, and the others.
+var Scripts = []Script{
+	{Name: "kafka-topics", Noun: "topic", Tasks: []Rewrite{
+		{"--list", "topic list"},
+		{"--create", "topic create"},
+		{"--delete", "topic delete"},
+		{"--alter --partitions=$", "topic grow --partitions $"},
+		{"--describe --under-replicated-partitions", "cluster describe"},
+		{"--describe --unavailable-partitions", "cluster describe"},
+		{"--describe --topic=$", "topic describe $"},
+		{"--describe", "topic list"},
+		{"", "topic"},
+	}},
+	{Name: "kafka-console-producer", Tasks: []Rewrite{
+		{"--property=parse.key=true --property=key.separator=$", "produce --key-separator $"},
+		{"--property=parse.key=true", `produce --key-separator \t`},
+		{"", "produce"},
+	}},
+	{Name: "kafka-console-consumer", Tasks: []Rewrite{
+		{"--from-beginning", "consume --from start"},
+		{"--offset=$", "consume --from $"},
+		{"", "consume --from end"},
+	}},
+	{Name: "kafka-console-share-consumer", Tasks: []Rewrite{
+		{"--group=$", "consume --share $"},
+		{"", "consume --share console-share-consumer"},
+	}},
+	{Name: "kafka-consumer-groups", Noun: "group", Tasks: groupTasks},
+	{Name: "kafka-streams-groups", Tasks: groupTasks},
+	{Name: "kafka-groups", Tasks: []Rewrite{{"--list", "group list"}, {"", "group"}}},
+	{Name: "kafka-share-groups", Noun: "queue", Tasks: []Rewrite{
+		{"--list", "queue list"},
+		{"--describe", "queue describe"},
+		{"--reset-offsets", "queue reset"},
+		{"--delete-offsets --topic=$", "queue delete --topic $"},
+		{"", "queue"},
+	}},
+	{Name: "kafka-configs", Noun: "config", Tasks: []Rewrite{
+		{"--entity-type=users", ""}, // passwords or quotas
+		{"--entity-type=clients", "quota"},
+		{"--entity-type=ips", "quota"},
+		{"--describe", "config describe"},
+		{"--alter --add-config=$", "config set $,"},
+		{"--alter --delete-config=$", "config unset $,"},
+		{"", "config"},
+	}},
+	{Name: "kafka-acls", Noun: "acl", Tasks: []Rewrite{
+		{"--list --principal=$", "acl list $"},
+		{"--list", "acl list"},
+		{"--add --allow-principal=$", "acl allow $"},
+		{"--add --deny-principal=$", "acl deny $"},
+		{"--remove --allow-principal=$", "acl remove $"},
+		{"--remove --deny-principal=$", "acl remove $ --deny"},
+		{"", "acl"},
+	}},
+	{Name: "kafka-transactions", Tasks: []Rewrite{
+		{"describe --transactional-id=$", "txn describe $"},
+		{"list", "txn list --ids"},
+		{"", "txn"},
+	}},
+	{Name: "kafka-reassign-partitions", Tasks: []Rewrite{
+		{"--execute --reassignment-json-file=$", "cluster reassign $"},
+		{"--list", "cluster moves"},
+		{"", ""},
+	}},
+	{Name: "kafka-metadata-quorum", Tasks: []Rewrite{
+		{"describe --status", "cluster voters"},
+		{"describe --replication", "cluster voters"},
+		{"", "cluster voters"},
+	}},
+	{Name: "kafka-storage", Tasks: []Rewrite{{"random-uuid", "cluster new-id"}, {"format", "cluster format"}, {"", ""}}},
+	{Name: "kafka-features", Tasks: []Rewrite{{"describe", "cluster features list"}, {"", "cluster features"}}},
+	{Name: "kafka-server-start", Tasks: []Rewrite{{"$", "server --config $"}, {"", "server"}}},
+	{Name: "kafka-dump-log", Tasks: []Rewrite{{"--files=$", "log dump $,"}, {"", "log dump"}}},
+	{Name: "kafka-log-dirs", Tasks: []Rewrite{{"--describe", "disk list"}, {"", "disk"}}},
+	{Name: "kafka-cluster", Tasks: []Rewrite{{"cluster-id", "cluster describe"}, {"", "cluster"}}},
+	{Name: "kafka-broker-api-versions", Tasks: []Rewrite{{"", "cluster apis"}}},
+	{Name: "kafka-client-metrics", Tasks: []Rewrite{{"--list", "config subscriptions"}, {"", "config"}}},
+	{Name: "kafka-delegation-tokens", Tasks: []Rewrite{{"--describe", "user token list"}, {"", "user token"}}},
+	{Name: "kafka-delete-records", Tasks: []Rewrite{{"", "topic empty"}}},
+	{Name: "kafka-get-offsets", Tasks: []Rewrite{{"", "offsets"}}},
+	{Name: "kafka-leader-election", Tasks: []Rewrite{{"", "cluster elect"}}},
+	{Name: "kafka-producer-perf-test", Tasks: []Rewrite{{"", "bench produce"}}},
+	{Name: "kafka-consumer-perf-test", Tasks: []Rewrite{{"", "bench consume"}}},
+	{Name: "kafka-e2e-latency", Tasks: []Rewrite{{"", "bench latency"}}},
+}
+
+var groupTasks = []Rewrite{
+	{"--list", "group list"},
+	{"--describe --all-groups", "lines --once"},
+	{"--describe --members", "group members"},
+	{"--describe --offsets", "group describe"},
+	{"--describe --state", "group describe"},
+	{"--describe", "group describe"},
+	{"--reset-offsets", "group reset"},
+	{"--delete-offsets --topic=$", "group offsets --delete $"},
+	{"--delete", "group delete"},
+	{"", "group"},
+}
+
+// Words are what people try in the place of a command, and what is no mere other name for one.
+var Words = []Script{
+	{Name: "tail", Tasks: []Rewrite{
+		{"-f -n=$", "consume --from -$"},
+		{"-n=$", "consume --from -$"},
+		{"-f", "consume --from -10"},
+		{"", "consume --from -10"},
+	}},
+	{Name: "brokers", Tasks: []Rewrite{{"", "cluster describe"}}},
+	{Name: "health", Tasks: []Rewrite{{"", "cluster describe"}}},
+	{Name: "status", Tasks: []Rewrite{{"", "cluster describe"}}},
+}
+
+// tasksOf returns the tasks of the script with a name, or none.
+func tasksOf(scripts []Script, name string) []Rewrite {
+	for _, script := range scripts {
+		if script.Name == name {
+			return script.Tasks
+		}
+	}
+	return nil
+}
+
+// renamedInKafka gives one name to the flags that have several in Kafka's releases.
+var renamedInKafka = []Rewrite{
+	{"--consumer.config=$", "--command-config $"},
+	{"--producer.config=$", "--command-config $"},
+	{"--formatter-property=$", "--property $"},
+	{"--reader-property=$", "--property $"},
+}
+
+// CommandFlags are the flags of Kafka that have another name in a command, and in the commands below it.
+type CommandFlags struct {
+	Command  string
+	Rewrites []Rewrite
+}
+
+// Flags leaves out the flags that have the same name here, and those that are the first argument of a command.
+var Flags = []CommandFlags{
+	{"topic list", []Rewrite{{"--exclude-internal", ""}}},
+	{"produce", []Rewrite{
+		{"--broker-list=$", "--bootstrap-server $"},
+		{"--compression-codec=$", "--compression $"},
+		{"--request-required-acks=$", "--acks $"},
+	}},
+	{"consume", []Rewrite{
+		{"--from-beginning", "--from start"},
+		{"--offset=$", "--from $"},
+		{"--max-messages=$", "--count $"},
+		{"--include=$", "--regex $"},
+		{"--isolation-level=$", "--isolation $"},
+		{"--property=print.key=true", "--keys"},
+		{"--property=print.headers=true", "--headers"},
+		{"--property=print.timestamp=true", "--timestamps"},
+		{"--property=print.partition=true", "--offsets"},
+		{"--property=print.offset=true", "--offsets"},
+	}},
+	{"group reset", resetFlags},
+	{"queue reset", resetFlags},
+	{"config", []Rewrite{
+		{"--entity-type=topics --entity-name=$", "--topic $"},
+		{"--entity-type=groups --entity-name=$", "--group $"},
+		{"--entity-type=brokers --entity-name=$", "--broker $"},
+		{"--entity-type=brokers --entity-default", "--cluster"},
+		{"--entity-type=broker-loggers --entity-name=$", "--broker-logger $"},
+		{"--entity-type=client-metrics --entity-name=$", "--client-metrics $"},
+	}},
+	{"acl allow", aclFlags},
+	{"acl deny", aclFlags},
+	{"acl remove", aclFlags},
+	{"cluster elect", []Rewrite{
+		{"--election-type=preferred --all-topic-partitions", ""},
+		{"--election-type=preferred", ""},
+		{"--election-type=unclean", "--unclean"},
+	}},
+	{"bench produce", []Rewrite{{"--num-records=$", "--records $"}}},
+}
+
+var resetFlags = []Rewrite{
+	{"--to-earliest", "--to start"},
+	{"--to-latest", "--to end"},
+	{"--to-offset=$", "--to $"},
+	{"--to-datetime=$", "--to $"},
+	{"--by-duration=$", "--to $"},
+	{"--shift-by=-$", "--to -$"},
+	{"--shift-by=$", "--to +$"},
+}
+
+var aclFlags = []Rewrite{
+	{"--resource-pattern-type=prefixed", "--prefix"},
+	{"--resource-pattern-type=literal", ""},
+}

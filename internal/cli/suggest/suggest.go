@@ -1,0 +1,236 @@
+package suggest
+
+import (
+	"errors"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// maxArgs limits the length of a line that is translated.
+const maxArgs = 200
+
+// Suggestion is what a refused command line probably means. Any field may be empty.
+type Suggestion struct {
+	// Unknown is the word that stands in the place of a command, and is none.
+	Unknown string
+	// IsScript is true if Unknown is named like one of Kafka's scripts.
+	IsScript bool
+	// Command is the one command that does what was asked.
+	Command *cobra.Command
+	// Line is the whole command line for Command, with the name of the program first.
+	Line []string
+	// LacksFlag is the name of a flag that Command does not have, so that there is no Line.
+	LacksFlag string
+	// Candidates are the commands that may be meant, if there is no Command.
+	Candidates []*cobra.Command
+}
+
+// For returns what args probably mean. It sets flags in the tree of root, so that tree must not be run afterwards.
+func For(root *cobra.Command, args []string) Suggestion {
+	cmd, rest, _ := root.Find(args) // the error is the one that is being explained
+	if !cmd.HasSubCommands() {
+		return lineFor(cmd, rest)
+	}
+	word, rest := cutWord(cmd, rest)
+	if word == "" {
+		return fromActionFlag(cmd, rest)
+	}
+	s := fromWord(cmd, word, rest)
+	s.Unknown = word
+	return s
+}
+
+// cutWord returns the first of args that is no flag of cmd, and the others. It finds none behind an unknown flag,
+// because the word may be that flag's value.
+func cutWord(cmd *cobra.Command, args []string) (word string, rest []string) {
+	for i := 0; i < len(args); i++ {
+		arg := args[i]
+		var flag *pflag.Flag
+		switch {
+		case arg == "":
+			continue
+		case arg[0] != '-':
+			return arg, slices.Concat(args[i+1:], args[:i])
+		case strings.Contains(arg, "="):
+			continue
+		case strings.HasPrefix(arg, "--"):
+			flag = cmd.Flag(arg[2:])
+		case len(arg) == 2:
+			flag = cmd.Flags().ShorthandLookup(arg[1:])
+		default: // a letter with its value
+			continue
+		}
+		if flag == nil {
+			break
+		}
+		if flag.NoOptDefVal == "" {
+			i++
+		}
+	}
+	return "", args
+}
+
+// fromWord explains a word that is no subcommand of parent.
+func fromWord(parent *cobra.Command, word string, args []string) Suggestion {
+	root := parent.Root()
+	if cmd := withMeaning(parent, word); cmd != nil {
+		return lineFor(cmd, args)
+	}
+	if parent == root {
+		return fromFirstWord(root, word, args)
+	}
+	// Other tools have "topic consume" and "group lag".
+	if slices.Contains(usualNouns, parent.Name()) {
+		if cmd := named(root, word); cmd != nil && cmd.Runnable() {
+			return lineFor(cmd, args)
+		}
+		if s, ok := fromTasks(root, tasksOf(Words, word), args); ok {
+			return s
+		}
+	}
+	return Suggestion{Candidates: similarCommands(parent, word)}
+}
+
+// fromFirstWord explains a word that stands right after the name of the program.
+func fromFirstWord(root *cobra.Command, word string, args []string) Suggestion {
+	name := strings.TrimSuffix(path.Base(word), ".sh")
+	if s, ok := fromTasks(root, tasksOf(Words, name), args); ok {
+		return s
+	}
+	s, ok := fromTasks(root, tasksOf(Scripts, "kafka-"+strings.TrimPrefix(name, "kafka-")), args)
+	if ok || strings.HasPrefix(name, "kafka-") || strings.HasPrefix(name, "connect-") {
+		s.IsScript = true
+		return s
+	}
+	// The verb may stand before its noun, as in "list topics".
+	noun, rest := cutWord(root, args)
+	if parent := named(root, noun); parent != nil {
+		if cmd := withMeaning(parent, word); cmd != nil {
+			return lineFor(cmd, rest)
+		}
+	}
+	if found := usualCommands(root, word); len(found) > 0 {
+		return Suggestion{Candidates: found}
+	}
+	return Suggestion{Candidates: similarCommands(root, word)}
+}
+
+// fromActionFlag explains a line that chooses the subcommand with a flag, as in "topics --list".
+func fromActionFlag(parent *cobra.Command, args []string) Suggestion {
+	for _, script := range Scripts {
+		if script.Noun != commandName(parent) || script.Noun == "" {
+			continue
+		}
+		if s, ok := fromTasks(parent.Root(), script.Tasks, args); ok && s.Command != nil && s.Command.Runnable() {
+			return s
+		}
+	}
+	for i, arg := range args {
+		if name, isFlag := strings.CutPrefix(arg, "--"); isFlag {
+			if cmd := named(parent, name); cmd != nil {
+				return lineFor(cmd, slices.Concat(args[:i], args[i+1:]))
+			}
+		}
+	}
+	return Suggestion{}
+}
+
+// fromTasks translates args by the first task that fits them.
+func fromTasks(root *cobra.Command, tasks []Rewrite, args []string) (Suggestion, bool) {
+	args = rewriteAll(renamedInKafka, args)
+	for _, task := range tasks {
+		words, rest, _, ok := task.match(args)
+		if !ok {
+			continue
+		}
+		cmd, preset, _ := root.Find(words)
+		if cmd == root { // no single command does this
+			return Suggestion{}, true
+		}
+		// Before the flags that were typed, so that those win.
+		firstFlag := slices.IndexFunc(rest, func(arg string) bool { return strings.HasPrefix(arg, "-") })
+		if firstFlag < 0 {
+			firstFlag = len(rest)
+		}
+		return lineFor(cmd, slices.Insert(rest, firstFlag, preset...)), true
+	}
+	return Suggestion{}, false
+}
+
+// lineFor translates Kafka's flags in args into those of cmd, and asks cmd whether it accepts the result.
+func lineFor(cmd *cobra.Command, args []string) Suggestion {
+	s := Suggestion{Command: cmd}
+	if !cmd.Runnable() || len(args) > maxArgs {
+		return s
+	}
+	args = rewriteAll(renamedInKafka, args)
+	for _, flags := range Flags {
+		if strings.HasPrefix(commandName(cmd)+" ", flags.Command+" ") {
+			args = rewriteAll(flags.Rewrites, args)
+		}
+	}
+	args = flagToArgument(cmd, args)
+	if err := cmd.ParseFlags(args); err != nil {
+		if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok && unknown.GetSpecifiedShortnames() == "" {
+			s.LacksFlag = unknown.GetSpecifiedName()
+		}
+		return s
+	}
+	refused := errors.Join(cmd.ValidateArgs(cmd.Flags().Args()), cmd.ValidateRequiredFlags(), cmd.ValidateFlagGroups())
+	if refused == nil && !slices.ContainsFunc(args, mayBeSecret) {
+		s.Line = append(strings.Fields(cmd.CommandPath()), args...)
+	}
+	return s
+}
+
+// flagToArgument turns a flag that is named like the first argument of cmd into that argument: --topic for "consume
+// TOPIC...". A NAME is that of what the parent manages, so "group delete NAME..." takes --group.
+func flagToArgument(cmd *cobra.Command, args []string) []string {
+	usage := strings.Fields(cmd.Use)
+	if len(usage) < 2 {
+		return args
+	}
+	name := strings.ToLower(strings.Trim(usage[1], "[]."))
+	if name == "name" {
+		name = cmd.Parent().Name()
+	}
+	if name == "queue" { // to Kafka it is a group
+		name = "group"
+	}
+	if cmd.Flag(name) != nil {
+		return args
+	}
+	if name == "topic" && cmd.Flags().ShorthandLookup("t") == nil { // as kcat has it
+		args = rewriteAll([]Rewrite{{"-t=$", "--topic $"}}, args)
+	}
+	asArgument := Rewrite{"--" + name + "=$", "$"}
+	var moved []string
+	for len(moved) == 0 || strings.Contains(usage[1], "...") {
+		words, rest, _, ok := asArgument.match(args)
+		if !ok {
+			break
+		}
+		moved = append(moved, words...)
+		args = rest
+	}
+	return append(moved, args...)
+}
+
+// mayBeSecret reports whether arg looks like a setting with a password, or a URL with a login.
+func mayBeSecret(arg string) bool {
+	arg = strings.ToLower(arg)
+	has := func(part string) bool { return strings.Contains(arg, part) }
+	isSecretSetting := has("=") && slices.ContainsFunc([]string{"password", "secret", "jaas", ".key", "user.info"}, has)
+	hasLogin := has("://") && has("@")
+	return isSecretSetting || hasLogin
+}
+
+// commandName returns the path of cmd without the name of the program.
+func commandName(cmd *cobra.Command) string {
+	_, name, _ := strings.Cut(cmd.CommandPath(), " ")
+	return name
+}
