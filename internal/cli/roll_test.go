@@ -83,7 +83,7 @@ func TestSlipsWithLevelsAndLeasesGetAdviceThatWorks(t *testing.T) {
 	s := shell{t, testkit.StartServer(t, "").Bootstrap()}
 	s.says(4, "", "cluster features set metadata.version=30", "Unsupported metadata.version downgrade")
 	s.omits(4, "cluster features set metadata.version=30", "--yes")
-	s.says(1, "", "cluster downgrade --to 0.4.0", "is not a level", "2 for release 0.4.0")
+	s.says(1, "", "cluster downgrade --to 0.4.0", "is not a level", "2 for 0.4.0")
 	s.says(1, "", "cluster downgrade --wait soon", "--wait", "--help")
 	s.says(0, "", "cluster may-stop 1 --accept --holder ann --wait 1m", "ann has its lease")
 	s.says(4, "", "cluster may-stop 1 --release", "belongs to ann", "add --holder ann")

@@ -86,7 +86,7 @@ func explainLevel(cmd *cobra.Command, err error) error {
 		return cmd.Parent().FlagErrorFunc()(cmd, err)
 	}
 	return app.Usage("--to: %q is not a level of %s", invalid.GetValue(), roll.OwnFeature).
-		Fix("write 2 for release 0.4.0, 1 for 0.3.0, and 0 for 0.2.0 or Apache Kafka; see docs/upgrade.md")
+		Fix("write 3 for release 0.5.0, 2 for 0.4.0, 1 for 0.3.0, and 0 for 0.2.0 or Apache Kafka; see docs/upgrade.md")
 }
 
 func levelsOf(a *app.App, from *cluster.Reader) *roll.Levels {
