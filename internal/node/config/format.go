@@ -55,7 +55,7 @@ type InitialController struct {
 // ParseInitialControllers parses ID@HOST:PORT:DIRECTORY, separated by commas.
 func ParseInitialControllers(v string) ([]InitialController, error) {
 	var out []InitialController
-	for _, it := range SplitList(v) {
+	for _, it := range SplitList(withoutTrailingComma(v)) {
 		i := strings.LastIndexByte(it, ':')
 		dir, dirErr := types.ParseUUID(it[i+1:])
 		voters, err := ParseVoters(it[:max(i, 0)])

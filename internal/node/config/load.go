@@ -105,6 +105,7 @@ type loader struct {
 	asked       []string    // the variables of scriptVariables that have an effect
 	unreadable  error       // about the first file of those that cannot be read
 	firstUsers  []NodeLogin // see ServerConfig.FirstUsers
+
 }
 
 // LoadServer reads, merges and checks all settings of a server. The error is an *Error, or
@@ -112,11 +113,7 @@ type loader struct {
 // reason and the place. For an unknown key it suggests the one that looks most like it.
 // With an error, the result has only Warnings, which may explain it.
 func LoadServer(src ServerSources) (ServerConfig, error) {
-	l := &loader{src: src, env: map[string]string{}, values: map[string]given{}}
-	for _, kv := range src.Env {
-		name, value, _ := strings.Cut(kv, "=")
-		l.env[name] = value
-	}
+	l := newLoader(src)
 	c, err := l.load()
 	if err != nil {
 		c = ServerConfig{}
@@ -125,9 +122,26 @@ func LoadServer(src ServerSources) (ServerConfig, error) {
 	return c, err
 }
 
+func newLoader(src ServerSources) *loader {
+	l := &loader{src: src, env: map[string]string{}, values: map[string]given{}}
+	for _, kv := range src.Env {
+		name, value, _ := strings.Cut(kv, "=")
+		l.env[name] = value
+	}
+	return l
+}
+
+// readSources reads all sources even if one is refused, so that no warning is lost.
+func (l *loader) readSources() error {
+	readErr := cmp.Or(l.readFile(), l.readImageEnv(), l.readEnv(), l.readSet(), l.readFlags())
+	l.dropTrailingCommas() // config.providers is a list too
+	expandErr := l.expand()
+	l.dropTrailingCommas()
+	return cmp.Or(readErr, expandErr)
+}
+
 func (l *loader) load() (ServerConfig, error) {
-	// All sources are read even if one is refused, so that no warning is lost.
-	err := cmp.Or(l.readFile(), l.readImageEnv(), l.readEnv(), l.readSet(), l.readFlags(), l.expand(), l.finishImage())
+	err := cmp.Or(l.readSources(), l.finishImage())
 	l.warnOfIgnoredVariables()
 	for _, step := range []func() error{l.containerListeners, l.chooseDirs, l.checkEach, l.derive} {
 		if err == nil {
