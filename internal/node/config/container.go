@@ -39,13 +39,15 @@ func (l *loader) mountedFile() (name string, raw []byte, err error) {
 }
 
 // containerListeners serves clients on every interface, and tells them to use the port that is
-// published on their own machine. Listeners that were written for Kafka are advertised as in Kafka.
+// published on their own machine, unless they are in the container's network. Listeners that were
+// written for Kafka are advertised as in Kafka.
 func (l *loader) containerListeners() error {
 	if !l.inContainer() || !l.hasRole("broker") {
 		return nil
 	}
 	l.orElse("listeners", "PLAINTEXT://:9092")
 	if l.values["listeners"].from == fromOwn && slices.Contains(l.listenerNames(), "PLAINTEXT") {
+		l.advertiseReached = l.unset("advertised.listeners")
 		l.orElse("advertised.listeners", "PLAINTEXT://localhost:9092")
 	}
 	return nil

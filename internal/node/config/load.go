@@ -106,6 +106,7 @@ type loader struct {
 	unreadable  error       // about the first file of those that cannot be read
 	firstUsers  []NodeLogin // see ServerConfig.FirstUsers
 
+	advertiseReached bool // see ServerConfig.AdvertiseReached
 }
 
 // LoadServer reads, merges and checks all settings of a server. The error is an *Error, or
@@ -153,7 +154,7 @@ func (l *loader) load() (ServerConfig, error) {
 	if err != nil {
 		return ServerConfig{}, err
 	}
-	c := ServerConfig{Node: Node{Static: l.static()}, lowered: l.lowered, FirstUsers: l.firstUsers}
+	c := ServerConfig{Node: Node{Static: l.static()}, lowered: l.lowered, FirstUsers: l.firstUsers, AdvertiseReached: l.advertiseReached}
 	if err = l.build(&c); err == nil {
 		c.FirstStart, err = l.firstStart(&c)
 	}

@@ -44,6 +44,10 @@ type ServerConfig struct {
 	FirstUsers []NodeLogin
 	lowered    []string // the settings of internal topics that are 1 because the node is Alone
 
+	// AdvertiseReached means that Advertised is only the default of the container image, which leads to a published
+	// port. A client in the container's own network is told the address that it has reached.
+	AdvertiseReached bool
+
 	Listeners               []types.Endpoint // where to listen; host "" is every interface, port 0 a free port
 	Advertised              []types.Endpoint // what clients are told; host "" is this machine's name, port 0 the bound port
 	InterBrokerListener     string

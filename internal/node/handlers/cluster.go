@@ -29,10 +29,10 @@ func (b *Broker) describeCluster(ctx context.Context, r *network.Request, req *k
 		return resp
 	}
 	resp.EndpointType = endpointBrokers
-	im, listener := b.d.Image(), r.Conn.Listener()
+	im := b.d.Image()
 	resp.ClusterID, resp.ControllerID = b.d.ClusterID, -1
 	for br := range im.Cluster.All() {
-		n, ok := endpointOf(br, listener)
+		n, ok := b.nodeOf(br, r.Conn)
 		if !ok || br.Fenced && !req.IncludeFencedBrokers {
 			continue
 		}

@@ -295,7 +295,7 @@ func (c *fetchCall) addEndpoints(resp *wire.FetchResponse) {
 				continue
 			}
 			seen[p.CurrentLeader.LeaderID] = true
-			if n, ok := aliveEndpoint(im, p.CurrentLeader.LeaderID, c.r.Conn.Listener()); ok {
+			if n, ok := c.b.aliveNode(im, p.CurrentLeader.LeaderID, c.r.Conn); ok {
 				resp.NodeEndpoints = append(resp.NodeEndpoints, wire.NodeEndpoint{NodeID: n.ID, Host: n.Host, Port: n.Port, Rack: n.Rack})
 			}
 		}

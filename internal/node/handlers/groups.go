@@ -115,7 +115,7 @@ func (b *Broker) leaderOfHome(ctx context.Context, r *network.Request, topic, ke
 	if err != nil {
 		return node{}, err
 	}
-	n, ok := aliveEndpoint(b.d.Image(), leader, r.Conn.Listener())
+	n, ok := b.aliveNode(b.d.Image(), leader, r.Conn)
 	if !ok {
 		return node{}, kerrors.CoordinatorNotAvailable
 	}

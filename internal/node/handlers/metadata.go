@@ -34,7 +34,7 @@ func (b *Broker) metadata(ctx context.Context, r *network.Request, req *kmsg.Met
 	all, who := req.Topics == nil || version == 0 && len(req.Topics) == 0, b.dispatcher.caller(r)
 	uncreatable := b.createMissing(ctx, r, req)
 	im := b.d.Image()
-	b.metadataNodes(resp, im, listener)
+	b.metadataNodes(resp, im, r.Conn)
 	if req.IncludeClusterAuthorizedOperations && version >= 8 && version <= 10 {
 		resp.AuthorizedOperations = who.clusterOperations()
 	}
@@ -74,8 +74,12 @@ func (b *Broker) metadata(ctx context.Context, r *network.Request, req *kmsg.Met
 	return resp
 }
 
-func (b *Broker) metadataNodes(resp *kmsg.MetadataResponse, im *image.Image, listener string) {
-	for _, n := range aliveNodes(im, listener) {
+func (b *Broker) metadataNodes(resp *kmsg.MetadataResponse, im *image.Image, to *network.Conn) {
+	for registered := range im.Cluster.All() {
+		n, ok := b.aliveNode(im, registered.ID, to)
+		if !ok {
+			continue
+		}
 		br := kmsg.NewMetadataResponseBroker()
 		br.NodeID, br.Host, br.Port, br.Rack = n.ID, n.Host, n.Port, n.Rack
 		resp.Brokers = append(resp.Brokers, br)
@@ -193,7 +197,7 @@ func hideDeadReplicas(im *image.Image, p *kmsg.MetadataResponseTopicPartition, l
 	keep := func(ids []int32) []int32 {
 		var out []int32
 		for _, id := range ids {
-			if _, ok := aliveEndpoint(im, id, listener); ok {
+			if servesListener(im, id, listener) {
 				out = append(out, id)
 			}
 		}
@@ -345,31 +349,33 @@ type node struct {
 	Rack *string
 }
 
-// aliveEndpoint returns the address of a broker for the clients of a listener. It returns
-// false if the broker is fenced or does not have this listener.
-func aliveEndpoint(im *image.Image, id int32, listener string) (node, bool) {
+// aliveNode returns a broker as a client is told it. It returns false if the broker is fenced
+// or does not have the client's listener.
+func (b *Broker) aliveNode(im *image.Image, id int32, to *network.Conn) (node, bool) {
 	br, ok := im.Cluster.Broker(id)
 	if !ok || br.Fenced {
 		return node{}, false
 	}
-	return endpointOf(br, listener)
+	return b.nodeOf(br, to)
 }
 
-// endpointOf is like aliveEndpoint, but includes fenced brokers.
-func endpointOf(br *image.Broker, listener string) (node, bool) {
-	e, ok := br.Endpoint(listener)
+// nodeOf is like aliveNode, but includes fenced brokers. Every response gets the addresses of brokers from here.
+func (b *Broker) nodeOf(br *image.Broker, to *network.Conn) (node, bool) {
+	e, ok := br.Endpoint(to.Listener())
+	if reached, known := to.ReachedAddr(); known && br.ID == b.d.NodeID {
+		e.Host, e.Port = reached.Addr().String(), int32(reached.Port())
+	}
 	return node{ID: br.ID, Host: e.Host, Port: e.Port, Rack: br.Rack}, ok
 }
 
-// aliveNodes returns the unfenced brokers that have the listener, sorted by id.
-func aliveNodes(im *image.Image, listener string) []node {
-	var out []node
-	for br := range im.Cluster.All() {
-		if n, ok := aliveEndpoint(im, br.ID, listener); ok {
-			out = append(out, n)
-		}
+// servesListener reports whether a broker is not fenced, and has the listener.
+func servesListener(im *image.Image, id int32, listener string) bool {
+	br, ok := im.Cluster.Broker(id)
+	if !ok || br.Fenced {
+		return false
 	}
-	return out
+	_, ok = br.Endpoint(listener)
+	return ok
 }
 
 // offline returns the replicas that clients of the listener cannot use, because their broker
@@ -377,7 +383,7 @@ func aliveNodes(im *image.Image, listener string) []node {
 func offline(im *image.Image, p *image.Partition, listener string) []int32 {
 	out := []int32{}
 	for _, id := range p.Replicas {
-		_, alive := aliveEndpoint(im, id, listener)
+		alive := servesListener(im, id, listener)
 		if alive {
 			br, _ := im.Cluster.Broker(id)
 			dir, known := p.Directory(id)

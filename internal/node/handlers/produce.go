@@ -291,7 +291,7 @@ func (c *produceCall) fillEndpoints(resp *kmsg.ProduceResponse) {
 				continue
 			}
 			seen[id] = true
-			if node, ok := aliveEndpoint(im, id, c.r.Conn.Listener()); ok {
+			if node, ok := c.b.aliveNode(im, id, c.r.Conn); ok {
 				br := kmsg.NewProduceResponseBroker()
 				br.NodeID, br.Host, br.Port, br.Rack = id, node.Host, node.Port, node.Rack
 				resp.Brokers = append(resp.Brokers, br)

@@ -123,7 +123,7 @@ func (b *Broker) readShareFetch(r *network.Request, req *kmsg.ShareFetchRequest,
 func (b *Broker) answerShareFetch(r *network.Request, got sharefetch.Response) {
 	resp := &kmsg.ShareFetchResponse{AcquisitionLockTimeoutMillis: int32(got.LockMs)}
 	var records []*wire.Payload
-	sizeBytes, hints := 0, leaderHints{im: b.d.Image(), listener: r.Conn.Listener()}
+	sizeBytes, hints := 0, leaderHints{broker: b, im: b.d.Image(), to: r.Conn}
 	for _, answers := range byTopicID(got.Answers) {
 		t := kmsg.ShareFetchResponseTopic{TopicID: answers[0].TP.TopicID}
 		for _, a := range answers {
@@ -168,9 +168,10 @@ func byTopicID(answers []*sharefetch.Answer) (topics [][]*sharefetch.Answer) {
 
 // leaderHints collects the leaders that a response sends its client to (KIP-951).
 type leaderHints struct {
-	im       *image.Image
-	listener string
-	nodes    []node
+	broker *Broker
+	im     *image.Image
+	to     *network.Conn
+	nodes  []node
 }
 
 // of returns the leader of a partition that was refused because this broker does not lead it.
@@ -182,7 +183,7 @@ func (h *leaderHints) of(a *sharefetch.Answer) (id, epoch int32) {
 	if !ok {
 		return -1, -1
 	}
-	n, ok := aliveEndpoint(h.im, p.Leader, h.listener)
+	n, ok := h.broker.aliveNode(h.im, p.Leader, h.to)
 	if !ok {
 		return -1, -1
 	}
@@ -218,7 +219,7 @@ func (b *Broker) shareAcknowledge(_ context.Context, r *network.Request, req *km
 
 func (b *Broker) answerShareAcknowledge(r *network.Request, got sharefetch.Response) {
 	resp := &kmsg.ShareAcknowledgeResponse{AcquisitionLockTimeoutMillis: int32(got.LockMs)}
-	hints := leaderHints{im: b.d.Image(), listener: r.Conn.Listener()}
+	hints := leaderHints{broker: b, im: b.d.Image(), to: r.Conn}
 	for _, answers := range byTopicID(got.Answers) {
 		t := kmsg.ShareAcknowledgeResponseTopic{TopicID: answers[0].TP.TopicID}
 		for _, a := range answers {

@@ -25,6 +25,7 @@ type Conn struct {
 	listener string
 	local    net.Addr
 	remote   netip.AddrPort
+	reached  netip.AddrPort // see ReachedAddr
 	host     string
 	maxIdle  time.Duration
 	software atomic.Pointer[clientSoftware]
@@ -89,6 +90,9 @@ func newConn(s *Server, nc net.Conn, b *boundListener) *Conn {
 	c.touch(c.acceptedAt)
 	c.login.clientSince.Store(int64(c.acceptedAt.Sub(s.started)))
 	c.host = c.remote.Addr().String()
+	if local := addrPortOf(c.local); b.FindNeighbours && isNeighbour(local.Addr(), c.remote.Addr(), readRoutes) {
+		c.reached = local
+	}
 	c.identity.Store(&principal.Identity{Principal: principal.Anonymous, Address: c.remote, Listener: listener, Encrypted: tlsConf != nil})
 	c.changed.L = &c.mu
 	if tcp, ok := nc.(*net.TCPConn); ok && tlsConf == nil {

@@ -71,6 +71,8 @@ type Listener struct {
 	// Shared marks a protected listener that clients can use too. It gets only half of
 	// the descriptors that are kept for files.
 	Shared bool
+	// FindNeighbours makes Conn.ReachedAddr work. It costs a look at the kernel's routes for each new connection.
+	FindNeighbours bool
 }
 
 // Limits are the connection limits. All can change while the server runs.

@@ -75,6 +75,7 @@ func (s *base) newNetwork(endpoints []types.Endpoint, h network.Handler, protect
 	}
 	for _, e := range endpoints {
 		l := network.Listener{Name: e.Listener, Addr: net.JoinHostPort(e.Host, fmt.Sprint(e.Port)), Protected: protected}
+		l.FindNeighbours = s.cfg.AdvertiseReached && !protected
 		// As in Kafka, only if clients have another listener. Otherwise the limits would hold for nobody.
 		if e.Listener == s.cfg.InterBrokerListener && len(endpoints) > 1 {
 			l.Protected, l.Shared = true, true
