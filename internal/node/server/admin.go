@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -75,8 +76,12 @@ func forHTTPS(keys *keywatch.Keys) *tls.Config {
 
 func (s *Server) adminURL() string { return s.httpURL(s.admin.Addr().String()) }
 
-// httpURL returns the URL of one of the node's HTTP listeners, which all have the same certificate.
+// httpURL returns the URL of one of the node's HTTP listeners, which all have the same certificate. A listener on
+// every interface is called localhost, because a browser cannot open [::].
 func (s *Server) httpURL(address string) string {
+	if bound, err := netip.ParseAddrPort(address); err == nil && bound.Addr().IsUnspecified() {
+		address = fmt.Sprint("localhost:", bound.Port())
+	}
 	if s.cfg.AdminTLS == (config.AdminTLS{}) {
 		return "http://" + address
 	}
