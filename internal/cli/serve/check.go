@@ -138,9 +138,7 @@ func (u *understood) formatsNothing() {
 func address(host string, port int32) string { return net.JoinHostPort(host, strconv.Itoa(int(port))) }
 
 func lookAt(cfg *config.ServerConfig, path string) directory {
-	if abs, err := filepath.Abs(path); err == nil {
-		path = abs
-	}
+	path = absolute(path)
 	err := statMetaProperties(path)
 	switch {
 	case err == nil:

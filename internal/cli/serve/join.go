@@ -123,7 +123,11 @@ func runJoin(ctx context.Context, a *app.App, node Member, cfg config.ServerConf
 			cfg.NodeID, partitionsInWords(count, names))
 	}
 	if out.ClusterID, out.Outcome, err = node.Join(ctx, cfg, j); err != nil {
-		return memberError(fmt.Errorf("node %d has not joined: %w", cfg.NodeID, err))
+		err = fmt.Errorf("node %d has not joined: %w", cfg.NodeID, err)
+		if hint := ownerHint(err, &cfg); hint != "" {
+			return app.Failed("%w", err).Fix("%s", hint)
+		}
+		return memberError(err)
 	}
 	if a.JSON() {
 		return a.Emit(out)

@@ -38,7 +38,7 @@ const envConfig = config.EnvPrefix + "CONFIG"
 
 // Command returns the server command.
 func Command(a *app.App, node Node) *cobra.Command {
-	var check, kafkaReadyLines bool
+	var check, healthcheck, kafkaReadyLines bool
 	var src config.ServerSources
 	cmd := &cobra.Command{
 		Use:   "server",
@@ -53,12 +53,18 @@ func Command(a *app.App, node Node) *cobra.Command {
 			"--check is a dry run of the start. It reads the settings, certificates, keytabs and data directories, tries\n" +
 			"the ports, and recovers the logs in memory. If the start would be refused, it prints the same error, with\n" +
 			"exit code 1. It changes no file, and connects to no other node, bucket or OAuth provider. While the node\n" +
-			"runs, it leaves out the logs and the ports in use. Run it with the user and the environment of the server.",
+			"runs, it leaves out the logs and the ports in use. Run it with the user and the environment of the server.\n\n" +
+			"--healthcheck asks /readyz of the server that runs with these settings, and exits with 1 unless it is ready. In a\n" +
+			"container it takes the flags of the container's command. It passes with a note if that command is no server, or\n" +
+			"if the admin listener is off.",
 		Example: `  tidemark server
   tidemark server --data-dir /var/lib/tidemark --listen 0.0.0.0:9092 --set advertised.listeners=PLAINTEXT://kafka.example:9092
   tidemark server --config server.properties --check`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if healthcheck {
+				return checkHealth(cmd, a, firstProcessArgs())
+			}
 			cfg, err := load(cmd, src)
 			if err != nil {
 				return err
@@ -80,7 +86,9 @@ func Command(a *app.App, node Node) *cobra.Command {
 	f.StringVar(&src.Flags.Admin, "admin", "", "`HOST:PORT` for the console, /metrics, /healthz, /readyz and pprof, or none (default 127.0.0.1:9644)")
 	f.StringVar(&src.Flags.NodeID, "node-id", "", "`NUMBER` of this node in the cluster (default 1)")
 	f.BoolVar(&check, "check", false, "try the start without changing anything, print the directories and listeners, and exit")
+	f.BoolVar(&healthcheck, "healthcheck", false, "ask the running server whether it is ready, and exit; the image's HEALTHCHECK does that")
 	f.BoolVar(&kafkaReadyLines, "kafka-ready-lines", false, "once the node serves, print the lines of Kafka's log for which Testcontainers and scripts wait")
+	cmd.MarkFlagsMutuallyExclusive("check", "healthcheck")
 	_ = cmd.MarkFlagDirname("data-dir")
 	return cmd
 }
@@ -101,6 +109,9 @@ func runServer(ctx context.Context, a *app.App, node Node, src config.ServerSour
 func explainStart(err error, src config.ServerSources, cfg *config.ServerConfig) error {
 	if errors.Is(err, config.ErrNeedsFormat) {
 		return app.Failed("%w", err).Fix("%s", formatHint(src, cfg))
+	}
+	if hint := ownerHint(err, cfg); hint != "" {
+		return app.Failed("%w", err).Fix("%s", hint)
 	}
 	return explain(err)
 }
@@ -154,7 +165,7 @@ func explain(err error) error {
 	case errors.Is(err, fs.ErrPermission) && errors.As(err, &listen):
 		return e.Fix("take a port above 1023: --listen HOST:PORT for clients, --admin HOST:PORT (or none) for metrics")
 	case errors.Is(err, fs.ErrPermission):
-		return e.Fix("name a directory that this user may write to with --data-dir DIR; in a container, run as the user that owns the volume")
+		return e.Fix("name a directory that this user may write to with --data-dir DIR, or give this user the permission")
 	}
 	return e
 }
@@ -169,24 +180,33 @@ func refusedBy(err error) error {
 
 func settingsFile(src config.ServerSources) string { return cmp.Or(src.FileName, os.Getenv(envConfig)) }
 
-// load reads the configuration file and the environment and validates everything.
-func load(cmd *cobra.Command, src config.ServerSources) (config.ServerConfig, error) {
-	if err := checkEmpty(cmd); err != nil {
-		return config.ServerConfig{}, err
-	}
+// completeSources adds the configuration file, the environment and this machine to the flags.
+func completeSources(ctx context.Context, src config.ServerSources) (config.ServerSources, error) {
 	src.Env = os.Environ()
 	src.HostName, _ = os.Hostname()
 	src.CanonicalName = func() string {
-		return canonicalName(cmd.Context(), net.DefaultResolver, cmp.Or(src.HostName, "localhost"))
+		return canonicalName(ctx, net.DefaultResolver, cmp.Or(src.HostName, "localhost"))
 	}
 	src.ReadFile = readSmallFile
 	if file := settingsFile(src); file != "" {
 		data, err := readSmallFile(file)
 		if err != nil {
-			return config.ServerConfig{}, app.Failed("the configuration cannot be read: %w", err).
+			return src, app.Failed("the configuration cannot be read: %w", err).
 				Fix("name a file with --config FILE, or leave it out: every setting has a default")
 		}
 		src.FileName, src.File = file, data
+	}
+	return src, nil
+}
+
+// load reads the configuration file and the environment and validates everything.
+func load(cmd *cobra.Command, src config.ServerSources) (config.ServerConfig, error) {
+	if err := checkEmpty(cmd); err != nil {
+		return config.ServerConfig{}, err
+	}
+	src, err := completeSources(cmd.Context(), src)
+	if err != nil {
+		return config.ServerConfig{}, err
 	}
 	cfg, err := config.LoadServer(src)
 	if err != nil {

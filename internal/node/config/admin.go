@@ -16,6 +16,21 @@ type AdminTLS struct {
 	Own *tlsconf.Settings
 }
 
+// AdminAddress returns the admin listener of a server with these sources, or "" if it has none. It checks no other
+// setting, because the script that starts the server may add some that the caller does not see.
+func AdminAddress(src ServerSources) (address string, https bool, err error) {
+	l := newLoader(src)
+	if err := l.readSources(); err != nil {
+		return "", false, err
+	}
+	r := Effective(ScopeBroker, l.static())
+	address = trim(r.String("admin.listener"))
+	if address == noAdmin {
+		return "", false, nil
+	}
+	return address, r.String("admin.ssl.listener") != "" || r.String("admin.ssl.keystore.location") != "", nil
+}
+
 // Secured reports whether the node tells its clients apart: it has an authorizer, or a listener with SASL. TLS alone
 // does not count, because releases without logins had it too, and their metrics must stay reachable.
 func (c *ServerConfig) Secured() bool {
