@@ -65,7 +65,7 @@ for platform in $platforms; do
   if [ -n "$BIN" ]; then
     install -m 0755 "$BIN" "$tree/bin/tidemark"
   else
-    GOOS=$os GOARCH=$arch $GO build -trimpath -ldflags "-X $($GO list -m)/internal/cli.version=$release" -o "$tree/bin/tidemark" ./cmd/tidemark
+    GOOS=$os GOARCH=$arch $GO build -trimpath -ldflags "-w -X $($GO list -m)/internal/cli.version=$release" -o "$tree/bin/tidemark" ./cmd/tidemark
   fi
   [ "$os" = linux ] || rm -r "${tree:?}/lib"
   [[ $formats != *" tar "* ]] || archive "$tree"
