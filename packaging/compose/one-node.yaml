@@ -5,7 +5,6 @@
 #
 # Programs on this machine use localhost:9092, and other services of this file tidemark:19092.
 # The console is at http://localhost:9644/.
-name: tidemark
 
 services:
   tidemark:

@@ -7,7 +7,6 @@
 # node-1:19092,node-2:19092,node-3:19092. The console is at http://localhost:9644/. This restarts the nodes:
 #
 #   tidemark cluster roll --exec 'docker compose -f packaging/compose/three-nodes.yaml restart node-{id}'
-name: tidemark-three
 
 x-node: &node
   image: tidemark
@@ -57,7 +56,8 @@ services:
     ports: ["127.0.0.1:9292:9092", "127.0.0.1:9646:9644"]
     volumes: ["data-3:/data"]
 
+# Earlier releases gave the volumes these names.
 volumes:
-  data-1:
-  data-2:
-  data-3:
+  data-1: {name: tidemark-three_data-1}
+  data-2: {name: tidemark-three_data-2}
+  data-3: {name: tidemark-three_data-3}
