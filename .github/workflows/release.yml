@@ -1,7 +1,7 @@
 # Builds a release from a tag such as v1.2.3: archives, packages and checksums, and the images.
 #
-# The files go into a draft release, which a maintainer publishes. The images are pushed, with the tags
-# 1.2.3 and 1.2.3-compat, if the repository has:
+# The files go into a draft release, which a maintainer publishes. The images are pushed for amd64 and arm64,
+# with the tags 1.2.3 and 1.2.3-compat, if the repository has:
 #
 #   variable IMAGE             their name with the registry, as HOST/OWNER/NAME
 #   secret REGISTRY_USER       the login there
@@ -52,7 +52,12 @@ jobs:
 
   image:
     needs: files # a release that does not build gets no image
-    runs-on: ubuntu-24.04
+    strategy:
+      matrix: # each architecture builds and tests its own images, so nothing is emulated
+        include:
+          - {arch: amd64, runner: ubuntu-24.04}
+          - {arch: arm64, runner: ubuntu-24.04-arm}
+    runs-on: ${{ matrix.runner }}
     timeout-minutes: 30
     permissions:
       contents: read
@@ -65,10 +70,11 @@ jobs:
           go-version-file: go.mod
           cache: false
       - name: Build both images, and run them under Docker and Testcontainers
-        run: VERSION="${GITHUB_REF_NAME#v}" scripts/images.sh
+        run: VERSION="${GITHUB_REF_NAME#v}" SOURCE="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" scripts/images.sh
       - name: Push them
         if: vars.IMAGE != ''
         env:
+          ARCH: ${{ matrix.arch }}
           IMAGE: ${{ vars.IMAGE }}
           REGISTRY_USER: ${{ secrets.REGISTRY_USER }}
           REGISTRY_PASSWORD: ${{ secrets.REGISTRY_PASSWORD }}
@@ -76,7 +82,26 @@ jobs:
           version=${GITHUB_REF_NAME#v}
           name=$IMAGE:${version//+/_} # a tag cannot hold a plus
           docker login "${IMAGE%%/*}" --username "$REGISTRY_USER" --password-stdin <<<"$REGISTRY_PASSWORD"
-          docker tag tidemark "$name"
-          docker push "$name"
-          docker tag tidemark-compat "$name-compat"
-          docker push "$name-compat"
+          docker tag tidemark "$name-$ARCH"
+          docker push "$name-$ARCH"
+          docker tag tidemark-compat "$name-compat-$ARCH"
+          docker push "$name-compat-$ARCH"
+
+  manifest:
+    needs: image
+    if: vars.IMAGE != ''
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    steps:
+      - name: Give both architectures one tag
+        env:
+          IMAGE: ${{ vars.IMAGE }}
+          REGISTRY_USER: ${{ secrets.REGISTRY_USER }}
+          REGISTRY_PASSWORD: ${{ secrets.REGISTRY_PASSWORD }}
+        run: |
+          version=${GITHUB_REF_NAME#v}
+          name=$IMAGE:${version//+/_}
+          docker login "${IMAGE%%/*}" --username "$REGISTRY_USER" --password-stdin <<<"$REGISTRY_PASSWORD"
+          for tag in "$name" "$name-compat"; do
+            docker buildx imagetools create --tag "$tag" "$tag-amd64" "$tag-arm64"
+          done

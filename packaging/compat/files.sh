@@ -11,7 +11,6 @@ cd "$1"
 
 mkdir -p usr/bin usr/sbin etc # the module for Go copies its script into /usr/sbin
 ln -s usr/bin bin
-ln -s /tidemark usr/bin/tidemark
 
 # BusyBox has an nc too, but Debian builds it without -z.
 install /bin/bash /bin/busybox usr/bin
@@ -48,6 +47,7 @@ install "$here/nothing" usr/bin/zookeeper-server-start
 # The tools, where apache/kafka, bitnami/kafka and confluentinc/cp-kafka have them.
 install -D "$here/kafka-tool" usr/libexec/kafka-tool
 mkdir -p opt/kafka/bin opt/bitnami/kafka/bin
+chmod 775 opt/kafka # the module for Rust writes its script there, as the image's user
 ln -s /usr/libexec/kafka-tool usr/bin/cub
 for tool in kafka-topics kafka-broker-api-versions kafka-cluster kafka-metadata-quorum; do
   for path in "usr/bin/$tool" {usr,opt/kafka,opt/bitnami/kafka}/bin/"$tool.sh"; do

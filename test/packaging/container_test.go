@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -45,7 +46,7 @@ type container struct {
 }
 
 // mountScript gets a directory, the image's files, "ro" or "rw", the volumes, and then the command. The directory
-// "layer" stays writable, so that a test can add files as "docker cp" does.
+// "layer" stays writable, so that a test can add files as "docker cp" does. Standard output goes to a file of its own.
 const mountScript = `cd "$1"; mkdir layer root
 mount -t tmpfs image layer; cp -aT "$2" layer
 mkdir -p -m 755 layer/etc layer/proc layer/dev; touch layer/dev/null; ln -s /proc/self/fd layer/dev/fd
@@ -54,7 +55,7 @@ mount --bind layer root; mount -o "remount,bind,$3" root
 mount --bind /dev/null root/dev/null
 for volume in $4; do mount --bind "layer$volume" "root$volume"; done
 echo ` + hostName + ` >/proc/sys/kernel/hostname; ip link set lo up
-shift 4; exec "$@"`
+shift 4; exec "$@" >stdout`
 
 var namespaces = []string{"unshare", "--mount", "--net", "--uts", "--pid", "--fork", "--kill-child"}
 
@@ -84,7 +85,7 @@ func startContainer(t *testing.T, img image, o runOptions) *container {
 	t.Cleanup(func() {
 		c.process.Kill()
 		if t.Failed() {
-			t.Logf("log of the container:\n%s", c.process.Tail(40))
+			t.Logf("output of the container:\n%s\nits log:\n%s", c.stdout(), c.process.Tail(40))
 		}
 	})
 	c.until("the first process", func() bool {
@@ -122,10 +123,22 @@ func (c *container) until(what string, holds func() bool) {
 	})
 }
 
-func (c *container) awaitLog(pattern string) {
+func (c *container) stdout() string {
+	text, _ := os.ReadFile(filepath.Join(c.dir, "stdout"))
+	return string(text)
+}
+
+// awaitOutput looks at standard output only, as the module of Testcontainers for Rust does.
+func (c *container) awaitOutput(pattern string) {
 	c.t.Helper()
 	line := regexp.MustCompile(pattern)
-	c.until("a line with "+pattern, func() bool { return line.MatchString(c.process.Log()) })
+	c.until("a line with "+pattern, func() bool { return line.MatchString(c.stdout()) })
+}
+
+// healthy runs the image's HEALTHCHECK. That prints something if it has had nothing to check.
+func (c *container) healthy() bool {
+	out, err := c.exec(c.image.healthcheck...)
+	return err == nil && out == ""
 }
 
 // path returns where the test finds a file of the container. It can write there although the container cannot.
@@ -150,15 +163,20 @@ func (c *container) exec(argv ...string) (string, error) {
 	return string(out), err
 }
 
-// inNetwork lets open create a socket in the container's network.
-func (c *container) inNetwork(open func() error) error {
+// network is a network namespace, named by the id of a process in it.
+type network string
+
+func (c *container) network() network { return network(strconv.Itoa(c.keeper)) }
+
+// enter lets open create a socket in the network.
+func (n network) enter(open func() error) error {
 	runtime.LockOSThread()
 	own, err := os.Open("/proc/thread-self/ns/net")
 	if err != nil {
 		return err
 	}
 	defer own.Close()
-	theirs, err := os.Open(fmt.Sprintf("/proc/%d/ns/net", c.keeper))
+	theirs, err := os.Open(fmt.Sprintf("/proc/%s/ns/net", n))
 	if err != nil {
 		return err
 	}
@@ -174,17 +192,27 @@ func (c *container) inNetwork(open func() error) error {
 	return openErr
 }
 
+type dialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
+
+// dial takes only an IP address. For a name, Go would connect from another thread, which is not in this network.
+func (n network) dial(ctx context.Context, _, address string) (conn net.Conn, err error) {
+	if _, err := netip.ParseAddrPort(address); err != nil {
+		return nil, fmt.Errorf("%s leads nowhere from here", address)
+	}
+	err = n.enter(func() error {
+		conn, err = new(net.Dialer).DialContext(ctx, "tcp", address)
+		return err
+	})
+	return conn, err
+}
+
 // publish returns a dialer for which only one address exists, and leads to a port of the container.
-func (c *container) publish(published string, port int) func(context.Context, string, string) (net.Conn, error) {
-	return func(ctx context.Context, _, address string) (conn net.Conn, err error) {
+func (c *container) publish(published string, port int) dialFunc {
+	return func(ctx context.Context, _, address string) (net.Conn, error) {
 		if address != published {
 			return nil, fmt.Errorf("%s is not published, only %s", address, published)
 		}
-		err = c.inNetwork(func() error {
-			conn, err = new(net.Dialer).DialContext(ctx, "tcp", fmt.Sprint("127.0.0.1:", port))
-			return err
-		})
-		return conn, err
+		return c.network().dial(ctx, "tcp", fmt.Sprint("127.0.0.1:", port))
 	}
 }
 

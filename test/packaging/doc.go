@@ -4,5 +4,6 @@
 // It also checks the script behind "make test".
 //
 // The tests of the container image need no container engine. They follow packaging/Dockerfile with this machine as
-// the builder, and run the resulting files in namespaces of their own, as the image's user.
+// the builder, and run the resulting files in namespaces of their own, as the image's user. The steps that compile
+// are followed with "go build -n", which shows what each layer would hold.
 package packaging

@@ -13,13 +13,14 @@ import (
 
 // image is what a target of packaging/Dockerfile holds.
 type image struct {
-	files      string // the directory with the root file system
-	user       string
-	workDir    string
-	volumes    []string
-	env        []string
-	entrypoint []string
-	command    []string
+	files       string // the directory with the root file system
+	user        string
+	workDir     string
+	volumes     []string
+	env         []string
+	entrypoint  []string
+	command     []string
+	healthcheck []string
 }
 
 // stage is a FROM line of the Dockerfile, and the instructions after it.
@@ -104,7 +105,10 @@ func (b *builder) follow(s stage) {
 			must(b.t, json.Unmarshal([]byte(rest), &b.image.entrypoint))
 		case "CMD":
 			must(b.t, json.Unmarshal([]byte(rest), &b.image.command))
-		case "EXPOSE":
+		case "HEALTHCHECK":
+			_, command, _ := strings.Cut(rest, "CMD ")
+			must(b.t, json.Unmarshal([]byte(command), &b.image.healthcheck))
+		case "EXPOSE", "ARG", "LABEL":
 		default:
 			b.t.Fatalf("the tests cannot follow %q; add it to builder.follow", instruction)
 		}
@@ -132,7 +136,7 @@ func (b *builder) copy(words []string) {
 }
 
 // runCommands runs those commands of a builder's stage that write below /image. The others compile the binary, which
-// the tests have already, or install packages, which scripts/needs.sh installs too.
+// the tests have already (see layers_test.go), or install packages, which scripts/needs.sh installs too.
 func (b *builder) runCommands(s stage) {
 	if slices.Contains(b.ran, s.name) {
 		return

@@ -13,6 +13,7 @@ var healthChecks = map[string]string{
 	"timeout 5 sh -c '</dev/tcp/127.0.0.1/9092'":        "",
 	"netstat -ltn | grep :9092":                         "LISTEN",
 	"wget -q -O /dev/null http://localhost:9644/readyz": "",
+	"tidemark server --healthcheck":                     "",
 	"tidemark topic list":                               "",
 
 	"kafka-topics --bootstrap-server localhost:9092 --list":                                  "",
@@ -39,7 +40,7 @@ func TestHealthChecksOfComposeFiles(t *testing.T) {
 		}
 	}
 	c.copyIn("/tmp/go", nil, 0o644)
-	c.awaitLog("Kafka Server started")
+	c.awaitOutput("Kafka Server started")
 	for check, want := range healthChecks {
 		if out, err := c.exec("/bin/sh", "-c", check); err != nil || !strings.Contains(out, want) {
 			t.Errorf("%s: %v, want %q in\n%s", check, err, want, out)

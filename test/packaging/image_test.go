@@ -28,25 +28,51 @@ func TestImageServesVerifiesAndStops(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			keys := []string{"AWS_ACCESS_KEY_ID=id", "AWS_SECRET_ACCESS_KEY=secret", "AWS_EC2_METADATA_DISABLED=true"}
-			c := startContainer(t, buildImage(t, target), runOptions{env: keys})
-			c.until("the start", func() bool {
-				_, err := c.exec("/tidemark", "topic", "list")
-				return err == nil
-			})
-			checkRecords(c, "localhost:9092", 9092)
+			c := startContainer(t, buildImage(t, target), runOptions{env: append(keys, "TIDEMARK_ADMIN_CONSOLE=read")})
+			c.until("a health check that passes", c.healthy)
+			if out, err := c.exec("tidemark", "topic", "list"); err != nil {
+				t.Errorf("the command is not in the PATH, or finds no node: %v\n%s", err, out)
+			}
+			c.awaitOutput(`admin +http://localhost:9644/metrics.*\n +console +http://localhost:9644/\n`)
+			checkRecords(t, "localhost:9092", c.publish("localhost:9092", 9092))
 			checkRootCertificates(c)
 			c.stop()
 		})
 	}
 }
 
+// TestAVolumeOfAnotherUserIsExplained does what each message says, and wants the start to be possible then.
+func TestAVolumeOfAnotherUserIsExplained(t *testing.T) {
+	t.Parallel()
+	c := startContainer(t, buildImage(t, "compat"), runOptions{command: []string{"sleep", "1d"}})
+	const serverIs = ", and the server runs as user 65532; run it "
+	for _, v := range []struct {
+		owner, mode, command, want, mend string
+	}{
+		{"0:0", "755", "server", "/data belongs to user 0" + serverIs + "as user 0,", "chown -R 65532 /data"},
+		{"1000:7", "775", "cluster join --start", "/data belongs to user 1000" + serverIs + "as user 1000 or in group 7,", "chown -R 65532 /data"},
+		{"0:0", "755", "server --data-dir /data/a/b", "/data belongs to user 0" + serverIs, "install -d -o 65532 /data/a/b"},
+	} {
+		run(t, "", "chown", v.owner, c.path("/data"))
+		run(t, "", "chmod", v.mode, c.path("/data"))
+		out, err := c.exec("sh", "-c", "tidemark "+v.command)
+		if err == nil || !strings.Contains(out, v.want) || !strings.Contains(out, `"`+v.mend+`"`) {
+			t.Errorf("%s: %v, want %q and %q in\n%s", v.command, err, v.want, v.mend, out)
+		}
+		run(t, "", "sh", "-c", strings.Replace(v.mend, "/data", c.path("/data"), 1))
+		dir := v.mend[strings.Index(v.mend, "/data"):]
+		if out, err := c.exec("test", "-w", dir); err != nil {
+			t.Errorf("after %s the server may not write to %s: %v\n%s", v.mend, dir, err, out)
+		}
+	}
+}
+
 // checkRecords writes a record in a transaction and reads it in a group, from outside the container.
-func checkRecords(c *container, published string, port int) {
-	t := c.t
+func checkRecords(t *testing.T, bootstrap string, dial dialFunc) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), testkit.Patience)
 	defer cancel()
-	client, err := kgo.NewClient(kgo.SeedBrokers(published), kgo.Dialer(c.publish(published, port)), kgo.TransactionalID("writer"),
+	client, err := kgo.NewClient(kgo.SeedBrokers(bootstrap), kgo.Dialer(dial), kgo.TransactionalID("writer"),
 		kgo.ConsumerGroup("readers"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	must(t, err)
 	defer client.Close()
@@ -106,7 +132,7 @@ func startStore(c *container, authority *testkit.CA) (url string, requests *atom
 			}),
 		},
 	}
-	must(c.t, c.inNetwork(func() (err error) {
+	must(c.t, c.network().enter(func() (err error) {
 		store.Listener, err = net.Listen("tcp", "127.0.0.1:0")
 		return err
 	}))

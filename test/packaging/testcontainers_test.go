@@ -10,14 +10,16 @@ import (
 )
 
 // moduleStart is what a Kafka module of Testcontainers does: it starts a container that waits for a script, copies the
-// script in once it knows the published port, and waits for a line in the log.
+// script in once it knows the published port, and waits for a line in the log or for the health check.
 type moduleStart struct {
 	options    runOptions
 	port       int
 	scriptPath string
 	scriptMode os.FileMode
 	script     []string
-	readyLine  string
+	readyLine  string // without one, the module waits for the image's health check
+	// writesAsUser means that the module writes its script with "docker exec", and so needs a writable root.
+	writesAsUser bool
 }
 
 // published is the address that Docker has given to the module's port.
@@ -28,7 +30,8 @@ func waitFor(script, thenRun string) string {
 }
 
 // moduleStarts follows modules/kafka of testcontainers-java 2.0.5 and of testcontainers-go 0.44.0, and the class
-// KafkaContainer of testcontainers-python 4.15.0.
+// KafkaContainer of testcontainers-python 4.15.0. It also follows the Kafka modules of testcontainers-dotnet 4.13.0 and
+// testcontainers-node 12.1.0, and kafka::apache of Rust's testcontainers-modules 0.15.0.
 func moduleStarts() map[string]moduleStart {
 	const (
 		running       = `Transitioning from RECOVERY to RUNNING`
@@ -36,6 +39,8 @@ func moduleStarts() map[string]moduleStart {
 		javaScript    = "/tmp/testcontainers_start.sh"
 		goScript      = "/usr/sbin/testcontainers_start.sh"
 		pythonScript  = "/tc-start.sh"
+		dotnetScript  = "/testcontainers.sh"
+		rustScript    = "/opt/kafka/testcontainers_start.sh"
 
 		dropZooKeeper = "sed -i '/KAFKA_ZOOKEEPER_CONNECT/d' /etc/confluent/docker/configure"
 		skipChecks    = "echo '' > /etc/confluent/docker/ensure"
@@ -78,7 +83,27 @@ func moduleStarts() map[string]moduleStart {
 		"KAFKA_LISTENERS=CONTROLLER://0.0.0.0:9094,TC-0://kafka:19092,PLAINTEXT://0.0.0.0:9092,BROKER://0.0.0.0:9093",
 		"KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=TC-0:PLAINTEXT,BROKER:PLAINTEXT,PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT",
 	}
+	ofDotnet := slices.Concat(ofJavaAndGo, []string{
+		"CLUSTER_ID=4L6g3nShT-eMCtK--X86sw", "KAFKA_BROKER_ID=1", "KAFKA_NODE_ID=1", "KAFKA_CONTROLLER_QUORUM_VOTERS=1@localhost:9094",
+		"KAFKA_LISTENERS=PLAINTEXT://:9092,BROKER://:9093,CONTROLLER://:9094",
+		"KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=BROKER:PLAINTEXT,CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT",
+	})
+	ofNode := slices.Concat(common, twoListeners, []string{
+		"KAFKA_TRANSACTION_STATE_LOG_MIN_ISR=1", "KAFKA_LOG_FLUSH_INTERVAL_MESSAGES=9223372036854775807",
+		"KAFKA_CONFLUENT_SUPPORT_METRICS_ENABLE=false", "KAFKA_ADVERTISED_LISTENERS=BROKER://localhost:9092",
+	})
+	ofRust := []string{
+		"CLUSTER_ID=5L6g3nShT-eMCtK--X86sw", "KAFKA_BROKER_ID=1", "KAFKA_PROCESS_ROLES=broker,controller", "KAFKA_CONTROLLER_LISTENER_NAMES=CONTROLLER",
+		"KAFKA_CONTROLLER_QUORUM_VOTERS=1@localhost:9094", "KAFKA_INTER_BROKER_LISTENER_NAME=BROKER", "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=1",
+		"KAFKA_LISTENERS=PLAINTEXT://0.0.0.0:9092,BROKER://0.0.0.0:9093,CONTROLLER://0.0.0.0:9094",
+		"KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=BROKER:PLAINTEXT,PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT",
+		"KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:9092,BROKER://localhost:9092",
+	}
+	localZooKeeper := []string{"KAFKA_ZOOKEEPER_CONNECT=localhost:2181"}
 	sh := []string{"sh"}
+	dotnet := []string{"/bin/sh", "-c", waitFor(dotnetScript, dotnetScript)}
+	node := []string{"-c", "echo 'Waiting for script...'; " + waitFor(javaScript, javaScript)}
+	nodeAdvertises := "export KAFKA_ADVERTISED_LISTENERS=BROKER://" + hostName + ":9092,PLAINTEXT://" + published
 	java := []string{"sh", "-c", waitFor(javaScript, javaScript)}
 	python := []string{"sh", "-c", waitFor(pythonScript, "sh "+pythonScript)}
 
@@ -94,7 +119,7 @@ func moduleStarts() map[string]moduleStart {
 			script: []string{advertise("BROKER://" + hostName + ":9093,TC-0://kafka:19092"), "/etc/confluent/docker/run \n"},
 		},
 		"deprecated class of Java": {
-			options: runOptions{entrypoint: sh, command: java[1:], env: slices.Concat(ofJavaAndGo, twoListeners, []string{"KAFKA_ZOOKEEPER_CONNECT=localhost:2181"})},
+			options: runOptions{entrypoint: sh, command: java[1:], env: slices.Concat(ofJavaAndGo, twoListeners, localZooKeeper)},
 			port:    9093, scriptPath: javaScript, scriptMode: 0o777, readyLine: withZooKeeper,
 			script: []string{advertise("BROKER://" + hostName + ":9092"), skipChecks, zooKeeper("/tmp/zookeeper.properties"), "/etc/confluent/docker/run \n"},
 		},
@@ -125,6 +150,31 @@ func moduleStarts() map[string]moduleStart {
 				advertise("BROKER://$(hostname -i | cut -d' ' -f1):9092"), ". " + bashConfig, configure, launch,
 			},
 		},
+		".NET for Apache": {
+			options: runOptions{entrypoint: dotnet, env: slices.Concat(ofDotnet, []string{"KAFKA_PROCESS_ROLES=broker,controller", "KAFKA_CONTROLLER_LISTENER_NAMES=CONTROLLER"})},
+			port:    9092, scriptPath: dotnetScript, scriptMode: 0o755, readyLine: running,
+			script: []string{advertise("BROKER://127.0.0.2:9093,"), "exec /etc/kafka/docker/run\n"},
+		},
+		".NET for Confluent": {
+			options: runOptions{entrypoint: dotnet, env: slices.Concat(ofDotnet, localZooKeeper)},
+			port:    9092, scriptPath: dotnetScript, scriptMode: 0o755, readyLine: withZooKeeper,
+			script: []string{skipChecks, zooKeeper("zookeeper.properties"), advertise("BROKER://127.0.0.2:9093,"), "exec /etc/confluent/docker/run\n"},
+		},
+		"Node with the tag 8.0.0": {
+			options: runOptions{entrypoint: sh, command: node, env: slices.Concat(ofNode, kraft, []string{"CLUSTER_ID=4L6g3nShT-eMCtK--X86sw"})},
+			port:    9093, scriptPath: javaScript, scriptMode: 0o777,
+			script: []string{nodeAdvertises, "/etc/confluent/docker/run \n"},
+		},
+		"Node with a lower tag": {
+			options: runOptions{entrypoint: sh, command: node, env: slices.Concat(ofNode, localZooKeeper)},
+			port:    9093, scriptPath: javaScript, scriptMode: 0o777,
+			script: []string{nodeAdvertises, skipChecks, zooKeeper("zookeeper.properties"), "/etc/confluent/docker/run \n"},
+		},
+		"Rust": {
+			options: runOptions{entrypoint: []string{"bash"}, command: []string{"-c", waitFor(rustScript, "chmod 755 "+rustScript+" && "+rustScript)}, env: ofRust},
+			port:    9092, scriptPath: rustScript, writesAsUser: true, readyLine: `Kafka Server started`,
+			script: []string{advertise("BROKER://localhost:9093"), "/etc/kafka/docker/run \n"},
+		},
 	}
 }
 
@@ -137,19 +187,41 @@ func TestTestcontainersStartsTheImage(t *testing.T) {
 	t.Parallel()
 	img := buildImage(t, "compat")
 	for name, m := range moduleStarts() {
-		for root, writable := range map[string]bool{"writable": true, "read-only": false} {
-			t.Run(name+"/"+root, func(t *testing.T) {
-				options := m.options
-				options.writableRoot = writable
-				c := startContainer(t, img, options)
-				c.copyIn(m.scriptPath, []byte("#!/bin/bash\n"+strings.Join(m.script, "\n")), m.scriptMode)
-				c.awaitLog(m.readyLine)
-				if complaint := shellComplaint.FindString(c.process.Log()); writable && complaint != "" {
-					t.Errorf("the module's script has failed: %s", complaint)
-				}
-				checkRecords(c, published, m.port)
-				c.stop()
-			})
+		t.Run(name+"/writable", func(t *testing.T) { m.repeat(t, img, true) })
+		if !m.writesAsUser {
+			t.Run(name+"/read-only", func(t *testing.T) { m.repeat(t, img, false) })
 		}
+	}
+}
+
+func (m moduleStart) repeat(t *testing.T, img image, writableRoot bool) {
+	m.options.writableRoot = writableRoot
+	c := startContainer(t, img, m.options)
+	if m.readyLine == "" && c.healthy() {
+		t.Fatal("the container is healthy before it has a server")
+	}
+	m.addScript(c)
+	if m.readyLine == "" {
+		c.until("a health check that passes", c.healthy)
+	} else {
+		c.awaitOutput(m.readyLine)
+	}
+	if complaint := shellComplaint.FindString(c.process.Log()); writableRoot && complaint != "" {
+		t.Errorf("the module's script has failed: %s", complaint)
+	}
+	checkRecords(t, published, c.publish(published, m.port))
+	c.stop()
+}
+
+func (m moduleStart) addScript(c *container) {
+	script := strings.Join(m.script, "\n")
+	if !m.writesAsUser {
+		c.copyIn(m.scriptPath, []byte("#!/bin/bash\n"+script), m.scriptMode)
+		return
+	}
+	// The module writes in place. The test renames, so that the waiting shell never finds half a script.
+	write := fmt.Sprintf("echo '#!/usr/bin/env bash\n%s' >%s.part && mv %[2]s.part %[2]s", script, m.scriptPath)
+	if out, err := c.exec("sh", "-c", write); err != nil {
+		c.t.Fatalf("the module cannot write its script: %v\n%s", err, out)
 	}
 }

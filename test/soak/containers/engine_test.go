@@ -46,7 +46,7 @@ func newEngine(t *testing.T) *engine {
 	line := func(pattern string) string {
 		return regexp.MustCompile("(?m)^" + pattern + "$").FindStringSubmatch(strings.ReplaceAll(string(text), "\\\n", ""))[1]
 	}
-	e.user, e.env = line(`USER (\d+)`), strings.Fields(line(`ENV (.*)`))
+	e.user, e.env = line(`USER (\d+)`), strings.Fields(line(`ENV (TIDEMARK_.*)`))
 	e.entrypoint, e.command = line(`ENTRYPOINT \["(.*)"\]`), line(`CMD \["(.*)"\]`)
 	must(t, shell(fmt.Sprintf("ip link add name bridge%d type bridge && ip address add %s/24 dev bridge%[1]d && ip link set dev bridge%[1]d up", e.subnet, e.gateway())))
 	must(t, e.publish(nil))
