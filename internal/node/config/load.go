@@ -216,16 +216,18 @@ func (l *loader) readEnv() error {
 		}
 		origin := "environment " + name
 		switch name {
-		case envConfig, envBootstrapServer, envCommandConfig, envContext, envContextDir, envClusterID, envContainer:
+		case envConfig, envBootstrapServer, envCommandConfig, envContext, envContextDir, envClusterID, envContainer, envAdmin:
 		case envDataDir:
 			l.put("log.dirs", value, origin)
 		case envListen:
 			l.listen = given{value: value, origin: origin}
-		case envAdmin:
-			l.put("admin.listener", value, origin)
 		default:
 			l.put(separators.Replace(strings.ToLower(strings.TrimPrefix(name, EnvPrefix))), value, origin)
 		}
+	}
+	// This comes last, because the container image sets TIDEMARK_ADMIN_LISTENER.
+	if value := l.env[envAdmin]; value != "" {
+		l.put("admin.listener", value, "environment "+envAdmin)
 	}
 	return nil
 }

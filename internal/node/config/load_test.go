@@ -161,6 +161,9 @@ func TestNoAdminListener(t *testing.T) {
 		"TIDEMARK_ADMIN":          func(v string) ServerSources { return ServerSources{Env: []string{"TIDEMARK_ADMIN=" + v}} },
 		"TIDEMARK_ADMIN_LISTENER": func(v string) ServerSources { return ServerSources{Env: []string{"TIDEMARK_ADMIN_LISTENER=" + v}} },
 		"--set":                   func(v string) ServerSources { return ServerSources{Set: []string{"admin.listener=" + v}} },
+		"TIDEMARK_ADMIN in the image": func(v string) ServerSources {
+			return ServerSources{Env: []string{"TIDEMARK_ADMIN_LISTENER=0.0.0.0:9644", "TIDEMARK_ADMIN=" + v}}
+		},
 	} {
 		if c, err := LoadServer(source("none")); err != nil || c.AdminListener != "" {
 			t.Errorf("%s: none serves %q, %v", name, c.AdminListener, err)
