@@ -29,10 +29,10 @@ func Sequential() ([]string, error) {
 }
 
 func sequential(files []*file) []string {
-	code := map[string][]*file{}
+	search := goroutineSearch{code: map[string][]*file{}, found: map[string]bool{}}
 	for _, f := range files {
 		if !f.test {
-			code[f.dir] = append(code[f.dir], f)
+			search.code[f.dir] = append(search.code[f.dir], f)
 		}
 	}
 	tested := map[string]bool{}
@@ -42,15 +42,30 @@ func sequential(files []*file) []string {
 		}
 	}
 	for _, f := range files {
-		if tested[f.dir] && concurrent(f, code) {
+		if tested[f.dir] && search.concurrent(f) {
 			delete(tested, f.dir)
 		}
 	}
 	return slices.Sorted(maps.Keys(tested))
 }
 
+// goroutineSearch follows imports, and looks at each package once.
+type goroutineSearch struct {
+	code  map[string][]*file // by directory, without tests
+	found map[string]bool    // by directory, whether its code is concurrent
+}
+
+func (s goroutineSearch) concurrentPackage(dir string) bool {
+	isConcurrent, known := s.found[dir]
+	if !known {
+		isConcurrent = slices.ContainsFunc(s.code[dir], s.concurrent)
+		s.found[dir] = isConcurrent
+	}
+	return isConcurrent
+}
+
 // concurrent reports whether a file starts a goroutine, or uses a library or an engine of a node that does.
-func concurrent(f *file, code map[string][]*file) bool {
+func (s goroutineSearch) concurrent(f *file) bool {
 	if startsGoroutines(f) {
 		return true
 	}
@@ -68,7 +83,7 @@ func concurrent(f *file, code map[string][]*file) bool {
 		if dir == f.dir || sideOf(dir) != node || layerOf(dir) <= core {
 			continue
 		}
-		if slices.ContainsFunc(code[dir], func(g *file) bool { return concurrent(g, code) }) {
+		if s.concurrentPackage(dir) {
 			return true
 		}
 	}
