@@ -87,6 +87,9 @@ func TestTheWordsOfOtherToolsLeadToTheWholeCommandLine(t *testing.T) {
 		{"topic purge orders", "topic empty orders"},
 		{"cluster voters rm 3", "cluster voters remove 3"},
 		{"topic consume orders", "consume orders"},
+		{"kafka-acls --remove --deny-principal User:b --topic a", "acl remove User:b --deny --host '*' --topic a"},
+		{"group reset g --all-topics --shift-by +1", "group reset g --all-topics --to '+1'"},
+		{"kafka-leader-election --election-type PREFERRED --all-topic-partitions", "cluster elect"},
 		{"topic tail orders", "consume orders --from -10"},
 		{"consume -t orders", "consume orders"},
 		{"list topics", "topic list"},
@@ -115,18 +118,21 @@ func TestTheWordsOfOtherToolsLeadToTheWholeCommandLine(t *testing.T) {
 
 func TestNoLineIsSuggestedThatDoesSomethingElseOrShowsAPassword(t *testing.T) {
 	for line, want := range map[string]string{
-		"kafka-topics --create --topic a --replica-assignment 1:2":                    "did you mean topic create? It has no flag --replica-assignment",
-		"kafka-acls --add --allow-principal User:a --allow-host 10.0.0.1 --topic a":   "did you mean acl allow? It has no flag --allow-host",
-		"kafka-share-groups --delete-offsets --group g":                               "did you mean queue?",
-		"kafka-configs --alter --broker 1 --add-config ssl.key.password=hunter2":      "did you mean config set?",
-		"lag --group g --effects postgres://ann:hunter2@db/app":                       "fix: write tidemark lines [GROUP]",
-		"kafka-consumer-groups --reset-offsets --group g --all-topics --to-offset -1": "It has no flag --to-offset",
-		"topic delete --topic=--yes a":                                                "unknown flag: --topic",
-		"consume --topic a --kyes":                                                    "unknown flag: --kyes; did you mean --keys?",
-		"group reset --group g":                                                       "fix: write tidemark group reset NAME --to WHERE",
-		"tail":                                                                        "did you mean consume?",
-		"ls":                                                                          "did you mean topic list or group list?",
-		"kafka-configs --alter --entity-type users --add-config SCRAM-SHA-256=hunter2": "docs/kafka-tools.md",
+		"kafka-consumer-groups --reset-offsets --group g --all-topics --to-earliest --to-latest": "did you mean group reset?",
+		"kafka-topics --delete --topic a.* --if-exists":                                          "did you mean topic delete?",
+		"kafka-consumer-groups --delete --group a\x01b":                                          "did you mean group delete?",
+		"kafka-topics --create --topic a --replica-assignment 1:2":                               "did you mean topic create? It has no flag --replica-assignment",
+		"kafka-acls --add --allow-principal User:a --allow-host 10.0.0.1 --topic a":              "did you mean acl allow? It has no flag --allow-host",
+		"kafka-share-groups --delete-offsets --group g":                                          "did you mean queue?",
+		"kafka-configs --alter --broker 1 --add-config ssl.key.password=hunter2":                 "did you mean config set?",
+		"lag --group g --effects postgres://ann:hunter2@db/app":                                  "fix: write tidemark lines [GROUP]",
+		"kafka-consumer-groups --reset-offsets --group g --all-topics --to-offset -1":            "It has no flag --to-offset",
+		"topic delete --topic=--yes a":                                                           "unknown flag: --topic",
+		"consume --topic a --kyes":                                                               "unknown flag: --kyes; did you mean --keys?",
+		"group reset --group g":                                                                  "fix: write tidemark group reset NAME --to WHERE",
+		"tail":                                                                                   "did you mean consume?",
+		"ls":                                                                                     "did you mean topic list or group list?",
+		"kafka-configs --alter --entity-type users --add-config SCRAM-SHA-256=hunter2":           "docs/kafka-tools.md",
 	} {
 		got := typed(t, 1, strings.Fields(line)...)
 		if !strings.Contains(got, want) || strings.Contains(got, "fix: tidemark") || strings.Contains(got, "hunter2") {

@@ -60,8 +60,9 @@ var Scripts = []Script{
 		{"--list", "acl list"},
 		{"--add --allow-principal=$", "acl allow $"},
 		{"--add --deny-principal=$", "acl deny $"},
-		{"--remove --allow-principal=$", "acl remove $"},
-		{"--remove --deny-principal=$", "acl remove $ --deny"},
+		// Without a host, Kafka's script removes the ACL for "*", and our command those for every host.
+		{"--remove --allow-principal=$", "acl remove $ --host *"},
+		{"--remove --deny-principal=$", "acl remove $ --deny --host *"},
 		{"", "acl"},
 	}},
 	{Name: "kafka-transactions", Tasks: []Rewrite{
@@ -180,6 +181,9 @@ var Flags = []CommandFlags{
 	{"acl deny", aclFlags},
 	{"acl remove", aclFlags},
 	{"cluster elect", []Rewrite{
+		{"--election-type=PREFERRED --all-topic-partitions", ""},
+		{"--election-type=PREFERRED", ""},
+		{"--election-type=UNCLEAN", "--unclean"},
 		{"--election-type=preferred --all-topic-partitions", ""},
 		{"--election-type=preferred", ""},
 		{"--election-type=unclean", "--unclean"},
@@ -194,6 +198,7 @@ var resetFlags = []Rewrite{
 	{"--to-datetime=$", "--to $"},
 	{"--by-duration=$", "--to $"},
 	{"--shift-by=-$", "--to -$"},
+	{"--shift-by=+$", "--to +$"},
 	{"--shift-by=$", "--to +$"},
 }
 

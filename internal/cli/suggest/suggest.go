@@ -5,6 +5,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -31,6 +32,30 @@ type Suggestion struct {
 
 // For returns what args probably mean. It sets flags in the tree of root, so that tree must not be run afterwards.
 func For(root *cobra.Command, args []string) Suggestion {
+	s := explain(root, args)
+	if hasTopicPattern(args) || slices.ContainsFunc(args, hasUnprintable) {
+		s.Line = nil
+	}
+	return s
+}
+
+// hasTopicPattern reports whether --topic has a regular expression. Kafka's scripts take one, and our commands would
+// take it for a name.
+func hasTopicPattern(args []string) bool {
+	for i := range args {
+		if _, _, topic := find(args[i:min(i+2, len(args))], "--topic=$"); strings.ContainsAny(topic, `*+?|([{^$\`) {
+			return true
+		}
+	}
+	return false
+}
+
+// hasUnprintable reports whether arg would be printed with escapes, and so as another name.
+func hasUnprintable(arg string) bool {
+	return strings.ContainsFunc(arg, func(r rune) bool { return !unicode.IsPrint(r) || r == unicode.ReplacementChar })
+}
+
+func explain(root *cobra.Command, args []string) Suggestion {
 	cmd, rest, _ := root.Find(args) // the error is the one that is being explained
 	if !cmd.HasSubCommands() {
 		return lineFor(cmd, rest)
@@ -151,7 +176,6 @@ func fromTasks(root *cobra.Command, tasks []Rewrite, args []string) (Suggestion,
 		if cmd == root { // no single command does this
 			return Suggestion{}, true
 		}
-		// Before the flags that were typed, so that those win.
 		firstFlag := slices.IndexFunc(rest, func(arg string) bool { return strings.HasPrefix(arg, "-") })
 		if firstFlag < 0 {
 			firstFlag = len(rest)
@@ -181,10 +205,24 @@ func lineFor(cmd *cobra.Command, args []string) Suggestion {
 		return s
 	}
 	refused := errors.Join(cmd.ValidateArgs(cmd.Flags().Args()), cmd.ValidateRequiredFlags(), cmd.ValidateFlagGroups())
-	if refused == nil && !slices.ContainsFunc(args, mayBeSecret) {
+	if refused == nil && !contradictsItself(cmd, args) && !slices.ContainsFunc(args, mayBeSecret) {
 		s.Line = append(strings.Fields(cmd.CommandPath()), args...)
 	}
 	return s
+}
+
+// contradictsItself reports whether args give two values to a flag that keeps only the last.
+func contradictsItself(cmd *cobra.Command, args []string) bool {
+	values := map[string]string{}
+	err := cmd.Flags().ParseAll(args, func(flag *pflag.Flag, value string) error {
+		_, isList := flag.Value.(pflag.SliceValue)
+		if earlier, isRepeated := values[flag.Name]; isRepeated && !isList && earlier != value {
+			return errors.New("two values")
+		}
+		values[flag.Name] = value
+		return nil
+	})
+	return err != nil
 }
 
 // flagToArgument turns a flag that is named like the first argument of cmd into that argument: --topic for "consume
