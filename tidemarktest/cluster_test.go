@@ -180,9 +180,15 @@ func TestAllNodesCanBeDown(t *testing.T) {
 			}
 		}
 	}
-	for _, node := range []int32{1, 2, 3, 3} {
+	for _, node := range []int32{1, 2, 3} {
 		c.Restart(node)
 	}
+	topics, err := kadm.NewClient(testkit.ClientOf(t, c.BootstrapServers())).ListTopics(patient(t), "orders")
+	must(t, err)
+	if p := topics["orders"].Partitions[0]; len(p.ISR) != 3 {
+		t.Errorf("after the last restart, the partition is %+v", p)
+	}
+	c.Restart(3)
 	produce(t, cl, "after")
 	if got := readUpTo(t, c, "after"); !slices.Equal(got, []string{"before", "after"}) {
 		t.Errorf("the topic has %q", got)

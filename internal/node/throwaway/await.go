@@ -81,12 +81,19 @@ func (c *Cluster) awaitBrokers(ctx context.Context) error {
 	})
 }
 
+// awaitInSync waits for all running replicas of a broker's partitions. Those that came back before it may have had no
+// leader to follow.
 func (c *Cluster) awaitInSync(ctx context.Context, id int32) error {
 	return c.await(ctx, func(v view) error {
 		for topic := range v.Topics.All() {
 			for number, p := range topic.Partitions {
-				if p.Leader >= 0 && slices.Contains(p.Replicas, id) && !slices.Contains(p.ISR, id) {
-					return fmt.Errorf("it is not in sync in partition %d of %s", number, topic.Name)
+				if p.Leader < 0 || !slices.Contains(p.Replicas, id) {
+					continue
+				}
+				for _, replica := range p.Replicas {
+					if v.isRunning(replica) && !slices.Contains(p.ISR, replica) {
+						return fmt.Errorf("node %d is not in sync in partition %d of %s", replica, number, topic.Name)
+					}
 				}
 			}
 		}

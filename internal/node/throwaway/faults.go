@@ -35,8 +35,8 @@ func (c *Cluster) Crash(id int32) error {
 	})
 }
 
-// Restart starts a broker again, after a clean stop if it still runs. It returns when the broker serves clients and is
-// in sync in each of its partitions that has a leader.
+// Restart starts a broker again, after a clean stop if it still runs. It returns when the broker serves clients, and
+// all running replicas are in sync in each of its partitions that has a leader.
 func (c *Cluster) Restart(ctx context.Context, id int32) error {
 	return c.change(id, func(n *node) error {
 		if running := c.setRunning(n, nil); running != nil {
