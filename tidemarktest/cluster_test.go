@@ -338,9 +338,13 @@ func TestMembersOfAGroupAreToldToAskAgainSoonUnlessTheTestSaysOtherwise(t *testi
 		join.RebalanceTimeoutMillis = 60_000
 		join.SubscribedTopicNames = []string{"orders"}
 		join.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-		answer, err := join.RequestWith(patient(t), cl)
-		must(t, err)
-		must(t, kerr.ErrorForCode(answer.ErrorCode))
+		var answer *kmsg.ConsumerGroupHeartbeatResponse
+		testkit.Await(t, "the coordinator has loaded its groups", func(ctx context.Context) (err error) {
+			if answer, err = join.RequestWith(ctx, cl); err != nil {
+				return err
+			}
+			return kerr.ErrorForCode(answer.ErrorCode)
+		})
 		if answer.HeartbeatIntervalMillis != wantMs {
 			t.Errorf("with %v, the interval is %d ms", settings, answer.HeartbeatIntervalMillis)
 		}
