@@ -59,20 +59,22 @@ mapfile -t files < <(grep -rlE --include='*_test.go' '^func Fuzz[A-Za-z0-9_]*\('
 mapfile -t packages < <(for f in "${files[@]}"; do echo "./$(dirname "${f#./}")"; done | sort -u)
 
 # "go test -fuzz" would compile the standard library, kgo and SQLite once more, to count their coverage.
-instrument=(-gcflags "$($GO list -m)/...=-d=libfuzzer -dwarf=false")
+module=$($GO list -m)
+instrument=(-gcflags "$module/...=-d=libfuzzer -dwarf=false")
 if [ -n "${FUZZ_LIBRARIES:-}" ]; then
   instrument=(-fuzz .)
 fi
 
-# One instrumented binary for each package serves all of its targets.
+# One instrumented binary for each package serves all of its targets. The linker uses one core, so several run at once.
 for pkg in "${packages[@]}"; do
   bin=$work/$(tr / _ <<<"${pkg#./}").test
-  $GO test -vet=off -c "${instrument[@]}" -ldflags=-w -o "$bin" "$pkg"
-  $GO list "$pkg" >"$bin.path"
+  echo "-o $bin $pkg" >>"$work/builds"
+  echo "$module/${pkg#./}" >"$bin.path"
   sed -nE 's/^func (Fuzz[A-Za-z0-9_]*)\(.*/\1/p' "$pkg"/*_test.go | sort -u | while read -r name; do
     echo "$pkg $name $bin"
   done
 done >"$work/targets"
+xargs -P "$jobs" -L 1 "$GO" test -vet=off -c "${instrument[@]}" -ldflags=-w <"$work/builds"
 echo "$(wc -l <"$work/targets") fuzz targets, $FUZZ_TIME each, $jobs at once"
 
 # xargs goes on after a failure and reports it at the end.
