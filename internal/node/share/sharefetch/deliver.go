@@ -88,6 +88,10 @@ func (q *queue) deliverFrom(r *request, to *Answer, from int64) (d sharepartitio
 	if r.acquired && records.Len > r.left.MaxBytes { // only the first batch of a response may pass the limit
 		return d, -1, nil
 	}
+	if r.left.Admit != nil && !r.left.Admit(int(s.places[len(s.batches)]-s.places[0])) {
+		r.left.MaxBytes = 0
+		return d, -1, nil
+	}
 	q.update(func(now sharepartition.Now) {
 		want := sharepartition.Want{Holder: r.session.holder, MaxRecords: r.left.MaxRecords, Exact: r.left.Exact, Beside: len(to.Acquired) > 0}
 		d = q.core.Acquire(now, want, from, s.batches)

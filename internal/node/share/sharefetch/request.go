@@ -47,6 +47,9 @@ type Limits struct {
 	MinBytes, MaxBytes int
 	MaxRecords         int64
 	Exact              bool
+	// Admit, if not nil, is asked before records of at most that size are acquired. If it refuses, the fetch ends. It must
+	// not block. It is called by one goroutine at a time, and not after the response.
+	Admit func(sizeBytes int) bool
 }
 
 // Answer is the response for one partition.
