@@ -35,6 +35,10 @@ type ProducePartition struct {
 	TP        types.TopicIDPartition
 	Records   []byte
 	Admission // for a batch of a transaction
+	// BehindRefusal says that the producer's batch before this one was refused, and will be sent again.
+	BehindRefusal bool
+	// Refusal is set by Produce before it returns, if the batch was not appended. The results may come much later.
+	Refusal error
 }
 
 // ProduceResult is the outcome for one partition, in request order.
