@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/testkit"
@@ -92,7 +93,28 @@ func (s *side) do(req kmsg.Request) kmsg.Response {
 		}
 		return nil
 	}
+	if asksToProduceAgain(resp) {
+		s.conn.C.Close()
+		s.conn = nil
+	}
 	return resp
+}
+
+// asksToProduceAgain reports whether a batch got a retriable error. On the same connection, Tidemark would then refuse
+// the producer's next batch, which Kafka may append (docs/compatibility.md).
+func asksToProduceAgain(resp kmsg.Response) bool {
+	produced, ok := resp.(*kmsg.ProduceResponse)
+	if !ok {
+		return false
+	}
+	for _, t := range produced.Topics {
+		for _, p := range t.Partitions {
+			if kerr.IsRetriable(kerr.ErrorForCode(p.ErrorCode)) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func (s *side) exchange(req kmsg.Request) (kmsg.Response, error) {
