@@ -3,7 +3,7 @@
 // It connects the protocol to the layers below. routes.go has one row for each API of
 // Apache Kafka 4.4. Every request goes through the same steps (dispatcher.go): check the version,
 // decode the body, check the client's permission, call the handler, apply the client's
-// quotas, send the response.
+// quotas, send the response. Records are admitted by the quota before they are written or sent (admission.go).
 //
 // A handler resolves topic ids, calls one layer, and turns the result or error into Kafka's
 // response for that version. Broker has the handlers of broker listeners, and Controller
@@ -17,8 +17,8 @@
 //   - Permission is checked before existence, and no response has a forbidden name that the client
 //     has not sent.
 //   - Every request is answered exactly once, or its connection is closed.
-//   - Handlers keep no state between requests, except for the fetch sessions and the topics
-//     that are being created on demand.
+//   - Handlers keep no state between requests, except for the fetch sessions, the topics
+//     that are being created on demand, and the quotas.
 //
 // Why it is so:
 //   - A handler asks for a permission by itself only where a response leaves things out, and where a topic is named

@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
-	"github.com/tidemark-io/tidemark/internal/node/handlers/quota"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/network"
 	"github.com/tidemark-io/tidemark/internal/node/replica"
@@ -35,6 +34,8 @@ type fetchCall struct {
 	r        *network.Request
 	session  *fetchsession.Context
 	follower bool
+	// continues is the id of the session that the request continues, or 0.
+	continues int32
 }
 
 // fetch answers Fetch (1), versions 4 to 18. The records are sent as file ranges, so wire
@@ -56,6 +57,9 @@ func (b *Broker) fetch(_ context.Context, r *network.Request, req *kmsg.FetchReq
 		return
 	}
 	call := &fetchCall{b: b, r: r, session: session, follower: follower}
+	if req.SessionEpoch > 0 {
+		call.continues = req.SessionID
+	}
 	for _, p := range session.Partitions() {
 		fp := fetchPartition(im, p)
 		if in.ReplicaID >= 0 && !follower {
@@ -125,8 +129,8 @@ func (b *Broker) fetchInput(r *network.Request, req *kmsg.FetchRequest) replica.
 		in.Client = replica.Client{ID: r.Header.ClientID, Host: r.Conn.RemoteHost(), Conn: r.Conn.ID(), Gone: r.Conn.Done()}
 		in.Client.Unlisted = apis.HasTag(&req.UnknownTags, readerreport.Tag)
 		in.MaxBytes = min(in.MaxBytes, int32(b.d.Config.Requests.FetchMaxBytes))
-		if b.d.Quotas.any.Load() && !b.fromPeer(r) {
-			in.MaxBytes = min(in.MaxBytes, b.d.Quotas.burst(r))
+		if b.dispatcher.limits(r) {
+			in.MaxBytes = min(in.MaxBytes, b.d.Quotas.fetchBytes(r))
 		}
 	}
 	in.MinBytes = min(in.MinBytes, in.MaxBytes)
@@ -227,6 +231,11 @@ func fetchPartition(im *image.Image, p fetchsession.Partition) replica.FetchPart
 // answer sends the response. The replica manager calls it once, when there is enough data,
 // the wait has ended, or a partition has an error.
 func (c *fetchCall) answer(results []replica.FetchResult) {
+	pauseMs, admitted := c.admit(results)
+	if !admitted {
+		c.withhold(results, pauseMs)
+		return
+	}
 	answers := make([]fetchsession.Answer, len(results))
 	for i := range results {
 		res := &results[i]
@@ -239,7 +248,7 @@ func (c *fetchCall) answer(results []replica.FetchResult) {
 	id, listed, sessionCode := c.session.Filter(c.b.d.NowMs(), answers)
 	c.b.sessionsMu.Unlock()
 	resp := &wire.FetchResponse{SessionID: id, ErrorCode: int16(sessionCode)}
-	hints, unknown, sizeBytes := false, []*replica.FetchResult(nil), 0
+	hints, unknown := false, []*replica.FetchResult(nil)
 	for i := range results {
 		if sessionCode != kerrors.None || !listed[i] {
 			results[i].Records.Release()
@@ -248,7 +257,6 @@ func (c *fetchCall) answer(results []replica.FetchResult) {
 		hints = hints || results[i].CurrentLeader != nil
 		if n := answers[i].RecordsBytes; n > 0 {
 			c.b.d.Topics.Topic(results[i].TP.Topic).Fetched(n)
-			sizeBytes += n
 		}
 		if neverRead(&results[i]) {
 			unknown = append(unknown, &results[i])
@@ -263,10 +271,31 @@ func (c *fetchCall) answer(results []replica.FetchResult) {
 	if hints && c.r.Header.Version >= 16 {
 		c.addEndpoints(resp)
 	}
-	if !c.follower { // clients must not be able to hold back replication
-		resp.ThrottleMs = c.b.dispatcher.throttle(c.r, use{quota.Fetch, sizeBytes})
+	if !c.follower {
+		resp.ThrottleMs = c.b.dispatcher.throttle(c.r, pauseMs)
 	}
 	respondFetch(c.r, resp)
+}
+
+// admit asks the client's quota whether the records may be sent.
+func (c *fetchCall) admit(results []replica.FetchResult) (pauseMs int64, ok bool) {
+	if c.follower || !c.b.dispatcher.limits(c.r) { // clients must not be able to hold back replication
+		return 0, true
+	}
+	sizeBytes := 0
+	for i := range results {
+		sizeBytes += results[i].Records.SizeBytes()
+	}
+	return c.b.d.Quotas.admitFetch(c.r, sizeBytes)
+}
+
+// withhold answers with a pause and no partition, as Kafka does (FetchContext.getThrottledResponse). A partition without
+// records would tell a reader that compaction has left none. The session stays as it was, and a new one is not opened.
+func (c *fetchCall) withhold(results []replica.FetchResult, pauseMs int64) {
+	for i := range results {
+		results[i].Records.Release()
+	}
+	respondFetch(c.r, &wire.FetchResponse{SessionID: c.continues, ThrottleMs: c.b.dispatcher.throttle(c.r, pauseMs)})
 }
 
 // neverRead reports whether a partition was refused because of its topic.

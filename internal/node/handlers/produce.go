@@ -9,7 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/node/handlers/quota"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/network"
 	"github.com/tidemark-io/tidemark/internal/node/replica"
@@ -32,6 +31,8 @@ type produceCall struct {
 	sizes  []appendSize
 	resp   kmsg.ProduceResponse
 	done   func([]replica.ProduceResult) // finish as a value, kept because creating it allocates
+	// pauseMs is the pause that the request has earned by its size.
+	pauseMs int64
 	// users counts who still uses the call: the goroutine that calls Replicas.Produce, and
 	// finish, which may run before Produce has returned. The last one returns the call to
 	// the pool.
@@ -87,8 +88,15 @@ func (b *Broker) produce(ctx context.Context, r *network.Request, decoded any) k
 	if !b.fromPeer(r) { // another broker sends only dead letters, which need not name a schema
 		in.Schemas = b.d.Schemas
 	}
+	var refusal error // of the whole request
+	call.pauseMs = 0
+	if b.dispatcher.limits(r) {
+		call.pauseMs, refusal = b.d.Quotas.admitProduce(r, req.Acks)
+	}
 	im, who := b.d.Image(), b.dispatcher.caller(r)
-	unauthorized := !mayTransact(who, req)
+	if !mayTransact(who, req) {
+		refusal = kerrors.TransactionalIDAuthorizationFailed
+	}
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		topic, err := who.resolveTopic(acl.Write, im, r.Header.Version >= 13, t.Topic, t.TopicID)
@@ -97,8 +105,8 @@ func (b *Broker) produce(ctx context.Context, r *network.Request, decoded any) k
 		}
 		for _, p := range t.Partitions {
 			tp := types.TopicIDPartition{Topic: t.Topic, TopicID: t.TopicID, Partition: p.Partition}
-			if unauthorized {
-				err = kerrors.TransactionalIDAuthorizationFailed
+			if refusal != nil {
+				err = refusal
 			}
 			if err != nil {
 				call.order = append(call.order, resultRef{refused: true, index: len(call.refused)})
@@ -219,8 +227,7 @@ func (c *produceCall) answer(results []replica.ProduceResult) {
 				return
 			}
 		}
-		c.b.dispatcher.throttle(c.r, use{quota.Produce, c.r.SizeBytes()})
-		c.r.NoResponse()
+		c.r.NoResponse() // as in Kafka, its time does not count: the client could not be told a pause
 		return
 	}
 	resp := &c.resp
@@ -248,7 +255,8 @@ func (c *produceCall) answer(results []replica.ProduceResult) {
 	if hints && c.r.Header.Version >= 10 {
 		c.fillEndpoints(resp)
 	}
-	c.b.dispatcher.respond(c.r, resp, use{quota.Produce, c.r.SizeBytes()})
+	resp.ThrottleMillis = c.b.dispatcher.throttle(c.r, c.pauseMs)
+	c.r.Respond(resp)
 }
 
 func (c *produceCall) result(ref resultRef, results []replica.ProduceResult) *replica.ProduceResult {

@@ -10,7 +10,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
-	"github.com/tidemark-io/tidemark/internal/node/handlers/quota"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/network"
 	"github.com/tidemark-io/tidemark/internal/node/share/sharefetch"
@@ -73,7 +72,8 @@ func (b *Broker) shareFetch(_ context.Context, r *network.Request, req *kmsg.Sha
 		err = b.readShareFetch(r, req, in)
 	}
 	if err == nil {
-		err = b.d.Queues.Serve(in, func(resp sharefetch.Response) { b.answerShareFetch(r, resp) })
+		taken := b.limitShareFetch(r, in.Fetch)
+		err = b.d.Queues.Serve(in, func(resp sharefetch.Response) { b.answerShareFetch(r, resp, taken) })
 	}
 	if err == nil {
 		return
@@ -110,8 +110,8 @@ func (b *Broker) readShareFetch(r *network.Request, req *kmsg.ShareFetchRequest,
 		return nil
 	}
 	maxBytes := min(req.MaxBytes, int32(b.d.Config.Requests.FetchMaxBytes))
-	if b.d.Quotas.any.Load() {
-		maxBytes = min(maxBytes, b.d.Quotas.burst(r))
+	if b.dispatcher.limits(r) {
+		maxBytes = min(maxBytes, max(b.d.Quotas.burst(r), 1))
 	}
 	in.Fetch = &sharefetch.Limits{
 		MaxWait: time.Duration(fetchWaitMs(req.MaxWaitMillis, r.Conn.MaxIdle())) * time.Millisecond, MinBytes: int(min(req.MinBytes, maxBytes)),
@@ -120,7 +120,17 @@ func (b *Broker) readShareFetch(r *network.Request, req *kmsg.ShareFetchRequest,
 	return nil
 }
 
-func (b *Broker) answerShareFetch(r *network.Request, got sharefetch.Response) {
+// limitShareFetch makes a fetch ask the client's quota. It returns nil if none can apply.
+func (b *Broker) limitShareFetch(r *network.Request, fetch *sharefetch.Limits) *shareQuota {
+	if fetch == nil || !b.dispatcher.limits(r) {
+		return nil
+	}
+	taken := &shareQuota{q: b.d.Quotas, r: r}
+	fetch.Admit = taken.admit
+	return taken
+}
+
+func (b *Broker) answerShareFetch(r *network.Request, got sharefetch.Response, taken *shareQuota) {
 	resp := &kmsg.ShareFetchResponse{AcquisitionLockTimeoutMillis: int32(got.LockMs)}
 	var records []*wire.Payload
 	sizeBytes, hints := 0, leaderHints{broker: b, im: b.d.Image(), to: r.Conn}
@@ -148,7 +158,7 @@ func (b *Broker) answerShareFetch(r *network.Request, got sharefetch.Response) {
 	for _, n := range hints.nodes {
 		resp.NodeEndpoints = append(resp.NodeEndpoints, kmsg.ShareFetchResponseNodeEndpoint{NodeID: n.ID, Host: n.Host, Port: n.Port, Rack: n.Rack})
 	}
-	resp.ThrottleMillis = b.dispatcher.throttle(r, use{quota.Fetch, sizeBytes})
+	resp.ThrottleMillis = b.dispatcher.throttle(r, taken.settle(sizeBytes))
 	var p wire.Payload
 	wire.AppendShareFetchResponse(&p, r.Header, resp, records)
 	r.RespondPayload(p)

@@ -22,13 +22,14 @@ type Quotas struct {
 	nowMs func() int64
 	any   atomic.Bool // the cluster has quotas
 
-	mu   sync.Mutex // guards core
-	core *quota.Core
+	mu    sync.Mutex // guards core and lines
+	core  *quota.Core
+	lines map[quota.Bucket]*produceLine
 }
 
 // NewQuotas returns Quotas without limits. nowMs is a clock that nobody sets.
 func NewQuotas(o config.QuotasConfig, nowMs func() int64) *Quotas {
-	return &Quotas{nowMs: nowMs, core: quota.New(o)}
+	return &Quotas{nowMs: nowMs, core: quota.New(o), lines: map[quota.Bucket]*produceLine{}}
 }
 
 // OnMetadata applies changed quotas.
@@ -48,6 +49,13 @@ func (q *Quotas) burst(r *network.Request) int32 {
 	return q.core.Burst(quota.Fetch, clientOf(r))
 }
 
+// record is quota.Core.Record for the client of a request.
+func (q *Quotas) record(r *network.Request, k quota.Kind, amount int) (pauseMs int64) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.core.Record(q.nowMs(), k, clientOf(r), float64(amount))
+}
+
 // Connect counts a new connection. If its address is above its quota, Connect returns how long
 // to hold the connection before closing it.
 func (q *Quotas) Connect(from netip.Addr) time.Duration {
@@ -65,6 +73,8 @@ type mutations struct {
 	who       quota.Client
 	refusable bool // the request's version knows THROTTLING_QUOTA_EXCEEDED
 	pauseMs   atomic.Int64
+	// partitions adds up a request that is not refusable. It is counted as a whole, so that no part is forgiven.
+	partitions atomic.Int64
 }
 
 func (q *Quotas) mutations(r *network.Request, refusableSince int16) *mutations {
@@ -77,6 +87,14 @@ func (m *mutations) admit(topic string, partitions int) bool {
 	if m.q == nil || !m.q.any.Load() || types.IsInternalTopic(topic) {
 		return true
 	}
+	if !m.refusable {
+		m.partitions.Add(int64(partitions))
+		return true
+	}
+	return m.count(partitions)
+}
+
+func (m *mutations) count(partitions int) bool {
 	m.q.mu.Lock()
 	defer m.q.mu.Unlock()
 	pauseMs, ok := m.q.core.Mutate(m.q.nowMs(), m.who, partitions, m.refusable)
@@ -86,6 +104,9 @@ func (m *mutations) admit(topic string, partitions int) bool {
 
 // told returns resp with the pause in it. The broker that has forwarded the request enforces it.
 func (m *mutations) told(resp kmsg.Response) kmsg.Response {
+	if n := m.partitions.Load(); n > 0 {
+		m.count(int(n))
+	}
 	resp.(kmsg.SetThrottleResponse).SetThrottle(int32(m.pauseMs.Load()))
 	return resp
 }
@@ -103,34 +124,42 @@ func (b *Broker) fromPeer(r *network.Request) bool {
 	return ok && (purpose == "-txn" || purpose == "-fetcher") && b.fromNode(r, Listing)
 }
 
-// use is what a request takes from a quota besides processor time.
-type use struct {
-	kind      quota.Kind
-	sizeBytes int
+// limits reports whether a quota may apply to a request.
+func (d *dispatcher[H]) limits(r *network.Request) bool {
+	return d.quotas != nil && d.quotas.any.Load() && !d.exempt(r)
 }
 
-// throttle counts what a request has used. If its client is above a quota, throttle stops
-// reading from the connection, and returns the pause in milliseconds for the answer. Most
-// requests use processor time only.
-func (d *dispatcher[H]) throttle(r *network.Request, uses ...use) int32 {
-	q := d.quotas
-	if q == nil || !q.any.Load() || d.exempt(r) {
-		return 0
+// throttle counts the processor time of a request. pauseMs is what its bytes have earned. If its client is above a
+// quota, throttle stops reading from the connection, and returns the pause in milliseconds for the answer.
+func (d *dispatcher[H]) throttle(r *network.Request, pauseMs int64) int32 {
+	if d.limits(r) {
+		e := d.open[r.Header.Key]
+		pauseMs = max(pauseMs, d.quotas.countTime(r, e != nil && !e.waits))
 	}
-	who, now := clientOf(r), q.nowMs()
+	pause(r, pauseMs)
+	return int32(pauseMs)
+}
+
+// countTime counts the time of a request if that was work. It also fixes the receive buffer of a producer with a quota,
+// which is best done at its first request, before the buffer has grown.
+func (q *Quotas) countTime(r *network.Request, wasWork bool) (pauseMs int64) {
+	who, percent := clientOf(r), 100*r.HandleTime().Seconds()
 	q.mu.Lock()
-	pauseMs := int64(0)
-	if e := d.open[r.Header.Key]; e != nil && !e.waits {
-		pauseMs = q.core.Record(now, quota.Request, who, 100*r.HandleTime().Seconds())
-	}
-	for _, u := range uses {
-		pauseMs = max(pauseMs, q.core.Record(now, u.kind, who, float64(u.sizeBytes)))
+	_, limitsProduce := q.core.BucketOf(quota.Produce, who)
+	if wasWork {
+		pauseMs = q.core.Record(q.nowMs(), quota.Request, who, percent)
 	}
 	q.mu.Unlock()
-	if pauseMs > 0 {
-		r.Throttle(time.Duration(pauseMs) * time.Millisecond)
+	if limitsProduce {
+		r.Conn.FixReceiveBuffer()
 	}
-	return int32(pauseMs)
+	return pauseMs
+}
+
+func pause(r *network.Request, ms int64) {
+	if ms > 0 {
+		r.Throttle(time.Duration(ms) * time.Millisecond)
+	}
 }
 
 type throttledResponse interface {
@@ -139,8 +168,8 @@ type throttledResponse interface {
 }
 
 // respond is the last step of a request: it throttles the client if necessary and answers.
-func (d *dispatcher[H]) respond(r *network.Request, resp kmsg.Response, uses ...use) {
-	if ms := d.throttle(r, uses...); ms > 0 {
+func (d *dispatcher[H]) respond(r *network.Request, resp kmsg.Response) {
+	if ms := d.throttle(r, 0); ms > 0 {
 		if t, ok := resp.(throttledResponse); ok {
 			byController, _ := t.Throttle()
 			t.SetThrottle(max(ms, byController))

@@ -175,20 +175,23 @@ func (s *Server) tune(nc net.Conn) {
 // the traffic, and Kafka's default of 100 KiB is less than Linux starts with. It holds
 // one and a half batches, so every other read would wait for the client. That costs 10
 // % (64 KiB batches) to 30 % (256 KiB) more CPU for each GB produced.
-func receiveBuffer(tcp *net.TCPConn) int {
+func receiveBuffer(tcp *net.TCPConn) int { return socketOption(tcp, syscall.SO_RCVBUF) }
+
+// socketOption returns the value of an option of tcp, or 0 if it is unknown.
+func socketOption(tcp *net.TCPConn, option int) int {
 	raw, err := tcp.SyscallConn()
 	if err != nil {
 		return 0
 	}
-	size := 0
+	value := 0
 	if err := raw.Control(func(fd uintptr) {
-		if n, err := syscall.GetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF); err == nil {
-			size = n
+		if n, err := syscall.GetsockoptInt(int(fd), syscall.SOL_SOCKET, option); err == nil {
+			value = n
 		}
 	}); err != nil {
 		return 0
 	}
-	return size
+	return value
 }
 
 func (s *Server) closeListeners() {

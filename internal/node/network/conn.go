@@ -46,6 +46,8 @@ type Conn struct {
 	lastActive atomic.Int64 // nanoseconds since srv.started
 	greeted    atomic.Bool  // the first request has begun to arrive
 
+	bufferFixed atomic.Bool // see FixReceiveBuffer
+
 	// Used by the reader goroutine only.
 	login     login
 	inFrame   bool          // part of a frame has arrived
@@ -54,6 +56,7 @@ type Conn struct {
 	frames    int           // counts the frames that arrived in parts
 	pending   *memoryGrant  // memory of the request being read
 	waited    time.Duration // time this request waited for a slot and for memory
+	delayed   time.Duration // time this request waited for the end of a pause, and in Hold
 	pipelined bool          // the whole next frame has arrived
 	clientID  string        // of the last request
 
@@ -74,6 +77,7 @@ type Conn struct {
 	young       bool // has had no real answer yet, see young.go
 	dead        bool
 	pausedUntil time.Time // no request is read before this time, see Request.Throttle
+	endHold     func()    // ends the last Request.Hold; may be nil
 	reason      Reason
 	reasonErr   error
 }
@@ -201,6 +205,9 @@ func (c *Conn) stopReadingLocked(reason Reason, err error) {
 	c.stopping = true
 	c.reason, c.reasonErr = reason, err
 	c.changed.Broadcast()
+	if c.endHold != nil {
+		c.endHold()
+	}
 	c.nc.SetReadDeadline(time.Unix(1, 0)) // a deadline in the past wakes a blocked read
 }
 

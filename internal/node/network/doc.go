@@ -17,6 +17,7 @@
 //   - Request.Body is freed when Handle returns, even if the answer comes later. The
 //     memory charged for decoding the request is released when it is answered, unless
 //     the Handler gives some back earlier (Keep).
+//   - Requests that a quota holds back have at most a quarter of the memory (hold.go).
 //   - When a connection ends, everything its answers wait for is abandoned (Wait).
 //   - Every connection ends for one Reason and is counted once. If the server stops
 //     before a connection's first answer, the connection is reset (young.go).

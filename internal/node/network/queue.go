@@ -304,7 +304,7 @@ func (c *Conn) finish(r *Request) {
 	now := time.Now()
 	sample := telemetry.RequestSample{
 		APIKey: r.Header.Key, ErrorCode: r.Code, BytesIn: r.sizeBytes, BytesOut: r.bytesOut,
-		Queue: r.queued, Handle: r.handledAt.Sub(r.startedAt), Send: now.Sub(r.answeredAt), Throttle: r.throttle,
+		Queue: r.queued, Handle: r.handledAt.Sub(r.startedAt), Send: now.Sub(r.answeredAt), Throttle: r.held + r.throttle,
 	}
 	if wait := r.answeredAt.Sub(r.handledAt); wait > 0 {
 		sample.Wait = wait

@@ -57,7 +57,7 @@ func (c *Conn) readLoop() error {
 		if !c.greeted.Load() {
 			c.greeted.Store(true)
 		}
-		c.waited = 0
+		c.waited, c.delayed = 0, 0
 		if err := c.waitForSlot(n); err != nil {
 			return err
 		}
@@ -92,7 +92,6 @@ func (c *Conn) stoppedOr(err error) error {
 func (c *Conn) waitForSlot(n int) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.waitOutPause()
 	var since time.Time
 	for !c.stopping && c.inFlight > 0 && c.mustWait(n) {
 		if since.IsZero() {
@@ -103,6 +102,7 @@ func (c *Conn) waitForSlot(n int) error {
 	if !since.IsZero() {
 		c.waited += time.Since(since)
 	}
+	c.waitOutPause() // last, because the answer that has made room may have begun one
 	if c.stopping {
 		return errStopReading
 	}
@@ -122,7 +122,9 @@ func (c *Conn) waitOutPause() {
 			defer c.mu.Unlock()
 			c.changed.Broadcast()
 		})
+		since := time.Now()
 		c.changed.Wait() // an answer to an earlier request may prolong the pause
+		c.delayed += time.Since(since)
 		t.Stop()
 	}
 }

@@ -80,6 +80,8 @@ type Request struct {
 	waited    time.Duration // see Waited
 	queued    time.Duration
 	throttle  time.Duration // set before r is answered
+	held      time.Duration // see Hold
+	sentBytes int           // of the response, by ClientGaveUp
 	bytesOut  int
 	memory    int // result of memoryOut, once respBytes includes it
 }

@@ -112,10 +112,10 @@ func (s *sender) response(r *Request) error {
 	switch {
 	case r.resp != nil:
 		r.bytesOut = len(r.resp.b)
-		return s.bytes(r.resp.b)
+		return s.head(r, r.resp.b)
 	case r.hasPayload:
 		r.bytesOut = r.payload.SizeBytes() + len(r.sizePrefix)
-		if err := s.bytes(r.sizePrefix[:]); err != nil {
+		if err := s.head(r, r.sizePrefix[:]); err != nil {
 			return err
 		}
 		for c := range r.payload.Chunks() {

@@ -32,6 +32,7 @@ type Server struct {
 	respBytes atomic.Int64 // encoded answers of all connections that are not written yet
 	shedding  atomic.Bool  // shedUnread is running
 	held      atomic.Int32 // refused connections that overRate has not closed yet
+	heldBytes atomic.Int64 // of the requests in Request.Hold
 	warnings  logLimiter
 
 	sheddingSlow         atomic.Bool  // shedSlow is running

@@ -23,11 +23,12 @@ type Client struct {
 type Core struct {
 	opts    config.QuotasConfig
 	limits  [kinds]limits
-	uses    map[measured]*use
+	uses    map[Bucket]*use
 	sweptMs int64 // when forget last ran
 }
 
-type measured struct {
+// Bucket names the clients that use one quota together.
+type Bucket struct {
 	kind   Kind
 	shared entity
 }
@@ -39,10 +40,11 @@ type use struct {
 	amount float64
 	limit  float64 // the quota, which runs off each second
 	atMs   int64
+	line   []waiter // for Fetch: the connections whose records were withheld, longest first
 }
 
 // New returns a Core without quotas.
-func New(o config.QuotasConfig) *Core { return &Core{opts: o, uses: map[measured]*use{}} }
+func New(o config.QuotasConfig) *Core { return &Core{opts: o, uses: map[Bucket]*use{}} }
 
 // SetLimits replaces all quotas and reports whether there is any. What clients have used
 // still counts.
@@ -64,8 +66,14 @@ func (c *Core) sampleMs() int64 { return int64(c.opts.SampleSeconds) * 1000 }
 // does not count here.
 func (c *Core) windowMs() int64 { return int64(max(c.opts.Samples-1, 1)) * c.sampleMs() }
 
-// Record adds to what a client has used of a quota. It returns how long the client must
-// pause, in milliseconds.
+// BucketOf returns the bucket in which a client is counted, and false if it has no such quota.
+func (c *Core) BucketOf(k Kind, who Client) (Bucket, bool) {
+	_, shared, ok := c.limits[k].find(who)
+	return Bucket{k, shared}, ok
+}
+
+// Record adds to what a client has used of a quota, or gives a negative amount back. It returns how long the client must
+// pause, in milliseconds. What cannot be refused or held back is added to a debt of at most MaxDebtMs.
 func (c *Core) Record(nowMs int64, k Kind, who Client, amount float64) int64 {
 	limit, shared, ok := c.limits[k].find(who)
 	if !ok {
@@ -78,18 +86,23 @@ func (c *Core) Record(nowMs int64, k Kind, who Client, amount float64) int64 {
 	if !(limit > 0) {
 		return int64(windowMs) // nothing is allowed, but every pause must end
 	}
-	u := c.useOf(nowMs, measured{k, shared})
-	u.runOff(nowMs)
-	limit = min(limit, math.MaxFloat64) // an infinite one cannot be multiplied
-	u.amount, u.limit = u.amount+amount, limit
-	pauseMs := u.amount/limit*1000 - windowMs
+	u := c.useOf(nowMs, Bucket{k, shared}, limit)
+	if amount > 0 {
+		u.holdAtMost(windowMs + float64(c.MaxDebtMs()))
+	}
+	u.amount = max(u.amount+amount, 0)
 	if k == Request {
 		// Clients use processor time all the time, so short pauses are enough. A long one
-		// would look like a broken connection (ClientRequestQuotaManager).
-		pauseMs = min(pauseMs, float64(c.sampleMs()))
+		// would look like a broken connection (ClientRequestQuotaManager). They end a window
+		// after the load, when Kafka too has forgotten it.
+		u.holdAtMost(2 * windowMs)
+		return min(wholeMs(u.heldMs()-windowMs), c.sampleMs())
 	}
-	return int64(min(max(math.Ceil(pauseMs), 0), math.MaxInt32))
+	return wholeMs(u.heldMs() - windowMs)
 }
+
+// wholeMs rounds a pause up to what a response can say.
+func wholeMs(ms float64) int64 { return int64(min(max(math.Ceil(ms), 0), math.MaxInt32)) }
 
 // Mutate counts partitions that a client creates or deletes (KIP-599). A client that can be told
 // to try again is refused while it is above its quota, and pauseMs is then how long that lasts.
@@ -135,7 +148,24 @@ func (u *use) runOff(nowMs int64) {
 	u.atMs = nowMs
 }
 
-func (c *Core) useOf(nowMs int64, m measured) *use {
+// heldMs returns how long the content of the bucket takes to run off.
+func (u *use) heldMs() float64 { return u.amount / u.limit * 1000 }
+
+func (u *use) holdAtMost(ms float64) { u.amount = min(u.amount, u.limit*ms/1000) }
+
+// useOf returns a bucket as it is now, under a limit above 0.
+func (c *Core) useOf(nowMs int64, b Bucket, limit float64) *use {
+	u := c.find(nowMs, b)
+	u.runOff(nowMs)
+	limit = min(limit, math.MaxFloat64) // an infinite one cannot be multiplied
+	if limit < u.limit {
+		u.amount *= limit / u.limit // or what the old quota allowed would be a debt of hours
+	}
+	u.limit = limit
+	return u
+}
+
+func (c *Core) find(nowMs int64, m Bucket) *use {
 	if u := c.uses[m]; u != nil {
 		return u
 	}

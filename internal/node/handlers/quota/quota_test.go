@@ -20,6 +20,8 @@ import (
 //	quota [user=NAME] [client-id=NAME] KEY=VALUE      * is the default; VALUE "none" removes it
 //	use KIND user=NAME client=NAME amount=N [now=MS]  prints the pause
 //	burst KIND user=NAME client=NAME
+//	produce client=NAME amount=N [now=MS]             prints whether the request is admitted, and the pause
+//	fetch client=NAME conn=N amount=N [now=MS]        the same for the records of a response
 //	mutate user=NAME amount=N [refusable] [now=MS]
 //	connect from=ADDRESS times=N [now=MS]
 func TestScripts(t *testing.T) {
@@ -48,6 +50,12 @@ func TestScripts(t *testing.T) {
 			case "mutate":
 				_, refusable := args["refusable"]
 				pauseMs, ok := c.Mutate(now, who, int(number(t, args["amount"])), refusable)
+				return fmt.Sprintf("allowed: %t, %d ms\n", ok, pauseMs)
+			case "produce":
+				pauseMs, ok := c.Produce(now, who, int(number(t, args["amount"])))
+				return fmt.Sprintf("allowed: %t, %d ms\n", ok, pauseMs)
+			case "fetch":
+				pauseMs, ok := c.Fetch(now, who, uint64(number(t, args["conn"])), int(number(t, args["amount"])))
 				return fmt.Sprintf("allowed: %t, %d ms\n", ok, pauseMs)
 			case "connect":
 				holds := map[int64]int{}
