@@ -20,7 +20,8 @@ type node struct {
 	name   string
 }
 
-// TestAdmission is for Tidemark alone. Kafka lets each new connection past a producer's quota.
+// TestAdmission is for Tidemark alone. Kafka lets each new connection past a producer's quota, and takes a batch that
+// follows a refused one.
 func TestAdmission(t *testing.T) {
 	addr := testkit.StartQuickServer(t).Bootstrap()
 	for name, run := range map[string]func(node){
@@ -28,6 +29,7 @@ func TestAdmission(t *testing.T) {
 		"waiting-fetches-get-one-batch":  waitingFetchesGetOneBatch,
 		"new-connections-wait-to-write":  newConnectionsWaitToWrite,
 		"nothing-is-read-ahead":          nothingIsReadAhead,
+		"gap-after-a-refusal":            gapAfterARefusal,
 	} {
 		t.Run(name, func(t *testing.T) { run(node{t, addr, testkit.ClientOf(t, addr), name}) })
 	}
@@ -147,4 +149,39 @@ func nothingIsReadAhead(n node) {
 	if offset := n.writeFreely(); offset != 1 {
 		n.Errorf("%d batches were written", offset)
 	}
+}
+
+func gapAfterARefusal(n node) {
+	c, other := n.dial(), n.dial()
+	send := func(c *testkit.RawConn, producer int64, sequence int32, want kerrors.Code) {
+		n.Helper()
+		req := n.produceRequest(record.BuilderOptions{HasProducer: true, ProducerID: producer, BaseSequence: sequence}, 1)
+		if got := kerrors.Code(testkit.Do(c, req, &kmsg.ProduceResponse{}).Topics[0].Partitions[0].ErrorCode); got != want {
+			n.Fatalf("producer %d, sequence %d: %v, want %v", producer, sequence, got, want)
+		}
+	}
+	const retries, abandons, moves, skips = 1, 2, 3, 4
+	send(c, retries, 0, kerrors.UnknownTopicOrPartition)
+	send(c, abandons, 1, kerrors.UnknownTopicOrPartition)
+	send(c, moves, 0, kerrors.UnknownTopicOrPartition)
+	send(c, skips, 1, kerrors.UnknownTopicOrPartition)
+	testkit.CreateTopic(n, n.client, n.name, 1)
+
+	// The partition does not know this producer. If it took batch 1, it could never take batch 0.
+	send(c, retries, 1, kerrors.NotEnoughReplicas)
+	send(c, retries, 2, kerrors.NotEnoughReplicas)
+	for sequence := range int32(3) {
+		send(c, retries, sequence, kerrors.None)
+	}
+
+	send(other, abandons, 0, kerrors.None)
+	send(other, abandons, 2, kerrors.OutOfOrderSequenceNumber)
+	send(c, abandons, 2, kerrors.NotEnoughReplicas)
+	send(c, abandons, 2, kerrors.OutOfOrderSequenceNumber)
+
+	send(other, moves, 0, kerrors.None)
+	send(c, moves, 1, kerrors.None)
+
+	send(other, skips, 0, kerrors.None)
+	send(c, skips, 3, kerrors.OutOfOrderSequenceNumber)
 }

@@ -75,7 +75,8 @@ type Broker struct {
 	dispatcher dispatcher[*Broker]
 	topics     topicCreations
 
-	streamsTopics streamsTopics
+	streamsTopics  streamsTopics
+	refusedBatches refusedBatches
 
 	sessionsMu sync.Mutex // guards d.Sessions, a pure core
 }

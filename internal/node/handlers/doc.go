@@ -18,7 +18,7 @@
 //     has not sent.
 //   - Every request is answered exactly once, or its connection is closed.
 //   - Handlers keep no state between requests, except for the fetch sessions, the topics
-//     that are being created on demand, and the quotas.
+//     that are being created on demand, the quotas, and the batches that were just refused.
 //
 // Why it is so:
 //   - A handler asks for a permission by itself only where a response leaves things out, and where a topic is named

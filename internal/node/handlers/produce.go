@@ -122,7 +122,9 @@ func (b *Broker) produce(ctx context.Context, r *network.Request, decoded any) k
 		b.admit(ctx, *req.TransactionID, in)
 	}
 	call.sizes = appendSizes(call.sizes[:0], in.Partitions)
+	b.refusedBatches.mark(call)
 	b.d.Replicas.Produce(in, call.done)
+	b.refusedBatches.note(call)
 	call.drop()
 	return nil
 }

@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"math"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
@@ -80,8 +81,12 @@ func (op *produceOp) append(in *ProduceInput, i int) {
 	res := &op.results[i]
 	*res = ProduceResult{TP: part.TP, BaseOffset: -1, LogAppendTimeMs: -1, LogStartOffset: -1}
 	p, err := op.target(in, part)
+	if err == nil && part.BehindRefusal {
+		err = p.checkBehindRefusal(in.Acks, part.Records)
+	}
 	if err != nil {
 		res.fail(op.m, err, in.Version)
+		part.Refusal = res.Err
 		return
 	}
 	input := log.AppendInput{
@@ -96,6 +101,7 @@ func (op *produceOp) append(in *ProduceInput, i int) {
 	}
 	if err != nil {
 		res.fail(op.m, err, in.Version)
+		part.Refusal = res.Err
 		if v.log != nil && saysLogStart(kerrors.CodeOf(res.Err)) && record.CheckShape(part.Records, in.Version) == nil {
 			res.LogStartOffset = logStartToTell(v.log.LogStartOffset(), part.Records, kerrors.CodeOf(res.Err))
 		}
@@ -114,6 +120,23 @@ func (op *produceOp) append(in *ProduceInput, i int) {
 	op.waits = append(op.waits, produceWait{
 		Append: partition.Append{Acks: in.Acks, NextOffset: info.NextOffset(), Reign: v.Reign}, p: p, index: i,
 	})
+}
+
+// checkBehindRefusal returns a retriable error for a batch unless the log has the one before it. That one was refused, but
+// an earlier attempt or another leader may have written it.
+func (p *Partition) checkBehindRefusal(acks int16, batch record.Batch) error {
+	v := p.view.Load()
+	if err := p.admit(v, acks, &log.AppendInput{Records: batch, LeaderEpoch: -1, Origin: record.OriginClient}); err != nil {
+		return err
+	}
+	e, known := v.log.Producers().Find(batch.ProducerID())
+	fenced := known && e.Epoch > batch.ProducerEpoch()
+	missing := (batch.BaseSequence() - 1 - e.LastSequence()) & math.MaxInt32 // sequences wrap around
+	follows := known && e.Epoch == batch.ProducerEpoch() && (missing == 0 || missing > math.MaxInt32/2)
+	if fenced || follows {
+		return nil
+	}
+	return kerrors.New(kerrors.NotEnoughReplicas, "the batch before this one was refused for a reason that has passed; send both again")
 }
 
 // awaitSchemas is called for a batch that names an unknown schema, which another broker may have just registered.
