@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -122,6 +123,9 @@ func (b *Broker) produce(ctx context.Context, r *network.Request, decoded any) k
 		b.admit(ctx, *req.TransactionID, in)
 	}
 	call.sizes = appendSizes(call.sizes[:0], in.Partitions)
+	if r.FollowsSilence() && req.Acks != 0 && slices.ContainsFunc(in.Partitions, lacksProducerID) {
+		r.AnswerAlone()
+	}
 	b.refusedBatches.mark(call)
 	b.d.Replicas.Produce(in, call.done)
 	b.refusedBatches.note(call)
@@ -170,6 +174,12 @@ func hasTransactional(req *wire.ProduceRequest) bool {
 		}
 	}
 	return false
+}
+
+// lacksProducerID reports whether a retry of a batch would be written again.
+func lacksProducerID(p replica.ProducePartition) bool {
+	bt, err := record.Parse(p.Records)
+	return err == nil && !bt.HasProducerID()
 }
 
 // appendSize is what a partition's batch adds to the metrics of its topic.

@@ -54,6 +54,7 @@ type Conn struct {
 	frameDue  time.Time     // when the frame is overdue, unless more of it arrives
 	frameGot  int           // how many of its bytes have arrived
 	frames    int           // counts the frames that arrived in parts
+	silence   silence       // see silence.go
 	pending   *memoryGrant  // memory of the request being read
 	waited    time.Duration // time this request waited for a slot and for memory
 	delayed   time.Duration // time this request waited for the end of a pause, and in Hold

@@ -134,7 +134,7 @@ func (c *Conn) waitOutPause() {
 // themselves. Each of them is woken when its own responses leave. The caller holds mu.
 func (c *Conn) mustWait(n int) bool {
 	o := &c.srv.opts
-	return c.inFlight >= o.MaxInFlight || c.reqBytes+n > o.ConnRequestBytes || c.respBytes > o.ConnResponseBytes ||
+	return c.silence.alone || c.inFlight >= o.MaxInFlight || c.reqBytes+n > o.ConnRequestBytes || c.respBytes > o.ConnResponseBytes ||
 		c.respBytes > 0 && c.srv.respBytes.Load() > o.ResponseMemoryBytes
 }
 
@@ -149,6 +149,7 @@ func (c *Conn) readRequest(r *Request, n int) error {
 	}
 	r.frame, r.sizeBytes = frame, n+4
 	r.ReceivedAt = time.Now()
+	c.silence.noteFrame(r.ReceivedAt)
 	c.frameDone(r.ReceivedAt)
 	if c.bare() {
 		r.Header, r.Body = wire.RequestHeader{Key: int16(kmsg.SASLAuthenticate), ClientID: c.clientID}, frame.b
