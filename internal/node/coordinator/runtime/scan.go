@@ -11,7 +11,7 @@ import (
 )
 
 // inflateLimit bounds the size of one batch of an internal topic after decompression.
-// Coordinators write batches of at most max.message.bytes before compression.
+// Coordinators write no larger one (checkSize).
 const inflateLimit = 64 << 20
 
 // Replayer takes the records of a partition, in order.

@@ -88,9 +88,11 @@ func (s *shard[S]) write(records []coordinator.Record, how spread, done func(err
 		}
 		s.maxBatch = tail.MaxBatchBytes
 	}
-	if part := s.oversized(records, how.leading); part != nil {
-		s.writeOne(part, done) // refuses it
-		return
+	for rest, n := records, how.leading; n > 0 && len(rest) > 0; rest, n = rest[n:], 1 {
+		if err := s.checkSize(rest[:n]); err != nil {
+			done(err)
+			return
+		}
 	}
 	for n := max(1, how.leading); how.nonAtomic || how.leading > 0; n = 1 {
 		bytes := sizeOf(records[:n]...)
@@ -121,29 +123,43 @@ func sizeOf(records ...coordinator.Record) (bytes int) {
 	return bytes
 }
 
-// oversized returns the leading records, or one of those that follow them, if no batch can hold that.
-func (s *shard[S]) oversized(records []coordinator.Record, leading int) []coordinator.Record {
-	for n := leading; n > 0 && len(records) > 0; records, n = records[n:], 1 {
-		if record.HeaderSize+sizeOf(records[:n]...) > s.maxBatch {
-			return records[:n]
-		}
+// checkSize refuses records that have to share a batch, if no batch can hold them. The limit
+// applies to the batch as it is written. So where the upper bound exceeds it, checkSize builds
+// that batch, with the codec, and measures it.
+func (s *shard[S]) checkSize(records []coordinator.Record) error {
+	if record.HeaderSize+sizeOf(records...) <= s.maxBatch {
+		return nil
 	}
-	return nil
+	b := record.NewBuilder(record.BuilderOptions{Codec: s.r.opts.Codec})
+	for _, r := range records {
+		b.Append(0, r.Key, r.Value)
+	}
+	if b.SizeBytes() > inflateLimit && s.r.opts.Codec != record.None {
+		s.r.opts.Logger.Warn("refused a request whose records could not be loaded again, because they are too large before compression",
+			"partition", s.tp.String(), "bytes", b.SizeBytes(), "maxBytes", inflateLimit)
+		return kerrors.New(kerrors.UnknownServerError, "the request's records have %d bytes before compression, more than %d", b.SizeBytes(), inflateLimit)
+	}
+	built, err := b.Build()
+	if err != nil || len(built) <= s.maxBatch {
+		return err
+	}
+	s.r.opts.Logger.Warn("refused a request whose records do not fit one batch; raise max.message.bytes of the topic to let it in",
+		"partition", s.tp.String(), "bytes", len(built), "maxBytes", s.maxBatch)
+	return ClientError(kerrors.New(kerrors.RecordListTooLarge, "%d bytes of records exceed %d", len(built), s.maxBatch))
 }
 
 // writeOne adds records to the batch that have to be in the same one. If they do not
-// fit, it appends the present batch first and starts another.
+// fit, it appends the present batch first and starts another. Records that fit only by
+// their measured size thus have a batch to themselves, which is the one that was measured.
 //
 // It returns false if that append failed. The core had the batch applied when it decided
 // on the request, so neither these records nor the request's further ones may be written.
 func (s *shard[S]) writeOne(records []coordinator.Record, done func(error)) (valid bool) {
-	bytes := sizeOf(records...)
-	if record.HeaderSize+bytes > s.maxBatch {
-		s.r.opts.Logger.Warn("refused a request whose records do not fit one batch; raise max.message.bytes of the topic to let it in",
-			"partition", s.tp.String(), "bytes", record.HeaderSize+bytes, "maxBytes", s.maxBatch)
-		done(ClientError(kerrors.New(kerrors.RecordListTooLarge, "%d bytes of records exceed %d", bytes, s.maxBatch)))
+	if err := s.checkSize(records); err != nil {
+		done(err)
 		return true
 	}
+	bytes := sizeOf(records...)
 	if s.batch != nil && s.batch.bytes+bytes > s.maxBatch {
 		if err := s.flush(); err != nil {
 			done(err)
