@@ -28,7 +28,11 @@ func CompileRegex(expression string) (*regexp.Regexp, error) {
 	if size := regexSize(tree); size > maxRegexSize {
 		return nil, fmt.Errorf("it has %d steps once its repetitions are written out, more than %d: use * or + in place of large counts", size, maxRegexSize)
 	}
-	return regexp.Compile(`^(?:` + expression + `)$`)
+	if whole, err := regexp.Compile(`^(?:` + expression + `)$`); err == nil {
+		return whole, nil
+	}
+	// The expression is valid by itself. So it ends in a quotation, which \Q has begun, and which has taken in the ")$".
+	return regexp.Compile(`^(?:` + expression + `\E)$`)
 }
 
 // regexSize returns approximately how many instructions an expression compiles to.
