@@ -41,7 +41,7 @@ type Member struct {
 	ClientID string
 	Host     string // Kafka returns hosts with a leading slash
 	Rack     *string
-	// Protocol is Classic for a classic member, also in a KIP-848 group.
+	// Protocol is Classic for a classic member, also in a KIP-848 group. It is "unknown" if the coordinator does not tell.
 	Protocol string
 	// Epoch is nil in a classic group. It is negative for a static member that has left.
 	Epoch      *int32
@@ -111,17 +111,28 @@ func (r *Reader) describeConsumers(ctx context.Context, coordinator int32, names
 		for _, m := range g.Members {
 			member := Member{
 				ID: m.MemberID, Instance: m.InstanceID, ClientID: m.ClientID, Host: m.ClientHost, Rack: m.RackID,
-				Protocol: Consumer, Epoch: &m.MemberEpoch, Subscribed: m.SubscribedTopics, Regex: m.SubscribedTopicRegex,
+				Protocol: protocolOf(m.MemberType), Epoch: &m.MemberEpoch, Subscribed: m.SubscribedTopics,
 				Assigned: shares(m.Assignment), Target: shares(m.TargetAssignment),
 			}
-			if m.MemberType == 0 {
-				member.Protocol = Classic
+			if e := m.SubscribedTopicRegex; e != nil && *e != "" {
+				member.Regex = e
 			}
 			d.Members = append(d.Members, member)
 		}
 		found[g.Group] = answer[Description]{d, kerr.ErrorForCode(g.ErrorCode)}
 	}
 	return found, nil
+}
+
+// protocolOf names the MemberType of ConsumerGroupDescribe (KIP-1099). Kafka sends none before 4.0.
+func protocolOf(memberType int8) string {
+	switch memberType {
+	case 0:
+		return Classic
+	case 1:
+		return Consumer
+	}
+	return "unknown"
 }
 
 func (r *Reader) describeClassic(ctx context.Context, coordinator int32, names []string) (map[string]answer[Description], error) {

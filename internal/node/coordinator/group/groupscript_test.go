@@ -433,10 +433,7 @@ func (s *script) describe() string {
 	if d := s.w.s.DescribeConsumerGroup("g", s.w.next); d.ErrorCode == 0 {
 		fmt.Fprintf(&b, "consumer %s epoch %d assignment %d assignor %s\n", d.State, d.Epoch, d.AssignmentEpoch, d.AssignorName)
 		for _, m := range d.Members {
-			kind := "classic"
-			if m.MemberType == 1 {
-				kind = "consumer"
-			}
+			kind := map[int8]string{-1: "unknown", 0: "classic", 1: "consumer"}[m.MemberType]
 			fmt.Fprintf(&b, "  %s %s epoch %d has%s wants%s\n", m.MemberID, kind, m.MemberEpoch, named(m.Assignment), named(m.TargetAssignment))
 		}
 		return b.String()

@@ -7,6 +7,12 @@ import (
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
+// The protocol of a member in ConsumerGroupDescribe (KIP-1099). The field's default, -1, means unknown.
+const (
+	memberTypeClassic  = 0
+	memberTypeConsumer = 1
+)
+
 // Describe returns the group's part of a ConsumerGroupDescribe response, as of an offset.
 func (g *Group) Describe(asOf int64) kmsg.ConsumerGroupDescribeResponseGroup {
 	d := kmsg.NewConsumerGroupDescribeResponseGroup()
@@ -22,12 +28,13 @@ func (g *Group) Describe(asOf int64) kmsg.ConsumerGroupDescribeResponseGroup {
 func (g *Group) describeMember(m *Member, target assignor.Assignment) kmsg.ConsumerGroupDescribeResponseGroupMember {
 	d := kmsg.NewConsumerGroupDescribeResponseGroupMember()
 	d.MemberID, d.InstanceID, d.RackID, d.MemberEpoch = m.ID, m.InstanceID, m.RackID, m.Epoch
-	d.ClientID, d.ClientHost, d.SubscribedTopics, d.SubscribedTopicRegex = m.ClientID, m.ClientHost, m.Topics, m.Regex
+	d.ClientID, d.ClientHost, d.SubscribedTopics, d.SubscribedTopicRegex = m.ClientID, m.ClientHost, m.Topics, new(m.regex())
 	// Include the partitions that the member is giving up: it still owns them.
 	d.Assignment = g.named(partitionsOf(union(m.Assigned, m.Revoking)))
 	d.TargetAssignment = g.named(target)
-	if !m.UsesClassic() {
-		d.MemberType = 1
+	d.MemberType = memberTypeConsumer
+	if m.UsesClassic() {
+		d.MemberType = memberTypeClassic
 	}
 	return d
 }
