@@ -123,6 +123,21 @@ func TestAStandbyBecomesActiveWithoutBeingClosed(t *testing.T) {
 	}
 }
 
+func TestAStaticStreamsMemberThatWasFencedJoinsAgain(t *testing.T) {
+	w := newStreamsWorld(t)
+	a := w.thread("a")
+	a.Instance = new("one")
+	w.thread("b")
+	w.settle()
+	had, epoch := runs(a), w.described().Epoch
+	a.Epoch++
+	wantSame(t, "with a wrong epoch", w.beat(a), kerrors.FencedMemberEpoch)
+	wantSame(t, "its join", w.beat(a), kerrors.None)
+	w.settle()
+	wantSame(t, "its tasks", runs(a), had)
+	wantSame(t, "the group's epoch", w.described().Epoch, epoch)
+}
+
 func TestAStaticStreamsMemberRestartsWithoutARebalance(t *testing.T) {
 	w := newStreamsWorld(t)
 	a := w.thread("a")

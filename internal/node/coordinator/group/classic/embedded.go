@@ -32,6 +32,20 @@ func ParseTopics(b []byte) ([]string, bool) {
 	return s.Topics, ok
 }
 
+// topicsOf returns the topics that a member subscribes to, ascending. It returns none if the
+// member is no consumer, or if its metadata cannot be parsed.
+func (g *Group) topicsOf(m *Member) []string {
+	if g.protocolType != ProtocolType {
+		return nil
+	}
+	topics, ok := ParseTopics(m.Metadata(g.protocol))
+	if !ok {
+		return nil
+	}
+	slices.Sort(topics)
+	return slices.Compact(topics)
+}
+
 // ParseAssignment parses a consumer's assignment. No bytes are an empty assignment.
 func ParseAssignment(b []byte) (kmsg.ConsumerMemberAssignment, bool) {
 	var a kmsg.ConsumerMemberAssignment

@@ -1,6 +1,8 @@
 package classic
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/node/coordinator"
@@ -176,14 +178,16 @@ func (g *Group) memberList() []kmsg.JoinGroupResponseMember {
 
 // joinInPlaceOf handles a static member that joins without a member id, usually after a
 // restart (KIP-345). It gets a new id, and the old id is fenced immediately. If the group
-// is stable and its protocol does not change, there is no rebalance: the new process
-// takes over the assignment of the old one.
+// is stable, and neither its protocol nor the member's topics change, there is no rebalance:
+// the new process takes over the assignment of the old one. Kafka does not look at the
+// topics, so that nobody reads one that the member has added.
 func (g *Group) joinInPlaceOf(now coordinator.Now, out *coordinator.Output, r JoinRequest, protocols []Protocol, oldID string) {
 	formerLeader := g.leader
 	m := g.replace(now, out, oldID, r.NewMemberID)
+	formerTopics := g.topicsOf(m)
 	g.update(now, out, m, r, protocols)
 	g.touch(now, m)
-	if g.state != Stable || g.selectProtocol() != g.protocol {
+	if g.state != Stable || g.selectProtocol() != g.protocol || !slices.Equal(g.topicsOf(m), formerTopics) {
 		// In the sync phase, the leader has the old id in its list of members, so start
 		// the rebalance again. In the join phase, the new id simply takes part.
 		g.stopGivenUp(now, m)

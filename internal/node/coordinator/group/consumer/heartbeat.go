@@ -52,7 +52,7 @@ func (g *Group) Heartbeat(now coordinator.Now, r Request) (coordinator.Output, *
 	if err != nil {
 		return coordinator.Output{}, nil, err
 	}
-	if r.ServerAssignor != nil && (before.Assignor == nil || *before.Assignor != *r.ServerAssignor) {
+	if !equalPtr(before.Assignor, c.member.Assignor) {
 		bump = bump || c.assignorName() != g.AssignorName(latest) // this vote has changed the majority (KAFKA-20434)
 	}
 	if err := c.advance(resubscribed, bump, ownedIn(r.Topics), r.Topics != nil); err != nil {
@@ -118,12 +118,15 @@ func (c *change) findStatic(r *Request) error {
 	switch {
 	case !ok:
 		c.member = &Member{ID: r.MemberID}
-	case !m.UsesClassic() && m.Epoch != LeaveStaticEpoch:
-		// Kafka refuses this even if it is the same process that joins again.
+	case m.UsesClassic() || m.Epoch == LeaveStaticEpoch:
+		c.replace(m, r.MemberID)
+	case m.ID == r.MemberID:
+		// The same process joins again, because it was fenced or has missed a response. It is
+		// not its own rival. Kafka refuses it, which is fatal for the client.
+		c.old, c.member = m, m
+	default:
 		return kerrors.New(kerrors.UnreleasedInstanceID, "Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.",
 			r.MemberID, *r.InstanceID, m.ID)
-	default:
-		c.replace(m, r.MemberID)
 	}
 	return nil
 }
@@ -186,9 +189,16 @@ func ownedIn(in []kmsg.ConsumerGroupHeartbeatRequestTopic) []Owned {
 }
 
 // updated returns the member with the fields of a request. Fields that the request leaves
-// out stay as they are.
+// out stay as they are, except in a join. That says all that the member wants, so a static
+// member does not inherit the wishes of the process before it, as it does in Kafka.
 func updated(m *Member, r *Request) *Member {
 	n := *m
+	if r.joins() {
+		n.Topics, n.RackID, n.Assignor = nil, nil, nil
+		if m.regex() != "" { // Kafka stores an empty one, which is no change
+			n.Regex = nil
+		}
+	}
 	n.ClientID, n.ClientHost, n.Classic = r.ClientID, r.ClientHost, nil
 	if r.InstanceID != nil {
 		n.InstanceID = r.InstanceID

@@ -113,7 +113,8 @@ func (b *beat) findMember() (err error) {
 		b.was, b.own = m, []member{m}
 	}
 	if r.InstanceID != nil {
-		if old, ok := b.static(*r.InstanceID, r.MemberID); ok {
+		// A member that was fenced, or has missed a response, joins again with its id. It is not its own rival.
+		if old, ok := b.static(*r.InstanceID, r.MemberID); ok && (old.id != r.MemberID || old.epoch == pauseEpoch) {
 			return b.replace(old)
 		}
 	}

@@ -118,7 +118,7 @@ func (r *Request) update(v rs.StreamsGroupMemberMetadataValue) rs.StreamsGroupMe
 		v.RebalanceTimeoutMs = r.RebalanceTimeoutMillis
 	}
 	if r.Joins() {
-		v.TopologyEpoch, v.Endpoint = r.Topology.Epoch, nil
+		v.TopologyEpoch, v.Endpoint, v.RackID = r.Topology.Epoch, nil, r.RackID
 	}
 	if r.ProcessID != nil {
 		v.ProcessID = *r.ProcessID
