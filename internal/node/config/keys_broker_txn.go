@@ -4,7 +4,7 @@ package config
 var brokerTxnRows = []row{
 	{"add.partitions.to.txn.retry.backoff.max.ms", TypeInt, "100", readOnly, into("Transactions.DeferMaxMs"), atLeast(0), "How long, in ms, an AddPartitionsToTxn request waits at the coordinator until the producer's previous transaction has ended."},
 	{"add.partitions.to.txn.retry.backoff.ms", TypeInt, "20", readOnly, ownPace, atLeast(1), "First pause, in ms, before the server retries to add a partition to a transaction on the client's behalf."},
-	{"transaction.abort.timed.out.transaction.cleanup.interval.ms", TypeInt, "10000", readOnly, into("Transactions.HangingCheckIntervalMs"), atLeast(1), "How often a leader looks for hanging transactions, in ms. A transaction that passes its timeout is aborted without this delay."},
+	{"transaction.abort.timed.out.transaction.cleanup.interval.ms", TypeInt, "10000", readOnly, into("Transactions.HangingCheckIntervalMs"), atLeast(1), "How often transactions that have passed their timeout are aborted, and hanging ones are looked for, in ms."},
 	{"transaction.max.timeout.ms", TypeInt, "900000", readOnly, into("Transactions.MaxTimeoutMs"), atLeast(1), "Longest transaction timeout that a producer may ask for, in ms."},
 	{"transaction.partition.verification.enable", TypeBool, "true", clusterWide, into("Log.VerifyTransactions"), free, "Check with the transaction coordinator that a partition belongs to a transaction before it is written."},
 	{"transaction.remove.expired.transaction.cleanup.interval.ms", TypeInt, "3600000", readOnly, into("Transactions.IDCheckIntervalMs"), atLeast(1), "How often expired transactional ids are looked for, in ms."},

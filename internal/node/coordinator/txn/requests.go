@@ -161,7 +161,7 @@ func (s *Shard) Add(now coordinator.Now, a Addition) coordinator.Result[[]kerror
 	}
 	if st.Status != Ongoing {
 		st.Status, st.StartedMs = Ongoing, now.WallMs
-		s.timers.Set(timer{timeOut, a.ID}, now.TickMs+int64(st.TimeoutMs))
+		s.startTimeout(now, a.ID, st.TimeoutMs)
 	}
 	st.Partitions = sortedSet(slices.Concat(st.Partitions, a.Partitions))
 	out := s.store(now, a.ID, st)

@@ -34,11 +34,20 @@ func (s *Shard) Loaded(now coordinator.Now) coordinator.Output {
 		if st, _ := s.latest(id); st.ending() {
 			s.timers.Set(timer{finish, id}, now.TickMs)
 		} else {
-			s.timers.Set(timer{timeOut, id}, now.TickMs+int64(st.TimeoutMs))
+			s.startTimeout(now, id, st.TimeoutMs)
 		}
 	}
 	s.timers.Set(timer{task: expireIDs}, now.TickMs+s.env.Config.IDCheckIntervalMs)
 	return coordinator.Output{}
+}
+
+// startTimeout has a transaction aborted at the first check after its timeout. Kafka checks every
+// transaction.abort.timed.out.transaction.cleanup.interval.ms. So a producer that is always a little
+// late, or has to reconnect, usually commits there, and an exact timeout would stop it for good.
+func (s *Shard) startTimeout(now coordinator.Now, id string, timeoutMs int32) {
+	intervalMs := s.env.Config.HangingCheckIntervalMs
+	checks := (now.TickMs + int64(timeoutMs) + intervalMs - 1) / intervalMs
+	s.timers.Set(timer{timeOut, id}, checks*intervalMs)
 }
 
 func (s *Shard) idsWhere(match func(State) bool) (ids []string) {

@@ -138,9 +138,9 @@ func TestTxnTrap14_TimeoutsIgnoreWallClockAndOutages(t *testing.T) {
 		r.now.WallMs += jumpMs
 		r.pass(timeoutMs - 1)
 		r.load()
-		r.pass(timeoutMs - 1)
+		r.pass(timeoutMs)
 		want(r, "state", r.status(), Ongoing)
-		r.pass(1)
+		r.pass(1) // to the next check
 		want(r, "state", r.status(), PrepareAbort)
 	}
 }
