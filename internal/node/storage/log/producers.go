@@ -60,19 +60,20 @@ func openProducers(fs vfs.FS, segs *segments.List, names []string, tp types.Topi
 	return p, nil
 }
 
-// reload rebuilds the producer state from the newest snapshot in [start, end] and the
-// batches after it. tiered are the producers at the end of the log's tiered part, whose batches
-// the segments may lack. After an error it may be called again.
+// reload rebuilds the producer state from the newest snapshot up to end and the batches after
+// it, even those below start. tiered are the producers at the end of the log's tiered part, whose
+// batches the segments may lack. After an error it may be called again.
 func (p *producers) reload(start, end, nowMs int64, tiered []producerstate.Entry) error {
 	if p.partial {
 		p.SetEndOffset(none) // otherwise what is there could pass for the state at end
 	}
 	p.partial = true
-	if err := p.TruncateAndReload(start, end, nowMs); err != nil {
+	p.sinceSnap = 0
+	if err := p.reloadUpTo(start, end, nowMs); err != nil {
 		return err
 	}
 	from := p.EndOffset()
-	p.sinceSnap, p.atRoll = 0, nil
+	p.atRoll = nil
 	if p.strayOf > end {
 		p.strayOf = none
 	}
@@ -92,6 +93,7 @@ func (p *producers) reload(start, end, nowMs int64, tiered []producerstate.Entry
 		p.AddMissing(tiered)
 		p.RemoveExpired(nowMs) // the log may have had later batches of those, and forgotten them
 	}
+	p.OnHighWatermark(start)
 	p.SetEndOffset(end)
 	p.partial = false
 	return nil

@@ -282,6 +282,9 @@ func (l *Log) deleteOldest(r *retained, i int) (bool, error) {
 		err = l.segs.SyncNames()
 	}
 	if ok && err == nil {
+		err = l.keepProducersOfOldest()
+	}
+	if ok && err == nil {
 		err = l.releaseOldest(r.keepsStart)
 	}
 	if !ok || err != nil {

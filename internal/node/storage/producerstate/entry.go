@@ -138,6 +138,17 @@ func (e *Entry) Below(offset int64) (Entry, bool) {
 	return rest, rest.count > 0
 }
 
+// ReachesBelow reports whether a replay of the log from offset on may miss a part of the entry.
+func (e *Entry) ReachesBelow(offset int64) bool {
+	if e.InTransaction() && e.CurrentTxnFirstOffset < offset {
+		return true
+	}
+	if e.count == 0 { // it has its epoch from a marker, whose offset is 0 if it is not known
+		return e.marked.offset < offset
+	}
+	return e.batches[0].FirstOffset() < offset
+}
+
 // addEarlier fills the window of batches from an earlier entry of the same producer.
 func (e *Entry) addEarlier(earlier Entry) {
 	e.CoordinatorEpoch = max(e.CoordinatorEpoch, earlier.CoordinatorEpoch)

@@ -102,13 +102,14 @@ func (m *Manager) ReadSnapshot(offset int64) ([]Entry, error) {
 	return readSnapshot(m.o.FS, m.path(offset))
 }
 
-// TruncateAndReload adapts the state to a log of [logStart, logEnd). It removes snapshots
-// outside that range. Unless the state already ends at logEnd, it is loaded again from
+// TruncateAndReload adapts the state to a log that can be replayed from logStart to logEnd.
+// It removes snapshots outside that range. One at logStart stays, because it has the producers
+// of the deleted batches. Unless the state already ends at logEnd, it is loaded again from
 // the newest valid snapshot. The caller must then replay the log from EndOffset on, which
 // is logStart if no snapshot was usable.
 func (m *Manager) TruncateAndReload(logStart, logEnd, nowMs int64) error {
 	for _, offset := range slices.Clone(m.snapshots) {
-		if offset > logEnd || offset <= logStart {
+		if offset > logEnd || offset < logStart {
 			if err := m.RemoveSnapshot(offset); err != nil {
 				return err
 			}
@@ -211,6 +212,14 @@ func (s Snapshot) Write() error {
 		return fmt.Errorf("producer snapshot: %w", err)
 	}
 	return nil
+}
+
+// WriteDurably writes and fsyncs a snapshot with the given producers, and returns it for Keep. It needs no lock.
+func (m *Manager) WriteDurably(offset int64, entries []Entry) (Snapshot, error) {
+	if err := checkpoint.WriteFile(m.o.FS, m.path(offset), EncodeSnapshot(entries)); err != nil {
+		return Snapshot{}, fmt.Errorf("producer snapshot: %w", err)
+	}
+	return Snapshot{Offset: offset}, nil
 }
 
 // Keep adds a written snapshot to the manager's list.
