@@ -20,7 +20,6 @@ const (
 	slowRecord      intent = "only unfinished records count against the limit of locks"
 	storedStart     intent = "the start of a group is stored before its first delivery"
 	newestStart     intent = "the stored start moves with the acknowledgement; in Kafka, with the next write"
-	wrongKind       intent = "a group of another kind is not found; an empty answer would pass for one that has read nothing"
 	namedPartition  intent = "a partition without acknowledgements is answered too"
 	repeatedInit    intent = "a repeated initialization does not undo what was done since"
 	writeFences     intent = "a write fences earlier leaders, as a read does"
@@ -106,11 +105,11 @@ func (c *script) otherKinds() {
 			}
 		},
 	)
-	c.differs(wrongKind, func(s *shareSide) kmsg.Request {
+	c.same(func(s *shareSide) kmsg.Request {
 		return &kmsg.OffsetFetchRequest{Version: 9, Groups: []kmsg.OffsetFetchRequestGroup{{Group: s.topic("g"), MemberEpoch: -1}}}
-	}, ".ErrorCode=69", noError)
+	})
 	c.same(deleteGroup, commitOffset, heartbeat("a", "t"), describeShares("g"), alterOffset("t", 0, 0), deleteOffsets("t"))
-	c.differs(wrongKind, describeOffsets("t"), ".ErrorCode=69", noError)
+	c.same(describeOffsets("t"))
 }
 
 // offsets does not describe a partition that its topic lacks: Apache Kafka 4.4.0 never answers that.

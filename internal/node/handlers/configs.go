@@ -45,6 +45,7 @@ func (d configDescriber) describe(req *kmsg.DescribeConfigsRequest) *kmsg.Descri
 			resp.Resources = append(resp.Resources, out)
 			continue
 		}
+		out.ErrorMessage = new("") // as in Kafka
 		for _, name := range names {
 			if len(r.ConfigNames) > 0 && !slices.Contains(r.ConfigNames, name) {
 				continue

@@ -129,6 +129,7 @@ func (c *Controller) fetchSnapshot(_ context.Context, _ *network.Request, req *k
 
 func (c *Controller) describeQuorum(_ context.Context, _ *network.Request, req *kmsg.DescribeQuorumRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeQuorumResponse()
+	resp.ErrorMessage = new("") // as in Kafka
 	st := c.d.Quorum.Status()
 	valid := len(req.Topics) == 1 && len(req.Topics[0].Partitions) == 1 // otherwise every partition gets an error (RaftUtil.hasValidTopicPartition)
 	valid = valid && req.Topics[0].Topic == types.ClusterMetadataTopic && req.Topics[0].Partitions[0].Partition == 0
@@ -144,6 +145,7 @@ func (c *Controller) describeQuorum(_ context.Context, _ *network.Request, req *
 			case !st.IsLeader:
 				rp.ErrorCode = int16(kerrors.NotLeaderOrFollower)
 			default:
+				rp.ErrorMessage = new("")
 				fillQuorum(&rp, st)
 			}
 			rt.Partitions = append(rt.Partitions, rp)

@@ -22,6 +22,8 @@ func (b *Broker) describeClientQuotas(_ context.Context, _ *network.Request, req
 		resp.ErrorCode, resp.ErrorMessage = code(err), message(err)
 		return resp
 	}
+	resp.ErrorMessage = new("") // as in Kafka
+
 	resp.Entries = []kmsg.DescribeClientQuotasResponseEntry{} // null would mean an error
 	for q := range b.d.Image().ClientQuotas.All() {
 		if !filter.matches(q.Entity) {

@@ -1,11 +1,9 @@
 package server
 
 import (
-	"errors"
 	"fmt"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -47,8 +45,8 @@ func TestKIP932_LifeOfAShareGroup(t *testing.T) {
 	q.accept(3)
 	q.produce(q.cl, "d")
 	q.wantPosition("start 3, lag 1")
-	if _, err := q.admin.FetchOffsets(q.ctx, "g"); !errors.Is(err, kerr.GroupIDNotFound) {
-		t.Errorf("as a consumer group: %v", err)
+	if offsets, err := q.admin.FetchOffsets(q.ctx, "g"); err != nil || len(offsets) > 0 {
+		t.Errorf("as a consumer group: %v, %v", offsets, err)
 	}
 	testkit.Until(t, "the reset of the empty group", func() bool {
 		resp, err := (&kmsg.AlterShareGroupOffsetsRequest{GroupID: "g", Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{{

@@ -38,10 +38,6 @@ func (s *Shard) FetchOffsets(req *kmsg.OffsetFetchRequestGroup, committed int64,
 	}
 	resp := kmsg.NewOffsetFetchResponseGroup()
 	resp.Group = req.Group
-	if s.IsShareGroup(req.Group, asOf) {
-		resp.ErrorCode = int16(kerrors.GroupIDNotFound) // an empty answer would pass for a group that has read nothing
-		return resp
-	}
 	g, _ := s.group(req.Group, asOf)
 	if c := s.assignedGroup(req.Group, asOf); c != nil {
 		if resp.ErrorCode = int16(c.CheckFetch(req.MemberID, req.MemberEpoch, asOf)); resp.ErrorCode != 0 {

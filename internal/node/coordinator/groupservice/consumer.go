@@ -42,6 +42,9 @@ func (s *Service) DescribeConsumerGroup(ctx context.Context, id string) kmsg.Con
 	var d kmsg.ConsumerGroupDescribeResponseGroup
 	err := s.checkConsumerProtocol()
 	if err == nil {
+		err = checkGroupID(id)
+	}
+	if err == nil {
 		d, err = read(ctx, s, id, func(g *group.Shard, committed int64) (kmsg.ConsumerGroupDescribeResponseGroup, error) {
 			return g.DescribeConsumerGroup(id, committed), nil
 		})

@@ -189,12 +189,12 @@ func (s *Service) DeleteQueues(ctx context.Context, id string, names []string) (
 	return had, err
 }
 
-// QueuesOf returns the partitions for which a share group has a state.
+// QueuesOf returns the partitions for which a share group has a state. A group of another kind has none.
 func (s *Service) QueuesOf(ctx context.Context, id string) ([]recordschema.QueueTopic, error) {
 	return read(ctx, s, id, func(g *group.Shard, committed int64) ([]recordschema.QueueTopic, error) {
 		shares, err := g.Shares(id)
 		if err != nil {
-			return nil, err
+			return nil, nil // as in Kafka: monitors ask about every group that is listed
 		}
 		return shares.Queues(id, committed), nil
 	})
