@@ -41,6 +41,7 @@ func TestAgainstKafka(t *testing.T) {
 	b.compareCodecs(t)
 	t.Run("streams groups", b.compareStreams)
 	t.Run("queues", b.compareQueues)
+	t.Run("descriptions", b.compareDescriptions)
 	t.Run("fixed sequences", b.compareFixed)
 	seed := *seedFlag
 	if seed == 0 {
@@ -65,6 +66,7 @@ func start(t *testing.T) *both {
 	ours, kafka := os.Getenv("TESTKIT_TIDEMARK"), os.Getenv("TESTKIT_KAFKA")
 	props := []string{"group.initial.rebalance.delay.ms=0", "num.partitions=3", "auto.create.topics.enable=false", "group.consumer.assignment.interval.ms=0"}
 	props = append(props, streamsSettings...)
+	props = append(props, "broker.rack=north") // or no response would show one
 	if kafka == "" {
 		kafka = testkit.StartKafka(t, props...).Bootstrap()
 	}

@@ -69,13 +69,7 @@ func (s *shareSide) ask(build shareRequest) (kmsg.Request, kmsg.Response, []stri
 		// How often the epochs rise depends on when the queues get their state.
 		r.MemberEpoch = min(r.MemberEpoch, 1)
 	case *kmsg.ShareGroupDescribeResponse:
-		for i := range r.Groups {
-			g := &r.Groups[i]
-			g.GroupEpoch, g.AssignmentEpoch = min(g.GroupEpoch, 1), min(g.AssignmentEpoch, 1)
-			for j := range g.Members {
-				g.Members[j].MemberEpoch = min(g.Members[j].MemberEpoch, 1)
-			}
-		}
+		hideShareEpochs(r)
 	case *kmsg.FindCoordinatorResponse:
 		for i := range r.Coordinators {
 			r.Coordinators[i].Key = strings.ReplaceAll(r.Coordinators[i].Key, types.UUID(s.id("t")).String(), "id of t")
@@ -95,6 +89,17 @@ func (s *shareSide) ask(build shareRequest) (kmsg.Request, kmsg.Response, []stri
 		}
 	}
 	return req, resp, s.show(resp)
+}
+
+// hideShareEpochs keeps only whether there is an epoch. How often they rise depends on when the queues get their state.
+func hideShareEpochs(r *kmsg.ShareGroupDescribeResponse) {
+	for i := range r.Groups {
+		g := &r.Groups[i]
+		g.GroupEpoch, g.AssignmentEpoch = min(g.GroupEpoch, 1), min(g.AssignmentEpoch, 1)
+		for j := range g.Members {
+			g.Members[j].MemberEpoch = min(g.Members[j].MemberEpoch, 1)
+		}
+	}
 }
 
 func (s *shareSide) advance(member *string, sent int32, code int16) {

@@ -30,13 +30,16 @@ func (s *side) show(v any) []string {
 }
 
 // ignored fields differ for reasons outside the protocol. Messages, for example, have
-// each broker's own words.
+// each broker's own words. The describing responses are also compared with them (whole_test.go).
 var ignored = []string{
 	"Version", "UnknownTags", "ThrottleMillis", "ClusterID", "Host", "Port", "TotalBytes", "UsableBytes",
 	"BrokerEpoch", "Documentation", "ErrorMessage",
 }
 
 func (s *side) lines(v reflect.Value, field string) []string {
+	if text, ok := s.ownValue(v, field); ok {
+		return []string{"=" + text}
+	}
 	switch v.Kind() {
 	case reflect.Pointer, reflect.Interface:
 		if v.IsNil() {
@@ -47,7 +50,7 @@ func (s *side) lines(v reflect.Value, field string) []string {
 		var out []string
 		for i := range v.NumField() {
 			f := v.Type().Field(i)
-			if !f.IsExported() || slices.Contains(ignored, f.Name) {
+			if !f.IsExported() || s.own == nil && slices.Contains(ignored, f.Name) {
 				continue
 			}
 			for _, l := range s.lines(v.Field(i), f.Name) {
@@ -75,6 +78,11 @@ func (s *side) sliceLines(v reflect.Value, field string) []string {
 	for i := range items {
 		items[i] = s.lines(v.Index(i), field)
 	}
+	if field == "ConfigSynonyms" { // their order is their precedence
+		for i := range items {
+			items[i] = append(items[i], fmt.Sprint(".rank=", i))
+		}
+	}
 	slices.SortFunc(items, slices.Compare)
 	out := []string{fmt.Sprintf("=%d entries", len(items))}
 	seen := map[string]int{}
@@ -92,7 +100,7 @@ func (s *side) sliceLines(v reflect.Value, field string) []string {
 // then one difference, and not one for each element after it.
 func label(lines []string) string {
 	for _, l := range lines {
-		for _, field := range []string{".Name=", ".ConfigName=", ".Topic=", ".Partition=", ".Group=", ".ResourceName="} {
+		for _, field := range []string{".Name=", ".ConfigName=", ".Topic=", ".Partition=", ".Group=", ".ResourceName=", ".MemberID=", ".TransactionalID="} {
 			if rest, ok := strings.CutPrefix(l, field); ok {
 				return rest
 			}
@@ -128,7 +136,7 @@ func (s *side) leaf(v reflect.Value, field string) string {
 		return "a directory"
 	case "Size": // codecs compress differently
 		return fmt.Sprint(v.Int() > 0)
-	case "LogAppendTime", "Timestamp", "LastTimestamp", "MaxTimestamp":
+	case "LogAppendTime", "Timestamp", "LastTimestamp", "MaxTimestamp", "StartTimestamp", "LastFetchTimestamp", "LastCaughtUpTimestamp":
 		return clock(v.Int())
 	}
 	if v.Kind() == reflect.String {

@@ -26,6 +26,8 @@ type side struct {
 	sess   map[int]int32 // fetch sessions by number
 	sessNo map[int32]int
 	cursor *kmsg.DescribeTopicPartitionsRequestCursor
+	// own is set if no field is ignored. It has names for the texts that this broker has chosen (whole_test.go).
+	own map[string]string
 }
 
 func newSide(t *testing.T, name, addr string) *side {
@@ -76,12 +78,17 @@ func (s *side) pid(n int) int64 {
 	return 987654321 + int64(n) // an id that the broker never assigned
 }
 
+func (s *side) dial() *testkit.RawConn {
+	conn := testkit.Dial(s.t, s.addr)
+	conn.ClientID = "diff"
+	return conn
+}
+
 // do sends a request and returns the response, or nil if the broker closed the
 // connection.
 func (s *side) do(req kmsg.Request) kmsg.Response {
 	if s.conn == nil {
-		s.conn = testkit.Dial(s.t, s.addr)
-		s.conn.ClientID = "diff"
+		s.conn = s.dial()
 	}
 	resp, err := s.exchange(req)
 	if err != nil {
