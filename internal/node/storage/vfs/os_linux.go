@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"os"
@@ -22,10 +23,23 @@ func syncData(f *os.File) error {
 	}
 }
 
+// uninterrupted repeats a system call that a signal has interrupted. Go's runtime sends signals all the time, and some
+// file systems return EINTR although the handler asks for a restart.
+func uninterrupted(call func() error) error {
+	for {
+		if err := call(); !errors.Is(err, unix.EINTR) {
+			return err
+		}
+	}
+}
+
+// fallocate is a variable so that a test can interrupt it.
+var fallocate = unix.Fallocate
+
 // writeOut starts writing n bytes at pos; 0 means up to the end. It must not wait for them: the
 // wait would take an error of the disk away from the next fsync, which has to report it.
 func writeOut(fd uintptr, pos, n int64) {
-	_ = unix.SyncFileRange(int(fd), pos, n, unix.SYNC_FILE_RANGE_WRITE)
+	_ = uninterrupted(func() error { return unix.SyncFileRange(int(fd), pos, n, unix.SYNC_FILE_RANGE_WRITE) })
 }
 
 // unshared relies on write leases: the kernel grants one only if no other descriptor has the file open.
@@ -54,7 +68,8 @@ func setDirect(fd uintptr, on bool) error {
 }
 
 func reserve(f *os.File, from, to int64) error {
-	if err := unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, from, to-from); err != nil {
+	err := uninterrupted(func() error { return fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, from, to-from) })
+	if err != nil {
 		return &os.PathError{Op: "fallocate", Path: f.Name(), Err: err}
 	}
 	return nil
@@ -64,7 +79,7 @@ func reserve(f *os.File, from, to int64) error {
 // hardly any are reserved, it does nothing, to save a journal entry.
 func unreserve(f *os.File) error {
 	var st unix.Stat_t
-	if err := unix.Fstat(int(f.Fd()), &st); err != nil {
+	if err := uninterrupted(func() error { return unix.Fstat(int(f.Fd()), &st) }); err != nil {
 		return &os.PathError{Op: "fstat", Path: f.Name(), Err: err}
 	}
 	const sectorBytes, slackBytes = 512, 64 << 10
@@ -79,7 +94,7 @@ func unreserve(f *os.File) error {
 // lock is a POSIX record lock on the same range.
 func lockFile(f *os.File) error {
 	lk := unix.Flock_t{Type: unix.F_WRLCK, Whence: io.SeekStart}
-	err := unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &lk)
+	err := uninterrupted(func() error { return unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &lk) })
 	if errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.EACCES) {
 		return ErrLocked
 	}
@@ -87,13 +102,22 @@ func lockFile(f *os.File) error {
 }
 
 func unlockFile(f *os.File) error {
-	return unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_UNLCK, Whence: io.SeekStart})
+	lk := unix.Flock_t{Type: unix.F_UNLCK, Whence: io.SeekStart}
+	return uninterrupted(func() error { return unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &lk) })
 }
 
 func usage(dir string) (totalBytes, usableBytes int64, err error) {
 	var st unix.Statfs_t
-	if err := unix.Statfs(dir, &st); err != nil {
+	if err := uninterrupted(func() error { return unix.Statfs(dir, &st) }); err != nil {
 		return 0, 0, &os.PathError{Op: "statfs", Path: dir, Err: err}
 	}
-	return int64(st.Blocks) * st.Bsize, int64(st.Bavail) * st.Bsize, nil
+	totalBytes, usableBytes = spaceOf(&st)
+	return totalBytes, usableBytes, nil
+}
+
+// spaceOf converts blocks to bytes. They count in Frsize. Bsize is only the best size of a transfer, and on virtiofs
+// it is 256 times as large.
+func spaceOf(st *unix.Statfs_t) (totalBytes, usableBytes int64) {
+	blockBytes := cmp.Or(st.Frsize, st.Bsize)
+	return int64(st.Blocks) * blockBytes, int64(st.Bavail) * blockBytes
 }
