@@ -38,7 +38,6 @@ type Journal struct {
 	active journalHalf
 	round  journal.Round
 	tail   []byte
-	long   []*Entry // memory for the logs of a round that the journal does not take
 	closed bool
 
 	// Only Empty uses these.

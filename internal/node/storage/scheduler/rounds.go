@@ -31,6 +31,7 @@ type roundState struct {
 	roundRequests     int // appends that wait in awaited
 
 	inRound    bool       // a goroutine is sorting or writing a round
+	long       []*Entry   // memory for syncLongTails; it belongs to that goroutine
 	openRounds int        // rounds whose segments are being fsynced
 	spareRound *openRound // memory for the next one
 	// arrivedBytes were appended to the logs in awaited. Rounds of long tails have had usualBytes lately.
@@ -144,18 +145,14 @@ func (s *Scheduler) RunRound(deferredToo bool) error {
 // serveRound sends each log that is due on its path. It returns the logs that the journal has made durable, and the
 // size of their tails.
 func (s *Scheduler) serveRound() (journaled []*Entry, sizeBytes int64, err error) {
+	logs, awaited, requests := s.takeDue()
+	logs, awaited = s.syncLongTails(logs, awaited)
 	j := s.Journal
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	logs, awaited, requests := s.takeDue()
-	long := j.long[:0]
 	journaled = logs[:0]
 	for i, e := range logs {
 		isAwaited := i < awaited
-		if isAwaited && !e.takesJournal() {
-			long = append(long, e)
-			continue
-		}
 		switch j.add(e, isAwaited) {
 		case copied:
 			journaled = append(journaled, e)
@@ -166,9 +163,6 @@ func (s *Scheduler) serveRound() (journaled []*Entry, sizeBytes int64, err error
 		case alreadyDurable:
 		}
 	}
-	s.syncTogether(long)
-	clear(long)
-	j.long = long
 	sizeBytes, err = j.write(requests)
 	for _, e := range journaled {
 		if sizeBytes > 0 {
@@ -183,7 +177,25 @@ func (s *Scheduler) serveRound() (journaled []*Entry, sizeBytes int64, err error
 	return journaled, sizeBytes, nil
 }
 
-// takesJournal reports whether the tail of an awaited log is worth writing twice. The caller holds Journal.mu.
+// syncLongTails begins the fsyncs of those awaited logs that the journal does not take. It returns the other logs, and
+// how many at their front are awaited. It may block on the disk, so it runs without Journal.mu.
+func (s *Scheduler) syncLongTails(logs []*Entry, awaited int) (others []*Entry, othersAwaited int) {
+	long := s.long[:0]
+	others = logs[:0]
+	for i, e := range logs {
+		if i < awaited && !e.takesJournal() {
+			long = append(long, e)
+		} else {
+			others = append(others, e)
+		}
+	}
+	s.syncTogether(long)
+	clear(long)
+	s.long = long
+	return others, awaited - len(long)
+}
+
+// takesJournal reports whether the tail of an awaited log is worth writing twice.
 func (e *Entry) takesJournal() bool {
 	tailBytes := e.Log.TailBytes()
 	if tailBytes <= maxJournalTailBytes {

@@ -32,7 +32,8 @@ type Log interface {
 	// OnJournaled says that the last copy of the tail is durable.
 	OnJournaled()
 	// WriteOut starts writing what Sync would write now. WriteBehind starts writing one step of what the journal has
-	// too, and returns the size of that step. Neither waits for the disk.
+	// too, and returns the size of that step. Neither waits until the bytes are written, but both block while the
+	// disk's queue is full. So they are called without a lock.
 	WriteOut()
 	WriteBehind() int64
 	// Sync makes all appended records durable in their segments. SyncJournaled does so for those that are durable
@@ -46,7 +47,8 @@ type Log interface {
 // Entry is the scheduler's record of one log. Set Log before the first use. Scheduler.mu guards the other fields.
 type Entry struct {
 	Log Log
-	// burstRounds counts the last rounds in which the journal has taken a long tail. Journal.mu guards it.
+	// burstRounds counts the last rounds in which the journal has taken a long tail. Only the goroutine of the
+	// round uses it.
 	burstRounds int8
 
 	awaited  bool        // the entry is in Scheduler.awaited
