@@ -151,7 +151,6 @@ var siblings = map[string][]string{
 	"storage/logdir":        {"storage/checkpoint"},
 	"storage/producerstate": {"storage/checkpoint"},
 	"storage/remote":        {"storage/log", "storage/objstore", "storage/producerstate", "storage/scheduler"},
-	"storage/vfs/diskwatch": {"storage/journal"},
 	"storage/scheduler":     {"storage/filecache", "storage/journal"},
 	"storage/segment":       {"storage/filecache", "storage/index"},
 	"storage/segments":      {"storage/checkpoint", "storage/filecache", "storage/index", "storage/segment"},

@@ -145,7 +145,7 @@ func (s *sender) chunk(c wire.Chunk) error {
 	if err := s.flush(true); err != nil {
 		return err
 	}
-	return s.file.send(fd, c.Range.Pos, c.Range.Len)
+	return s.file.send(fd, c.Range)
 }
 
 // bytes adds b to the next write. b must not change until the flush.

@@ -6,6 +6,9 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+	"github.com/tidemark-io/tidemark/internal/node/wire"
 )
 
 const sendfileSupported = true
@@ -14,13 +17,14 @@ const sendfileSupported = true
 // offset, so any number of fetches can share one descriptor. net.TCPConn.ReadFrom would
 // use the descriptor's own position and lock it.
 type fileSend struct {
-	s    *sender
-	in   int
-	off  int64
-	want int
-	n    int
-	err  error
-	step func(fd uintptr) bool // ready, bound once to save allocations
+	s     *sender
+	in    int
+	timed vfs.Timed // the file, if its calls are timed
+	off   int64
+	want  int
+	n     int
+	err   error
+	step  func(fd uintptr) bool // ready, bound once to save allocations
 }
 
 func (f *fileSend) init(s *sender) {
@@ -28,10 +32,12 @@ func (f *fileSend) init(s *sender) {
 	f.step = f.ready
 }
 
-// send sends n bytes of descriptor fd, starting at pos.
-func (f *fileSend) send(fd uintptr, pos int64, n int) error {
-	f.in, f.off = int(fd), pos
-	for n > 0 {
+// send sends a range of the file with descriptor fd.
+func (f *fileSend) send(fd uintptr, r wire.Range) error {
+	f.in, f.off = int(fd), r.Pos
+	f.timed, _ = r.File.(vfs.Timed)
+	defer func() { f.timed = nil }()
+	for n := r.Len; n > 0; {
 		f.want, f.n, f.err = min(n, sendfileChunk), 0, nil
 		f.s.armWrite()
 		err := f.s.c.raw.Write(f.step)
@@ -56,7 +62,7 @@ func (f *fileSend) ready(out uintptr) bool {
 	slots := f.s.c.srv.sendfiles
 	for {
 		slots <- struct{}{}
-		n, err := unix.Sendfile(int(out), f.in, &f.off, f.want)
+		n, err := f.sendfile(int(out))
 		<-slots
 		switch err {
 		case nil:
@@ -70,6 +76,14 @@ func (f *fileSend) ready(out uintptr) bool {
 		}
 		return true
 	}
+}
+
+// sendfile is the system call. The socket never blocks it, so all its time is the disk's.
+func (f *fileSend) sendfile(out int) (int, error) {
+	if f.timed != nil {
+		defer f.timed.EndCall(f.timed.BeginCall("a read"))
+	}
+	return unix.Sendfile(out, f.in, &f.off, f.want)
 }
 
 // moreSend writes bytes that are followed by a file range. MSG_MORE lets the kernel put

@@ -5,6 +5,8 @@ package network
 import (
 	"errors"
 	"syscall"
+
+	"github.com/tidemark-io/tidemark/internal/node/wire"
 )
 
 // Without Linux's sendfile every range is copied. choosePath never selects the
@@ -14,7 +16,7 @@ const sendfileSupported = false
 type fileSend struct{}
 
 func (f *fileSend) init(*sender)                   {}
-func (f *fileSend) send(uintptr, int64, int) error { return errors.ErrUnsupported }
+func (f *fileSend) send(uintptr, wire.Range) error { return errors.ErrUnsupported }
 
 type moreSend struct{}
 

@@ -32,7 +32,7 @@ type SocketStats struct {
 type DiskSample struct {
 	Dir                   string
 	TotalBytes, FreeBytes int64
-	OldestSync            time.Duration // age of the oldest fsync that is running; 0 if there is none
+	OldestSync            time.Duration // age of the slowest fsync or other call that is running; 0 if there is none
 }
 
 // CleanerSample describes the work of the log cleaner here.

@@ -68,7 +68,7 @@ var (
 // Storage.
 var (
 	fsyncSeconds = define("tidemark_fsync_seconds", histogram, "Time of fsync calls; log is data or metadata.", "log")
-	fsyncRunning = define("tidemark_fsync_running_seconds", gauge, "How long the oldest fsync has been running that has not returned yet: a disk that hangs. 0 if none runs.", "dir")
+	fsyncRunning = define("tidemark_fsync_running_seconds", gauge, "How long the slowest fsync or other call to the disk has been running: a disk that hangs. 0 if none runs.", "dir")
 	diskSize     = define("tidemark_disk_size_bytes", gauge, "Size of the file system that holds the data directory.", "dir")
 	diskFree     = define("tidemark_disk_free_bytes", gauge, "Free bytes of the file system that holds the data directory. When the disk is full, writes are refused and the node is not ready.", "dir")
 	fsyncErrors  = define("tidemark_fsync_errors_total", counter, "Failed fsync calls. Each takes a directory offline: it is never retried.", "log")

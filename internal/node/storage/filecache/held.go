@@ -211,3 +211,9 @@ func (h *Handle) Fd() (uintptr, bool) {
 	}
 	return h.File.Fd()
 }
+
+// BeginCall implements vfs.Timed.
+func (h *Handle) BeginCall(what string) int { return vfs.BeginCall(h.File, what) }
+
+// EndCall implements vfs.Timed.
+func (h *Handle) EndCall(call int) { vfs.EndCall(h.File, call) }

@@ -11,5 +11,6 @@ func Link(f File, name string) error {
 	if _, ok := f.Fd(); !ok {
 		return errors.ErrUnsupported
 	}
+	defer EndCall(f, BeginCall(f, "a link"))
 	return os.Link(f.Name(), name)
 }

@@ -5,5 +5,6 @@ package vfs
 // The result is false where the system cannot tell.
 func Unshared(f File) bool {
 	fd, ok := f.Fd()
+	defer EndCall(f, BeginCall(f, "a stat"))
 	return ok && unshared(fd)
 }

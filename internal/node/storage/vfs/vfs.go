@@ -14,8 +14,9 @@ type File interface {
 	// an error: the kernel may have dropped the data, and the next fsync would succeed
 	// anyway. Package scheduler explains this.
 	Sync() error
-	// WriteOut starts writing dirty pages to disk and does not wait. It is a hint: files
-	// that are fsynced together then share commits of the file system's journal.
+	// WriteOut starts writing dirty pages to disk and does not wait for them. It is a hint:
+	// files that are fsynced together then share commits of the file system's journal. It
+	// blocks while the disk's queue is full.
 	WriteOut()
 	// Truncate sets the size in bytes.
 	Truncate(sizeBytes int64) error
@@ -29,7 +30,7 @@ type File interface {
 	// Size returns the size in bytes.
 	Size() (int64, error)
 	// Fd returns the descriptor for sendfile, or false if there is none. It is valid
-	// until Close, so keep a reference to the file while you use it.
+	// until Close, so keep a reference to the file while you use it. See also Timed.
 	Fd() (uintptr, bool)
 	// Name returns the path the file was opened with.
 	Name() string

@@ -7,22 +7,17 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/tidemark-io/tidemark/internal/node/storage/journal"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 )
 
 const (
 	// checkEvery is how often Run looks at the disks.
 	checkEvery = time.Second
-	// hangsAfter is how long an fsync may take until the disk counts as hanging. A healthy
-	// disk needs milliseconds, a busy one a second.
-	hangsAfter = 5 * time.Second
 	// probeBytes must be free until a full disk no longer counts as full.
 	probeBytes = 4 << 20
 	probeFile  = "space-probe.tmp"
@@ -37,9 +32,10 @@ type FS struct {
 
 // New returns a file system that does everything with inner and watches dirs.
 func New(inner vfs.FS, dirs []string, logger *slog.Logger) *FS {
-	f := &FS{FS: inner, named: map[string]*Disk{}}
+	f := &FS{named: map[string]*Disk{}}
+	f.FS = timedFS{inner: inner, diskOf: f.diskOf}
 	for _, dir := range dirs {
-		d := &Disk{Path: filepath.Clean(dir), fs: inner, log: logger.With("dir", dir)}
+		d := &Disk{Path: filepath.Clean(dir), fs: f.FS, log: logger.With("dir", dir)}
 		f.disks, f.named[dir] = append(f.disks, d), d
 	}
 	return f
@@ -80,8 +76,7 @@ func (f *FS) opened(name string, file vfs.File, err error) (vfs.File, error) {
 	if d == nil {
 		return file, nil
 	}
-	isJournal := slices.Contains(journal.Files[:], filepath.Base(name))
-	return &watchedFile{File: file, disk: d, isJournal: isJournal}, nil
+	return &watchedFile{timedFile: file.(*timedFile), disk: d}, nil
 }
 
 // MkdirAll implements vfs.FS.
@@ -93,38 +88,26 @@ func (f *FS) Rename(oldname, newname string) error {
 }
 
 // SyncDir implements vfs.FS.
-func (f *FS) SyncDir(dir string) error {
-	return f.diskOf(dir).sync(dir, func() error { return f.FS.SyncDir(dir) })
-}
+func (f *FS) SyncDir(dir string) error { return f.diskOf(dir).note(f.FS.SyncDir(dir)) }
 
-// watchedFile is an open file in a watched directory.
+// watchedFile is a file in a watched directory that is open for writing.
 type watchedFile struct {
-	vfs.File
+	*timedFile
 	disk *Disk
-	// The journal bypasses the page cache, so its writes wait for the disk as an fsync does.
-	isJournal bool
 }
 
-func (f *watchedFile) WriteAt(p []byte, off int64) (n int, err error) {
-	write := func() error {
-		n, err = f.File.WriteAt(p, off)
-		f.disk.room.Add(-int64(n))
-		return err
-	}
-	if f.isJournal {
-		err = f.disk.sync(f.Name(), write)
-	} else {
-		err = f.disk.note(write())
-	}
-	return n, err
+func (f *watchedFile) WriteAt(p []byte, off int64) (int, error) {
+	n, err := f.timedFile.WriteAt(p, off)
+	f.disk.room.Add(-int64(n))
+	return n, f.disk.note(err)
 }
 
 func (f *watchedFile) Reserve(from, to int64) error {
 	f.disk.room.Add(from - to)
-	return f.disk.note(f.File.Reserve(from, to))
+	return f.disk.note(f.timedFile.Reserve(from, to))
 }
 
-func (f *watchedFile) Sync() error { return f.disk.sync(f.Name(), f.File.Sync) }
+func (f *watchedFile) Sync() error { return f.disk.note(f.timedFile.Sync()) }
 
 // Disk is a watched directory. A nil Disk watches nothing.
 type Disk struct {
@@ -135,43 +118,18 @@ type Disk struct {
 	looking atomic.Bool  // a goroutine asks the disk for its free space
 	room    atomic.Int64 // bytes that may be written until Admit asks for it again
 
+	lanes [lanes]lane
+	turns atomic.Uint32 // see nextLane
+
 	reserveMu sync.Mutex
 	allocated bool // this process has given the reserve file its space
 
 	mu         sync.Mutex
-	syncs      []running // free elements have no path
 	hanging    bool      // it was logged
 	full       error     // the first refused write, or nil
 	short      error     // why records are refused although the disk is not full yet, or nil
 	shortSince time.Time // of full or short
 	space      space
-}
-
-type running struct {
-	path  string
-	since time.Time
-}
-
-// sync runs an fsync. It allocates nothing once the disk has had as many at the same time.
-func (d *Disk) sync(path string, run func() error) error {
-	if d == nil {
-		return run()
-	}
-	d.mu.Lock()
-	i := 0
-	for i < len(d.syncs) && d.syncs[i].path != "" {
-		i++
-	}
-	if i == len(d.syncs) {
-		d.syncs = append(d.syncs, running{})
-	}
-	d.syncs[i] = running{path, time.Now()}
-	d.mu.Unlock()
-	err := run()
-	d.mu.Lock()
-	d.syncs[i] = running{}
-	d.mu.Unlock()
-	return d.note(err)
 }
 
 // note remembers that the disk is full if err says so, and frees the reserve. It returns err.
@@ -192,49 +150,34 @@ func (d *Disk) note(err error) error {
 
 // Err returns what is wrong with the disk now, or nil.
 func (d *Disk) Err() error {
-	oldest := d.oldest()
+	slow := d.slowest()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.shortLocked() {
 		return fmt.Errorf("the disk of %s is full: %w", d.Path, d.reasonLocked())
 	}
-	if age := time.Since(oldest.since); oldest.path != "" && age >= hangsAfter {
-		return fmt.Errorf("the disk of %s hangs: an fsync of %s has not returned for %v", d.Path, oldest.path, age.Round(time.Second))
+	if slow.hangs() {
+		return fmt.Errorf("the disk of %s hangs: %s", d.Path, slow.describe())
 	}
 	return nil
 }
 
-// Hangs reports whether an fsync has not returned for seconds.
-func (d *Disk) Hangs() bool { return d.Sample().OldestSync >= hangsAfter }
+// Hangs reports whether a call has not returned for seconds.
+func (d *Disk) Hangs() bool { return d.slowest().hangs() }
 
 // Sample describes a disk, for metrics.
 type Sample struct {
 	TotalBytes, FreeBytes int64
-	OldestSync            time.Duration // age of the oldest fsync that is running
+	OldestSync            time.Duration // age of the slowest fsync or other call that is running
 }
 
 // Sample returns the current figures. The sizes are up to a second old, since asking a disk
 // that hangs may take forever.
 func (d *Disk) Sample() Sample {
-	oldest := d.oldest()
+	slow := d.slowest()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	s := Sample{TotalBytes: d.space.total, FreeBytes: d.space.free}
-	if oldest.path != "" {
-		s.OldestSync = time.Since(oldest.since)
-	}
-	return s
-}
-
-func (d *Disk) oldest() (oldest running) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for _, s := range d.syncs {
-		if s.path != "" && (oldest.path == "" || s.since.Before(oldest.since)) {
-			oldest = s
-		}
-	}
-	return oldest
+	return Sample{TotalBytes: d.space.total, FreeBytes: d.space.free, OldestSync: slow.age}
 }
 
 // Run watches the disks until ctx ends.
@@ -257,15 +200,15 @@ func (f *FS) Run(ctx context.Context) {
 }
 
 func (d *Disk) checkHanging() {
-	oldest := d.oldest()
-	hangs := oldest.path != "" && time.Since(oldest.since) >= hangsAfter
+	slow := d.slowest()
+	hangs := slow.hangs()
 	d.mu.Lock()
 	changed := hangs != d.hanging
 	d.hanging = hangs
 	d.mu.Unlock()
 	switch {
 	case changed && hangs:
-		d.log.Error("the disk hangs: an fsync does not return, and records are not acknowledged until it does", "file", oldest.path)
+		d.log.Error("the disk hangs: "+slow.what+" does not return, and records are not acknowledged until it does", "file", slow.path)
 	case changed:
 		d.log.Info("the disk answers again")
 	}
