@@ -39,7 +39,7 @@ FROM golang:1.26 AS files
 # A new volume gets the owner and mode of the directory on which it is mounted. Group 0 may write,
 # since that is the group of any user that the image does not know.
 RUN umask 002 && mkdir /image && cd /image && \
-    mkdir -p data var/lib/kafka/data bitnami/kafka/data tmp/kraft-combined-logs tmp/kafka-logs && chmod 1777 tmp
+    mkdir -p data var/lib/tidemark var/lib/kafka/data bitnami/kafka/data tmp/kraft-combined-logs tmp/kafka-logs && chmod 1777 tmp
 RUN umask 022 && mkdir -p /image-path/usr/bin && ln -s /tidemark /image-path/usr/bin/tidemark
 
 FROM golang:1.26 AS files-compat

@@ -2,9 +2,11 @@ package serve
 
 import (
 	"context"
+	"errors"
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -26,6 +28,28 @@ func readSmallFile(path string) ([]byte, error) {
 		return nil, &fs.PathError{Op: "read", Path: path, Err: textfile.ErrTooLarge}
 	}
 	return data, err
+}
+
+// realPath resolves the symbolic links in that part of a path which exists.
+func realPath(path string) string {
+	path = absolute(path)
+	existing, _ := nearestExisting(path)
+	resolved, err := filepath.EvalSymlinks(existing)
+	if err != nil {
+		return path
+	}
+	return filepath.Join(resolved, strings.TrimPrefix(path, existing))
+}
+
+// isEmptyDir reports whether a directory is missing, or has only what a new file system has.
+func isEmptyDir(path string) bool {
+	dir, err := os.Open(path)
+	if err != nil {
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	defer dir.Close()
+	names, err := dir.Readdirnames(2)
+	return errors.Is(err, io.EOF) || slices.Equal(names, []string{"lost+found"})
 }
 
 // lookupTimeout limits how long the start waits for this machine's canonical name.

@@ -187,7 +187,7 @@ func completeSources(ctx context.Context, src config.ServerSources) (config.Serv
 	src.CanonicalName = func() string {
 		return canonicalName(ctx, net.DefaultResolver, cmp.Or(src.HostName, "localhost"))
 	}
-	src.ReadFile = readSmallFile
+	src.ReadFile, src.RealPath, src.IsEmptyDir = readSmallFile, realPath, isEmptyDir
 	if file := settingsFile(src); file != "" {
 		data, err := readSmallFile(file)
 		if err != nil {

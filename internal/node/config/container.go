@@ -11,9 +11,9 @@ import (
 // This file has the defaults of our own container image. They cannot be variables of the image, since
 // those would win over KAFKA_* and over the file.
 
-// containerDirs are the places where the data may be: our own volume, and those of Kafka's images.
-// packaging/Dockerfile creates them.
-var containerDirs = []string{"/data", "/var/lib/kafka/data", "/bitnami/kafka/data", "/tmp/kraft-combined-logs", "/tmp/kafka-logs"}
+// containerDirs are the places where the data may be: our own volume, the directory of our packages, and those of
+// Kafka's images. packaging/Dockerfile creates them.
+var containerDirs = []string{"/data", packageDir, "/var/lib/kafka/data", "/bitnami/kafka/data", "/tmp/kraft-combined-logs", "/tmp/kafka-logs"}
 
 func (l *loader) inContainer() bool { return l.env[envContainer] == "true" }
 
@@ -64,6 +64,9 @@ func (l *loader) chooseDirs() error {
 	}
 	l.dirsOrElse(fallback)
 	l.keepFormerPlaces()
+	if l.inContainer() {
+		l.followVolume()
+	}
 	byVariable := l.values["log.dirs"].from == fromImage || l.values["log.dir"].from == fromImage
 	if now := l.places(); byVariable && !l.anyFormatted(now.data) && l.anyFormatted([]string{fallback}) {
 		l.warn("%s holds the data of a node, which is not used: log.dirs is %s", fallback, strings.Join(now.data, ","))
@@ -78,13 +81,12 @@ func (l *loader) dirsOrElse(dir string) {
 }
 
 // containerDir returns the directory that has data, or else the one on which the user has mounted a
-// volume. Docker always mounts one on our own, so that comes last.
+// volume. Docker always mounts one on our own, so that comes last. A volume that lasts wins over one that does not.
 func (l *loader) containerDir() string {
-	mounted := containerDirs[0]
-	table, _ := l.read("/proc/self/mountinfo") // without it, nothing counts as mounted
-	for _, dir := range slices.Backward(containerDirs[1:]) {
-		for line := range strings.Lines(string(table)) {
-			if f := strings.Fields(line); len(f) > 4 && f[4] != "/" && f[4] != "/tmp" && within(dir, f[4]) {
+	mounted, mounts := containerDirs[0], l.mounts()
+	for _, isWanted := range []func(mount) bool{mount.isUsersOwn, mount.isLastingVolume} {
+		for _, dir := range slices.Backward(slices.Concat(containerDirs[1:], containerDirs[:1])) {
+			if isWanted(mounts.holding(dir)) {
 				mounted = dir
 			}
 		}
@@ -94,7 +96,7 @@ func (l *loader) containerDir() string {
 		return mounted
 	}
 	if mounted != containerDirs[0] && mounted != containerDirs[at] {
-		l.warn("the volume at %s is not used, because the data of this node is in %s", mounted, containerDirs[at])
+		l.warnOfUnusedVolume(mounted, containerDirs[at])
 	}
 	return containerDirs[at]
 }

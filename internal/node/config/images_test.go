@@ -198,7 +198,7 @@ func TestDataGoesToTheVolume(t *testing.T) {
 		{disk{table: mounts("/var/lib/kafka/data")}, inImage, "/var/lib/kafka/data", ""},
 		{disk{table: mounts("/bitnami")}, inImage + "KAFKA_CFG_NODE_ID=1", "/bitnami/kafka/data", ""},
 		{disk{table: mounts(), "/tmp/kafka-logs/meta.properties": ""}, inImage, "/tmp/kafka-logs", ""},
-		{disk{table: mounts("/bitnami")}, inImage + "KAFKA_LOG_DIRS=/disk", "/disk", ""},
+		{disk{table: mounts("/bitnami")}, inImage + "KAFKA_LOG_DIRS=/disk", "/disk", "/disk is in the container's own layer"},
 		{disk{table: mounts("/bitnami")}, "KAFKA_CFG_NODE_ID=1", "data", ""},
 		// Releases up to 0.2.0 used these directories, whatever the variables said.
 		{disk{table: mounts("/bitnami"), ours: ""}, inImage, "/data", "the volume at /bitnami/kafka/data is not used"},

@@ -20,7 +20,7 @@ var brokerNetworkRows = []row{
 	{"max.request.partition.size.limit", TypeInt, "2000", readOnly, into("Requests.MaxPartitionSizeLimit"), atLeast(1), "Most partitions in one DescribeTopicPartitions answer."},
 	{"num.io.threads", TypeInt, "8", clusterWide, goRuntime, atLeast(1), "Threads that carry out requests. The Go runtime schedules requests on all cores."},
 	{"num.network.threads", TypeInt, "3", clusterWide, goRuntime, atLeast(1), "Threads that read requests and write answers. Tidemark serves each connection by its own goroutines."},
-	{"queued.max.request.bytes", TypeLong, "-1", readOnly, into("Network.QueuedMaxRequestBytes"), free, "Most bytes of requests in memory before the server stops reading from connections; -1 lets Tidemark choose its own bound."},
+	{"queued.max.request.bytes", TypeLong, "-1", readOnly, into("Network.QueuedMaxRequestBytes"), free, "Most bytes of requests in memory before the server stops reading from connections; -1: 256 MiB, or an eighth of node.memory.bytes if that is less."},
 	{"queued.max.requests", TypeInt, "500", readOnly, goRuntime, atLeast(1), "Most requests that wait for a thread before the server stops reading from connections. Tidemark bounds them by their bytes, see queued.max.request.bytes."},
 	{"replica.fetch.backoff.ms", TypeInt, "1000", readOnly, into("Replica.FetchBackoffMs"), atLeast(0), "Longest pause of a follower after a failed fetch, in ms. The first pauses are shorter."},
 	{"replica.fetch.max.bytes", TypeInt, "1048576", readOnly, into("Replica.FetchMaxBytes"), atLeast(0), "Bytes a follower asks for per partition; a larger first batch is still sent."},

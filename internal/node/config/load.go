@@ -28,7 +28,12 @@ type ServerSources struct {
 	// listener has no host to advertise. If it is nil, such hosts stay empty.
 	CanonicalName func() string
 	// ReadFile reads a small file that a setting or variable leads to. If it is nil, none exists.
+	// The node then has no control group either, and knows no mounts.
 	ReadFile func(path string) ([]byte, error)
+	// RealPath returns an absolute path without symbolic links. If it is nil, paths are taken as they are.
+	RealPath func(path string) string
+	// IsEmptyDir reports whether a directory is missing, or as empty as a new disk. If it is nil, none is.
+	IsEmptyDir func(path string) bool
 }
 
 // Flags are the server's own flags. Empty means that the flag was not given.
@@ -107,6 +112,8 @@ type loader struct {
 	firstUsers  []NodeLogin // see ServerConfig.FirstUsers
 
 	advertiseReached bool // see ServerConfig.AdvertiseReached
+	ephemeral        []EphemeralDir
+	memory           Memory
 }
 
 // LoadServer reads, merges and checks all settings of a server. The error is an *Error, or
@@ -144,7 +151,7 @@ func (l *loader) readSources() error {
 func (l *loader) load() (ServerConfig, error) {
 	err := cmp.Or(l.readSources(), l.finishImage())
 	l.warnOfIgnoredVariables()
-	for _, step := range []func() error{l.containerListeners, l.chooseDirs, l.checkEach, l.derive} {
+	for _, step := range []func() error{l.containerListeners, l.chooseDirs, l.checkEach, l.findEphemeral, l.derive, l.fitMemory} {
 		if err == nil {
 			err = step()
 		}
@@ -155,6 +162,7 @@ func (l *loader) load() (ServerConfig, error) {
 		return ServerConfig{}, err
 	}
 	c := ServerConfig{Node: Node{Static: l.static()}, lowered: l.lowered, FirstUsers: l.firstUsers, AdvertiseReached: l.advertiseReached}
+	c.Ephemeral, c.Memory = l.ephemeral, l.memory
 	if err = l.build(&c); err == nil {
 		c.FirstStart, err = l.firstStart(&c)
 	}

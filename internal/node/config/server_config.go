@@ -29,6 +29,10 @@ type ServerConfig struct {
 	IsController bool     // process.roles contains controller
 	DataDirs     []string // log.dirs, in order
 	MetadataDir  string   // metadata.log.dir, never empty
+	// Ephemeral are those of these directories that end with the node's container.
+	Ephemeral []EphemeralDir
+	// Memory is what the node may use.
+	Memory Memory
 
 	Voters           []Voter          // controller.quorum.voters
 	BootstrapServers []types.Endpoint // controller.quorum.bootstrap.servers

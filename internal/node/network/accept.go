@@ -164,14 +164,14 @@ func (s *Server) tune(nc net.Conn) {
 	if n := s.opts.SendBufferBytes; n > 0 {
 		tcp.SetWriteBuffer(n)
 	}
-	if n := s.opts.ReceiveBufferBytes; n > 0 && receiveBuffer(tcp) < n {
+	if n := s.opts.ReceiveBufferBytes; n > 0 && (s.opts.FixReceiveBuffer || receiveBuffer(tcp) < n) {
 		tcp.SetReadBuffer(n)
 	}
 }
 
 // receiveBuffer returns the size of tcp's receive buffer, or 0 if it is unknown.
 //
-// tune only ever raises this size. Once a size is set, Linux no longer adjusts it to
+// Unless memory is scarce, tune only raises this size. Once a size is set, Linux no longer adjusts it to
 // the traffic, and Kafka's default of 100 KiB is less than Linux starts with. It holds
 // one and a half batches, so every other read would wait for the client. That costs 10
 // % (64 KiB batches) to 30 % (256 KiB) more CPU for each GB produced.

@@ -1,6 +1,9 @@
 package network
 
-import "sync"
+import (
+	"fmt"
+	"sync"
+)
 
 // budget limits the memory that all requests of the server use together: their frames,
 // and what decoding them may allocate.
@@ -227,4 +230,14 @@ func (m *memory) inUse() (used int64, waiting int) {
 	small, _ := m.reserve.inUse()
 	used, waiting = m.all.inUse()
 	return used + small, waiting
+}
+
+// takeDecoded charges what decoding the request may take. One request may exceed the budget, so its size needs a limit
+// of its own.
+func (c *Conn) takeDecoded(sizeBytes int) error {
+	if limit := c.srv.opts.MaxDecodedBytes; limit > 0 && int64(sizeBytes) > limit {
+		return &badRequestError{fmt.Errorf("decoding the request may take %d bytes, and the node's memory allows %d; "+
+			"send smaller requests, or raise the limit (node.memory.bytes)", sizeBytes, limit)}
+	}
+	return c.takeMemory(sizeBytes)
 }

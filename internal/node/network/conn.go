@@ -106,6 +106,7 @@ func newConn(s *Server, nc net.Conn, b *boundListener) *Conn {
 	}
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	c.reader = newFrameReader(c.nc, c.raw, &s.pool, s.opts.MaxRequestBytes, c)
+	c.reader.scarce = &s.sheddingSlow
 	c.send.init(c)
 	return c
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"sync/atomic"
 	"syscall"
 )
 
@@ -36,6 +37,9 @@ type frameSizeError struct{ size, limit int }
 
 func (e *frameSizeError) Error() string {
 	what := "not a Kafka client?"
+	if e.size > 0 && e.size <= DefaultMaxRequestBytes {
+		what = "the request is above the limit (socket.request.max.bytes, whose default follows node.memory.bytes)"
+	}
 	if e.size>>16 == 0x1603 { // a TLS handshake record of any version
 		what = "the client speaks TLS, and this listener does not (security.protocol=PLAINTEXT)"
 	}
@@ -65,6 +69,8 @@ type frameReader struct {
 	watch frameWatch
 	// frugal keeps the buffer between frames small, for a client that has not logged in.
 	frugal bool
+	// scarce does the same while requests wait for memory, because each keeps that buffer meanwhile. It may be nil.
+	scarce *atomic.Bool
 
 	scratch *buffer // read but not consumed yet: scratch.b[lo:hi]
 	lo, hi  int
@@ -112,7 +118,7 @@ func (f *frameReader) size() (int, error) {
 // that the next frame is about as large as the last one.
 func (f *frameReader) scratchSize() int {
 	switch {
-	case f.frugal:
+	case f.frugal, f.scarce != nil && f.scarce.Load():
 		return scratchHead
 	case f.last <= scratchBytes/4:
 		return scratchBytes

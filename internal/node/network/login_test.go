@@ -137,7 +137,7 @@ func TestALoginHasLimitsOfSizeAndTime(t *testing.T) {
 		if ask(connect(1), loginFrames(principal.Plain, "\x00ann\x00no")...); time.Since(start) != time.Second {
 			t.Errorf("a wrong password is answered after %v", time.Since(start))
 		}
-		s.unauthenticatedBytes.Add(unauthenticatedMemoryBytes) // the time is limited only under pressure
+		s.unauthenticatedBytes.Add(DefaultLoginMemoryBytes) // the time is limited only under pressure
 		in, stalled := connect(1), connect(1)
 		start = time.Now()
 		<-time.After(2 * DefaultHandshake)
@@ -177,7 +177,7 @@ func TestThoseWhoDoNotLogInLockNobodyOut(t *testing.T) {
 
 func TestThoseWhoDoNotLogInTakeNoMemoryFromOthers(t *testing.T) {
 	guarded(t, Options{}, whoAmI, func(s *Server, w *watcher, connect func(byte) net.Conn) {
-		s.unauthenticatedBytes.Store(unauthenticatedMemoryBytes - DefaultMaxLoginBytes*3/2)
+		s.unauthenticatedBytes.Store(DefaultLoginMemoryBytes - DefaultMaxLoginBytes*3/2)
 		before := s.unauthenticatedBytes.Load()
 		most := append(binary.BigEndian.AppendUint32(nil, DefaultMaxLoginBytes), make([]byte, DefaultMaxLoginBytes-1)...)
 		first := connect(1)
@@ -186,13 +186,13 @@ func TestThoseWhoDoNotLogInTakeNoMemoryFromOthers(t *testing.T) {
 		if got := w.awaitClosed(t, 1); got[0] != string(ReasonCrowded) || s.Stats().RequestMemoryBytes != 0 {
 			t.Errorf("%v, with %d bytes of the common budget", got, s.Stats().RequestMemoryBytes)
 		}
-		s.unauthenticatedBytes.Add(unauthenticatedMemoryBytes)
+		s.unauthenticatedBytes.Add(DefaultLoginMemoryBytes)
 		if got := logInAs(connect(1), "pw"); got != "ann" {
 			t.Errorf("a small login meanwhile: %q", got)
 		}
 		first.Close()
-		if w.awaitClosed(t, 2); s.unauthenticatedBytes.Load() != before+unauthenticatedMemoryBytes {
-			t.Errorf("%d bytes are not given back", s.unauthenticatedBytes.Load()-before-unauthenticatedMemoryBytes)
+		if w.awaitClosed(t, 2); s.unauthenticatedBytes.Load() != before+DefaultLoginMemoryBytes {
+			t.Errorf("%d bytes are not given back", s.unauthenticatedBytes.Load()-before-DefaultLoginMemoryBytes)
 		}
 	})
 }

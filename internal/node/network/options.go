@@ -42,6 +42,8 @@ const (
 	DefaultWriteTimeout = 30 * time.Second
 	// DefaultMaxLoginBytes is sasl.server.max.receive.size.
 	DefaultMaxLoginBytes = 512 << 10
+	// DefaultLoginMemoryBytes limits the requests of all clients that have not logged in.
+	DefaultLoginMemoryBytes = 64 << 20
 	// DefaultLoginTime is how long a login may take under pressure, with its TLS handshake. A client may have to
 	// fetch a token meanwhile, or share its processor with thousands that hash their passwords.
 	DefaultLoginTime = time.Minute
@@ -104,6 +106,8 @@ type Options struct {
 	ResponseMemoryBytes int64
 	ConnResponseBytes   int
 	MaxInFlight         int
+	// MaxDecodedBytes limits what decoding one request may take. 0 leaves only the limits of package wire.
+	MaxDecodedBytes int64
 
 	MaxIdle           time.Duration // connections.max.idle.ms
 	Handshake         time.Duration
@@ -118,6 +122,8 @@ type Options struct {
 	// SendBufferBytes and ReceiveBufferBytes are socket.{send,receive}.buffer.bytes.
 	// With 0 or less, the kernel chooses the size.
 	SendBufferBytes, ReceiveBufferBytes int
+	// FixReceiveBuffer keeps a receive buffer at ReceiveBufferBytes. Otherwise that is only its smallest size.
+	FixReceiveBuffer bool
 	// MaxSendfiles limits concurrent sendfile calls, since each may block a thread
 	// while it reads from disk. 0 means 64.
 	MaxSendfiles int
@@ -130,6 +136,7 @@ type Options struct {
 	AddressRate func(netip.Addr) time.Duration
 
 	MaxLoginBytes      int
+	LoginMemoryBytes   int64
 	MaxUnauthenticated int
 	LoginTime          time.Duration
 	FailedLoginDelay   time.Duration // connection.failed.authentication.delay.ms; 0 is none

@@ -33,10 +33,15 @@ type pressure struct {
 func (s *Server) watchPressure() {
 	tick := time.NewTicker(s.opts.pressureLook)
 	defer tick.Stop()
-	for {
+	for wereShort := false; ; {
 		select {
 		case now := <-tick.C:
-			s.closeOverdue(s.pressure(now), now)
+			p := s.pressure(now)
+			if p.connections && !wereShort {
+				s.warn("new clients wait or are turned away, because max.connections or the limit of open files is reached")
+			}
+			wereShort = p.connections
+			s.closeOverdue(p, now)
 		case <-s.ctx.Done():
 			return
 		}
@@ -47,7 +52,7 @@ func (s *Server) pressure(now time.Time) pressure {
 	var p pressure
 	p.connections, p.listeners = s.quota.contested()
 	p.connections = p.connections || s.descriptorsShort()
-	p.loginMemory = s.unauthenticatedBytes.Load() > unauthenticatedMemoryBytes/2
+	p.loginMemory = s.unauthenticatedBytes.Load() > s.opts.LoginMemoryBytes/2
 	if s.respBytes.Load() == 0 {
 		return p
 	}

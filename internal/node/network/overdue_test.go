@@ -184,7 +184,7 @@ func TestSilentConnectionsGoWhenDescriptorsAreShort(t *testing.T) {
 func TestStalledLoginsGiveTheirMemoryBack(t *testing.T) {
 	h := handlerFunc(func(_ context.Context, r *Request) { r.NoResponse() })
 	guarded(t, Options{}, h, func(s *Server, _ *watcher, connect func(byte) net.Conn) {
-		s.unauthenticatedBytes.Store(unauthenticatedMemoryBytes / 2)
+		s.unauthenticatedBytes.Store(DefaultLoginMemoryBytes / 2)
 		c, login := connect(1), loginFrames(principal.Plain, string(make([]byte, 100_000)))
 		ask(c, login[0])
 		c.Write(login[1][:50_000])

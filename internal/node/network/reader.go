@@ -158,7 +158,7 @@ func (c *Conn) readRequest(r *Request, n int) error {
 	}
 	c.noteClient(r.Header)
 	r.heapBytes = wire.EstimateHeapBytes(r.Header, r.Body)
-	if err := c.takeMemory(r.heapBytes); err != nil {
+	if err := c.takeDecoded(r.heapBytes); err != nil {
 		return err
 	}
 	r.queued = c.waited

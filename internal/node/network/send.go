@@ -27,6 +27,9 @@ const (
 	joinBelow = 4 << 10
 	// copyBytes is the largest piece of a file range that is copied at once.
 	copyBytes = 128 << 10
+	// scarceCopyBytes is the largest piece while the copies of all connections exceed Options.ResponseMemoryBytes. A
+	// connection then holds no more than that while its client does not read.
+	scarceCopyBytes = 16 << 10
 	// maxPieces limits the pieces of one write. The kernel accepts 1024.
 	maxPieces = 512
 	// sendfileChunk limits one sendfile call.
@@ -71,14 +74,15 @@ var sendfileLoopbackMin = 512 << 10
 // sender writes answers to one connection. Only the goroutine that set Conn.writing
 // uses it.
 type sender struct {
-	c        *Conn
-	batch    []*Request
-	vec      [][]byte // gathered but not written yet
-	vecBytes int
-	limit    int         // largest vecBytes
-	copies   []*buffer   // pooled buffers that vec points into
-	vecOut   net.Buffers // copy of vec, which WriteTo consumes
-	deadline time.Time   // deadline of the socket's writes
+	c           *Conn
+	batch       []*Request
+	vec         [][]byte // gathered but not written yet
+	vecBytes    int
+	limit       int         // largest vecBytes
+	copies      []*buffer   // pooled buffers that vec points into
+	copiedBytes int         // their size, which Server.copyBytes includes
+	vecOut      net.Buffers // copy of vec, which WriteTo consumes
+	deadline    time.Time   // deadline of the socket's writes
 	// due is when the write that is under way becomes overdue, in nanoseconds since the server's start, or else 0.
 	// watchPressure reads it.
 	due atomic.Int64
@@ -167,13 +171,20 @@ func (s *sender) bytes(b []byte) error {
 func (s *sender) copyRange(r wire.Range) error {
 	for done := 0; done < r.Len; {
 		piece := min(r.Len-done, copyBytes, s.limit-headRoom)
-		if piece > s.limit-s.vecBytes { // else all following pieces would be small
+		scarce := s.c.srv.copyBytes.Load() > s.c.srv.opts.ResponseMemoryBytes
+		if scarce {
+			piece = min(piece, scarceCopyBytes)
+		}
+		// Without the first flush, all following pieces would be small.
+		if piece > s.limit-s.vecBytes || scarce && s.copiedBytes+piece > scarceCopyBytes {
 			if err := s.flush(false); err != nil {
 				return err
 			}
 		}
 		buf := s.c.srv.pool.get(piece)
 		s.copies = append(s.copies, buf)
+		s.copiedBytes += cap(buf.b)
+		s.c.srv.copyBytes.Add(int64(cap(buf.b)))
 		n, err := r.File.ReadAt(buf.b, r.Pos+int64(done))
 		if n < len(buf.b) {
 			if err == nil || errors.Is(err, io.EOF) {
@@ -265,6 +276,10 @@ func (s *sender) forget() {
 	for i, b := range s.copies {
 		s.c.srv.pool.put(b)
 		s.copies[i] = nil
+	}
+	if s.copiedBytes > 0 {
+		s.c.srv.copyBytes.Add(int64(-s.copiedBytes))
+		s.copiedBytes = 0
 	}
 	clear(s.vec)
 	s.vec, s.copies, s.vecBytes = s.vec[:0], s.copies[:0], 0

@@ -30,6 +30,7 @@ type Server struct {
 	nextID    atomic.Uint64
 	inFlight  atomic.Int64
 	respBytes atomic.Int64 // encoded answers of all connections that are not written yet
+	copyBytes atomic.Int64 // records that the senders have copied from files, and not written yet
 	shedding  atomic.Bool  // shedUnread is running
 	held      atomic.Int32 // refused connections that overRate has not closed yet
 	warnings  logLimiter
@@ -118,6 +119,9 @@ func (o *Options) complete() error {
 	}
 	if o.ResponseMemoryBytes <= 0 {
 		o.ResponseMemoryBytes = DefaultResponseMemoryBytes
+	}
+	if o.LoginMemoryBytes <= 0 {
+		o.LoginMemoryBytes = DefaultLoginMemoryBytes
 	}
 	if o.Observer == nil {
 		o.Observer = nobody{}

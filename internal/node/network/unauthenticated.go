@@ -29,9 +29,8 @@ const (
 	// roomSearchPause is the pause between two searches for room.
 	roomSearchPause = 20 * time.Millisecond
 	// Its frame may take unauthenticatedFreeBytes in any case, which is enough for a password. What
-	// larger ones need comes out of unauthenticatedMemoryBytes.
-	unauthenticatedFreeBytes   = 8 << 10
-	unauthenticatedMemoryBytes = 64 << 20
+	// larger ones need comes out of Options.LoginMemoryBytes.
+	unauthenticatedFreeBytes = 8 << 10
 )
 
 var (
@@ -156,7 +155,7 @@ func (c *Conn) takeUnauthenticated(n int) error {
 	before := max(0, c.login.frameBytes-unauthenticatedFreeBytes)
 	c.login.frameBytes += n
 	more := max(0, c.login.frameBytes-unauthenticatedFreeBytes) - before
-	if more > 0 && c.srv.unauthenticatedBytes.Add(int64(more)) > unauthenticatedMemoryBytes {
+	if more > 0 && c.srv.unauthenticatedBytes.Add(int64(more)) > c.srv.opts.LoginMemoryBytes {
 		return &deadlineError{ReasonCrowded, errUnauthenticatedMemory.Error()}
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -132,7 +133,10 @@ func (s *Server) banner() {
 		row(service.name, service.url)
 	}
 	for _, d := range s.dirs.Dirs {
-		row("data", d.Path)
+		row("data", d.Path+s.ephemeralNote(d.Path))
+	}
+	if s.cfg.Memory.LimitBytes > 0 {
+		row("memory", memoryInWords(s.cfg.Memory))
 	}
 	if s.cfg.IsBroker {
 		row("durability", s.durability())
@@ -160,6 +164,9 @@ func (s *Server) logStart() {
 	log := s.log
 	for _, service := range s.services {
 		log = log.With(service.name, service.url)
+	}
+	if s.cfg.Memory.LimitBytes > 0 {
+		log = log.With("memory", memoryInWords(s.cfg.Memory))
 	}
 	log.Info("the node has started", "version", s.opts.Version, "cluster", s.dirs.ClusterID, "node", s.cfg.NodeID,
 		"clients", addresses(s.brokerEndpoints()), "controllers", addresses(s.controllerEndpoints()), "admin", admin)
@@ -205,9 +212,22 @@ func (s *Server) protocolOf(e types.Endpoint) string {
 	return out
 }
 
+// ephemeralNote returns what the banner adds to a directory that ends with the container, and "" for any other.
+func (s *Server) ephemeralNote(dir string) string {
+	for _, e := range s.cfg.Ephemeral {
+		if filepath.Clean(e.Path) == filepath.Clean(dir) {
+			return ", in " + e.Place
+		}
+	}
+	return ""
+}
+
 // durability describes in words what an acknowledgement guarantees on this node.
 func (s *Server) durability() string {
 	d := s.cfg.TopicDefaults.Durability
+	if len(s.cfg.Ephemeral) > 0 {
+		return d.String() + ", but a new container starts without this node's records; mount a volume to keep them"
+	}
 	switch d.String() {
 	case "strict":
 		return "strict: acknowledged means fsynced; a power cut loses nothing acknowledged with acks=all"

@@ -85,6 +85,8 @@ func (b *brokerRole) openLogs(context.Context) error {
 		ProducerExpirationCheckMs: b.cfg.ProducerExpirationCheckMs, Admit: b.fs.Admit,
 		Alone: b.cfg.Alone, OnlyCopy: b.hasOnlyCopy,
 
+		Budgets: b.logBudgets(),
+
 		MaxOpenFiles: descriptors / 4, MaxJournaledLogs: max(1, descriptors/16/max(1, len(b.dataDirs()))),
 
 		DecidesRetention: b.replicas.DecidesRetention, MayCompact: b.replicas.MayCompact,

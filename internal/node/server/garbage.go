@@ -27,11 +27,16 @@ var limitGarbage = sync.OnceFunc(func() {
 
 // adjustCollector calls itself after the next collection. percent is the present setting.
 func adjustCollector(percent int) {
-	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	metrics.Read(live)
-	want := gcPercent(live[0].Value.Uint64())
+	want := gcPercent(liveHeapBytes())
 	if want != percent {
 		debug.SetGCPercent(want)
 	}
 	runtime.AddCleanup(new(*byte), adjustCollector, want) // nothing refers to this object
+}
+
+// liveHeapBytes returns what the last collection has kept.
+func liveHeapBytes() uint64 {
+	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	metrics.Read(live)
+	return live[0].Value.Uint64()
 }

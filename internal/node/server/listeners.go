@@ -62,12 +62,12 @@ func (b *brokerRole) storageShort() bool {
 func (s *base) newNetwork(endpoints []types.Endpoint, h network.Handler, protected bool) (*network.Server, error) {
 	n := s.cfg.Network
 	o := network.Options{
-		MaxRequestBytes:    n.SocketRequestMaxBytes,
-		RequestMemoryBytes: max(0, n.QueuedMaxRequestBytes),
-		MaxIdle:            idleTime(n.ConnectionsMaxIdleMs),
-		SendBufferBytes:    n.SocketSendBufferBytes, ReceiveBufferBytes: n.SocketReceiveBufferBytes,
+		MaxRequestBytes: n.SocketRequestMaxBytes,
+		MaxIdle:         idleTime(n.ConnectionsMaxIdleMs),
+		SendBufferBytes: n.SocketSendBufferBytes, ReceiveBufferBytes: n.SocketReceiveBufferBytes,
 		Observer: s.metrics.Network(), Logger: s.log,
 	}
+	s.budgetNetwork(&o)
 	o.Limits.PerListener = s.cfg.MaxConnections
 	if !protected {
 		o.AddressRate = s.quotas.Connect

@@ -118,6 +118,7 @@ func Run(ctx context.Context, cfg config.ServerConfig, o Options) error {
 	watching, stopWatching := context.WithCancel(context.Background())
 	defer stopWatching()
 	go s.fs.Run(watching)
+	s.limitHeap(watching)
 	for _, w := range cfg.Warnings {
 		s.log.Warn(w)
 	}

@@ -20,7 +20,8 @@ type Cache struct {
 	fs  vfs.FS
 	max int
 
-	heldBytes atomic.Int64 // see held
+	heldBytes      atomic.Int64 // see held
+	heldLimitBytes int64
 
 	mu   sync.Mutex
 	ring []*Handle // open files; hand goes round them to pick the next to close
@@ -32,7 +33,7 @@ func New(fs vfs.FS, maxOpen int) *Cache {
 	if maxOpen <= 0 {
 		maxOpen = DefaultMaxOpen
 	}
-	return &Cache{fs: fs, max: maxOpen}
+	return &Cache{fs: fs, max: maxOpen, heldLimitBytes: maxHeldBytes}
 }
 
 // FS returns the cache's file system.

@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// maxHeldBytes bounds the buffers of all files of a cache. Beyond it, appends are written at once.
+	// maxHeldBytes bounds the buffers of all files of a cache, unless LimitHeld lowers it. Beyond it, appends are written
+	// at once.
 	maxHeldBytes = 64 << 20
 	// A buffer has room for about appendsInBuffer appends like its first, within these powers of two.
 	appendsInBuffer            = 32
@@ -65,7 +66,7 @@ func (h *Handle) Hold(b []byte, pos int64) (bool, error) {
 
 func (c *Cache) takeBuffer(appendBytes int) *[]byte {
 	class := min(max(bits.Len(uint(appendBytes*appendsInBuffer-1)), minBufferLog), maxBufferLog)
-	if c.heldBytes.Add(1<<class) > maxHeldBytes {
+	if c.heldBytes.Add(1<<class) > c.heldLimitBytes {
 		c.heldBytes.Add(-1 << class)
 		return nil
 	}
@@ -74,6 +75,13 @@ func (c *Cache) takeBuffer(appendBytes int) *[]byte {
 	}
 	buf := make([]byte, 0, 1<<class)
 	return &buf
+}
+
+// LimitHeld lowers the limit of the buffers of Hold. 0 leaves it as it is. Call it before a file is opened.
+func (c *Cache) LimitHeld(limitBytes int64) {
+	if limitBytes > 0 {
+		c.heldLimitBytes = min(limitBytes, maxHeldBytes)
+	}
 }
 
 // HeldBytes returns the memory that the buffers of Hold take.

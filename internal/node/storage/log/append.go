@@ -23,7 +23,7 @@ func (l *Log) AppendAsLeader(in AppendInput) (AppendInfo, error) {
 	if in.Schemas != nil && (cfg.KeySchemaValidation || cfg.ValueSchemaValidation) {
 		rules.Schemas = in.Schemas.Rules(l.tp.Topic, cfg)
 	}
-	checked, err := record.Check(in.Records, rules)
+	checked, err := l.home.m.o.Budgets.check(in.Records, rules)
 	if err != nil {
 		return AppendInfo{}, err
 	}

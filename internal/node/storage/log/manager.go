@@ -60,7 +60,7 @@ type Manager struct {
 func OpenManager(o ManagerOptions) (*Manager, error) {
 	o = o.withDefaults()
 	m := &Manager{
-		o: o, cache: filecache.New(o.FS, o.MaxOpenFiles),
+		o: o, cache: o.newCache(),
 		logs: map[types.TopicPartition]*Log{}, held: map[*dataDir]int{},
 		retirements: map[types.TopicPartition][]retirement{}, stop: make(chan struct{}),
 	}

@@ -60,6 +60,9 @@ type ManagerOptions struct {
 	// records. It is called for every append.
 	Admit func(path string) error
 
+	// Budgets limit the memory of appends.
+	Budgets Budgets
+
 	// DecidesRetention reports whether retention may raise the start of l now. Only the partition's leader decides
 	// that, or one replica's wrong clock or setting would delete the records of all. The default is true.
 	DecidesRetention func(l *Log) bool
@@ -97,6 +100,7 @@ func (o ManagerOptions) withDefaults() ManagerOptions {
 		o.MaxOpenFiles = filecache.DefaultMaxOpen
 	}
 	o.MaxJournaledLogs = cmp.Or(o.MaxJournaledLogs, filecache.DefaultMaxOpen)
+	o.Budgets = o.Budgets.withTurns()
 	if o.Admit == nil {
 		o.Admit = func(string) error { return nil }
 	}

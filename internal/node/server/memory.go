@@ -1,0 +1,79 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"runtime/debug"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/network"
+	"github.com/tidemark-io/tidemark/internal/node/storage/log"
+	"github.com/tidemark-io/tidemark/internal/text/words"
+	"github.com/tidemark-io/tidemark/internal/wait"
+)
+
+// This file hands the parts of config.Memory to the budgets. Without a limit they are 0, which means the usual default.
+
+// heapLook is how often a node with a limit looks at its heap.
+const heapLook = 5 * time.Second
+
+// limitHeap sets Go's soft limit, unless the operator has set GOMEMLIMIT, and watches the heap until ctx ends.
+func (s *base) limitHeap(ctx context.Context) {
+	if s.cfg.Memory.HeapBytes == 0 || os.Getenv("GOMEMLIMIT") != "" {
+		return
+	}
+	debug.SetMemoryLimit(s.cfg.Memory.HeapBytes)
+	go s.warnOfFullHeap(ctx, liveHeapBytes)
+}
+
+// warnOfFullHeap tells the operator when the heap stays nearly full. Buffers come and go, so that is state which no
+// budget can give back.
+func (s *base) warnOfFullHeap(ctx context.Context, liveBytes func() uint64) {
+	const looksInARow = 3
+	for fullLooks := 0; wait.Sleep(ctx, heapLook) == nil; {
+		live := int64(liveBytes())
+		if live < s.cfg.Memory.HeapBytes/10*9 {
+			fullLooks = 0
+		} else if fullLooks++; fullLooks == looksInARow {
+			s.log.Warn("the node's memory is nearly used up, so it is slow and may be killed; give it more, or fewer partitions, groups and producers",
+				"in_use", words.Bytes(live), "memory", memoryInWords(s.cfg.Memory))
+		}
+	}
+}
+
+// requestMemoryBytes returns the memory for all requests of one network.Server.
+func (s *base) requestMemoryBytes() int64 {
+	set := max(0, s.cfg.Network.QueuedMaxRequestBytes)
+	return cmp.Or(set, min(s.cfg.Memory.RequestBytes, network.DefaultRequestMemoryBytes), network.DefaultRequestMemoryBytes)
+}
+
+func (s *base) budgetNetwork(o *network.Options) {
+	m := s.cfg.Memory
+	o.RequestMemoryBytes = s.requestMemoryBytes()
+	o.MaxDecodedBytes = m.DecodedRequestBytes
+	o.ResponseMemoryBytes = min(m.ResponseBytes, network.DefaultResponseMemoryBytes)
+	o.LoginMemoryBytes = min(m.LoginBytes, network.DefaultLoginMemoryBytes)
+	// One connection gets a quarter at most, as with the usual defaults.
+	o.ConnRequestBytes = int(min(m.RequestBytes/4, network.DefaultConnRequestBytes))
+	o.ConnResponseBytes = int(min(m.ResponseBytes/4, network.DefaultConnResponseBytes))
+	if m.ReceiveBufferBytes > 0 {
+		o.ReceiveBufferBytes, o.FixReceiveBuffer = m.ReceiveBufferBytes, true
+	}
+}
+
+// logBudgets returns the limits of the memory that appends take.
+func (b *brokerRole) logBudgets() log.Budgets {
+	budgets := log.Budgets{Memory: b.cfg.Memory, DiskShares: map[string]log.DiskShare{}}
+	for dir, share := range b.fs.Shares(b.cfg.DataDirs, b.requestMemoryBytes()) {
+		budgets.DiskShares[dir] = share
+	}
+	return budgets
+}
+
+// memoryInWords is the banner's row about a limit.
+func memoryInWords(m config.Memory) string {
+	return fmt.Sprintf("%s (%s)", words.Bytes(m.LimitBytes), m.Origin)
+}
