@@ -39,9 +39,7 @@ func (m *Manager) Produce(in *ProduceInput, done func([]ProduceResult)) {
 	m.producing.Add(1)
 	op := &produceOp{m: m, version: in.Version, done: done}
 	op.results = make([]ProduceResult, len(in.Partitions))
-	for i := range in.Partitions {
-		op.append(in, i)
-	}
+	op.appendAll(in)
 	if op.Ready() {
 		op.answer()
 		return

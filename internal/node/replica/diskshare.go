@@ -1,0 +1,47 @@
+package replica
+
+import (
+	"github.com/tidemark-io/tidemark/internal/node/storage/log"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+)
+
+// appendAll appends the batches of a request in their order.
+func (op *produceOp) appendAll(in *ProduceInput) {
+	var requestBytes int64
+	for i := range in.Partitions {
+		requestBytes += int64(len(in.Partitions[i].Records))
+	}
+	for i := range in.Partitions {
+		op.appendWithinShare(in, i, requestBytes)
+	}
+}
+
+// appendWithinShare charges the whole request to the disk of one batch, because all of it stays in memory if that append
+// hangs. It does so before any lock is taken: a change of the leader waits for an append that hangs, and all later
+// appends wait for that change.
+func (op *produceOp) appendWithinShare(in *ProduceInput, i int, requestBytes int64) {
+	part := &in.Partitions[i]
+	if share := op.m.diskShareOf(part); share != nil {
+		if err := share.Hold(requestBytes); err != nil {
+			part.Err = kerrors.New(kerrors.KafkaStorageError, "%v", err)
+		} else {
+			defer share.Release(requestBytes)
+		}
+	}
+	op.append(in, i)
+}
+
+// diskShareOf returns nil if the batch needs no share, or is refused for another reason.
+func (m *Manager) diskShareOf(part *ProducePartition) log.DiskShare {
+	if len(m.opts.Dirs) < 2 || part.Err != nil {
+		return nil
+	}
+	p, code := m.lookup(part.TP, kerrors.UnknownTopicID)
+	if code != kerrors.None {
+		return nil
+	}
+	if v := p.view.Load(); v.log != nil {
+		return v.log.DiskShare()
+	}
+	return nil
+}
