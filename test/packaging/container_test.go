@@ -31,6 +31,7 @@ type runOptions struct {
 	command      []string
 	env          []string
 	writableRoot bool
+	volumes      []string // each is HOSTDIR:DIR, as for -v
 }
 
 // container runs an image as process 1 of a namespace, as the image's user and without capabilities. Its network is a
@@ -47,13 +48,19 @@ type container struct {
 
 // mountScript gets a directory, the image's files, "ro" or "rw", the volumes, and then the command. The directory
 // "layer" stays writable, so that a test can add files as "docker cp" does. Standard output goes to a file of its own.
+// As under Docker, an empty volume gets the owner and mode of the directory on which it is mounted.
 const mountScript = `cd "$1"; mkdir layer root
 mount -t tmpfs image layer; cp -aT "$2" layer
 mkdir -p -m 755 layer/etc layer/proc layer/dev; touch layer/dev/null; ln -s /proc/self/fd layer/dev/fd
 printf '127.0.0.1 localhost\n127.0.0.2 ` + hostName + ` kafka\n' >layer/etc/hosts; chmod 644 layer/etc/hosts
 mount --bind layer root; mount -o "remount,bind,$3" root
 mount --bind /dev/null root/dev/null
-for volume in $4; do mount --bind "layer$volume" "root$volume"; done
+for volume in $4; do
+  from=${volume%%:*} to=${volume##*:}
+  mkdir -p "layer$to"
+  [ -n "$(ls -A "$from")" ] || { chown --reference "layer$to" "$from"; chmod --reference "layer$to" "$from"; }
+  mount --bind "$from" "root$to"
+done
 echo ` + hostName + ` >/proc/sys/kernel/hostname; ip link set lo up
 shift 4; exec "$@" >stdout`
 
@@ -78,7 +85,11 @@ func startContainer(t *testing.T, img image, o runOptions) *container {
 	if o.writableRoot {
 		access = "rw"
 	}
-	mount := []string{"sh", "-ec", mountScript, "sh", c.dir, img.files, access, strings.Join(img.volumes, " ")}
+	var volumes []string
+	for _, dir := range img.volumes {
+		volumes = append(volumes, "layer"+dir+":"+dir) // the test's own hide these
+	}
+	mount := []string{"sh", "-ec", mountScript, "sh", c.dir, img.files, access, strings.Join(append(volumes, o.volumes...), " ")}
 	// A user that the image does not know has the group 0.
 	enter := []string{c.program("unshare"), "--pid", "--fork", "--mount-proc", "--root=root", "--wd=" + img.workDir, "--setuid=" + img.user, "--setgid=0"}
 	must(t, c.process.Exec(slices.Concat(namespaces, mount, []string{"env", "-i"}, c.env, enter, argv)...))

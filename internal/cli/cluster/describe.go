@@ -126,6 +126,7 @@ func askBrokers(parent context.Context, a *app.App, from *cluster.Reader) (*desc
 	d.Features, _ = from.Features(ctx) // they are shown if the cluster tells
 	d.Health = readHealth(ctx, from, nodes)
 	asking.Wait()
+	d.Health.noteEphemeral(reports.Ephemeral)
 	d.Strays = reports.Strays
 	d.Kept = reports.Kept
 	d.Unserved = reports.Unserved

@@ -17,6 +17,8 @@ import (
 type health struct {
 	Dirs     []dir    `json:"data_directories"`
 	Findings []string `json:"findings"`
+	// Ephemeral are the directories that end with their containers. Each is among the findings too.
+	Ephemeral []cluster.EphemeralDir `json:"ephemeral_directories,omitempty"`
 	// faults are the findings that are more than a warning.
 	faults []string
 	gaps   cover.Gaps
@@ -49,6 +51,14 @@ func readHealth(ctx context.Context, from *cluster.Reader, nodes cluster.Nodes) 
 		h.Findings = append(h.Findings, text)
 	}
 	return h
+}
+
+// noteEphemeral adds findings that are no faults, because a cluster for a test may well do without volumes.
+func (h *health) noteEphemeral(dirs []cluster.EphemeralDir) {
+	h.Ephemeral = dirs
+	for _, d := range dirs {
+		h.Findings = append(h.Findings, fmt.Sprintf("broker %d: %s is in %s, so a new container starts without its data", d.Broker, d.Path, d.Place))
+	}
 }
 
 // show prints the disks. Those of fenced brokers were not asked for. A replica that lacks its log or records is

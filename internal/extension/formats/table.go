@@ -113,5 +113,6 @@ var table = []Format{
 	{Name: "KeptRecords", Where: "tag 10041 of DescribeLogDirs", Constant: "strayreport.KeptTag"},
 	{Name: "UnservedReplicas", Where: "tag 10042 of DescribeLogDirs", Constant: "strayreport.UnservedTag"},
 	{Name: "BucketFault", Where: "tag 10043 of DescribeLogDirs", Constant: "strayreport.BucketTag"},
+	{Name: "EphemeralDirs", Where: "tag 10049 of DescribeLogDirs", Constant: "strayreport.EphemeralTag"},
 	{Name: "EpochEnded", Where: "tag 10002 of DescribeTransactions", Constant: "apis.FlagEpochEnded"},
 }

@@ -99,5 +99,6 @@ func (b *Broker) describeLogDirs(_ context.Context, _ *network.Request, req *kms
 		resp.Dirs = append(resp.Dirs, dir)
 	}
 	b.tellStrays(req, resp)
+	b.tellEphemeral(req, resp)
 	return resp
 }

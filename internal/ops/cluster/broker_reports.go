@@ -40,17 +40,25 @@ type BucketFault struct {
 	strayreport.BucketFault
 }
 
+// EphemeralDir is a directory of Broker that ends with its container.
+type EphemeralDir struct {
+	Broker int32 `json:"broker"`
+	strayreport.Ephemeral
+}
+
 // BrokerReports is what brokers tell about records that they do not serve. Apache Kafka tells none of it.
 type BrokerReports struct {
 	Strays       []Strays
 	Kept         []KeptRecords
 	Unserved     []UnservedReplica
 	BucketFaults []BucketFault
+	Ephemeral    []EphemeralDir
 }
 
 // BrokerReports asks each of some brokers once for all its reports.
 func (r *Reader) BrokerReports(ctx context.Context, brokers []int32) cover.Reading[BrokerReports] {
-	return r.brokerReports(ctx, brokers, strayreport.Tag, strayreport.KeptTag, strayreport.UnservedTag, strayreport.BucketTag)
+	return r.brokerReports(ctx, brokers, strayreport.Tag, strayreport.KeptTag, strayreport.UnservedTag, strayreport.BucketTag,
+		strayreport.EphemeralTag)
 }
 
 // brokerReports asks only for the reports with some tags.
@@ -90,6 +98,10 @@ func (all *BrokerReports) add(broker int32, resp *kmsg.DescribeLogDirsResponse) 
 	}
 	if fault, told := reportIn(&resp.UnknownTags, strayreport.BucketTag, strayreport.ParseBucketFault, &err); told {
 		all.BucketFaults = append(all.BucketFaults, BucketFault{broker, fault})
+	}
+	ephemeral, _ := reportIn(&resp.UnknownTags, strayreport.EphemeralTag, strayreport.ParseEphemeral, &err)
+	for _, e := range ephemeral {
+		all.Ephemeral = append(all.Ephemeral, EphemeralDir{broker, e})
 	}
 	for _, d := range resp.Dirs {
 		if strays, told := reportIn(&d.UnknownTags, strayreport.Tag, strayreport.Parse, &err); told && strays.Count > 0 {
