@@ -51,7 +51,7 @@ type Conn struct {
 	inFrame   bool          // part of a frame has arrived
 	frameDue  time.Time     // when the frame is overdue, unless more of it arrives
 	frameGot  int           // how many of its bytes have arrived
-	frames    int           // counts the frames that arrived in parts
+	frames    int           // see arrival.number
 	pending   *memoryGrant  // memory of the request being read
 	waited    time.Duration // time this request waited for a slot and for memory
 	pipelined bool          // the whole next frame has arrived

@@ -278,6 +278,7 @@ func (c *Conn) takeMemory(n int) error {
 	c.waited += waited
 	if c.inFrame {
 		c.frameDue = c.frameDue.Add(waited) // the client could not help it
+		c.frames++                          // so its speed is measured anew
 		c.frameProgress(c.frameGot)
 	}
 	return nil

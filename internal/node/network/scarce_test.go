@@ -41,6 +41,34 @@ func TestClientsThatDoNotReadHoldFewCopies(t *testing.T) {
 	})
 }
 
+// The time in which a request has waited for memory says nothing about its client's speed.
+func TestAWaitForMemoryIsNotTheClientsSlowness(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := pipeServer(t, Options{RequestMemoryBytes: 1 << 20}, echo)
+		defer s.Close()
+		client, request := s.connect(), frame(1, make([]byte, 500_000))
+		client.Write(request[:4000])
+		synctest.Wait()
+		before := s.arriving()
+		var other grant
+		s.memory.all.take(&other, 800_000, nil)
+		s.memory.all.take(&other, 800_000, nil) // it has the overdraft now
+		go client.Write(request[4000:5000])
+		synctest.Wait()
+		s.memory.all.release(&other, other.held)
+		synctest.Wait()
+		now := s.arriving()
+		if len(now) != 1 {
+			t.Fatalf("%d requests are arriving", len(now))
+		}
+		for c, a := range now {
+			if rest, judged := a.rest(before[c]); judged {
+				t.Errorf("the request is said to need %v more", rest)
+			}
+		}
+	})
+}
+
 func TestARequestThatDecodesIntoTooMuchIsRefused(t *testing.T) {
 	c := &Conn{srv: &Server{opts: Options{MaxDecodedBytes: 1000}, memory: newMemory(100)}, pending: &memoryGrant{}}
 	if err := c.takeDecoded(1001); c.reasonOf(err) != ReasonBadRequest {

@@ -22,7 +22,7 @@ var errSlow = errors.New("the request arrives too slowly, and others wait for it
 
 // arrival describes a request that has arrived in part. It is zero between two requests.
 type arrival struct {
-	number    int // counts the partly read requests of the connection
+	number    int // changes with each partly read request of the connection, and after each wait for memory
 	size, got int
 	blocked   bool // it waits for memory, which is not the client's fault
 	due       time.Time
