@@ -114,6 +114,8 @@ type Options struct {
 	Stall             time.Duration
 	MinBytesPerSecond int
 	WriteTimeout      time.Duration
+	// SlowLook is the time over which the speed of a request is measured while others wait for memory (slow.go).
+	SlowLook time.Duration
 	// StorageShort reports whether disk space or the cache of tiered storage is short. Unread responses keep deleted
 	// segments and cached blocks. It may be nil.
 	StorageShort func() bool

@@ -62,7 +62,7 @@ func TestAWaitForMemoryIsNotTheClientsSlowness(t *testing.T) {
 			t.Fatalf("%d requests are arriving", len(now))
 		}
 		for c, a := range now {
-			if rest, judged := a.rest(before[c]); judged {
+			if rest, judged := a.rest(before[c], slowLook); judged {
 				t.Errorf("the request is said to need %v more", rest)
 			}
 		}

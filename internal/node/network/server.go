@@ -108,7 +108,7 @@ func (o *Options) complete() error {
 	for _, d := range []struct{ v, dflt *time.Duration }{
 		{&o.MaxIdle, new(DefaultMaxIdle)}, {&o.Handshake, new(DefaultHandshake)},
 		{&o.Stall, new(DefaultStall)}, {&o.WriteTimeout, new(DefaultWriteTimeout)}, {&o.LoginTime, new(DefaultLoginTime)},
-		{&o.pressureLook, new(defaultPressureLook)},
+		{&o.pressureLook, new(defaultPressureLook)}, {&o.SlowLook, new(slowLook)},
 	} {
 		if *d.v <= 0 {
 			*d.v = *d.dflt

@@ -10,11 +10,11 @@ import (
 // A request of 90 MiB that arrives at 32 KiB a second holds its memory for the better part
 // of an hour, and a few of them hold all memory for requests. That does no harm as long as
 // nobody else needs it. So while a request waits for memory, shedSlow looks every
-// slowLook how fast the others arrive. It closes the connections whose request is overdue or
+// Options.SlowLook how fast the others arrive. It closes the connections whose request is overdue or
 // would take more than slowRest to arrive at this speed, the slowest first, until there is
 // enough memory for those that wait.
 const (
-	slowLook = 2 * time.Second
+	slowLook = 2 * time.Second // the default
 	slowRest = 30 * time.Second
 )
 
@@ -32,12 +32,12 @@ type arrival struct {
 func (a arrival) overdue(now time.Time) bool { return a.size > 0 && !a.blocked && !now.Before(a.due) }
 
 // rest returns how long the rest will take if it arrives as fast as since before, one
-// slowLook ago. ok is false if the client cannot be judged.
-func (a arrival) rest(before arrival) (rest time.Duration, ok bool) {
+// look ago. ok is false if the client cannot be judged.
+func (a arrival) rest(before arrival, look time.Duration) (rest time.Duration, ok bool) {
 	if a.size == 0 || a.blocked || before.blocked || a.number != before.number {
 		return 0, false
 	}
-	speed := max(1, float64(a.got-before.got)/slowLook.Seconds())
+	speed := max(1, float64(a.got-before.got)/look.Seconds())
 	return time.Duration(float64(a.size-a.got) / speed * float64(time.Second)), true
 }
 
@@ -51,7 +51,7 @@ func (s *Server) watchSlow() {
 
 func (s *Server) shedSlow() {
 	defer s.wg.Done()
-	tick := time.NewTicker(slowLook)
+	tick := time.NewTicker(s.opts.SlowLook)
 	defer tick.Stop()
 	for before := s.arriving(); ; {
 		select {
@@ -95,7 +95,7 @@ func (s *Server) shedSlowest(before map[*Conn]arrival) map[*Conn]arrival {
 	var all []slow
 	now := s.arriving()
 	for c, a := range now {
-		if rest, ok := a.rest(before[c]); ok && rest > slowRest || a.overdue(time.Now()) {
+		if rest, ok := a.rest(before[c], s.opts.SlowLook); ok && rest > slowRest || a.overdue(time.Now()) {
 			all = append(all, slow{c, a.got, rest})
 		}
 	}

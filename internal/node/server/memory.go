@@ -17,6 +17,10 @@ import (
 
 // This file hands the parts of config.Memory to the budgets. Without a limit they are 0, which means the usual default.
 
+// scarceSlowLook is network.Options.SlowLook with little memory. Waiting for memory is usual then, so a hiccup of a
+// client, or of the node itself, must not cost a connection.
+const scarceSlowLook = 10 * time.Second
+
 // heapLook is how often a node with a limit looks at its heap.
 const heapLook = 5 * time.Second
 
@@ -59,6 +63,9 @@ func (s *base) budgetNetwork(o *network.Options) {
 	// One connection gets a quarter at most, as with the usual defaults.
 	o.ConnRequestBytes = int(min(m.RequestBytes/4, network.DefaultConnRequestBytes))
 	o.ConnResponseBytes = int(min(m.ResponseBytes/4, network.DefaultConnResponseBytes))
+	if o.RequestMemoryBytes < network.DefaultRequestMemoryBytes && m.LimitBytes > 0 {
+		o.SlowLook = scarceSlowLook
+	}
 	if m.ReceiveBufferBytes > 0 {
 		o.ReceiveBufferBytes, o.FixReceiveBuffer = m.ReceiveBufferBytes, true
 	}
