@@ -53,7 +53,7 @@ type Conn struct {
 	inFrame   bool          // part of a frame has arrived
 	frameDue  time.Time     // when the frame is overdue, unless more of it arrives
 	frameGot  int           // how many of its bytes have arrived
-	frames    int           // counts the frames that arrived in parts
+	frames    int           // see arrival.number
 	silence   silence       // see silence.go
 	pending   *memoryGrant  // memory of the request being read
 	waited    time.Duration // time this request waited for a slot and for memory
@@ -111,6 +111,7 @@ func newConn(s *Server, nc net.Conn, b *boundListener) *Conn {
 	}
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	c.reader = newFrameReader(c.nc, c.raw, &s.pool, s.opts.MaxRequestBytes, c)
+	c.reader.scarce = &s.sheddingSlow
 	c.send.init(c)
 	return c
 }

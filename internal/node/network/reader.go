@@ -161,7 +161,7 @@ func (c *Conn) readRequest(r *Request, n int) error {
 	}
 	c.noteClient(r.Header)
 	r.heapBytes = wire.EstimateHeapBytes(r.Header, r.Body)
-	if err := c.takeMemory(r.heapBytes); err != nil {
+	if err := c.takeDecoded(r.heapBytes); err != nil {
 		return err
 	}
 	r.queued = c.waited
@@ -281,6 +281,7 @@ func (c *Conn) takeMemory(n int) error {
 	c.waited += waited
 	if c.inFrame {
 		c.frameDue = c.frameDue.Add(waited) // the client could not help it
+		c.frames++                          // so its speed is measured anew
 		c.frameProgress(c.frameGot)
 	}
 	return nil

@@ -30,6 +30,7 @@ type Server struct {
 	nextID    atomic.Uint64
 	inFlight  atomic.Int64
 	respBytes atomic.Int64 // encoded answers of all connections that are not written yet
+	copyBytes atomic.Int64 // records that the senders have copied from files, and not written yet
 	shedding  atomic.Bool  // shedUnread is running
 	held      atomic.Int32 // refused connections that overRate has not closed yet
 	heldBytes atomic.Int64 // of the requests in Request.Hold
@@ -108,7 +109,7 @@ func (o *Options) complete() error {
 	for _, d := range []struct{ v, dflt *time.Duration }{
 		{&o.MaxIdle, new(DefaultMaxIdle)}, {&o.Handshake, new(DefaultHandshake)},
 		{&o.Stall, new(DefaultStall)}, {&o.WriteTimeout, new(DefaultWriteTimeout)}, {&o.LoginTime, new(DefaultLoginTime)},
-		{&o.pressureLook, new(defaultPressureLook)},
+		{&o.pressureLook, new(defaultPressureLook)}, {&o.SlowLook, new(slowLook)},
 	} {
 		if *d.v <= 0 {
 			*d.v = *d.dflt
@@ -119,6 +120,9 @@ func (o *Options) complete() error {
 	}
 	if o.ResponseMemoryBytes <= 0 {
 		o.ResponseMemoryBytes = DefaultResponseMemoryBytes
+	}
+	if o.LoginMemoryBytes <= 0 {
+		o.LoginMemoryBytes = DefaultLoginMemoryBytes
 	}
 	if o.Observer == nil {
 		o.Observer = nobody{}
