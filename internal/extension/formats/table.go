@@ -70,6 +70,7 @@ var table = []Format{
 	// Requests between nodes.
 	{Name: "RaftAPI", Where: "API 20000", Constant: "wire.KeyRaft"},
 	{Name: "SchemaLogAPI", Where: "API 20001", Constant: "wire.KeySchemaLog"},
+	{Name: "Identity", Where: "tag 10042 of ApiVersions", Constant: "wire.identityTag"},
 	{Name: "RaftSender", Where: "field 10000 of a raft message", Constant: "quorum.senderTag"},
 	{Name: "JoinInfo", Where: "tag 10040 of DescribeCluster", Constant: "membership.JoinInfoTag"},
 	{Name: "FollowerDurableEnd", Where: "tag 10010 of Fetch", Constant: "wire.durableTag"},

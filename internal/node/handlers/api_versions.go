@@ -12,6 +12,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/metadata/controller"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/network"
+	"github.com/tidemark-io/tidemark/internal/node/wire"
 	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 )
@@ -118,7 +119,9 @@ func (b *Broker) apiVersions(_ context.Context, r *network.Request, req *kmsg.Ap
 	if req != nil && req.ClusterID != nil && wellFormed(r.Header.Version, req) && (*req.ClusterID != b.d.ClusterID || req.NodeID != b.d.NodeID) {
 		return &kmsg.ApiVersionsResponse{ErrorCode: int16(kerrors.RebootstrapRequired), FinalizedFeaturesEpoch: -1}
 	}
-	return apiVersions(r, req, b.dispatcher.advertised, featureLevels(b.d.Image(), b.d.KRaftVersion(), b.d.StoredLevel))
+	resp := apiVersions(r, req, b.dispatcher.advertised, featureLevels(b.d.Image(), b.d.KRaftVersion(), b.d.StoredLevel))
+	wire.TellIdentity(req, resp, b.d.ClusterID, b.d.NodeID)
+	return resp
 }
 
 func featureLevels(im *image.Image, kraft int16, stored func() int16) FeatureLevels {

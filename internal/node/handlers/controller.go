@@ -96,7 +96,9 @@ func submit[S kmsg.Response](ctx context.Context, c *Controller, req kmsg.Reques
 func (c *Controller) Handle(ctx context.Context, r *network.Request) { c.dispatcher.serve(ctx, c, r) }
 
 func (c *Controller) apiVersions(_ context.Context, r *network.Request, req *kmsg.ApiVersionsRequest) *kmsg.ApiVersionsResponse {
-	return apiVersions(r, req, c.dispatcher.advertised, featureLevels(c.d.Image(), c.d.KRaftVersion(), c.d.StoredLevel))
+	resp := apiVersions(r, req, c.dispatcher.advertised, featureLevels(c.d.Image(), c.d.KRaftVersion(), c.d.StoredLevel))
+	wire.TellIdentity(req, resp, c.d.ClusterID, c.d.NodeID)
+	return resp
 }
 
 func (c *Controller) createTopics(ctx context.Context, r *network.Request, req *kmsg.CreateTopicsRequest) kmsg.Response {

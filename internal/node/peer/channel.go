@@ -63,7 +63,7 @@ func (o *ChannelOptions) fillDefaults() {
 	}
 }
 
-// Channel sends requests to one address at a time, such as that of the active controller,
+// Channel sends requests to one node at a time, such as the active controller,
 // and follows it when it changes. It is safe for concurrent use.
 //
 // Locks: mu guards the fields below it. Only the goroutine whose value is in dialing
@@ -73,29 +73,32 @@ type Channel struct {
 	dialing chan struct{} // holds one value
 
 	mu     sync.Mutex
-	addr   string
+	to     Target
 	conn   *conn
 	queued int
 	closed bool
-	moved  chan struct{} // closed and replaced when addr changes or the channel closes
+	moved  chan struct{} // closed and replaced when the target changes or the channel closes
 }
 
-// NewChannel returns a channel whose requests wait for SetAddress.
+// NewChannel returns a channel whose requests wait for SetTarget.
 func NewChannel(o ChannelOptions) *Channel {
 	o.fillDefaults()
 	return &Channel{opts: o, dialing: make(chan struct{}, 1), moved: make(chan struct{})}
 }
 
-// SetAddress sets where requests go, usually to the active controller. With "",
-// requests wait. Calling it again with the same address costs nothing.
-func (c *Channel) SetAddress(addr string) {
+// SetAddress is SetTarget for whichever node of the cluster listens at addr.
+func (c *Channel) SetAddress(addr string) { c.SetTarget(Target{NodeID: AnyNode, Address: addr}) }
+
+// SetTarget sets where requests go, usually to the active controller. Without an address,
+// requests wait. Calling it again with the same target costs nothing.
+func (c *Channel) SetTarget(to Target) {
 	c.mu.Lock()
-	if addr == c.addr {
+	if to == c.to {
 		c.mu.Unlock()
 		return
 	}
 	old := c.conn
-	c.addr, c.conn = addr, nil
+	c.to, c.conn = to, nil
 	close(c.moved)
 	c.moved = make(chan struct{})
 	c.mu.Unlock()
@@ -214,15 +217,18 @@ func (c *Channel) attempt(ctx context.Context, req kmsg.Request, keepVersion boo
 func (c *Channel) connection(ctx context.Context) (*conn, error) {
 	for {
 		c.mu.Lock()
-		addr, cn, closed, moved := c.addr, c.conn, c.closed, c.moved
+		to, cn, closed, moved := c.to, c.conn, c.closed, c.moved
 		c.mu.Unlock()
+		if cn != nil && c.opts.Dialer.doubts(cn.nc) {
+			cn.closeIfIdle()
+		}
 		switch {
 		case closed:
 			return nil, ErrClosed
 		case cn != nil && !cn.failed():
 			return cn, nil
-		case addr != "":
-			return c.dial(ctx, addr, moved)
+		case to.Address != "":
+			return c.dial(ctx, to, moved)
 		}
 		select {
 		case <-moved:
@@ -235,19 +241,19 @@ func (c *Channel) connection(ctx context.Context) (*conn, error) {
 // errMoved is the error of requests that went to an address which the channel has left.
 var errMoved = errors.New("the requests go to another address now")
 
-// dial connects to addr. It gives up when moved is closed, since a node that was
+// dial connects to the target. It gives up when moved is closed, since a node that was
 // replaced may never answer.
-func (c *Channel) dial(ctx context.Context, addr string, moved <-chan struct{}) (*conn, error) {
+func (c *Channel) dial(ctx context.Context, to Target, moved <-chan struct{}) (*conn, error) {
 	select {
 	case c.dialing <- struct{}{}:
 		defer func() { <-c.dialing }()
 	case <-moved:
 		return nil, errMoved
 	case <-ctx.Done():
-		return nil, fmt.Errorf("connect to %s: %w", addr, ctx.Err())
+		return nil, fmt.Errorf("connect to %s: %w", to.Address, ctx.Err())
 	}
 	c.mu.Lock()
-	if c.conn != nil && !c.conn.failed() && c.addr == addr { // another goroutine has connected meanwhile
+	if c.conn != nil && !c.conn.failed() && c.to == to { // another goroutine has connected meanwhile
 		defer c.mu.Unlock()
 		return c.conn, nil
 	}
@@ -261,14 +267,14 @@ func (c *Channel) dial(ctx context.Context, addr string, moved <-chan struct{}) 
 		case <-ctx.Done():
 		}
 	}()
-	nc, err := c.opts.Dialer.Dial(ctx, addr, c.opts.ClientID)
+	nc, err := c.opts.Dialer.Dial(ctx, to, c.opts.ClientID)
 	var cn *conn
 	if err == nil {
 		cn = newConn(nc, c.opts)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.closed || c.addr != addr {
+	if c.closed || c.to != to {
 		if err == nil {
 			go cn.fail(ErrClosed)
 		}
@@ -278,7 +284,7 @@ func (c *Channel) dial(ctx context.Context, addr string, moved <-chan struct{}) 
 		return nil, errMoved
 	}
 	if err != nil {
-		return nil, fmt.Errorf("connect to %s: %w", addr, err)
+		return nil, fmt.Errorf("connect to %s: %w", to.Address, err)
 	}
 	c.conn = cn
 	return cn, nil

@@ -82,6 +82,13 @@ func (c *conn) fail(err error) {
 	}
 }
 
+// closeIfIdle closes the connection unless a request is under way. A request that is about to begin fails unsent.
+func (c *conn) closeIfIdle() {
+	if len(c.slots) == 0 {
+		c.fail(errors.New("the connection is dialled anew, because it may have reached another node"))
+	}
+}
+
 // roundTrip sends the request and waits for its response. Unless keepVersion is set, it
 // chooses the highest version that both sides know.
 func (c *conn) roundTrip(ctx context.Context, req kmsg.Request, keepVersion bool) (kmsg.Response, error) {

@@ -29,6 +29,8 @@ const (
 type Dialer struct {
 	// Listener is the name of that listener, for messages.
 	Listener string
+	// ClusterID returns the cluster of this node. If it is nil, or returns "", no node is identified.
+	ClusterID func() string
 	// Connect opens a socket. The default is net.Dialer.
 	Connect func(ctx context.Context, addr string) (net.Conn, error)
 	// TLS returns the configuration of a new connection. Without it, connections are not encrypted.
@@ -52,18 +54,23 @@ type Conn struct {
 	clientID string
 	versions map[int16]int16 // highest version of each API that the other node serves
 
+	clusterID  string // of this node, or ""
+	wanted     int32  // the id of the target
+	identified bool   // the other node has said that it is the target
+	dialledAt  time.Time
+
 	login   *Login
 	renewAt time.Time // when to log in again; zero means never
 }
 
-// Dial connects to addr, asks for the API versions and logs in. ctx limits only that.
-func (d *Dialer) Dial(ctx context.Context, addr, clientID string) (*Conn, error) {
-	c, err := d.dial(ctx, addr, clientID, true)
+// Dial connects, asks for the API versions, checks whom it has reached, and logs in. ctx limits only that.
+func (d *Dialer) Dial(ctx context.Context, to Target, clientID string) (*Conn, error) {
+	c, err := d.dial(ctx, to, clientID, true)
 	if errors.Is(err, errNoTLS) && d.mayFallBack() {
-		c, err = d.fallBack(ctx, addr, clientID)
+		c, err = d.fallBack(ctx, to, clientID)
 	}
 	if ctx.Err() == nil {
-		d.note(addr, err)
+		d.note(to.Address, err)
 	}
 	return c, err
 }
@@ -73,12 +80,12 @@ func (d *Dialer) mayFallBack() bool { return d.MayFallBack != nil && d.MayFallBa
 // fallBack connects without TLS and login, so no password is ever sent in the clear. Then it tries TLS
 // once more: the first attempt may have met a process that was ending, and an open connection to its
 // secured successor would stay for ever.
-func (d *Dialer) fallBack(ctx context.Context, addr, clientID string) (*Conn, error) {
-	open, err := d.dial(ctx, addr, clientID, false)
+func (d *Dialer) fallBack(ctx context.Context, to Target, clientID string) (*Conn, error) {
+	open, err := d.dial(ctx, to, clientID, false)
 	if err != nil {
 		return nil, err
 	}
-	c, err := d.dial(ctx, addr, clientID, true)
+	c, err := d.dial(ctx, to, clientID, true)
 	if errors.Is(err, errNoTLS) {
 		return open, nil
 	}
@@ -86,12 +93,15 @@ func (d *Dialer) fallBack(ctx context.Context, addr, clientID string) (*Conn, er
 	return c, err
 }
 
-func (d *Dialer) dial(ctx context.Context, addr, clientID string, secure bool) (*Conn, error) {
-	socket, err := d.connect(ctx, addr)
+func (d *Dialer) dial(ctx context.Context, to Target, clientID string, secure bool) (*Conn, error) {
+	socket, err := d.connect(ctx, to.Address)
 	if err != nil {
 		return nil, err
 	}
-	c := &Conn{Conn: socket, socket: socket, addr: addr, clientID: clientID}
+	c := &Conn{Conn: socket, socket: socket, addr: to.Address, clientID: clientID, wanted: to.NodeID, dialledAt: time.Now()}
+	if d.ClusterID != nil {
+		c.clusterID = d.ClusterID()
+	}
 	unwatch := context.AfterFunc(ctx, func() { _ = socket.Close() })
 	if secure {
 		err = d.greet(ctx, c)
@@ -149,10 +159,19 @@ func forHost(c *tls.Config, addr string) *tls.Config {
 // that does not read.
 func (c *Conn) Close() error { return cmp.Or(c.socket, c.Conn).Close() }
 
-func (c *Conn) askVersions() error {
+func versionsRequest(version int16) *kmsg.ApiVersionsRequest {
 	req := kmsg.NewPtrApiVersionsRequest()
-	req.Version = 3
+	req.Version = version
 	req.ClientSoftwareName, req.ClientSoftwareVersion = softwareName, "0"
+	return req
+}
+
+// askVersions also finds out who answers.
+func (c *Conn) askVersions() error {
+	req := versionsRequest(3)
+	if c.clusterID != "" {
+		wire.AskIdentity(req, c.clusterID)
+	}
 	r, err := c.ask(req)
 	if err != nil {
 		return err
@@ -169,7 +188,7 @@ func (c *Conn) askVersions() error {
 	}
 	c.versions[wire.KeyRaft] = 0 // our own APIs are never advertised
 	c.versions[wire.KeySchemaLog] = 0
-	return nil
+	return c.identify(resp)
 }
 
 // ask sends a request and reads its answer. Nobody else may use the connection meanwhile.

@@ -50,7 +50,7 @@ func (p *Peers) Try(ctx context.Context, broker int32, req kmsg.Request) (kmsg.R
 		return nil, ErrClosed
 	}
 	defer p.leave(l)
-	l.SetAddress(addr)
+	l.SetTarget(Target{NodeID: broker, Address: addr})
 	ctx, cancel := context.WithTimeout(ctx, p.opts.Timeout)
 	defer cancel()
 	cn, err := l.connection(ctx)

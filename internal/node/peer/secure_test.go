@@ -147,7 +147,7 @@ func TestRefusalsSayWhatToChange(t *testing.T) {
 				d.TLS = always(tc.ours)
 			}
 			for range 2 * doubtfulTimes {
-				if _, err := d.Dial(t.Context(), addr, "test"); err == nil || !strings.Contains(err.Error(), tc.want) {
+				if _, err := d.Dial(t.Context(), Target{Address: addr}, "test"); err == nil || !strings.Contains(err.Error(), tc.want) {
 					t.Fatalf("got %v", err)
 				}
 			}
@@ -158,7 +158,7 @@ func TestRefusalsSayWhatToChange(t *testing.T) {
 				t.Errorf("want one line without the password:\n%s", &logged)
 			}
 			d.MayFallBack = func() bool { return true }
-			c, err := d.Dial(t.Context(), addr, "test")
+			c, err := d.Dial(t.Context(), Target{Address: addr}, "test")
 			if err == nil {
 				c.Close()
 			}
@@ -172,7 +172,7 @@ func TestRefusalsSayWhatToChange(t *testing.T) {
 func TestFallingBackSendsNoPassword(t *testing.T) {
 	node, logins := withLogin(t, time.Hour)
 	d := &Dialer{TLS: always(&tls.Config{}), Login: plainLogin(t, "right"), MayFallBack: func() bool { return true }}
-	c, err := d.Dial(t.Context(), listen(t, node, func() *tls.Config { return nil }), "test")
+	c, err := d.Dial(t.Context(), Target{Address: listen(t, node, func() *tls.Config { return nil })}, "test")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -194,7 +194,7 @@ func TestNoOpenConnectionToANodeThatWasJustSecured(t *testing.T) {
 		return &tls.Config{Certificates: cert}
 	})
 	d := &Dialer{TLS: always(&tls.Config{RootCAs: trusted}), MayFallBack: func() bool { return true }}
-	c, err := d.Dial(t.Context(), addr, "test")
+	c, err := d.Dial(t.Context(), Target{Address: addr}, "test")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -209,7 +209,8 @@ func TestNoOpenConnectionToANodeThatWasJustSecured(t *testing.T) {
 func TestKIP368_ChannelLogsInAgainOnItsConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		node, logins := withLogin(t, time.Minute)
-		c := NewChannel(ChannelOptions{Dialer: &Dialer{Connect: node.Connect, Login: plainLogin(t, "right")}, Timeout: testTimeout})
+		node.ClusterID = ourCluster()
+		c := NewChannel(ChannelOptions{Dialer: &Dialer{ClusterID: ourCluster, Connect: node.Connect, Login: plainLogin(t, "right")}, Timeout: testTimeout})
 		defer c.Close()
 		c.SetAddress("a:1")
 		try := func() {
@@ -250,8 +251,9 @@ func FuzzAnswersBeforeTheLogin(f *testing.F) {
 	f.Add(seed)
 	login, _ := NewLogin("SCRAM-SHA-256", "node", "hush")
 	f.Fuzz(func(t *testing.T, answers []byte) {
-		d := &Dialer{Login: login, Connect: func(context.Context, string) (net.Conn, error) { return scripted{from: bytes.NewReader(answers)}, nil }}
-		if _, err := d.Dial(t.Context(), "a:1", "test"); err == nil {
+		d := &Dialer{ClusterID: ourCluster, Login: login}
+		d.Connect = func(context.Context, string) (net.Conn, error) { return scripted{from: bytes.NewReader(answers)}, nil }
+		if _, err := d.Dial(t.Context(), Target{Address: "a:1"}, "test"); err == nil {
 			t.Error("logged in")
 		}
 	})
@@ -273,12 +275,12 @@ func TestNodesTakeTheCommonNameForTheHostName(t *testing.T) {
 		TLS:     always(&tls.Config{RootCAs: trusted}),
 		Connect: func(context.Context, string) (net.Conn, error) { return net.Dial("tcp", addr) },
 	}
-	c, err := d.Dial(t.Context(), "localhost:1", "test")
+	c, err := d.Dial(t.Context(), Target{Address: "localhost:1"}, "test")
 	if err != nil {
 		t.Fatal(err)
 	}
 	c.Close()
-	if _, err := d.Dial(t.Context(), "elsewhere.test:1", "test"); err == nil || !strings.Contains(err.Error(), "is for another host") {
+	if _, err := d.Dial(t.Context(), Target{Address: "elsewhere.test:1"}, "test"); err == nil || !strings.Contains(err.Error(), "is for another host") {
 		t.Errorf("under another name: %v", err)
 	}
 }

@@ -32,18 +32,23 @@ const (
 // until somebody changes a setting or a file.
 type refusal struct {
 	what, fix string
-	doubtful  bool // a process that is ending looks the same
+	doubtful  bool  // a process that is ending, or an address that is changing hands, looks the same
+	cause     error // may be nil
 }
 
 func (r *refusal) Error() string { return r.what + "; " + r.fix }
+func (r *refusal) Unwrap() error { return r.cause }
 
-const sameProtocol = "give this listener the same protocol on all nodes (listener.security.protocol.map)"
+const (
+	sameProtocol = "give this listener the same protocol on all nodes (listener.security.protocol.map)"
+	orTransition = ", or set security.transition=true while they are being changed"
+)
 
 var (
-	errNoTLS   = &refusal{"it does not answer the TLS handshake", sameProtocol + ", or set security.transition=true while they are being changed", true}
-	errNoLogin = &refusal{"it has no SASL login", sameProtocol + ", or set security.transition=true while they are being changed", false}
-	errDenied  = &refusal{"it denies this node ClusterAction", "the principal of each node belongs in super.users of all nodes", false}
-	errHangsUp = &refusal{"it closes the connection at the first request, and may expect TLS", sameProtocol, true}
+	errNoTLS   = &refusal{what: "it does not answer the TLS handshake", fix: sameProtocol + orTransition, doubtful: true}
+	errNoLogin = &refusal{what: "it has no SASL login", fix: sameProtocol + orTransition}
+	errDenied  = &refusal{what: "it denies this node ClusterAction", fix: "the principal of each node belongs in super.users of all nodes"}
+	errHangsUp = &refusal{what: "it closes the connection at the first request, and may expect TLS", fix: sameProtocol, doubtful: true}
 )
 
 func hungUp(err error) bool {
@@ -137,9 +142,17 @@ func (d *Dialer) noteAnswer(addr string, resp kmsg.Response) {
 	}
 	if kerrors.Code(code) == kerrors.ClusterAuthorizationFailed {
 		d.note(addr, errDenied)
-	} else {
+	} else if !d.hasMetOtherNodeAt(addr) { // an old connection says nothing about where the address leads now
 		d.note(addr, nil)
 	}
+}
+
+// hasMetOtherNodeAt reports whether the last attempt to connect to addr has reached another node than its target.
+func (d *Dialer) hasMetOtherNodeAt(addr string) bool {
+	d.troubles.mu.Lock()
+	defer d.troubles.mu.Unlock()
+	t := d.troubles.at[addr]
+	return t != nil && (errors.Is(t.cause, errOtherNode) || errors.Is(t.cause, ErrOtherCluster))
 }
 
 // Trouble returns an error for each node that has refused this one the last time, or nil.

@@ -46,7 +46,7 @@ func newFakeLeader(t *testing.T, fs vfs.FS, tune ...func(*Options)) *fakeLeader 
 	l.opts.Listener, l.opts.BrokerEpoch = "BROKERS", func() int64 { return 11 }
 	l.opts.Config.SocketTimeoutMs = time.Hour.Milliseconds()
 	l.checkpointMs = time.Hour.Milliseconds() // a checkpoint would fsync what the follower forgets to
-	l.opts.Dial = func(context.Context, string, string) (*peer.Conn, error) {
+	l.opts.Dial = func(context.Context, peer.Target, string) (*peer.Conn, error) {
 		ours, theirs := net.Pipe()
 		go l.serve(ours)
 		return &peer.Conn{Conn: theirs}, nil

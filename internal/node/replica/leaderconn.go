@@ -125,7 +125,7 @@ func (c *leaderConn) dial(ctx context.Context) error {
 	dialing, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	clientID := fmt.Sprintf("broker-%d-fetcher", c.m.opts.NodeID)
-	nc, err := c.m.opts.Dial(dialing, addr, clientID)
+	nc, err := c.m.opts.Dial(dialing, peer.Target{NodeID: c.leader, Address: addr}, clientID)
 	if err != nil {
 		return err
 	}

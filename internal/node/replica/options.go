@@ -64,7 +64,7 @@ type Options struct {
 	// connects to it. BrokerEpoch returns the epoch of this broker's registration. They are
 	// needed once another broker leads a partition of this one.
 	Listener    string
-	Dial        func(ctx context.Context, addr, clientID string) (*peer.Conn, error)
+	Dial        func(ctx context.Context, to peer.Target, clientID string) (*peer.Conn, error)
 	BrokerEpoch func() int64
 	// Lease returns the state of this broker's lease. Call LeaseRenewed when it may have improved.
 	// Default: always steady.

@@ -58,7 +58,7 @@ func TestLeaderLetsItsSuccessorFetchWhatItHasAcknowledged(t *testing.T) {
 			r := newLeaderRig(t, func(r *rig) {
 				r.opts.Listener = "BROKERS"
 				r.opts.BrokerEpoch = func() int64 { return 11 }
-				r.opts.Dial = func(context.Context, string, string) (*peer.Conn, error) { return nil, errors.New("no network") }
+				r.opts.Dial = func(context.Context, peer.Target, string) (*peer.Conn, error) { return nil, errors.New("no network") }
 			})
 			r.apply(sharedPartition(0, self, true, false))
 			r.write(3)

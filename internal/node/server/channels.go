@@ -31,7 +31,7 @@ func (s *base) pointChannels(l quorum.Leadership) {
 		s.log.Info("following the active controller", "node", l.LeaderID, "epoch", l.Epoch, "address", addr)
 	}
 	for _, c := range s.channels {
-		c.SetAddress(addr)
+		c.SetTarget(peer.Target{NodeID: l.LeaderID, Address: addr})
 	}
 }
 

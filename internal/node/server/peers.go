@@ -45,7 +45,7 @@ func (s *base) voterAddress(id int32) (string, error) {
 // dialer returns the way to a listener of other nodes. As in Kafka, a node uses the keys and the JAAS
 // entry that it has for that listener itself.
 func (s *base) dialer(listener string) (d *peer.Dialer, err error) {
-	d = &peer.Dialer{Listener: listener, Connect: s.connect, MayFallBack: s.inTransition, Logger: s.log}
+	d = &peer.Dialer{Listener: listener, ClusterID: s.clusterID, Connect: s.connect, MayFallBack: s.inTransition, Logger: s.log}
 	if keys := s.tls[listener]; keys != nil {
 		d.TLS = func(addr string) *tls.Config {
 			c := keys.ToPeers()
@@ -61,6 +61,14 @@ func (s *base) dialer(listener string) (d *peer.Dialer, err error) {
 		d.Login, err = peer.NewLogin(login.Mechanism, login.User, login.Password)
 	}
 	return d, err
+}
+
+// clusterID returns "" on a node that has yet to join a cluster.
+func (s *base) clusterID() string {
+	if s.dirs == nil {
+		return ""
+	}
+	return s.dirs.ClusterID
 }
 
 // notASuperUser returns an error if this controller would not serve a node with its own credentials. That is

@@ -2,10 +2,13 @@ package quorumnet
 
 import (
 	"context"
+	"errors"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum"
+	"github.com/tidemark-io/tidemark/internal/node/peer"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
@@ -25,6 +28,9 @@ func (c *Client) Announce(ctx context.Context, to, self quorum.Voter) (quorum.Le
 	defer channel.Close()
 	channel.SetAddress(to.Address())
 	r, err := channel.Try(ctx, req)
+	if errors.Is(err, peer.ErrOtherCluster) {
+		err = kerrors.InconsistentClusterID
+	}
 	if err != nil {
 		return quorum.Lead{}, err
 	}

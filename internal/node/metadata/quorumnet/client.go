@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -43,6 +44,8 @@ type Client struct {
 	cancel context.CancelFunc
 	// fetches is for Fetch and FetchSnapshot. A node runs one of them at a time.
 	fetches *peer.Channel
+	// hasFetched is set once a controller of this cluster has answered a Fetch.
+	hasFetched atomic.Bool
 
 	mu      sync.Mutex
 	peers   map[uint64]*voter // by raft id: a dead voter and its successor have one node id
@@ -88,7 +91,7 @@ func (c *Client) Send(to quorum.Voter, m *raftpb.Message) {
 	if p == nil {
 		return
 	}
-	p.channel.SetAddress(to.Address())
+	p.channel.SetTarget(peer.Target{NodeID: to.NodeID, Address: to.Address()})
 	select {
 	case p.queue <- m:
 	default:

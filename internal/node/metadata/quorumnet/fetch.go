@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum"
+	"github.com/tidemark-io/tidemark/internal/node/peer"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
@@ -21,6 +23,8 @@ func errNoAddress(v quorum.Voter) error {
 	return fmt.Errorf("the address of controller %d is not known", v.NodeID)
 }
 
+// ask takes the answer of any controller of the cluster at the address of v, since the settings of a broker only say
+// where to ask, and the answer says who leads.
 func (c *Client) ask(ctx context.Context, v quorum.Voter, req kmsg.Request) (kmsg.Response, error) {
 	if v.Address() == "" {
 		return nil, errNoAddress(v)
@@ -29,8 +33,31 @@ func (c *Client) ask(ctx context.Context, v quorum.Voter, req kmsg.Request) (kms
 	return c.fetches.Try(ctx, req)
 }
 
+// hangUp lets the next fetch dial anew. A controller that has refused one may not be the one that its address stands for.
+func (c *Client) hangUp() { c.fetches.SetAddress("") }
+
 // FetchLog implements quorum.Fetcher.
+//
+// INCONSISTENT_CLUSTER_ID ends the node, so it is returned only as long as this node may be the one that is wrong. Once
+// it has met its cluster, it is the address that has changed hands.
 func (c *Client) FetchLog(ctx context.Context, from quorum.Voter, in quorum.FetchInput) (quorum.FetchResult, error) {
+	res, err := c.fetchLog(ctx, from, in)
+	if err == nil {
+		c.hasFetched.Store(true)
+		return res, nil
+	}
+	c.hangUp()
+	isOtherCluster := errors.Is(err, peer.ErrOtherCluster) || kerrors.CodeOf(err) == kerrors.InconsistentClusterID
+	switch {
+	case !isOtherCluster:
+		return res, err
+	case c.hasFetched.Load():
+		return res, fmt.Errorf("the controller at %s: %w", from.Address(), peer.ErrOtherCluster)
+	}
+	return res, kerrors.InconsistentClusterID
+}
+
+func (c *Client) fetchLog(ctx context.Context, from quorum.Voter, in quorum.FetchInput) (quorum.FetchResult, error) {
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.FetchOffset, p.LastFetchedEpoch, p.CurrentLeaderEpoch = in.FetchOffset, in.LastFetchedEpoch, in.CurrentLeaderEpoch
 	p.HighWatermark, p.ReplicaDirectoryID = in.HighWatermark, c.opts.DirectoryID
@@ -87,5 +114,8 @@ func (c *Client) FetchSnapshot(ctx context.Context, from quorum.Voter, id quorum
 		return nil, 0, cmp.Or(errorOf(resp.ErrorCode), errNoPartition)
 	}
 	chunk := resp.Topics[0].Partitions[0]
+	if chunk.ErrorCode != 0 {
+		c.hangUp()
+	}
 	return chunk.Bytes, chunk.Size, errorOf(chunk.ErrorCode)
 }

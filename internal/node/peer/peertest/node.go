@@ -13,12 +13,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/node/wire"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 )
 
 // Node answers requests on in-memory pipes. If its answer is nil, it closes
 // the connection.
 type Node struct {
 	t testing.TB
+	// ClusterID and NodeID say who the node is. Without a ClusterID it does not tell, like a controller of an older
+	// release. With IsOlder it only refuses those that mean another node, like a broker of one.
+	ClusterID string
+	NodeID    int32
+	IsOlder   bool
 
 	mu       sync.Mutex
 	answer   func(req kmsg.Request) kmsg.Response
@@ -125,14 +131,24 @@ func (f *Node) respond(req kmsg.Request) kmsg.Response {
 		f.log = append(f.log, req)
 	}
 	f.mu.Unlock()
-	if req.Key() == wire.KeyAPIVersions {
-		resp := kmsg.NewPtrApiVersionsResponse()
-		for key, v := range f.Versions {
-			k := kmsg.NewApiVersionsResponseApiKey()
-			k.ApiKey, k.MaxVersion = key, v
-			resp.ApiKeys = append(resp.ApiKeys, k)
-		}
-		return resp
+	if greeting, ok := req.(*kmsg.ApiVersionsRequest); ok {
+		return f.greet(greeting)
 	}
 	return answer(req)
+}
+
+func (f *Node) greet(req *kmsg.ApiVersionsRequest) kmsg.Response {
+	resp := kmsg.NewPtrApiVersionsResponse()
+	for key, v := range f.Versions {
+		k := kmsg.NewApiVersionsResponseApiKey()
+		k.ApiKey, k.MaxVersion = key, v
+		resp.ApiKeys = append(resp.ApiKeys, k)
+	}
+	if req.ClusterID != nil && (*req.ClusterID != f.ClusterID || req.NodeID != f.NodeID) {
+		resp.ErrorCode = int16(kerrors.RebootstrapRequired)
+	}
+	if f.ClusterID != "" && !f.IsOlder {
+		wire.TellIdentity(req, resp, f.ClusterID, f.NodeID)
+	}
+	return resp
 }
