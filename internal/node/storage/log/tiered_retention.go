@@ -40,9 +40,22 @@ func beyondLocalRetention(r *retained) due {
 		if limitMs < 0 {
 			return false, nil
 		}
-		ts, err := seg.LargestTimestamp()
-		return r.nowMs-ts > limitMs, err
+		return isOlderThan(seg, limitMs, r.nowMs)
 	}
+}
+
+// fileClockSlackMs is how far the time of a file may be ahead, as on a network file system, and still be believed.
+const fileClockSlackMs = 3600 * 1000
+
+// isOlderThan is for local retention, which loses nothing. A timestamp in the future says nothing about the age of a
+// segment, and would keep all later ones on the disk too. So the time of the file takes its place (KAFKA-20609). If
+// that is in the future as well, the clock was ahead when the segment was written, and its age will never be known.
+func isOlderThan(seg *segment.Segment, limitMs, nowMs int64) (bool, error) {
+	newestMs, err := seg.LargestTimestamp()
+	if err == nil && newestMs > nowMs {
+		newestMs, err = seg.ModifiedMs()
+	}
+	return nowMs-newestMs > limitMs || newestMs-nowMs > fileClockSlackMs, err
 }
 
 // UnwantedEnd returns the offset below which local retention would delete the segments, if the bucket had them. It is

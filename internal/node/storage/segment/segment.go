@@ -261,13 +261,15 @@ func (s *Segment) IndexFull() bool {
 
 // WaitedForRollMs returns the age to compare with segment.ms: the time from the first
 // batch's timestamp to that of the next batch. If the first batch has no timestamp, it is
-// the time since the segment was created (LogSegment.timeWaitedForRoll).
+// the time since the segment was created (LogSegment.timeWaitedForRoll). Unlike in Kafka, that
+// also holds if the first batch is from the future and the next one is not as late, because
+// one such record would keep the segment active until it is full.
 func (s *Segment) WaitedForRollMs(nowMs, messageTs int64) (int64, error) {
 	first, err := s.FirstTimestamp()
 	if err != nil {
 		return 0, err
 	}
-	if first >= 0 {
+	if first >= 0 && first <= max(nowMs, messageTs) {
 		return messageTs - first, nil
 	}
 	return nowMs - s.createdMs, nil

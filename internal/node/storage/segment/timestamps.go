@@ -121,6 +121,11 @@ func (s *Segment) LargestTimestamp() (int64, error) {
 	if err != nil || t.TimestampMs >= 0 {
 		return t.TimestampMs, err
 	}
+	return s.ModifiedMs()
+}
+
+// ModifiedMs returns the time at which the file was last written.
+func (s *Segment) ModifiedMs() (int64, error) {
 	info, err := s.cache.FS().Stat(s.FilePath(kindLog))
 	if err != nil {
 		return 0, err
