@@ -36,6 +36,7 @@ var layers = map[string]layer{
 	"node/handlers/quota":             core,
 	"node/metadata/controller":        core,
 	"node/metadata/image":             core,
+	"node/metadata/majority":          core,
 	"node/metadata/placement":         core,
 	"node/metadata/quorum/membership": core,
 	"node/network/sasl":               core,

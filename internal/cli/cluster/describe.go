@@ -34,6 +34,8 @@ type description struct {
 	Unserved []cluster.UnservedReplica `json:"unserved_replicas,omitempty"`
 	// BucketFaults are the brokers that have not found the bucket of the cluster.
 	BucketFaults []cluster.BucketFault `json:"bucket_faults,omitempty"`
+	// Differences are the clocks and defaults by which brokers delete nothing, because the majority has others.
+	Differences []cluster.Difference `json:"broker_differences,omitempty"`
 	// Logs are the partitions that are damaged or held, whose bucket fails, or whose copy or uploads do not go on.
 	Logs []troubledLog `json:"troubled_logs,omitempty"`
 	// Quorum is nil if the cluster does not tell.
@@ -64,6 +66,7 @@ func describeCommand(a *app.App) *cobra.Command {
 			"With --check, the exit code is 0 only if the cluster is healthy. It is 2 if the quorum or a partition has no leader,\n" +
 			"a broker is down, a voter is behind, a replica is out of the ISR or lacks its log or records, a disk is offline or\n" +
 			"full, a broker does not have the bucket of the cluster, a bucket is damaged or fails, or a mirror is on hold.\n" +
+			"It is also 2 if the clock or the defaults for deleting of a broker differ from those of the majority.\n" +
 			"Reassignments and warnings do not count.\n\n" +
 			"Without --check, the same problems are printed, but only two of them give exit code 2: the quorum has no leader, or\n" +
 			"no broker answers at the address that it advertises. So a partition without a leader gives exit code 0. What ACLs\n" +
@@ -130,6 +133,7 @@ func askBrokers(parent context.Context, a *app.App, from *cluster.Reader) (*desc
 	d.Kept = reports.Kept
 	d.Unserved = reports.Unserved
 	d.BucketFaults = reports.BucketFaults
+	d.Differences = reports.Differences
 	d.Gaps = slices.Concat(gaps, d.Health.gaps, ofMoves)
 	if len(d.Health.gaps) == 0 { // else the same brokers are missing
 		d.Gaps = append(d.Gaps, ofReports...)

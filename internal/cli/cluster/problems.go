@@ -45,6 +45,9 @@ func (d *description) problems(nowMs int64) []string {
 			add("broker %d cannot read the bucket: %s", f.Broker, f.Cause)
 		}
 	}
+	for _, differing := range d.Differences {
+		add("broker %d %v", differing.Broker, differing.Difference)
+	}
 	all = append(all, logSentences(d.Logs, true)...)
 	if p := d.Partitions; p != nil {
 		if p.Leaderless > 0 {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/strayreport"
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/shareservice"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/txnservice"
@@ -60,6 +61,8 @@ type BrokerDeps struct {
 	NowMs         func() int64
 	// AwaitImage waits until ready returns true for Image. ready must return quickly.
 	AwaitImage func(ctx context.Context, ready func(*image.Image) bool) error
+	// Differences returns why this broker deletes nothing. It may be nil.
+	Differences func() []strayreport.Difference
 	// KRaftVersion is the quorum's kraft.version.
 	KRaftVersion func() int16
 	// StoredLevel is the highest tidemark.version that a start of this node would read.

@@ -98,6 +98,7 @@ func (b *Broker) describeLogDirs(_ context.Context, _ *network.Request, req *kms
 		sort.Slice(dir.Topics, func(i, j int) bool { return dir.Topics[i].Topic < dir.Topics[j].Topic })
 		resp.Dirs = append(resp.Dirs, dir)
 	}
+	b.tellDifferences(req, resp)
 	b.tellStrays(req, resp)
 	return resp
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/lifecycle"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/loader"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/majority"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum"
 	"github.com/tidemark-io/tidemark/internal/node/network"
 	"github.com/tidemark-io/tidemark/internal/node/peer"
@@ -40,6 +41,7 @@ type brokerRole struct {
 	heartbeats, isrChannel *peer.Channel
 
 	lifecycle    *lifecycle.Broker
+	agreement    *lifecycle.Agreement
 	producers    *lifecycle.ProducerIDs
 	logs         *log.Manager
 	replicas     *replica.Manager
@@ -88,6 +90,7 @@ func (b *brokerRole) openLogs(context.Context) error {
 		MaxOpenFiles: descriptors / 4, MaxJournaledLogs: max(1, descriptors/16/max(1, len(b.dataDirs()))),
 
 		DecidesRetention: b.replicas.DecidesRetention, MayCompact: b.replicas.MayCompact,
+		MayDelete: b.mayDelete, MayExpireProducers: b.agreement.MayExpireBy(majority.ProducerExpiration),
 	})
 	if err != nil {
 		b.logsUntouched = errors.Is(err, log.ErrContradictsRecord)
@@ -159,6 +162,7 @@ func (b *brokerRole) openLifecycle() {
 	for _, d := range b.dataDirs() {
 		dirs = append(dirs, d.ID)
 	}
+	b.agreement = lifecycle.NewAgreement(b.cfg, b.log)
 	b.lifecycle = lifecycle.NewBroker(lifecycle.BrokerOptions{
 		Channel: b.heartbeats, ClusterID: b.dirs.ClusterID, NodeID: b.cfg.NodeID, IncarnationID: b.incarnation,
 		Endpoints: b.brokerEndpoints(), Rack: b.cfg.Rack, LogDirs: dirs, Features: b.supportedFeatures(),
@@ -167,7 +171,7 @@ func (b *brokerRole) openLifecycle() {
 		RecordedEpoch: b.dirs.RecordedBrokerEpoch, OnRegistered: b.recordRegistration,
 		LostRecords:    b.lostRecords,
 		MetadataOffset: func() int64 { return b.loader.Image().Offset }, AwaitMetadata: b.loader.AwaitOffset, Logger: b.log,
-		Registration: b.registeredIncarnation, MetadataCurrent: b.loader.Current,
+		Registration: b.registeredIncarnation, MetadataCurrent: b.loader.Current, Agreement: b.agreement,
 		OnLeaseRenewed: func() { b.replicas.LeaseRenewed() }, // the replicas are opened later
 		OnReplaced: func() {
 			b.die(fmt.Errorf("another process has registered as broker %d while this one gave no sign of life; "+
@@ -300,6 +304,7 @@ func (b *brokerRole) deps() handlers.BrokerDeps {
 		NodeID: b.cfg.NodeID, ClusterID: b.dirs.ClusterID, Config: b.cfg,
 		Image:         func() *image.Image { return b.loader.Image() },
 		Replicas:      b.replicas,
+		Differences:   b.agreement.Differences,
 		Mirrors:       b.mirrors,
 		Sessions:      fetchsession.NewCache(fetchsession.Options{MaxSessions: b.cfg.Requests.FetchSessionCacheSlots, Random: rand2.Uint32}),
 		Controller:    b.channel,

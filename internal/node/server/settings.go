@@ -31,6 +31,7 @@ func (b *brokerRole) followSettings(d *image.Delta, im *image.Image) {
 		return
 	}
 	now := b.cfg.With(im.Configs.Broker(b.cfg.Node))
+	b.agreement.Configure(&now, im.Configs.Get(image.ResourceBroker, ""))
 	b.logs.Reconfigure(now.Log, now.Cleaner, now.TopicDefaults)
 	b.keepFree(now.Disks)
 	b.replicas.SetMoveRates(now.Moves)

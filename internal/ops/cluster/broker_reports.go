@@ -40,17 +40,25 @@ type BucketFault struct {
 	strayreport.BucketFault
 }
 
+// Difference is a value of Broker that is not that of the majority, so that it deletes nothing by it.
+type Difference struct {
+	Broker int32 `json:"broker"`
+	strayreport.Difference
+}
+
 // BrokerReports is what brokers tell about records that they do not serve. Apache Kafka tells none of it.
 type BrokerReports struct {
 	Strays       []Strays
 	Kept         []KeptRecords
 	Unserved     []UnservedReplica
 	BucketFaults []BucketFault
+	Differences  []Difference
 }
 
 // BrokerReports asks each of some brokers once for all its reports.
 func (r *Reader) BrokerReports(ctx context.Context, brokers []int32) cover.Reading[BrokerReports] {
-	return r.brokerReports(ctx, brokers, strayreport.Tag, strayreport.KeptTag, strayreport.UnservedTag, strayreport.BucketTag)
+	return r.brokerReports(ctx, brokers, strayreport.Tag, strayreport.KeptTag, strayreport.UnservedTag, strayreport.BucketTag,
+		strayreport.DifferencesTag)
 }
 
 // brokerReports asks only for the reports with some tags.
@@ -90,6 +98,10 @@ func (all *BrokerReports) add(broker int32, resp *kmsg.DescribeLogDirsResponse) 
 	}
 	if fault, told := reportIn(&resp.UnknownTags, strayreport.BucketTag, strayreport.ParseBucketFault, &err); told {
 		all.BucketFaults = append(all.BucketFaults, BucketFault{broker, fault})
+	}
+	differences, _ := reportIn(&resp.UnknownTags, strayreport.DifferencesTag, strayreport.ParseDifferences, &err)
+	for _, d := range differences {
+		all.Differences = append(all.Differences, Difference{broker, d})
 	}
 	for _, d := range resp.Dirs {
 		if strays, told := reportIn(&d.UnknownTags, strayreport.Tag, strayreport.Parse, &err); told && strays.Count > 0 {

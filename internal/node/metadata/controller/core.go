@@ -6,6 +6,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/majority"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
@@ -79,6 +80,7 @@ type Core struct {
 	progress      map[int32]*brokerProgress
 	silence       silence
 	proof         quorumProof
+	tally         majority.Tally
 	sweeps        []*sweep             // in the order in which they began
 	unelected     []types.PartitionKey // had no leader but an active replica when this core began, or first heard that replica
 	sliceSize     int                  // partitionsPerSlice; tests lower it

@@ -74,6 +74,7 @@ func (c *Core) BrokerHeartbeat(in BrokerHeartbeatInput) Result[*kmsg.BrokerHeart
 	resp.IsFenced = next.fenced()
 	resp.ShouldShutdown = next == stateShutdownNow
 	c.grantLease(p, in, resp)
+	c.tally.Heartbeat(in.NowMs, c.now(), req, resp)
 	result := Result[*kmsg.BrokerHeartbeatResponse]{Records: p.records, Response: resp}
 	if next == stateUnfenced {
 		result.Settled = c.notePace(in, len(p.records))

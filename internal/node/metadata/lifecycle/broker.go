@@ -64,6 +64,8 @@ type BrokerOptions struct {
 	Static config.Layer
 	// Alone reports whether this broker is the whole cluster. Nil means that it is.
 	Alone func() bool
+	// Agreement travels with the heartbeats. It may be nil.
+	Agreement *Agreement
 	// MetadataOffset returns the last offset of the newest metadata image that the
 	// broker has published.
 	MetadataOffset func() int64
@@ -442,6 +444,9 @@ func (b *Broker) heartbeat() (*kmsg.BrokerHeartbeatResponse, *kmsg.BrokerHeartbe
 	b.mu.Unlock()
 	b.promise(req)
 	b.askForLease(req)
+	if b.opts.Agreement != nil {
+		b.opts.Agreement.report(req)
+	}
 	sentMs := b.lease.nowMs()
 	// Give up after two intervals of the setting: a newer heartbeat replaces this one.
 	ctx, cancel := context.WithTimeout(b.ctx, 2*time.Duration(b.opts.Config.HeartbeatIntervalMs)*time.Millisecond)
@@ -470,6 +475,9 @@ func (b *Broker) heartbeat() (*kmsg.BrokerHeartbeatResponse, *kmsg.BrokerHeartbe
 	}
 	b.unregistered = false
 	b.renewLease(r, req, sentMs)
+	if b.opts.Agreement != nil {
+		b.opts.Agreement.hear(r)
+	}
 	return r, req
 }
 

@@ -114,14 +114,14 @@ func (c *Cleaner) look(ch *choice) (best job, ok bool) {
 	return best, ok
 }
 
-// plan returns the next cleaning of a log. It returns false if the log is closed, deleted or not
-// compacted any more, or if its data directory is offline.
+// plan returns the next cleaning of a log. It returns false if the log is closed or deleted, if it must not be
+// compacted now, or if its data directory is offline.
 func (ch *choice) plan(l Log) (job, bool) {
 	v, err := l.CleanView()
 	if err != nil {
 		return job{}, false
 	}
-	j := job{log: l, view: v}
+	j := job{log: l, view: v, nowMs: ch.nowMs}
 	if f := ch.failed[l.TopicPartition()]; f != nil {
 		if j.single = f.single; ch.now.Before(f.next) {
 			j.part = true

@@ -151,8 +151,9 @@ type job struct {
 	log    Log
 	view   View
 	plan   Plan
-	single bool // see failure
-	part   bool // only what lies before the damage
+	nowMs  int64 // the reading of the clock by which the log was found due
+	single bool  // see failure
+	part   bool  // only what lies before the damage
 }
 
 // CleanNext cleans the dirtiest log. It returns false if none is due, or if the cleaner

@@ -103,7 +103,7 @@ func (c *Cleaner) clean(j *job) (done Result, err error) {
 		return Result{}, err
 	}
 	r := &run{pace: pace{c: c, job: l.NewJob(), since: time.Now()}, log: l, view: v, single: j.single, round: NewRound(Input{
-		From: p.From, To: p.To, Live: l.LiveProducers(), Aborted: aborted, NowMs: c.o.Now(), DeleteRetentionMs: v.DeleteRetentionMs,
+		From: p.From, To: p.To, Live: l.LiveProducers(), Aborted: aborted, NowMs: j.nowMs, DeleteRetentionMs: v.DeleteRetentionMs,
 		KeepTombstones: v.KeepTombstones,
 	})}
 	err = r.all(files, p, c.settings.Load())

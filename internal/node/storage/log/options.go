@@ -65,6 +65,10 @@ type ManagerOptions struct {
 	DecidesRetention func(l *Log) bool
 	// MayCompact reports whether the cleaner may work on l, whose settings ask for that. The default is true.
 	MayCompact func(l *Log) bool
+	// MayDelete reports whether retention and the cleaner may remove records of a topic now, by this broker's clock and
+	// the settings c. MayExpireProducers is the same for producers that are idle. The defaults are true.
+	MayDelete          func(topic string, c *config.TopicConfig) bool
+	MayExpireProducers func() bool
 
 	// OnDurable is called after an fsync made more of l durable. DurableEndOffset tells
 	// how much; a truncation may have lowered it again. The call comes from a goroutine
@@ -105,6 +109,12 @@ func (o ManagerOptions) withDefaults() ManagerOptions {
 	}
 	if o.MayCompact == nil {
 		o.MayCompact = func(*Log) bool { return true }
+	}
+	if o.MayDelete == nil {
+		o.MayDelete = func(string, *config.TopicConfig) bool { return true }
+	}
+	if o.MayExpireProducers == nil {
+		o.MayExpireProducers = func() bool { return true }
 	}
 	if o.OnDurable == nil {
 		o.OnDurable = func(*Log) {}

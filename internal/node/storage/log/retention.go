@@ -71,8 +71,8 @@ func (l *Log) raiseStart(offset int64) (bool, error) {
 // DeleteOldSegments deletes the segments that the topic's retention no longer keeps, and
 // returns how many. The rules apply in Kafka's order: segments below the log start, then
 // by size, then by time. Local retention comes last. A segment with records at or above the
-// high watermark always stays. Size and time count only on the leader (ManagerOptions.DecidesRetention).
-// A follower takes over the leader's log start, and deletes what lies below.
+// high watermark always stays. Size and time count only on the leader (ManagerOptions.DecidesRetention),
+// and only while it MayDelete. A follower takes over the leader's log start, and deletes what lies below.
 //
 // # Deciding without the lock
 //
@@ -112,6 +112,10 @@ func (l *Log) DeleteOldSegments(nowMs int64) (int, error) {
 	}
 	return n, nil
 }
+
+// MayDelete reports whether records may be removed now, by this broker's clock and the settings c. Read the clock
+// first, and then use only that reading and c.
+func (l *Log) MayDelete(c *config.TopicConfig) bool { return l.home.m.o.MayDelete(l.tp.Topic, c) }
 
 // retained is a copy of the state that a retention rule decides on. generation and cfg
 // show later whether the log was truncated or its settings were replaced.
@@ -205,7 +209,7 @@ func (l *Log) deleteWhile(rule rule, nowMs int64) (int, error) {
 	r := l.retainedAt(nowMs)
 	r.keepsStart = rule.keepsStart
 	n, err := l.countDue(r, rule.begin(r))
-	if err != nil {
+	if err != nil || n == 0 || !rule.keepsStart && !l.MayDelete(r.cfg) {
 		return 0, err
 	}
 	deleted, err := l.deleteHead(r, n)

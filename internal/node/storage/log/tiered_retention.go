@@ -81,11 +81,14 @@ func (l *Log) ApplyRetention() { l.home.m.deleteOldSegments([]*Log{l}) }
 // expireTiered raises the log start to the local start if retention keeps nothing of what is only in the bucket. That
 // needs no store, so retention still limits the disk while the store is down.
 func (l *Log) expireTiered(nowMs int64) error {
+	cfg := l.cfg.Load()
+	if l.tiered.Load() == nil || !cfg.CleanupDelete || !l.MayDelete(cfg) {
+		return nil
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	t := l.tiered.Load()
-	cfg := l.cfg.Load()
-	if t == nil || l.start.Load() == l.local.Load() || !cfg.CleanupDelete || l.cutting != nil {
+	if t == nil || l.start.Load() == l.local.Load() || l.cfg.Load() != cfg || l.cutting != nil {
 		return nil
 	}
 	tooLarge := cfg.RetentionBytes >= 0 && countedBytes(l.segs.View(), l.local.Load()) >= cfg.RetentionBytes

@@ -283,13 +283,13 @@ func (w *writer) settle(ctx context.Context) error {
 	}
 	l := r.Log
 	start := w.base.LogStart
-	if r.Config.CleanupDelete {
+	if nowMs := time.Now().UnixMilli(); r.Config.CleanupDelete && l.MayDelete(r.Config) {
 		waitingBytes, err := l.BytesFrom(max(w.base.End(), l.LogStartOffset()))
 		if err != nil {
 			return local(err)
 		}
 		limits := tier.Retention{Bytes: r.Config.RetentionBytes, Ms: r.Config.RetentionMs}
-		start = w.base.RetainedStart(limits, waitingBytes, time.Now().UnixMilli())
+		start = w.base.RetainedStart(limits, waitingBytes, nowMs)
 	}
 	w.retainedStart = max(w.retainedStart, start)
 	if start > l.LogStartOffset() {

@@ -86,6 +86,8 @@ type simCluster struct {
 	recovering bool
 	// oldController is set for one that stores neither the marker nor a conflict.
 	oldController bool
+	// isOutvoted is set while the brokers must not delete by their own clocks and settings.
+	isOutvoted bool
 }
 
 // newSimCluster returns replicas of which the first leads. Slices are due at once, and objects are deleted at once.
@@ -181,7 +183,10 @@ func (n *simNode) start(disk *vfs.Mem) {
 	cleaner.Threads = 0
 	logs := simDefaults.Log
 	logs.JournalBytes = 0
-	n.manager, err = log.OpenManager(log.ManagerOptions{FS: disk, Dirs: []*logdir.Dir{n.dir}, Config: logs, Cleaner: cleaner, Defaults: c.topic})
+	n.manager, err = log.OpenManager(log.ManagerOptions{
+		FS: disk, Dirs: []*logdir.Dir{n.dir}, Config: logs, Cleaner: cleaner, Defaults: c.topic,
+		MayDelete: func(string, *config.TopicConfig) bool { return !c.isOutvoted },
+	})
 	c.must(err)
 	tp := types.TopicPartition{Topic: "clicks"}
 	n.log, err = n.manager.Create(tp, types.UUID{1}, c.topic)

@@ -87,6 +87,18 @@ func (c *simCluster) markNames() (names []string) {
 	return names
 }
 
+func TestALeaderThatDiffersFromTheMajorityDropsNoSlice(t *testing.T) {
+	c := newGraceCluster(t)
+	c.isOutvoted = true
+	c.topic.RetentionBytes = 0
+	c.wantSlicesAfter(0, 4)
+	if start := c.leader.report().Start; start != 0 {
+		t.Fatalf("the log starts at %d", start)
+	}
+	c.isOutvoted = false
+	c.dropByRetention()
+}
+
 func TestSlicesThatRetentionDropsStayForADayUnderAnyLeader(t *testing.T) {
 	c := newGraceCluster(t)
 	lines := c.leader.captureLog()

@@ -1,0 +1,155 @@
+package majority
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/extension/strayreport"
+	"github.com/tidemark-io/tidemark/internal/node/config"
+)
+
+// A broker deletes nothing by a value as soon as that is in doubt. But it names the value only after these times,
+// so that an ordinary start or change of a setting raises no alarm.
+const (
+	// settleMs is enough for all brokers to apply a change of a setting, and to report it.
+	settleMs = 5000
+	// gatherMs is enough for the brokers that start together to send their first heartbeats.
+	gatherMs = 60_000
+)
+
+// Now is a reading of both clocks of a broker. SteadyMs is the monotonic one, and counts from the broker's start.
+type Now struct{ WallMs, SteadyMs int64 }
+
+// Standing is what a broker knows about its agreement with the others.
+type Standing struct {
+	own Defaults
+	// clusterWide are the settings that are stored for all brokers. They need no vote.
+	clusterWide map[string]string
+	// settledMs says for each setting that has changed at run time when the others must know of that.
+	settledMs map[string]int64
+
+	// common has the values that a majority has had last.
+	common Defaults
+	// clockOffsetMs is the time of the majority less SteadyMs, or nil.
+	clockOffsetMs *int64
+	// isComplete is that of the last verdict. isUnjudged is set while the controller gives none.
+	isComplete, isUnjudged bool
+}
+
+// NewStanding returns the standing of a broker that has heard nothing yet.
+func NewStanding(own Defaults) *Standing {
+	return &Standing{own: own, settledMs: map[string]int64{}, common: Defaults{}}
+}
+
+// Configure takes the defaults after a change at run time, and the settings that are stored for all brokers.
+func (s *Standing) Configure(now Now, own Defaults, clusterWide map[string]string) {
+	for name, value := range own {
+		if value != s.own[name] {
+			s.settledMs[name] = now.SteadyMs + settleMs
+		}
+	}
+	s.own = own
+	s.clusterWide = clusterWide
+}
+
+// Report returns the report for a heartbeat.
+func (s *Standing) Report(now Now) Report { return Report{ClockMs: now.WallMs, Defaults: s.own} }
+
+// Hear takes the result of VerdictIn.
+func (s *Standing) Hear(now Now, v *Verdict) {
+	s.isUnjudged = v == nil
+	if v == nil {
+		return
+	}
+	s.isComplete = v.IsComplete
+	if v.IsComplete {
+		s.clockOffsetMs = nil
+		clear(s.common)
+	}
+	if v.ClockMs != nil {
+		s.clockOffsetMs = new(*v.ClockMs - now.SteadyMs)
+	}
+	for name := range s.own {
+		if value, ok := v.Defaults[name]; ok {
+			s.common[name] = value
+		}
+	}
+}
+
+// MayDelete reports whether retention and compaction may work on a log with the settings c. ofTopic are the settings
+// that are stored for its topic.
+func (s *Standing) MayDelete(now Now, c *config.TopicConfig, ofTopic map[string]string) bool {
+	if !s.hasCommonClock(now) || !s.hasCommonPolicy(c, ofTopic) {
+		return false
+	}
+	for _, l := range limits {
+		value := numberText(l.value(c))
+		if l.appliesTo(c) && value != spelled(ofTopic, l.ofTopic) && !s.isCommon(l.ofBroker, value) {
+			return false
+		}
+	}
+	return true
+}
+
+// MayExpire reports whether the broker may forget something by one of its settings, such as OffsetsRetention.
+func (s *Standing) MayExpire(now Now, setting string) bool {
+	return s.hasCommonClock(now) && s.isCommon(setting, s.own[setting])
+}
+
+func (s *Standing) hasCommonClock(now Now) bool {
+	if s.clockOffsetMs == nil {
+		return s.isUnjudged
+	}
+	aheadMs := now.WallMs - (now.SteadyMs + *s.clockOffsetMs)
+	return max(aheadMs, -aheadMs) <= toleranceMs
+}
+
+func (s *Standing) hasCommonPolicy(c *config.TopicConfig, ofTopic map[string]string) bool {
+	policies := []string{policyText(c)}
+	if c.RemoteLogID != "" { // a tiered topic drops "compact" from the policy that it gets
+		policies = append(policies, spellPolicy(true, c.CleanupDelete))
+	}
+	return slices.ContainsFunc(policies, func(policy string) bool {
+		return policy == spelled(ofTopic, "cleanup.policy") || s.isCommon(cleanupPolicy, policy)
+	})
+}
+
+// isCommon reports whether the cluster as a whole has this value for a setting of brokers.
+func (s *Standing) isCommon(name, value string) bool {
+	if value == spelled(s.clusterWide, name) {
+		return true
+	}
+	common, isKnown := s.common[name]
+	if !isKnown {
+		return s.isUnjudged
+	}
+	return value == common
+}
+
+// Differences returns what keeps the broker from deleting, the clock first.
+func (s *Standing) Differences(now Now) (all []strayreport.Difference) {
+	isGathering := !s.isComplete && now.SteadyMs < gatherMs
+	if !s.hasCommonClock(now) {
+		d := strayreport.Difference{Setting: strayreport.Clock, Value: timeText(now.WallMs)}
+		switch {
+		case s.clockOffsetMs != nil:
+			d.Majority = timeText(now.SteadyMs + *s.clockOffsetMs)
+		case isGathering:
+			return nil
+		case !s.isComplete: // it has not heard of any setting either
+			return append(all, d)
+		}
+		all = append(all, d)
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.own)) {
+		common, isKnown := s.common[name]
+		isEarly := now.SteadyMs < s.settledMs[name] || !isKnown && isGathering
+		if !isEarly && !s.isCommon(name, s.own[name]) {
+			all = append(all, strayreport.Difference{Setting: name, Value: s.own[name], Majority: common})
+		}
+	}
+	return all
+}
+
+func timeText(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) }
