@@ -72,7 +72,7 @@ func (n *node) prepare(clusterSettings []string) {
 		"listeners=" + listeners,
 		"metadata.log.dir=" + metadataDisk,
 		"log.dirs=" + strings.Join(dataDisks[:choose(w, "data-disks", 1, 1, 2)], ","),
-		fmt.Sprint("log.cleaner.min.compaction.lag.ms=", n.compactionLagMs()),
+		n.cleanerSetting(),
 	}
 	var err error
 	if n.config, err = config.LoadServer(config.ServerSources{Set: slices.Concat(clusterSettings, own)}); err != nil {
@@ -84,12 +84,13 @@ func (n *node) prepare(clusterSettings []string) {
 	n.watchDisk()
 }
 
-// compactionLagMs lets some cleaners be far behind the others.
-func (n *node) compactionLagMs() int {
+// cleanerSetting lets some cleaners be far behind the others.
+func (n *node) cleanerSetting() string {
+	const quick, slow, off = "threads=1", "io.max.bytes.per.second=2000", "threads=0"
 	if !n.w.has("uneven-compaction", 50) {
-		return 0
+		return "log.cleaner." + quick
 	}
-	return choose(n.w, fmt.Sprintf("compaction-lag-ms-%d", n.id), 0, 0, 15_000, 3_600_000, 3_600_000)
+	return "log.cleaner." + choose(n.w, fmt.Sprintf("cleaner-%d", n.id), quick, quick, slow, off, off)
 }
 
 const metadataDisk = "/metadata"
