@@ -66,7 +66,7 @@ func (c compacted) CleanView() (cleaner.View, error) {
 		return cleaner.View{}, err
 	}
 	cfg := l.cfg.Load()
-	if !cfg.CleanupCompact { // the cleaner may have chosen the log a while ago
+	if !cfg.CleanupCompact || !l.MayDelete(cfg) { // the cleaner may have chosen the log a while ago
 		return cleaner.View{}, cleaner.ErrChanged
 	}
 	v := cleaner.View{SegmentBytes: int64(cfg.SegmentBytes), DeleteRetentionMs: cfg.DeleteRetentionMs}

@@ -466,6 +466,9 @@ func (m *Manager) deleteOldSegments(logs []*Log) int {
 
 func (m *Manager) removeExpiredProducers() {
 	now := m.o.Now()
+	if !m.o.MayExpireProducers() {
+		return
+	}
 	for _, l := range m.All() {
 		l.Producers().RemoveExpired(now)
 	}
