@@ -14,6 +14,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/group/streams"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/groupservice"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/majority"
 	"github.com/tidemark-io/tidemark/internal/node/telemetry"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
@@ -36,6 +37,7 @@ func (b *brokerRole) openGroups() {
 		},
 		QueueStates: func() groupservice.QueueStates { return b.shares.state },
 		InDoubt:     b.replicas.InDoubt, NodeID: b.cfg.NodeID,
+		MayExpire:     b.agreement.MayExpireBy(majority.OffsetsRetention),
 		MayHaveStrays: func() bool { return wasAlone || isAlone() },
 		Send: func(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
 			return b.brokers.Try(ctx, broker, req)

@@ -46,6 +46,8 @@ type Options struct {
 	StreamsConfig func(im *image.Image, group string) streams.GroupConfig
 	// InDoubt is that of runtime.Options.
 	InDoubt func(tp types.TopicPartition) bool
+	// MayExpire reports whether offsets may expire now, by this broker's clock and settings. Default: they may.
+	MayExpire func() bool
 	// MayHaveStrays reports whether release 0.1.0 may have stored groups in this cluster. Default:
 	// it has not. Send and NodeID are needed then, to read partitions that other brokers lead.
 	MayHaveStrays func() bool
@@ -179,7 +181,13 @@ func (s *Service) onTopicsDeleted(d *image.Delta) {
 
 // Expire deletes offsets whose retention time has passed.
 func (s *Service) Expire() {
-	s.everywhere("expire offsets", func(g *group.Shard) coordinator.Result[int] { return g.Expire(s.runtime.Now(), expireBatch) })
+	s.everywhere("expire offsets", func(g *group.Shard) coordinator.Result[int] {
+		now := s.runtime.Now()
+		if s.opts.MayExpire != nil && !s.opts.MayExpire() {
+			return coordinator.Result[int]{}
+		}
+		return g.Expire(now, expireBatch)
+	})
 }
 
 func (s *Service) expireLoop() {

@@ -47,6 +47,8 @@ type Options struct {
 	ProducerIDs ProducerIDs
 	// Send makes one attempt to get an answer from another broker, within a limited time.
 	Send func(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error)
+	// MayExpire is that of txn.Env.
+	MayExpire func() bool
 	// InDoubt is that of runtime.Options.
 	InDoubt func(tp types.TopicPartition) bool
 	Logger  *slog.Logger
@@ -76,7 +78,7 @@ func New(o Options) *Service {
 		NewShard: func(tp types.TopicPartition, epoch int32) *txn.Shard {
 			return txn.NewShard(txn.Env{
 				Config: o.Config, Epoch: epoch, Image: o.Image, NewProducerID: o.ProducerIDs.TryNext, Observe: s.observe,
-				Send: func(d txn.Dispatch) { go s.dispatch(tp, d) },
+				Send: func(d txn.Dispatch) { go s.dispatch(tp, d) }, MayExpire: o.MayExpire,
 			})
 		},
 	})

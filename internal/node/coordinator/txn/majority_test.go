@@ -1,0 +1,18 @@
+package txn
+
+import (
+	"testing"
+
+	"github.com/tidemark-io/tidemark/internal/protocol/record"
+)
+
+func TestNoIDExpiresOnABrokerThatDiffersFromTheMajority(t *testing.T) {
+	r := newRig(t)
+	r.init(record.NoProducer)
+	for _, agrees := range []bool{false, true} {
+		r.env.MayExpire = func() bool { return agrees }
+		r.pass(r.env.Config.IDExpirationMs)
+		_, isKnown := r.latest(id)
+		want(r, "the id is forgotten", !isKnown, agrees)
+	}
+}
