@@ -37,8 +37,10 @@ type run struct {
 	changed []string
 	// destroyed has the batches of which the slip has left no copy, by topic, in the order of their offsets.
 	destroyed map[string][]batch
-	// leaderMayExpire is set if node 1 leads, or has led, with a mistake that shortens its retention.
+	// leaderMayExpire is set if a single node runs, or has run, with a mistake that shortens its retention.
 	leaderMayExpire bool
+	// isOutvoted is set while node 1 runs with such a mistake in a cluster.
+	isOutvoted bool
 	// lost has the subjects that have had a loss which is allowed and was reported.
 	lost           map[string]bool
 	indexesChecked map[string]bool
@@ -206,7 +208,8 @@ func (r *run) runWrong() error {
 	r.step = "with the wrong " + r.wrong.name
 	r.changed = []string{bucketDir} // the only cause that a refusal can have
 	leads := r.template.where != follower
-	r.leaderMayExpire = leads && r.wrong.shortensRetention
+	r.leaderMayExpire = len(r.site.nodes) == 1 && r.wrong.shortensRetention
+	r.isOutvoted = len(r.site.nodes) > 1 && r.wrong.shortensRetention
 	if !leads {
 		if err := r.awaitNodeOneInSync(); err != nil {
 			return err
@@ -222,6 +225,7 @@ func (r *run) runWrong() error {
 	r.step = "after the " + r.wrong.name + " was corrected"
 	r.nodeOne().process.Terminate()
 	r.changed = nil
+	r.isOutvoted = false
 	clear(r.indexesChecked)
 	return r.nodeOne().spawn("")
 }
@@ -345,7 +349,13 @@ func (r *run) forgetLosses() {
 
 // takeTurns lets clients write, and waits until retention, the cleaner and the uploads have worked.
 func (r *run) takeTurns(nodeOneLeads bool) error {
-	turns := []func() error{r.writeRecords, r.writeCommit, r.writeSchema, r.awaitRetention, r.awaitCleaner}
+	turns := []func() error{r.writeRecords, r.writeCommit, r.writeSchema}
+	if !r.isOutvoted || !r.wrong.clockAhead { // these topics have their own settings, but no clock of their own
+		turns = append(turns, r.awaitRetention, r.awaitCleaner)
+	}
+	if r.isOutvoted {
+		turns = append(turns, r.awaitNodeOneNamed)
+	}
 	if nodeOneLeads {
 		turns = append(turns, r.awaitUpload)
 	}
