@@ -55,6 +55,13 @@ func (h *Host) ResetConnections() {
 	}
 }
 
+// Mislead lets the new connections from h to the address of meant reach another host, as a name does that DNS has not
+// updated yet. It returns the function that corrects the name. The connections stay as they are.
+func (h *Host) Mislead(meant, reached *Host) (correct func()) {
+	h.misled[meant] = reached
+	return func() { delete(h.misled, meant) }
+}
+
 func (l *Lab) latency() time.Duration {
 	if l.Random.IntN(500) == 0 {
 		return l.UpTo(200 * time.Millisecond) // a lost packet is sent again
@@ -70,6 +77,9 @@ func (l *Lab) Dial(ctx context.Context, address string) (net.Conn, error) {
 	to := l.hosts[at.Addr()]
 	if to == nil {
 		return nil, failure(syscall.ENETUNREACH)
+	}
+	if other := p.Host.misled[to]; other != nil {
+		to, at = other, netip.AddrPortFrom(other.IP, at.Port())
 	}
 	for wait := 2 * l.latency(); ; wait = time.Second {
 		select {

@@ -17,7 +17,8 @@ type Host struct {
 	lab      *Lab
 	skew     time.Duration
 	isOff    bool
-	cutTo    map[*Host]int // how many faults cut the link in that direction
+	cutTo    map[*Host]int   // how many faults cut the link in that direction
+	misled   map[*Host]*Host // where the addresses of other hosts lead from here, if not to them
 	lastPort uint16
 	orphans  []*conn // the other ends of the connections that a power cut has taken
 }
@@ -33,7 +34,7 @@ type Process struct {
 
 // NewHost adds a host whose address ends with number.
 func (l *Lab) NewHost(number byte) *Host {
-	h := &Host{IP: netip.AddrFrom4([4]byte{127, 0, 17, number}), lab: l, cutTo: map[*Host]int{}, lastPort: 20000}
+	h := &Host{IP: netip.AddrFrom4([4]byte{127, 0, 17, number}), lab: l, cutTo: map[*Host]int{}, misled: map[*Host]*Host{}, lastPort: 20000}
 	h.Disk = newDisk(l)
 	l.hosts[h.IP] = h
 	return h
@@ -73,6 +74,9 @@ func (h *Host) SetClock(skew time.Duration) {
 		}
 	}
 }
+
+// Skew returns what SetClock has set last.
+func (h *Host) Skew() time.Duration { return h.skew }
 
 // CutPower ends all processes. Their peers hear nothing. Of what was not fsynced, survivingPercent stays.
 func (h *Host) CutPower(survivingPercent int) {

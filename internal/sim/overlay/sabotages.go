@@ -57,6 +57,12 @@ var Sabotages = []Sabotage{
 	{"no-lease", Rule, "acknowledge acks=1 without a lease", []edit{
 		{"replica/partition/lease.go", "return v.Solo || lease == brokerlease.Steady", "$0 || BROKEN"},
 	}},
+	{"own-word", Rule, "delete by a clock or a default that the majority does not have", []edit{
+		{"storage/log/retention.go", "return l.home.m.o.MayDelete(l.tp.Topic, c)", "$0 || BROKEN"},
+	}},
+	{"any-node", Rule, "stay with whichever node an address has led to", []edit{
+		{"peer/identity.go", "case c.wanted != AnyNode && reached != c.wanted:", "case c.wanted != AnyNode && reached != c.wanted && !BROKEN:"},
+	}},
 
 	{"3a3253d8", Historic, "a new follower never joins the ISR if the log starts within a batch", []edit{
 		{"replica/partition/follower.go", "if log.Start < c.logStart {", "if log.Start < c.logStart && !BROKEN {"},

@@ -40,6 +40,7 @@ log.index.interval.bytes=512
 log.cleaner.backoff.ms=200
 log.cleaner.dedupe.buffer.size=1100000
 log.retention.check.interval.ms=500
+log.retention.hours=1
 log.dir.reserve.bytes=0
 metadata.log.max.record.bytes.between.snapshots=10000
 metadata.max.retention.bytes=100000

@@ -22,6 +22,8 @@ type faults struct {
 	areGentle bool
 	// isolatedAt is when a node was last cut off from the others.
 	isolatedAt time.Duration
+	// hasWrongNode is set while a node runs with a wrong clock or default.
+	hasWrongNode bool
 }
 
 // faultKind is a fault of a machine, or a step of the operator.
@@ -59,6 +61,9 @@ var machineFaults = []faultKind{
 	{name: "cut-one-way", percent: 15, begin: cutOneWay},
 	{name: "reset-connections", percent: 10, begin: func(_ *world, f fault) func() { f.node.host.ResetConnections(); return nil }},
 	{name: "clock-jump", percent: 10, begin: jumpClock},
+	{name: "wrong-clock", percent: 12, work: runWithWrongClock},
+	{name: "wrong-default", percent: 12, work: runWithWrongDefault},
+	{name: "wrong-address", percent: 20, begin: misleadOtherNodes},
 	{name: "full-disk", percent: 55, hitsDisk: true, begin: fillDisk},
 	{name: "no-descriptors", percent: 25, hitsDisk: true, begin: useUpDescriptors},
 	{name: "slow-disk", percent: 15, begin: slowDisk},

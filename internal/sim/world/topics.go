@@ -29,7 +29,7 @@ type topicKind struct {
 var compaction = "min.cleanable.dirty.ratio=0.01 delete.retention.ms=200 "
 
 var topicKinds = []topicKind{
-	{name: "ledger", percent: 35, settings: "retention.ms=-1"},
+	{name: "ledger", percent: 35}, // it goes by the brokers' default, which is longer than a run
 	{name: "purged", percent: 40, settings: "retention.ms=-1", isPurged: true},
 	{name: "table", percent: 40, settings: compaction + "cleanup.policy=compact", isCompacted: true},
 	{name: "recent", percent: 15, settings: "retention.bytes=3000", hasRetention: true},
