@@ -70,6 +70,7 @@ var table = []Format{
 	// Requests between nodes.
 	{Name: "RaftAPI", Where: "API 20000", Constant: "wire.KeyRaft"},
 	{Name: "SchemaLogAPI", Where: "API 20001", Constant: "wire.KeySchemaLog"},
+	{Name: "Identity", Where: "tag 10042 of ApiVersions", Constant: "wire.identityTag"},
 	{Name: "RaftSender", Where: "field 10000 of a raft message", Constant: "quorum.senderTag"},
 	{Name: "JoinInfo", Where: "tag 10040 of DescribeCluster", Constant: "membership.JoinInfoTag"},
 	{Name: "FollowerDurableEnd", Where: "tag 10010 of Fetch", Constant: "wire.durableTag"},
@@ -92,6 +93,7 @@ var table = []Format{
 	{Name: "HeartbeatLateness", Where: "tag 10008 of BrokerHeartbeat", Constant: "apis.HeartbeatLateness"},
 	{Name: "HeartbeatLease", Where: "tag 10020 of BrokerHeartbeat", Constant: "apis.HeartbeatLease"},
 	{Name: "HeartbeatLeaseOffset", Where: "tag 10021 of BrokerHeartbeat", Constant: "apis.HeartbeatLeaseOffset"},
+	{Name: "HeartbeatMajority", Where: "tag 10030 of BrokerHeartbeat", Constant: "majority.heartbeatTag"},
 	{Name: "MarkerSerial", Where: "tag 10000 of WriteTxnMarkers", Constant: "apis.MarkerSerial"},
 	{Name: "MarkerLeaderEpoch", Where: "tag 10001 of WriteTxnMarkers", Constant: "apis.MarkerLeaderEpoch"},
 	{Name: "QueueNotesOnTheWire", Where: "tag 10000 of WriteShareGroupState and ReadShareGroupState", Constant: "shareservice.notesTag"},
@@ -109,6 +111,7 @@ var table = []Format{
 	{Name: "StopQuestion", Where: "tag 10040 of ListPartitionReassignments and ElectLeaders", Constant: "stopping.QuestionTag"},
 	{Name: "StoredLevel", Where: "tag 10041 of ApiVersions", Constant: "formats.StoredLevelTag"},
 	{Name: "ClientMetrics", Where: "tag 10070 of DescribeCluster", Constant: "report.Tag"},
+	{Name: "Differences", Where: "tag 10061 of DescribeLogDirs", Constant: "strayreport.DifferencesTag"},
 	{Name: "Strays", Where: "tag 10040 of DescribeLogDirs", Constant: "strayreport.Tag"},
 	{Name: "KeptRecords", Where: "tag 10041 of DescribeLogDirs", Constant: "strayreport.KeptTag"},
 	{Name: "UnservedReplicas", Where: "tag 10042 of DescribeLogDirs", Constant: "strayreport.UnservedTag"},

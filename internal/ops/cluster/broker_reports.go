@@ -46,6 +46,12 @@ type EphemeralDir struct {
 	strayreport.Ephemeral
 }
 
+// Difference is a value of Broker that is not that of the majority, so that it deletes nothing by it.
+type Difference struct {
+	Broker int32 `json:"broker"`
+	strayreport.Difference
+}
+
 // BrokerReports is what brokers tell about records that they do not serve. Apache Kafka tells none of it.
 type BrokerReports struct {
 	Strays       []Strays
@@ -53,12 +59,13 @@ type BrokerReports struct {
 	Unserved     []UnservedReplica
 	BucketFaults []BucketFault
 	Ephemeral    []EphemeralDir
+	Differences  []Difference
 }
 
 // BrokerReports asks each of some brokers once for all its reports.
 func (r *Reader) BrokerReports(ctx context.Context, brokers []int32) cover.Reading[BrokerReports] {
 	return r.brokerReports(ctx, brokers, strayreport.Tag, strayreport.KeptTag, strayreport.UnservedTag, strayreport.BucketTag,
-		strayreport.EphemeralTag)
+		strayreport.EphemeralTag, strayreport.DifferencesTag)
 }
 
 // brokerReports asks only for the reports with some tags.
@@ -102,6 +109,10 @@ func (all *BrokerReports) add(broker int32, resp *kmsg.DescribeLogDirsResponse) 
 	ephemeral, _ := reportIn(&resp.UnknownTags, strayreport.EphemeralTag, strayreport.ParseEphemeral, &err)
 	for _, e := range ephemeral {
 		all.Ephemeral = append(all.Ephemeral, EphemeralDir{broker, e})
+	}
+	differences, _ := reportIn(&resp.UnknownTags, strayreport.DifferencesTag, strayreport.ParseDifferences, &err)
+	for _, d := range differences {
+		all.Differences = append(all.Differences, Difference{broker, d})
 	}
 	for _, d := range resp.Dirs {
 		if strays, told := reportIn(&d.UnknownTags, strayreport.Tag, strayreport.Parse, &err); told && strays.Count > 0 {
