@@ -18,6 +18,7 @@ var layers = map[string]layer{
 	"protocol":                  foundation,
 	"extension":                 foundation,
 	"text/textfile":             foundation,
+	"text/words":                foundation,
 	"text/similar":              foundation,
 	"security/jaas":             foundation,
 	"security/principal":        foundation,

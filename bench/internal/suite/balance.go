@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/bench/internal/report"
-	"github.com/tidemark-io/tidemark/internal/ops/balance"
+	"github.com/tidemark-io/tidemark/internal/extension/balance"
 )
 
 // The cluster that the balancer plans for, and the time that it may take.

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/extension/balance"
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
-	"github.com/tidemark-io/tidemark/internal/ops/balance"
 	"github.com/tidemark-io/tidemark/internal/ops/change"
 	"github.com/tidemark-io/tidemark/internal/ops/change/moves"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
@@ -31,7 +31,7 @@ func (o *placeOptions) bind(f *pflag.FlagSet) {
 	f.Int32SliceVar(&o.placement.Among, "brokers", nil, "`IDS` of the brokers that may have them (all that are up)")
 	f.Var((*byteRate)(&o.placement.BytesPerSecond), "rate", "`BYTES` that a broker copies in a second, such as 50MB, set as Kafka's throttles; "+
 		"0 sets none (none on Tidemark, which has replication.move.rate; 64 MiB on Apache Kafka)")
-	f.Int64Var(&o.placement.FillPercent, "fill-limit", 85, "no move makes a disk fuller than this `PERCENT`")
+	f.Int64Var(&o.placement.FillPercent, "fill-limit", balance.DefaultFillPercent, "no move makes a disk fuller than this `PERCENT`")
 	f.DurationVar(&o.stall, "stall", 5*time.Minute, "stop if moves make no progress for this long")
 	f.DurationVar(&o.sample, "sample", 2*time.Second, "how long to measure the writes by which leaders are evened out")
 	f.BoolVar(&o.placement.FewerRacks, "fewer-racks", false, "continue although partitions then span fewer racks")

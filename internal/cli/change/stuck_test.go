@@ -3,7 +3,7 @@ package change
 import (
 	"testing"
 
-	"github.com/tidemark-io/tidemark/internal/ops/balance"
+	"github.com/tidemark-io/tidemark/internal/extension/balance"
 )
 
 func TestInternalTopicsDoNotHideThePartitionsOfUsers(t *testing.T) {

@@ -3,7 +3,7 @@ package staged
 import (
 	"slices"
 
-	"github.com/tidemark-io/tidemark/internal/ops/balance"
+	"github.com/tidemark-io/tidemark/internal/extension/balance"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 

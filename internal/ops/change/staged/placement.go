@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tidemark-io/tidemark/internal/ops/balance"
+	"github.com/tidemark-io/tidemark/internal/extension/balance"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 

@@ -3,21 +3,17 @@ package staged
 import (
 	"slices"
 
-	"github.com/tidemark-io/tidemark/internal/ops/balance"
+	"github.com/tidemark-io/tidemark/internal/extension/balance"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
-// overfillPercent is how far a disk may go beyond the limit of the plan before its copies are
-// cancelled. The plan counts neither what producers write meanwhile, nor which directory a broker picks.
-const overfillPercent = 5
-
 // filling cancels the moves to a disk that has become too full. Stopping alone would not save it.
 func (p *Plan) filling(s *State, r *Survey) (o Order, found bool) {
-	limit, running := min(p.Placement.FillPercent+overfillPercent, 100), Running(s, r.Moves)
+	running := Running(s, r.Moves)
 	for i := range r.Dirs {
 		d := &r.Dirs[i]
-		if !measured(d) || room(d, limit) > 0 {
+		if d.Err != nil || !diskOf(d).Overfull(p.Placement.FillPercent) {
 			continue
 		}
 		for _, m := range running {

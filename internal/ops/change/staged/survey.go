@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/tidemark-io/tidemark/internal/ops/balance"
+	"github.com/tidemark-io/tidemark/internal/extension/balance"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 )
@@ -77,33 +77,21 @@ func Sizes(dirs []cluster.Dir) map[cluster.TopicPartition]int64 {
 	return sizes
 }
 
-// room returns how much a directory takes until it is so full. It is negative if it is fuller.
-func room(d *cluster.Dir, percent int64) int64 { return d.Usable - d.Total/100*(100-percent) }
-
-func measured(d *cluster.Dir) bool { return d.Err == nil && d.Total > 0 && d.Usable >= 0 }
+func diskOf(d *cluster.Dir) balance.Disk {
+	return balance.Disk{TotalBytes: d.Total, UsableBytes: d.Usable, Cordoned: d.Cordoned}
+}
 
 // brokers returns the registered brokers, by id.
 func (r *Survey) brokers(fillPercent int64) []balance.Broker {
 	var all []balance.Broker
 	for _, known := range r.Layout.Brokers {
-		b := balance.Broker{ID: known.ID, Rack: known.Rack}
-		online, open := 0, 0
+		var online []balance.Disk
 		for i := range r.Dirs {
-			d := &r.Dirs[i]
-			if d.Broker != b.ID || d.Err != nil {
-				continue
-			}
-			if online++; !d.Cordoned {
-				open++
-			}
-			if measured(d) {
-				if b.CapacityBytes += d.Total; !d.Cordoned {
-					b.RoomBytes += room(d, fillPercent)
-				}
+			if d := &r.Dirs[i]; d.Broker == known.ID && d.Err == nil {
+				online = append(online, diskOf(d))
 			}
 		}
-		b.Down, b.Cordoned = online == 0, online > 0 && open == 0
-		all = append(all, b)
+		all = append(all, balance.BrokerWith(known.ID, known.Rack, online, fillPercent))
 	}
 	for _, b := range r.Fenced {
 		if !r.up(b.ID) {

@@ -1,23 +1,14 @@
 package staged
 
 import (
-	"cmp"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
-	"github.com/tidemark-io/tidemark/internal/ops/balance"
+	"github.com/tidemark-io/tidemark/internal/extension/balance"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/text/words"
-)
-
-// A wave has what a broker copies in waveSeconds, or unlimitedWaveBytes if it has no rate. That is
-// what goes on unwatched if the tool dies.
-const (
-	waveSeconds        = 60
-	unlimitedWaveBytes = 8 << 30
 )
 
 // pending returns the planned moves that can still be made, with their present sources and sizes.
@@ -87,8 +78,7 @@ func (p *Plan) nextWave(s *State, r *Survey) (Order, bool) {
 	case len(moves) == 0:
 		return Order{}, false
 	}
-	maxBytes := cmp.Or(min(p.Placement.BytesPerSecond, math.MaxInt64/waveSeconds)*waveSeconds, unlimitedWaveBytes)
-	wave := balance.Wave(moves, r.brokers(p.Placement.FillPercent), maxBytes)
+	wave := balance.Wave(moves, r.brokers(p.Placement.FillPercent), balance.WaveBytes(p.Placement.BytesPerSecond))
 	if len(wave) == 0 {
 		return order(Halt, "%v would fill a disk of the brokers %v beyond %d%%", PlaceOf(moves[0]), moves[0].Adding(), p.Placement.FillPercent), true
 	}

@@ -1,6 +1,10 @@
 package balance
 
-import "slices"
+import (
+	"cmp"
+	"math"
+	"slices"
+)
 
 // Limits of a wave.
 const (
@@ -8,6 +12,18 @@ const (
 	// maxWaveCopies bounds the new replicas that one broker sends, and those that it receives.
 	maxWaveCopies = 50
 )
+
+// A wave has what a broker copies in waveSeconds, or unlimitedWaveBytes if it has no rate. That is
+// what goes on unwatched if the process that has begun it dies.
+const (
+	waveSeconds        = 60
+	unlimitedWaveBytes = 8 << 30
+)
+
+// WaveBytes returns the most that a broker sends or receives in a wave. A rate of 0 means no limit.
+func WaveBytes(bytesPerSecond int64) int64 {
+	return cmp.Or(min(bytesPerSecond, math.MaxInt64/waveSeconds)*waveSeconds, unlimitedWaveBytes)
+}
 
 // traffic is what a broker sends or receives.
 type traffic struct {

@@ -1,5 +1,6 @@
 // Package balance decides which replicas move where. It is a function from a Cluster and a Goal
-// to a list of moves, so it works for any cluster that speaks the Kafka protocol.
+// to a list of moves, so it works for any cluster that speaks the Kafka protocol. The tools plan changes with it, and
+// the active controller the replacement of a dead broker.
 //
 // It has these aims, of which a later one never undoes an earlier one:
 //
