@@ -186,6 +186,9 @@ func series(t *testing.T, owner, address string) (offers []string) {
 		return err
 	})
 	for _, sample := range samplePattern.FindAllStringSubmatch(page, -1) {
+		if sample[1] == "tidemark_line_set_aside_records" {
+			continue // it ends an hour after a release has stored its files
+		}
 		if strings.Contains(sample[2], `group="`+shop.Group+`"`) || strings.Contains(sample[2], `partition="0",topic="samples"`) {
 			for _, label := range labelPattern.FindAllStringSubmatch(sample[2], -1) {
 				offers = append(offers, fmt.Sprintf("label %s %s %s", owner, sample[1], label[1]))

@@ -30,6 +30,7 @@ var releases = []release{
 	{"0.2.0", "993f0a43bec859f4e823a19f5b7544e696ffb3d6"},
 	{"0.3.0", "a3d2867c0d7c06b840f86bdccb5edddb91860b48"},
 	{"0.4.0", "4d972c589850f4f8f25da409cfc84b41954b3554"},
+	{"0.5.0", "372a94481f378e587d59357d14b8420eca966d22"},
 }
 
 // patience is how long a condition may take. It is generous, for overloaded machines.
