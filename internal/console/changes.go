@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/replacing"
 	"github.com/tidemark-io/tidemark/internal/ops/change"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
@@ -24,10 +25,12 @@ const maxChanges = 200
 
 // underWay is one reading of the moves and the changes.
 type underWay struct {
-	Moves   []cluster.Move
-	Changes []changeView
-	Unseen  cover.Gaps
-	Faults  []string // about directories
+	Moves []cluster.Move
+	// Replacements are about the brokers that are down, in a cluster that replaces them.
+	Replacements []replacing.Status
+	Changes      []changeView
+	Unseen       cover.Gaps
+	Faults       []string // about directories
 }
 
 // changeView is what a page shows of a change. Its plan is left out, which may have passwords.
@@ -77,6 +80,8 @@ func (v *viewer) readUnderWay(ctx context.Context) (*underWay, error) {
 	moves, err := v.reader.Moves(ctx)
 	if u.Moves, u.Unseen = cover.Seen(moves); err != nil { // the journals may tell why
 		u.Unseen = cover.Gaps{cluster.GapOf("the moves", err)}
+	} else if u.Replacements, err = v.reader.Replacements(ctx); err != nil {
+		u.Unseen = append(u.Unseen, cluster.GapOf("the brokers that are being replaced", err))
 	}
 	if len(v.changeDirs) == 0 {
 		return u, nil

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/extension/replacing"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 )
@@ -22,6 +23,8 @@ type description struct {
 	Brokers    []cluster.Broker `json:"brokers"`
 	// Fenced brokers are registered, but lead nothing and are hidden from clients.
 	Fenced []cluster.Broker `json:"fenced_brokers,omitempty"`
+	// Replacements say what becomes of their replicas, in a cluster that has broker.replace.after.ms.
+	Replacements []replacing.Status `json:"replacements,omitempty"`
 	// Controllers is set if one of them has answered in the place of a broker.
 	Controllers []cluster.Broker `json:"controllers,omitempty"`
 	// Partitions is nil if they could not be read.
@@ -124,6 +127,7 @@ func askBrokers(parent context.Context, a *app.App, from *cluster.Reader) (*desc
 	asking.Go(func() { unreached = from.Ping(ctx) })
 	topics, minISR, gaps := d.readReplication(ctx, from)
 	d.Features, _ = from.Features(ctx) // they are shown if the cluster tells
+	asking.Go(func() { d.readReplacements(ctx, from) })
 	d.Health = readHealth(ctx, from, nodes)
 	asking.Wait()
 	d.Strays = reports.Strays

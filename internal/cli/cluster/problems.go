@@ -117,4 +117,5 @@ func showHealth(a *app.App, d *description) {
 		a.Printf("A follower that keeps committed records soon leads, unless its leader has committed others. Then choose: %s.\n", strayreport.KeptRemedy)
 	}
 	showLeaderless(a, d)
+	showReplacements(a, d)
 }

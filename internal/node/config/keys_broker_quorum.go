@@ -6,6 +6,7 @@ var brokerQuorumRows = []row{
 	{"broker.heartbeat.interval.ms", TypeInt, "2000", readOnly, into("Lifecycle.HeartbeatIntervalMs"), atLeast(1), "How often a broker tells the active controller that it is alive, in ms. Unset: every 250 ms, unless it is the only broker or broker.session.timeout.ms is set."},
 	{"broker.id", TypeInt, "-1", readOnly, byName, free, "Old name of node.id; when both are set they must be equal."},
 	{"broker.rack", TypeString, null, readOnly, into("Rack", pointer), free, "Rack (or zone) of this broker; replicas of one partition are spread over racks."},
+	{replaceAfterSetting, TypeLong, "0", clusterWide | ours, byName, offOrASecond, "When a broker has been down for this long, in ms, the active controller moves its replicas to the other brokers. It holds for the whole cluster. 0: never."},
 	{"broker.session.timeout.ms", TypeInt, "9000", readOnly, into("Controller.SessionTimeoutMs"), atLeast(1), "A broker that sends no heartbeat for this long, in ms, is fenced and loses its leaderships. Unset: a broker is fenced after only 2 s, provided that the heartbeats of most other brokers arrive on time."},
 	{"controlled.shutdown.enable", TypeBool, "true", readOnly, into("Lifecycle.ControlledShutdown"), free, "On an orderly stop, move leaderships away before the broker leaves."},
 	{"controller.listener.names", TypeList, null, readOnly, byName, listOf(false), "Names of the listeners of the KRaft controller, comma separated; brokers use the first."},

@@ -324,6 +324,8 @@ func fixedAtRunTime(name string, layer Source) string {
 		return "can change at run time for one listener only: set listener.name.LISTENER." + name
 	case k.PerBroker && layer != SourceDynamicBroker:
 		return "belongs to one broker: name the broker"
+	case name == replaceAfterSetting && layer == SourceDynamicBroker:
+		return "belongs to the whole cluster: name no broker"
 	}
 	return ""
 }

@@ -143,7 +143,7 @@ var routes = []route{
 	{key: kmsg.ControllerRegistration, controller: command((*controller.Core).RegisterController), needs: clusterAction, audit: auditDenials, names: namesSent},
 	{key: kmsg.GetTelemetrySubscriptions, telemetry: true, broker: on((*Broker).getTelemetrySubscriptions), needs: anybody, audit: auditDenials, names: namesSent},
 	{key: kmsg.PushTelemetry, telemetry: true, broker: on((*Broker).pushTelemetry), needs: anybody, audit: auditDenials, names: namesSent},
-	{key: kmsg.AssignReplicasToDirs, controller: command((*controller.Core).AssignReplicasToDirs), needs: clusterAction, audit: auditDenials, names: namesSent},
+	{key: kmsg.AssignReplicasToDirs, controller: on((*Controller).assignReplicasToDirs), needs: clusterAction, audit: auditDenials, names: namesSent},
 	{key: kmsg.ListConfigResources, broker: on((*Broker).listConfigResources), needs: describeConfigs, audit: auditDenials, names: namesSent},
 	{key: kmsg.DescribeTopicPartitions, broker: on((*Broker).describeTopicPartitions), needs: toDescribePartitions, audit: auditDenials, names: namesSent},
 	{key: kmsg.ShareGroupHeartbeat, waits: true, broker: on((*Broker).shareGroupHeartbeat), needs: toShare, audit: auditDenials, names: namesSent},

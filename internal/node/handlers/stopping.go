@@ -20,6 +20,7 @@ import (
 func (c *Controller) listReassignments(ctx context.Context, _ *network.Request, req *kmsg.ListPartitionReassignmentsRequest) kmsg.Response {
 	return submit(ctx, c, req, func(core *controller.Core, in quorumcontroller.Input) controller.Result[*kmsg.ListPartitionReassignmentsResponse] {
 		result := core.ListPartitionReassignments(req)
+		tellReplacements(core, in.NowMs, req, result.Response)
 		if answer, asked := c.askToStop(core, in, &req.UnknownTags, false); asked {
 			result.Records = answer.Records
 			stopping.Put(&result.Response.UnknownTags, answer.Response)

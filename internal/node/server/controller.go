@@ -55,6 +55,7 @@ func (c *controllerRole) serve(context.Context) error {
 	c.controllers.Serve()
 	c.register()
 	go c.storeSaltKey()
+	go c.replaceDeadBrokers()
 	return nil
 }
 

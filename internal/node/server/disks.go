@@ -24,6 +24,7 @@ const diskReportInterval = 500 * time.Millisecond
 func (b *brokerRole) reportDisks(ctx context.Context) {
 	go b.keepReportingReplicas(ctx, b.reportReplicas(ctx))
 	go b.warnOfLeaderless(ctx)
+	go b.reportRoom(ctx)
 	for _, report := range []func(context.Context){b.reportStall, b.declineQuorum} {
 		go func() {
 			select {

@@ -86,6 +86,7 @@ type Core struct {
 	nextBalanceMs int64
 	returning     returning
 	leases        stopLeases
+	replacements  replacements
 	tokenSecrets  map[string][]byte // by token id; a cache
 }
 
@@ -141,6 +142,7 @@ func New(im *image.Image, opts Options, nowMs int64) *Core {
 	c.nextUncleanMs = nowMs + c.opts.Config.UncleanElectionIntervalMs
 	c.nextBalanceMs = nowMs + c.balanceIntervalMs()
 	c.returning.partitions = newKeySet()
+	c.replacements = newReplacements()
 	c.expectLeaders(recordschema.NoLeader, nowMs)
 	c.resumeSweeps(nowMs)
 	return c
@@ -249,6 +251,7 @@ func (c *Core) after(rec recordschema.MetadataRecord, offset int64, b beforeRepl
 		}
 	default:
 		c.afterBroker(rec, offset, b.broker)
+		c.replacements.afterBroker(rec)
 	}
 }
 

@@ -56,6 +56,7 @@ func (c *Core) reassign(p *plan, name string, id int32, target []int32, mayChang
 		err = c.startMove(b, target, mayChangeFactor)
 	}
 	if err == nil {
+		c.replacements.yield(k, b.part)
 		p.commit(b)
 	}
 	return err
@@ -71,13 +72,17 @@ func (c *Core) startMove(b *change, target []int32, mayChangeFactor bool) *kerro
 	if factor := replicationFactor(b.part); !mayChangeFactor && factor != len(target) {
 		return kerrors.New(kerrors.InvalidReplicationFactor, "The replication factor is changed from %d to %d", factor, len(target))
 	}
+	b.moveTo(target)
+	return nil
+}
+
+func (b *change) moveTo(target []int32) {
 	original := withoutAll(b.replicas, b.adding)
 	b.removing = withoutAll(b.replicas, target)
 	slices.Sort(b.removing)
 	b.replicas = slices.Concat(target, b.removing)
 	b.adding = withoutAll(b.replicas, original)
 	slices.Sort(b.adding)
-	return nil
 }
 
 // cancelMove removes the replicas that were being added. If no other is in sync, that may

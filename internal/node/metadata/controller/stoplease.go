@@ -89,6 +89,7 @@ func (c *Core) giveLease(node *stopping.Node, in StopInput) {
 		endsMs:    in.NowMs + q.LeaseMs,
 	}
 	node.Holder, node.LeaseMs = q.Holder, q.LeaseMs
+	c.replacements.countAgain()
 }
 
 // incarnationOf identifies the last process of a node that has registered.
