@@ -44,6 +44,9 @@ func (w *world) loseNodeForGood() {
 	w.readPartitions(func(p *partition) bool {
 		return !p.state.HasReplica(n.id) || len(p.state.Replicas) > w.minISROf(p.topic)
 	})
+	if w.replacesDeadBrokers() {
+		w.awaitReplacement(n)
+	}
 	w.awaitVerdict(app.ExitFinding)
 }
 

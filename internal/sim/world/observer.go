@@ -129,6 +129,7 @@ func (w *world) lookAt(p *partition) {
 		w.readReplica(p, n)
 	}
 	if state != before {
+		w.noteMove(p, before)
 		w.revokeExcuseOfLeader(p, before)
 		w.updateExcuses(p)
 	}

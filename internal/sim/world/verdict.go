@@ -53,7 +53,7 @@ func (w *world) judge() {
 		w.electOtherLeaders()
 		w.readEverything()
 	}
-	if w.has("one-stays-down", 20) {
+	if w.has("one-stays-down", 20) || w.replacesDeadBrokers() {
 		w.loseNodeForGood()
 	}
 }
