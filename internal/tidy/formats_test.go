@@ -23,7 +23,7 @@ var kafkasFiles = []string{
 	"quorum.quorumStateFile", "quorum.snapshotSuffix", "replica.highWatermarkFile",
 	"checkpoint.CleanerFile", "checkpoint.HighWatermarkFile", "checkpoint.LeaderEpochFile",
 	"checkpoint.LogStartFile", "checkpoint.RecoveryPointFile", "checkpoint.TempSuffix",
-	"log.deleteSuffix", "log.futureSuffix", "segments.StraySuffix",
+	"inventory.DeleteSuffix", "inventory.FutureSuffix", "segments.StraySuffix",
 	"logdir.CleanShutdownFile", "logdir.LockFile", "logdir.MetaPropertiesFile",
 	"logdir.PartitionMetadataFile", "producerstate.SnapshotSuffix",
 	"segment.CleanedSuffix", "segment.DeletedSuffix", "segment.IndexSuffix",

@@ -142,10 +142,11 @@ var siblings = map[string][]string{
 	"storage/cleaner":    {"storage/index", "storage/scheduler", "storage/segment"},
 	"storage/epochcache": {"storage/checkpoint"},
 	"storage/index":      {"storage/filecache"},
+	"storage/inventory":  {"storage/checkpoint", "storage/journal", "storage/logdir", "storage/segment", "storage/segments"},
 	"storage/journal":    {"storage/segment"},
 	"storage/log": {
 		"storage/checkpoint", "storage/cleaner", "storage/epochcache", "storage/filecache",
-		"storage/index", "storage/journal", "storage/logdir",
+		"storage/index", "storage/inventory", "storage/journal", "storage/logdir",
 		"storage/producerstate", "storage/scheduler", "storage/segment", "storage/segments",
 	},
 	"storage/logdir":        {"storage/checkpoint"},

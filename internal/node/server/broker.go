@@ -83,7 +83,7 @@ func (b *brokerRole) openLogs(context.Context) error {
 		FS: b.fs, Dirs: b.dataDirs(), Config: b.cfg.Log, Cleaner: b.cfg.Cleaner, Defaults: b.cfg.TopicDefaults, SyncObserver: b.metrics.Storage(),
 		OnDurable: b.replicas.OnDurable, OnDirOffline: b.replicas.OnDirOffline, Logger: b.log,
 		ProducerExpirationCheckMs: b.cfg.ProducerExpirationCheckMs, Admit: b.fs.Admit,
-		Alone: b.cfg.Alone, OnlyCopy: b.hasOnlyCopy,
+		Alone: b.cfg.Alone, OnlyCopy: b.hasOnlyCopy, HasPeerCopy: b.hasPeerCopy,
 
 		MaxOpenFiles: descriptors / 4, MaxJournaledLogs: max(1, descriptors/16/max(1, len(b.dataDirs()))),
 

@@ -63,6 +63,11 @@ func (s *Server) tryLocalSteps(ctx context.Context) error {
 			return nil
 		}
 	}
+	if s.broker != nil {
+		if err := s.broker.logs.Refusal(); err != nil { // the start would go on, without those partitions
+			return fmt.Errorf("open the logs: %w", err)
+		}
+	}
 	return s.tryFeatures()
 }
 

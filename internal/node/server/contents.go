@@ -9,7 +9,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum"
-	"github.com/tidemark-io/tidemark/internal/node/storage/log"
+	"github.com/tidemark-io/tidemark/internal/node/storage/inventory"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
@@ -68,8 +68,8 @@ func (s *base) readDirContents(path string) dirContents {
 }
 
 func isPartition(name string) bool {
-	tp, _, err := log.ParseDirectoryName(name)
-	return err == nil && tp.Topic != types.ClusterMetadataTopic && !log.IsRetired(name)
+	tp, _, err := inventory.ParseDirectoryName(name)
+	return err == nil && tp.Topic != types.ClusterMetadataTopic && !inventory.IsRetired(name)
 }
 
 func (c contents) find(match func(dirContents) bool) (dirContents, bool) {

@@ -15,7 +15,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/metadata/controller"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum"
-	"github.com/tidemark-io/tidemark/internal/node/storage/log"
+	"github.com/tidemark-io/tidemark/internal/node/storage/inventory"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
@@ -134,7 +134,7 @@ func (s *base) distrustNewDisk() error {
 	if formatted, err := quorum.IsFormatted(s.fs, path); formatted || err != nil {
 		return err
 	}
-	return log.MarkIfUnused(s.fs, path)
+	return inventory.MarkIfUnused(s.fs, path)
 }
 
 func (s *base) formatMetadataLog(voters []quorum.Voter, f config.Format) error {

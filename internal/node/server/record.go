@@ -100,6 +100,12 @@ func (b *brokerRole) hasOnlyCopy(tp types.TopicPartition, topicID types.UUID) bo
 	return slices.Equal(holders, []int32{b.cfg.NodeID})
 }
 
+// hasPeerCopy is log.ManagerOptions.HasPeerCopy.
+func (b *brokerRole) hasPeerCopy(tp types.TopicPartition, topicID types.UUID) bool {
+	part, ok := b.loader.Image().Topics.Partition(topicID, tp.Partition)
+	return ok && slices.ContainsFunc(slices.Concat(part.ISR, part.ELR, part.Restarted), func(id int32) bool { return id != b.cfg.NodeID })
+}
+
 // forgetAbsentDirs takes the directories that log.dirs no longer names out of the record, unless a partition waits for them.
 func (b *brokerRole) forgetAbsentDirs() {
 	absent := b.dirs.AbsentPaths()

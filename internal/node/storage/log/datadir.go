@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/storage/inventory"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/node/storage/noderecord"
 	"github.com/tidemark-io/tidemark/internal/node/storage/scheduler"
@@ -38,13 +39,15 @@ type dataDir struct {
 	scannedBytes  atomic.Int64 // read by recovery at start
 	restoredBytes atomic.Int64 // taken from the journal at start
 	asideBatches  atomic.Int64 // taken out of the logs at start
-	lost          lossRecord   // see Manager.LostRecords
-	futures       []source     // found at start; see settleFutures
 	bytes         atomic.Int64 // appended since the last checkpoint
 	shortMs       atomic.Int64 // time of the last message about a shortage; see short
 
+	lost    *inventory.LossMarker // see Manager.LostRecords
+	futures []*inventory.Log      // found at start; see settleFutures
+	refusal error                 // set at start; see Manager.Refusal
+
 	// staleRows is set from the start to the first checkpoint, if the rows on disk do not fit the logs. Nothing is
-	// appended meanwhile; see inventory.settle.
+	// appended meanwhile; see settle.
 	staleRows atomic.Bool
 	// movedFrom has the data directories that keep the rows of logs until then. checkpointMu guards it.
 	movedFrom map[types.TopicPartition]*dataDir
@@ -91,6 +94,7 @@ func newDataDir(m *Manager, dir *logdir.Dir) *dataDir {
 		logs: map[types.TopicPartition]*Log{}, kept: map[types.TopicPartition]noderecord.Partition{},
 	}
 	d.err = d.offlineErr
+	d.lost = inventory.NewLossMarker(m.o.FS, dir, d.logger)
 	d.disk = scheduler.New(scheduler.Options{
 		FS:               m.o.FS,
 		Dir:              dir.Path,

@@ -4,7 +4,8 @@
 // A Log appends batches, returns them as ranges of files, finds offsets by time and by
 // leader epoch, rolls segments, truncates, and deletes what retention no longer keeps.
 // The Manager loads and recovers all logs at start, creates and deletes them, and runs
-// the background work, among it the cleaner of compacted logs.
+// the background work, among it the cleaner of compacted logs. Package inventory tells it which
+// logs a start goes on with.
 //
 // The log of a tiered topic has two starts. The records from the log start to the local start
 // are only in the bucket. Its file "tiered" says how far that has the log, and has the epochs and

@@ -5,16 +5,17 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tidemark-io/tidemark/internal/node/storage/inventory"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // keepRowsOfCompleteCopies keeps a checkpoint from dropping the log start and the cleaner's offset of a copy that
 // settleFutures may still put into service.
-func (inv *inventory) keepRowsOfCompleteCopies() {
-	for _, left := range inv.d.futures {
-		if strings.HasSuffix(left.path, completeSuffix) && inv.logs[left.tp] == nil {
-			inv.d.keepRow(left.tp, inv.known.Partitions.Get(left.tp))
+func (d *dataDir) keepRowsOfCompleteCopies(inv *inventory.Inventory) {
+	for _, left := range inv.Futures {
+		if strings.HasSuffix(left.Path, completeSuffix) && inv.Logs[left.Partition] == nil {
+			d.keepRow(left.Partition, inv.Known.Partitions.Get(left.Partition))
 		}
 	}
 }
@@ -26,8 +27,8 @@ func (m *Manager) settleFutures() error {
 	for _, complete := range []bool{true, false} {
 		for _, d := range m.dirs {
 			for _, left := range d.futures {
-				if d.err() == nil && strings.HasSuffix(left.path, completeSuffix) == complete {
-					if err := d.settleFuture(left, complete); vfs.IsNotOpened(err) {
+				if d.err() == nil && strings.HasSuffix(left.Path, completeSuffix) == complete {
+					if err := d.settleFuture(*left, complete); vfs.IsNotOpened(err) {
 						return err
 					} else if err != nil {
 						d.offline(err)
@@ -43,8 +44,8 @@ func (m *Manager) settleFutures() error {
 	return nil
 }
 
-func (d *dataDir) settleFuture(left source, complete bool) error {
-	m, tp := d.m, left.tp
+func (d *dataDir) settleFuture(left inventory.Log, complete bool) error {
+	m, tp := d.m, left.Partition
 	current, ok := m.Get(tp)
 	switch {
 	case ok:
@@ -58,7 +59,7 @@ func (d *dataDir) settleFuture(left source, complete bool) error {
 			}
 		}
 		to := d.dir.Join(retiredName(tp, deleteSuffix))
-		if err := m.o.FS.Rename(left.path, to); err != nil && !complete {
+		if err := m.o.FS.Rename(left.Path, to); err != nil && !complete {
 			_ = d.storage(err, "remove a copy of "+tp.String()) // after a shortage, the next start tries again
 			return nil
 		} else if err != nil {
@@ -69,11 +70,11 @@ func (d *dataDir) settleFuture(left source, complete bool) error {
 	case complete:
 		d.logger.Info("finishing a move between data directories", "partition", tp.String())
 		to := d.dir.Join(tp.String())
-		if err := errors.Join(m.o.FS.Rename(left.path, to), d.syncNames()); err != nil {
+		if err := errors.Join(m.o.FS.Rename(left.Path, to), d.syncNames()); err != nil {
 			return err
 		}
-		left.path = to
-		if err := errors.Join(d.loadOne(left, make(chan struct{}, 1)), d.saveLoss()); err != nil {
+		left.Path = to
+		if err := errors.Join(d.loadOne(&left, make(chan struct{}, 1)), d.lost.Save()); err != nil {
 			return err
 		}
 		d.releaseRow(tp)
@@ -85,9 +86,9 @@ func (d *dataDir) settleFuture(left source, complete bool) error {
 	}
 	// The controller may have been told already that the replica is in this directory. It must not
 	// take a new, empty log here for the complete one.
-	d.logger.Warn("a log was being moved here, and the data directory that has it is offline or gone", "partition", tp.String(), "copy", left.path)
+	d.logger.Warn("a log was being moved here, and the data directory that has it is offline or gone", "partition", tp.String(), "copy", left.Path)
 	m.mu.Lock()
-	m.stranded = append(m.stranded, strandedFuture{d, tp, left.path})
+	m.stranded = append(m.stranded, strandedFuture{d, tp, left.Path})
 	m.mu.Unlock()
 	return d.markLoss(tp)
 }

@@ -281,7 +281,7 @@ func TestDamagedJournalIsReportedAsALoss(t *testing.T) {
 	r.must(err)
 	h := mustStart(t, left, r.cfg)
 	r.must(h.stop(false))
-	if !h.m.LostRecords().Anywhere || !strings.Contains(h.logged.String(), "journal.1: the journal is damaged at byte 34") {
+	if len(h.m.LostRecords().Directories) != 1 || !strings.Contains(h.logged.String(), "journal.1: the journal is damaged at byte 34") {
 		t.Errorf("lost records: %v\n%s", h.m.LostRecords().Any(), h.logged)
 	}
 }

@@ -242,12 +242,4 @@ func TestLossThatCannotBeListedCountsForAllPartitions(t *testing.T) {
 	if got := h.m.LostRecords(); !got.Anywhere {
 		t.Errorf("after a full disk: %+v", got)
 	}
-
-	var many Loss
-	for p := range MaxNamedLosses + 2 {
-		many.add(partitionN(p))
-	}
-	if !many.Anywhere || len(many.Partitions) > 0 {
-		t.Errorf("%d partitions are named", len(many.Partitions))
-	}
 }

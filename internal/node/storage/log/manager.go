@@ -14,6 +14,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/storage/cleaner"
 	"github.com/tidemark-io/tidemark/internal/node/storage/filecache"
+	"github.com/tidemark-io/tidemark/internal/node/storage/inventory"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
@@ -206,7 +207,7 @@ func (m *Manager) CreateIn(dirID types.UUID, tp types.TopicPartition, topicID ty
 	if err := d.forget(tp); err != nil {
 		return nil, d.storage(err, "checkpoints of "+d.dir.Path)
 	}
-	l, err := d.create(tp, tp.String(), topicID, cfg, m.supersededBy(d, d.dir.ID == dirID))
+	l, err := d.create(tp, tp.String(), topicID, cfg, m.supersededBy(d, tp, topicID, d.dir.ID == dirID))
 	if err != nil {
 		return nil, d.storage(err, "create the log of "+tp.String())
 	}
@@ -231,7 +232,7 @@ func (d *dataDir) forget(tp types.TopicPartition) error {
 }
 
 // create makes an empty log in the partition directory with the given name. superseded is for makeDirectory.
-func (d *dataDir) create(tp types.TopicPartition, name string, topicID types.UUID, cfg config.TopicConfig, superseded map[types.TopicPartition]int64) (*Log, error) {
+func (d *dataDir) create(tp types.TopicPartition, name string, topicID types.UUID, cfg config.TopicConfig, superseded inventory.Superseded) (*Log, error) {
 	path := d.dir.Join(name)
 	if err := d.setAsideLeftover(tp, d.dir.Join(tp.String())); err != nil {
 		return nil, err

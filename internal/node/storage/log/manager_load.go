@@ -3,25 +3,25 @@ package log
 import (
 	"errors"
 	"fmt"
-	"maps"
-	"math"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
-	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
-	"github.com/tidemark-io/tidemark/internal/node/storage/noderecord"
+	"github.com/tidemark-io/tidemark/internal/node/storage/inventory"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
-// loadAll loads all data directories in parallel. It opens no log until it has compared them all with the node's record.
+// ErrContradictsRecord is in the error of a start that package inventory has ended before a log was opened.
+var ErrContradictsRecord = inventory.ErrContradictsRecord
+
+// loadAll loads all data directories in parallel. It opens no log until package inventory has compared them all with the
+// node's record.
 func (m *Manager) loadAll() error {
 	started := time.Now()
 	errs := make([]error, len(m.dirs))
-	inventories := make([]*inventory, len(m.dirs))
+	inventories := make([]*inventory.Inventory, len(m.dirs))
 	inParallel := func(step func(i int) error) {
 		var wg sync.WaitGroup
 		for i := range m.dirs {
@@ -35,21 +35,20 @@ func (m *Manager) loadAll() error {
 		inventories[i], err = m.dirs[i].takeInventory()
 		return err
 	})
-	readable := slices.DeleteFunc(slices.Clone(inventories), func(inv *inventory) bool { return inv == nil })
-	leaveOutSuperseded(readable)
-	if err := m.compareWithRecord(readable); err != nil {
+	readable := slices.DeleteFunc(slices.Clone(inventories), func(inv *inventory.Inventory) bool { return inv == nil })
+	if err := inventory.Compare(readable, m.o.Alone); err != nil {
 		return err
 	}
-	inParallel(func(i int) error { return inventories[i].load() })
+	inParallel(func(i int) error { return m.dirs[i].load(inventories[i]) })
 	if err := errors.Join(errs...); errors.Is(err, errTwoLogs) || errors.Is(err, config.ErrRefused) {
 		return fmt.Errorf("load logs: %w", errors.Join(err, m.saveLosses()))
 	}
 	for i, inv := range inventories {
 		if inv != nil && errs[i] != nil {
-			inv.giveUpMoves()
+			inv.GiveUpMoves()
 		}
 	}
-	inParallel(func(i int) error { return inventories[i].settle() })
+	inParallel(func(i int) error { return m.dirs[i].settle(inventories[i]) })
 	failed, scanned, restored := 0, int64(0), int64(0)
 	for i, err := range errs {
 		scanned += m.dirs[i].scannedBytes.Load()
@@ -70,22 +69,47 @@ func (m *Manager) loadAll() error {
 	return nil
 }
 
-// load opens the log in every partition directory.
-func (inv *inventory) load() error {
-	d := inv.d
-	if err := inv.setSupersededAside(); err != nil {
-		return err
+// Refusal returns why the start has kept data directories offline whose disks are sound, or nil.
+func (m *Manager) Refusal() error {
+	var errs []error
+	for _, d := range m.dirs {
+		errs = append(errs, d.refusal)
 	}
-	if err := inv.restoreDirectories(); err != nil {
-		return err
+	return errors.Join(errs...)
+}
+
+func (d *dataDir) takeInventory() (*inventory.Inventory, error) {
+	inv, err := inventory.Take(d.m.o.FS, d.dir, d.lost, d.logger)
+	if err != nil {
+		return nil, err
 	}
-	for tp := range inv.known.Partitions.All() {
-		if inv.logs[tp] == nil { // a process that was killed before its next checkpoint may have deleted the log
-			d.noteStale(tp)
+	d.offsetFiles.begin(inv.Known, inv.Names)
+	if inv.HasStaleJournal {
+		if err := d.removeJournal(); err != nil {
+			return nil, err
 		}
 	}
-	inv.keepRowsOfCompleteCopies()
-	if !d.dir.CleanStart || len(inv.movedHere) > 0 {
+	return inv, nil
+}
+
+// load opens the log in every partition directory that the inventory has left in service.
+func (d *dataDir) load(inv *inventory.Inventory) error {
+	if d.refusal = inv.Refusal; d.refusal != nil {
+		return d.refusal
+	}
+	err := inv.Prepare()
+	for _, path := range inv.Strays {
+		d.m.noteStray(path)
+	}
+	if err != nil {
+		return err
+	}
+	for _, deleted := range inv.Deleted {
+		d.removeTree(deleted.Partition, deleted.Path)
+	}
+	d.futures = inv.Futures
+	d.takeRows(inv)
+	if !d.dir.CleanStart || len(inv.MovedHere) > 0 {
 		// A process that was killed may not have fsynced the names of new partitions.
 		if err := d.syncNames(); err != nil {
 			return err
@@ -93,63 +117,50 @@ func (inv *inventory) load() error {
 	}
 	threads := d.m.o.Config.RecoveryThreadsPerDataDir
 	scans := make(chan struct{}, threads)
-	logs := slices.SortedFunc(maps.Values(inv.logs), func(a, b *source) int { return strings.Compare(a.path, b.path) })
-	return each(logs, threads+syncsAtOnce, func(src *source) error {
-		if err := inv.restoreRecordedID(src); err != nil {
+	return each(inv.SortedLogs(), threads+syncsAtOnce, func(found *inventory.Log) error {
+		if err := inv.RestoreRecordedID(found); err != nil {
 			return err
 		}
-		return d.loadOne(*src, scans)
+		return d.loadOne(found, scans)
 	})
 }
 
-// restoreRecordedID writes the topic id of a log again whose partition.metadata is gone or damaged. Otherwise the log
-// would get the id of whatever topic has that name by now.
-func (inv *inventory) restoreRecordedID(src *source) error {
-	recorded := inv.known.Partitions.Get(src.tp)
-	if !src.topicID.IsZero() || recorded.TopicID.IsZero() || recorded.RecoveryPoint == 0 {
-		return nil
+// takeRows decides which rows without a log the next checkpoint keeps.
+func (d *dataDir) takeRows(inv *inventory.Inventory) {
+	for tp, row := range inv.Kept {
+		d.keepRow(tp, row)
 	}
-	src.topicID = recorded.TopicID
-	err := logdir.WritePartitionMetadata(inv.d.m.o.FS, src.path, src.topicID)
-	if err == nil {
-		err = logdir.SyncPartitionMetadata(inv.d.m.o.FS, src.path)
+	for _, tp := range inv.Dropped {
+		d.noteStale(tp)
+		d.staleRows.Store(true)
 	}
-	if vfs.IsShortage(err) {
-		return nil // the record keeps the id for the next start
-	}
-	return err
-}
-
-// giveUpMoves is for a data directory that has failed during the start. The journals of the others are about to go,
-// with their entries for the logs that were moved here.
-func (inv *inventory) giveUpMoves() {
-	for tp, from := range inv.movedHere {
-		if len(inv.logs[tp].journaled) > 0 {
-			from.d.noteLoss(tp)
+	for tp := range inv.Known.Partitions.All() {
+		if inv.Logs[tp] == nil { // a process that was killed before its next checkpoint may have deleted the log
+			d.noteStale(tp)
 		}
 	}
+	d.keepRowsOfCompleteCopies(inv)
 }
 
 // settle runs when the logs of all data directories are loaded and fsynced. It saves what the start has found, and only
 // then removes the proof.
 //
 // The rows are written before anything is appended, in three cases. If there were no recovery points, this start could
-// not tell which holes are losses (holesFrom), and the next one should. If a recovery point or a cleaner's offset was
+// not tell which holes are losses (source.holesFrom), and the next one should. If a recovery point or a cleaner's offset was
 // above the end of its log, the next start would take new records below it for fsynced or cleaned. And a log that was
 // moved here has its row in another data directory. After a shortage the start goes on, and appends try again.
-func (inv *inventory) settle() error {
-	d := inv.d
-	if err := d.saveLoss(); err != nil {
+func (d *dataDir) settle(inv *inventory.Inventory) error {
+	if err := d.lost.Save(); err != nil {
 		return err
 	}
 	if err := d.removeJournal(); err != nil {
 		return err
 	}
 	d.movedFrom = map[types.TopicPartition]*dataDir{}
-	for tp, from := range inv.movedHere {
-		d.movedFrom[tp] = from.d
+	for tp, from := range inv.MovedHere {
+		d.movedFrom[tp] = d.m.dirs[slices.Index(d.m.o.Dirs, from.Dir)]
 	}
-	if !inv.known.PointsKnown || len(inv.movedHere) > 0 {
+	if !inv.Known.PointsKnown || len(inv.MovedHere) > 0 {
 		d.staleRows.Store(true)
 	}
 	if d.staleRows.Load() {
@@ -158,48 +169,26 @@ func (inv *inventory) settle() error {
 	return d.err()
 }
 
-// holesFrom returns the offset from which on a hole between two segments means that
-// records were lost. Below the recovery point everything was fsynced. Below the cleaner's
-// offset, compaction may have removed whole segments, also in a data directory taken over
-// from Apache Kafka. If neither offset is known, no hole counts as a loss.
-func holesFrom(recorded noderecord.Partition, known bool) int64 {
-	if !known {
-		return math.MaxInt64
-	}
-	return max(recorded.RecoveryPoint, recorded.Cleaned)
-}
-
 // syncsAtOnce is how many logs of a data directory are fsynced in parallel. A file system
 // with a journal can commit them together.
 const syncsAtOnce = 64
 
-// classify decides what to do with a directory in the data directory. It returns false if
-// there is no log to load.
-func (d *dataDir) classify(name string) (source, bool) {
-	tp, suffix, err := ParseDirectoryName(name)
-	path := d.dir.Join(name)
-	switch {
-	case err != nil:
-		d.logger.Warn("a directory is not a partition; left alone", "error", err)
-	case tp.Topic == types.ClusterMetadataTopic: // belongs to the quorum
-	case suffix == deleteSuffix:
-		d.removeTree(tp, path)
-	case suffix == straySuffix:
-		d.logger.Warn("a partition directory is out of service and takes space until it is removed by hand", "directory", path)
-		d.m.noteStray(path)
-	default:
-		return source{tp: tp, path: path, clean: d.dir.CleanStart}, true
+// sourceOf returns what open needs to know of a log that a start has found.
+func (d *dataDir) sourceOf(found *inventory.Log) source {
+	return source{
+		tp: found.Partition, topicID: found.TopicID, path: found.Path, cfg: d.m.o.Defaults, clean: found.Clean,
+		recoveryPoint: found.RecoveryPoint, logStart: found.LogStart, cleaned: found.Cleaned,
+		holesFrom: found.HolesFrom, journaled: found.Journaled,
 	}
-	return source{}, false
 }
 
 // loadOne opens one log. scans limits how many logs are read at the same time; fsyncs of
 // other logs go on meanwhile.
-func (d *dataDir) loadOne(src source, scans chan struct{}) error {
-	src.cfg = d.m.o.Defaults
-	if err := d.restoreID(&src); err != nil {
+func (d *dataDir) loadOne(found *inventory.Log, scans chan struct{}) error {
+	if err := inventory.RestoreJournaledID(d.m.o.FS, found); err != nil {
 		return err
 	}
+	src := d.sourceOf(found)
 	scans <- struct{}{}
 	l, err := open(d, src)
 	<-scans
@@ -210,7 +199,7 @@ func (d *dataDir) loadOne(src source, scans chan struct{}) error {
 			l.distrustCleaned()
 		}
 		if l.end.Load() < src.recoveryPoint {
-			d.reportLoss("the log of a partition ends below an offset that it had reached", src.tp, l.end.Load(), src.recoveryPoint)
+			d.lost.Report("the log of a partition ends below an offset that it had reached", src.tp, l.end.Load(), src.recoveryPoint)
 			l.reportOpenTransaction()
 		}
 	}

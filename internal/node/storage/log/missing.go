@@ -56,8 +56,8 @@ func (m *Manager) replaceMissing(tp types.TopicPartition) error {
 		}
 		if m.awaited(tp, row) {
 			return kerrors.New(kerrors.KafkaStorageError, "%s is missing, and was the only replica, with the log start %d and the log end %d or more: "+
-				"stop the node and put the directory back. To give its records up, create it empty instead, or delete the topic",
-				d.dir.Join(tp.String()), row.LogStart, row.RecoveryPoint)
+				`stop the node and put the directory back, or give its records up with "tidemark cluster accept-loss --topic %s"`,
+				d.dir.Join(tp.String()), row.LogStart, row.RecoveryPoint, tp.Topic)
 		}
 		if err := d.forget(tp); err != nil {
 			return d.storage(err, "checkpoints of "+d.dir.Path)

@@ -1,56 +1,21 @@
 package log
 
-import (
-	"fmt"
-	"strconv"
-	"strings"
+import "github.com/tidemark-io/tidemark/internal/node/storage/inventory"
 
-	"github.com/tidemark-io/tidemark/internal/node/storage/segments"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
-)
-
-// Suffixes of partition directories that are not in service (LogFileUtils.java).
+// The names of partition directories are those that package inventory reads.
 const (
-	deleteSuffix = "-delete"
-	straySuffix  = segments.StraySuffix
-	futureSuffix = "-future"
+	deleteSuffix = inventory.DeleteSuffix
+	straySuffix  = inventory.StraySuffix
+	futureSuffix = inventory.FutureSuffix
 )
 
-// ParseDirectoryName reads the name of a partition directory. It is "topic-partition", or
-// "topic-partition.id-delete" and the like; then the suffix is returned too.
-func ParseDirectoryName(name string) (tp types.TopicPartition, suffix string, err error) {
-	whole := name
-	bad := func() error {
-		return fmt.Errorf("directory %q is not named topic-partition or topic-partition.id-delete", whole)
-	}
-	for _, s := range []string{deleteSuffix, straySuffix, futureSuffix} {
-		if rest, ok := strings.CutSuffix(name, s); ok {
-			i := strings.LastIndexByte(rest, '.')
-			if i < 0 {
-				return tp, "", bad()
-			}
-			name, suffix = rest[:i], s
-			break
-		}
-	}
-	i := strings.LastIndexByte(name, '-')
-	if i <= 0 {
-		return tp, "", bad()
-	}
-	p, perr := strconv.ParseInt(name[i+1:], 10, 32)
-	if perr != nil || p < 0 {
-		return tp, "", bad()
-	}
-	return types.TopicPartition{Topic: name[:i], Partition: int32(p)}, suffix, nil
-}
+var (
+	// ParseDirectoryName reads the name of a partition directory.
+	ParseDirectoryName = inventory.ParseDirectoryName
+	// IsStray reports whether a name is that of a partition directory that was set aside.
+	IsStray = inventory.IsStray
+	// IsRetired reports whether a name is that of a partition directory that was set aside or deleted.
+	IsRetired = inventory.IsRetired
 
-// IsStray reports whether name is that of a partition directory that was set aside.
-func IsStray(name string) bool { return strings.HasSuffix(name, straySuffix) }
-
-// IsRetired reports whether name is that of a partition directory that was set aside or deleted.
-func IsRetired(name string) bool { return IsStray(name) || strings.HasSuffix(name, deleteSuffix) }
-
-// retiredName returns a new name for a partition directory that goes out of service.
-func retiredName(tp types.TopicPartition, suffix string) string {
-	return segments.RetiredName(tp.String(), suffix)
-}
+	retiredName = inventory.RetiredName
+)

@@ -374,37 +374,6 @@ func TestAnOlderPartitionDirectoryIsReportedWithItsOffsets(t *testing.T) {
 	}
 }
 
-func TestALossThatCannotBeNamedEndsASingleNodeAndIsReportedInACluster(t *testing.T) {
-	older, whole, _ := twoRuns(t, false)
-	for want, slip := range map[string]func(vfs.FS){
-		"/a: it is older than the node's other directories have known it: mount or restore the newer one. To go on": func(disk vfs.FS) { putTree(t, disk, older, "/a") },
-		"/a: one of journal.0 and journal.1": func(disk vfs.FS) { putFile(t, disk, "/a/journal.0", nil) },
-	} {
-		disk := cloneDisk(whole)
-		slip(disk)
-		for range 2 {
-			if _, err := openTwoDisks(t, disk, true); !errors.Is(err, ErrContradictsRecord) || !strings.Contains(err.Error(), want) {
-				t.Errorf("a single node ends with %v, want %q", err, want)
-			}
-		}
-		announced := cloneDisk(disk)
-		putFile(t, announced, "/a/"+lostFile, []byte{})
-		for disk, alone := range map[*vfs.Mem]bool{disk: false, announced: true} {
-			mustOpenTwoDisks(t, disk, alone).kill()
-			b := mustOpenTwoDisks(t, disk, alone)
-			if !b.m.LostRecords().Anywhere {
-				t.Errorf("%s: a failed start has left %s", want, b.state())
-			}
-			b.register().kill()
-			b = mustOpenTwoDisks(t, disk, alone)
-			if b.m.LostRecords().Any() {
-				t.Errorf("%s: after the report there is %s", want, b.state())
-			}
-			b.kill()
-		}
-	}
-}
-
 func TestALogOfAnotherTopicIsRefusedWithTheRightID(t *testing.T) {
 	_, disk, _ := twoRuns(t, true)
 	other := types.UUID{9, 9, 9}
@@ -450,7 +419,7 @@ func TestWhatAnOlderReleaseHasWrittenCounts(t *testing.T) {
 	for _, name := range journal.Files {
 		need(t, disk.Remove("/a/"+name), disk.Remove("/b/"+name))
 	}
-	want := fmt.Sprintf("[t-0 %s: 14 records from 6, cleaned to 7] {false map[]}", testID)
+	want := fmt.Sprintf("[t-0 %s: 14 records from 6, cleaned to 7] {false map[] []}", testID)
 	for range 2 {
 		b := mustOpenTwoDisks(t, disk, true)
 		if got := b.state(); got != want || strings.Contains(b.logged.String(), "WARN") {

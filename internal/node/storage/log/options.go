@@ -50,11 +50,14 @@ type ManagerOptions struct {
 	DeferDelay time.Duration
 
 	// Alone is set on a single node. No other replica can make up for a loss there, so a loss that cannot be named
-	// ends the start.
+	// keeps its data directory offline, or ends the start.
 	Alone bool
 	// OnlyCopy reports whether the metadata has the partition with this topic id, and no other replica of it. If its
 	// directory is missing, no empty log takes its place. Nil means that there are always other replicas.
 	OnlyCopy func(tp types.TopicPartition, topicID types.UUID) bool
+	// HasPeerCopy reports whether another broker is known to have all committed records of the partition. A new log then
+	// takes the place of one on a disk that is away. Nil means that none is.
+	HasPeerCopy func(tp types.TopicPartition, topicID types.UUID) bool
 
 	// Admit returns an error that vfs.IsFull knows while the data directory at a path must take no
 	// records. It is called for every append.

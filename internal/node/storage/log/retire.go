@@ -97,7 +97,7 @@ func (m *Manager) finishRetirements(tp types.TopicPartition) (err error) {
 	var left []retirement
 	for _, r := range waiting {
 		if r.home.err() != nil {
-			continue // see supersedesFile
+			continue // see supersededBy
 		}
 		if short := r.finish(); vfs.IsShortage(short) {
 			left = append(left, r)

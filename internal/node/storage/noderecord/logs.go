@@ -43,41 +43,49 @@ type Finding struct {
 }
 
 // CompareLogs compares the recorded logs of all data directories with the partition directories that are there.
-//
-// A row at offset 0 proves nothing. Its partition may be so new that a power cut has taken the directory.
 func CompareLogs(dirs []Listing) (findings []Finding) {
 	for i, d := range dirs {
 		for tp, recorded := range d.expected().All() {
 			found := Finding{Partition: tp, Dir: i}
-			id, here := d.InService[tp]
-			if !here {
-				found.To = slices.IndexFunc(dirs, func(other Listing) bool {
-					_, there := other.InService[tp]
-					return there
-				})
+			var contradicts bool
+			if id, here := d.InService[tp]; here {
+				found.Verdict, contradicts = OtherTopic, recorded.provesRecords() && !recorded.mayBe(id)
+			} else {
+				found.To = slices.IndexFunc(dirs, func(other Listing) bool { return other.serves(tp) })
+				found.Verdict, contradicts = d.judgeAbsent(tp, recorded, dirs, found.To)
 			}
-			switch {
-			case !here && d.Retired[tp] && found.To >= 0 && dirs[found.To].hasUnrecorded(tp, recorded.TopicID):
-				found.Verdict = MaybeMoved
-			case here && (recorded.RecoveryPoint == 0 || recorded.mayBe(id)), !here && d.Retired[tp]:
-				continue
-			case here:
-				found.Verdict = OtherTopic
-			case found.To >= 0 && dirs[found.To].lacksRecordOf(tp) && recorded.mayBe(dirs[found.To].InService[tp]):
-				found.Verdict = Moved
-			case found.To < 0 && (recorded.RecoveryPoint > 0 || d.Journaled[tp]):
-				found.Verdict = Missing
-			case recorded.RecoveryPoint == 0:
-				continue
-			case dirs[found.To].Recorded.Get(tp).RecoveryPoint >= recorded.RecoveryPoint:
-				continue // the row was left behind by a move
-			default:
-				found.Verdict = Replaced
+			if contradicts {
+				findings = append(findings, found)
 			}
-			findings = append(findings, found)
 		}
 	}
 	return findings
+}
+
+// judgeAbsent is for a row whose log is not in this data directory. dirs[to] has a log of its partition, unless to is -1.
+func (d Listing) judgeAbsent(tp types.TopicPartition, recorded Partition, dirs []Listing, to int) (_ Verdict, contradicts bool) {
+	retired := d.Retired[tp] // the node itself may have taken the log out of service
+	if to < 0 {
+		hadRecords := recorded.provesRecords() || d.Journaled[tp]
+		return Missing, hadRecords && !retired
+	}
+	other := dirs[to]
+	if retired {
+		return MaybeMoved, other.hasUnrecorded(tp, recorded.TopicID)
+	}
+	if cameWithoutRow := other.lacksRecordOf(tp) && recorded.mayBe(other.InService[tp]); cameWithoutRow {
+		return Moved, true
+	}
+	leftBehindByMove := other.Recorded.Get(tp).RecoveryPoint >= recorded.RecoveryPoint
+	return Replaced, recorded.provesRecords() && !leftBehindByMove
+}
+
+// provesRecords is false for a row at offset 0. Its partition may be so new that a power cut has taken the directory.
+func (p Partition) provesRecords() bool { return p.RecoveryPoint > 0 }
+
+func (d Listing) serves(tp types.TopicPartition) bool {
+	_, ok := d.InService[tp]
+	return ok
 }
 
 // expected returns the recorded rows, and a row of zeros for each partition that only the journal has.

@@ -41,7 +41,8 @@ type Node struct {
 type Directory struct {
 	ID   types.UUID
 	Path string
-	// Generation is one that the directory's own copy has reached durably.
+	// Generation is the highest Contents.Generation that the directory's own copy is known to have had on disk. A start
+	// that finds a lower one there has an old copy of that directory.
 	Generation int64
 }
 
