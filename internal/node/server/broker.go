@@ -173,6 +173,7 @@ func (b *brokerRole) openLifecycle() {
 			b.die(fmt.Errorf("another process has registered as broker %d while this one gave no sign of life; "+
 				"start this node again only when the other is gone for good, or give it another node.id", b.cfg.NodeID))
 		},
+		LostDirectories: func() []types.UUID { return b.logs.LostRecords().Directories },
 	})
 	b.producers = lifecycle.NewProducerIDs(b.channel, b.cfg.NodeID, b.lifecycle.Epoch)
 }

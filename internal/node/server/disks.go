@@ -44,9 +44,6 @@ func (b *brokerRole) reportDisks(ctx context.Context) {
 // lostRecords is lifecycle.BrokerOptions.LostRecords.
 func (b *brokerRole) lostRecords() (lost bool, in []types.TopicPartition) {
 	loss := b.logs.LostRecords()
-	if len(loss.Directories) > 0 {
-		return true, nil
-	}
 	return loss.Any(), slices.Collect(maps.Keys(loss.Partitions))
 }
 

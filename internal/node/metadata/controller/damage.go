@@ -31,10 +31,14 @@ type Damage struct {
 	PreviousBrokerEpoch int64 `json:"previous_broker_epoch"`
 	// Partitions are the damaged ones, by the name of their topic. A log that is gone has no topic id to show.
 	Partitions map[string][]int32 `json:"partitions"`
+	// Directories are the ids of the data directories in which every replica counts as damaged. Partitions is empty
+	// then, and Elsewhere takes its place. So a controller that knows only Partitions finds no Damage that it can use.
+	Directories []string           `json:"directories,omitempty"`
+	Elsewhere   map[string][]int32 `json:"elsewhere,omitempty"`
 }
 
-// NewDamage returns the Damage of a broker with these damaged partitions.
-func NewDamage(previousBrokerEpoch int64, partitions []types.TopicPartition) Damage {
+// NewDamage returns the Damage of a broker with these damaged partitions and directories.
+func NewDamage(previousBrokerEpoch int64, partitions []types.TopicPartition, directories ...types.UUID) Damage {
 	d := Damage{PreviousBrokerEpoch: previousBrokerEpoch, Partitions: map[string][]int32{}}
 	for _, tp := range partitions {
 		d.Partitions[tp.Topic] = append(d.Partitions[tp.Topic], tp.Partition)
@@ -42,12 +46,20 @@ func NewDamage(previousBrokerEpoch int64, partitions []types.TopicPartition) Dam
 	for _, numbers := range d.Partitions {
 		slices.Sort(numbers)
 	}
+	for _, id := range directories {
+		d.Directories = append(d.Directories, id.String())
+	}
+	if len(directories) > 0 {
+		d.Partitions, d.Elsewhere = nil, d.Partitions
+	}
 	return d
 }
 
-// Set adds d to the tags of a request, unless it names no partition.
+func (d Damage) isEmpty() bool { return len(d.Partitions) == 0 && len(d.Directories) == 0 }
+
+// Set adds d to the tags of a request, unless it names nothing.
 func (d Damage) Set(tags *kmsg.Tags) {
-	if len(d.Partitions) > 0 {
+	if !d.isEmpty() {
 		b, _ := json.Marshal(d) // its fields always encode
 		tags.Set(damageTag, b)
 	}
@@ -57,7 +69,7 @@ func (d Damage) Set(tags *kmsg.Tags) {
 func damageIn(tags *kmsg.Tags) (Damage, bool) {
 	d := Damage{PreviousBrokerEpoch: -1}
 	content, found := apis.FindTag(tags, damageTag)
-	ok := found && len(content) <= maxDamageBytes && json.Unmarshal(content, &d) == nil && len(d.Partitions) > 0
+	ok := found && len(content) <= maxDamageBytes && json.Unmarshal(content, &d) == nil && !d.isEmpty()
 	return d, ok
 }
 
@@ -106,7 +118,25 @@ func recordIsOlder(req *kmsg.BrokerRegistrationRequest, last *image.Broker) bool
 // replicasIn returns those partitions of a Damage of which a broker has a replica.
 func (c *Core) replicasIn(d Damage, broker int32) keySet {
 	set := newKeySet()
-	for name, numbers := range d.Partitions {
+	c.addNamedReplicas(set, d.Partitions, broker)
+	c.addNamedReplicas(set, d.Elsewhere, broker)
+	if len(d.Directories) == 0 {
+		return set
+	}
+	for topic := range c.now().Topics.All() {
+		for n, part := range topic.Partitions {
+			dir, _ := part.Directory(broker)
+			mayBeThere := dir.Reserved() || slices.Contains(d.Directories, dir.String()) // a reserved id names no directory
+			if part.HasReplica(broker) && mayBeThere {
+				set.Set(types.PartitionKey{TopicID: topic.ID, Partition: int32(n)})
+			}
+		}
+	}
+	return set
+}
+
+func (c *Core) addNamedReplicas(set keySet, partitions map[string][]int32, broker int32) {
+	for name, numbers := range partitions {
 		topic, ok := c.now().Topics.ByName(name)
 		if !ok {
 			continue
@@ -117,5 +147,4 @@ func (c *Core) replicasIn(d Damage, broker int32) keySet {
 			}
 		}
 	}
-	return set
 }

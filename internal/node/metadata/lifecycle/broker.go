@@ -60,6 +60,9 @@ type BrokerOptions struct {
 	// partitions: nil means any. There the last stop does not count as clean. It is called after Start, and may be nil.
 	LostRecords func() (lost bool, in []types.TopicPartition)
 	Config      config.LifecycleConfig
+	// LostDirectories returns the data directories in which any log may miss records. If there are some, LostRecords
+	// names all other damaged partitions, and its nil means none. It may be nil.
+	LostDirectories func() []types.UUID
 	// Static has the settings that the operator has set.
 	Static config.Layer
 	// Alone reports whether this broker is the whole cluster. Nil means that it is.

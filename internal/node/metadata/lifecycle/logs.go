@@ -5,6 +5,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/node/metadata/controller"
 	"github.com/tidemark-io/tidemark/internal/protocol/apis"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // describeLogs says in a registration whether the logs still have all that was fsynced. A controller that cannot
@@ -15,7 +16,11 @@ func (b *Broker) describeLogs(req *kmsg.BrokerRegistrationRequest) {
 	}
 	if b.opts.LostRecords != nil {
 		if lost, in := b.opts.LostRecords(); lost {
-			controller.NewDamage(req.PreviousBrokerEpoch, in).Set(&req.UnknownTags)
+			var directories []types.UUID
+			if b.opts.LostDirectories != nil {
+				directories = b.opts.LostDirectories()
+			}
+			controller.NewDamage(req.PreviousBrokerEpoch, in, directories...).Set(&req.UnknownTags)
 			req.PreviousBrokerEpoch = -1
 			return
 		}
