@@ -8,6 +8,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum/membership"
 	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
 )
 
@@ -221,7 +222,7 @@ func (n *Node) ask() {
 	default:
 		n.log.Warn("this controller's metadata log is empty or incomplete, so it does not vote. A new cluster begins when all its controllers run; "+
 			"an existing one needs a majority of controllers that have their metadata. If the voters have changed since this log was written, "+
-			"remove this node from them and add it again (docs/voters.md)", "waiting_for", silent)
+			"remove this node from them and add it again. "+membership.AdviceForEmptyVoters, "waiting_for", silent)
 	}
 }
 

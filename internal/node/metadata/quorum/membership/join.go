@@ -130,7 +130,7 @@ func (n Newcomer) Decide(answers []Answer) Plan {
 		plan.NoCluster = true
 		return plan
 	case !cluster.JoinInfo.Active:
-		return Plan{Reason: fmt.Sprintf("cluster %s has no active controller; start a majority of its voters", cluster.JoinInfo.ClusterID)}
+		return Plan{Reason: fmt.Sprintf("cluster %s has no active controller; start a majority of its voters. %s", cluster.JoinInfo.ClusterID, adviceForNewcomers)}
 	}
 	return n.enter(*cluster)
 }
