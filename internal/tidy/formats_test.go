@@ -20,7 +20,7 @@ import (
 // kafkasFiles are the constants that name files which Apache Kafka has too.
 var kafkasFiles = []string{
 	"quorum.bootstrapFile", "quorum.deletedSuffix", "quorum.partSuffix", "quorum.partitionMetadataFile",
-	"quorum.quorumStateFile", "quorum.snapshotSuffix", "replica.highWatermarkFile",
+	"quorum.quorumStateFile", "quorum.replacedSuffix", "quorum.snapshotSuffix", "replica.highWatermarkFile",
 	"checkpoint.CleanerFile", "checkpoint.HighWatermarkFile", "checkpoint.LeaderEpochFile",
 	"checkpoint.LogStartFile", "checkpoint.RecoveryPointFile", "checkpoint.TempSuffix",
 	"inventory.DeleteSuffix", "inventory.FutureSuffix", "segments.StraySuffix",

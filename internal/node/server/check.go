@@ -37,6 +37,9 @@ func Check(ctx context.Context, cfg config.ServerConfig) (config.Checked, error)
 	s := newServer(cfg, Options{Logger: slog.New(warningHandler{list: warnings}), fs: dry.fs})
 	s.dryRun = dry
 	err := s.tryLocalSteps(ctx)
+	if errors.As(err, new(doubtError)) {
+		err = fmt.Errorf("%w. A start would first ask the other controllers, and go on if they can make up for that", err)
+	}
 	checked := config.Checked{Warnings: warnings.lines()}
 	_ = s.runStops(true) // it ends the goroutines; what the parts write goes to memory
 	if dry.fs.Overflowed() {

@@ -106,7 +106,6 @@ func TestCheckRefusesWithTheErrorOfTheStart(t *testing.T) {
 		"a missing key set":        {set: oauthSettings("file:ROOT/none.json")},
 		"another node's id":        {set: []string{"node.id=2"}},
 		"a disk is not mounted":    {set: []string{"log.dirs=ROOT/data,ROOT/second"}},
-		"no meta.properties":       {remove: "data/meta.properties"},
 		"the metadata log is gone": {remove: "data/__cluster_metadata-0"},
 		"the metadata is cut":      {remove: "data/__cluster_metadata-0/00000000000000000000.log"},
 		"another topic's id":       {write: "data/orders-0/partition.metadata"},

@@ -297,7 +297,8 @@ func TestNoSecondCluster(t *testing.T) {
 	if err := c.disks[0].RemoveAll("/data/__cluster_metadata-0"); err != nil {
 		t.Fatal(err)
 	}
-	c.refuses(0, config.ErrNeedsFormat.Error())
+	c.start(0)
+	c.nodes[0].logs.find(t, `(has caught up, and votes)`)
 }
 
 // Apache Kafka's single node often has controller.quorum.voters, and then its log and its snapshots record no voters.

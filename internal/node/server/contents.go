@@ -11,6 +11,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum"
 	"github.com/tidemark-io/tidemark/internal/node/storage/inventory"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
+	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
@@ -28,7 +29,18 @@ type dirContents struct {
 	metadataLog bool
 	// partition is the name of one partition that is in service, or "".
 	partition string
+	// unownedLog is set if the directory is not formatted, and has a partition with a segment.
+	unownedLog bool
+	names      []string
 }
+
+// lacksOwner reports whether the directory has logs, and no meta.properties.
+func (d dirContents) lacksOwner() bool {
+	return d.err == nil && !d.formatted && (d.metadataLog || d.unownedLog)
+}
+
+// isEmpty reports whether the directory is missing, or holds nothing of a node.
+func (d dirContents) isEmpty() bool { return d.err == nil && !d.formatted && !d.lacksOwner() }
 
 // contents describes all directories of a node.
 type contents struct {
@@ -56,7 +68,7 @@ func (s *base) readDirContents(path string) dirContents {
 	if err == nil {
 		d.metadataLog, err = quorum.IsFormatted(s.fs, path)
 	}
-	d.err = err
+	d.err, d.names = err, names
 	d.formatted = slices.Contains(names, logdir.MetaPropertiesFile)
 	d.used = slices.ContainsFunc(names, func(name string) bool {
 		return !logdir.FromFormat(name) && !quorum.FromFormat(s.fs, path, name)
@@ -64,7 +76,19 @@ func (s *base) readDirContents(path string) dirContents {
 	if i := slices.IndexFunc(names, isPartition); i >= 0 && d.formatted {
 		d.partition = names[i]
 	}
+	d.unownedLog = !d.formatted && slices.ContainsFunc(names, func(name string) bool {
+		return isPartition(name) && s.hasSegment(filepath.Join(path, name))
+	})
 	return d
+}
+
+// hasSegment tells a partition from somebody's directory that is only named like one.
+func (s *base) hasSegment(dir string) bool {
+	names, _ := s.fs.List(dir) // what cannot be listed is none
+	return slices.ContainsFunc(names, func(name string) bool {
+		_, suffix, ok := segment.ParseName(name)
+		return ok && suffix == segment.LogSuffix
+	})
 }
 
 func isPartition(name string) bool {
@@ -77,6 +101,36 @@ func (c contents) find(match func(dirContents) bool) (dirContents, bool) {
 		return c.dirs[i], true
 	}
 	return dirContents{}, false
+}
+
+func (c contents) paths(match func(dirContents) bool) (paths []string) {
+	for _, d := range c.dirs {
+		if match(d) {
+			paths = append(paths, d.path)
+		}
+	}
+	return paths
+}
+
+// doubt returns what the other nodes could settle about these directories. dataDirs is log.dirs.
+func (c contents) doubt(dataDirs []string) doubt {
+	empty := c.paths(dirContents.isEmpty)
+	hasDiskLeft := slices.ContainsFunc(dataDirs, func(path string) bool { return !slices.Contains(empty, path) })
+	_, unreadable := c.find(func(d dirContents) bool { return d.err != nil })
+	_, hasMetadataLog := c.find(func(d dirContents) bool { return d.metadataLog })
+	switch {
+	case unreadable, c.metadata.isEmpty():
+		return noDoubt
+	case len(empty) > 0 && hasDiskLeft:
+		return doubtEmptyDisk
+	case len(empty) > 0:
+		return noDoubt
+	case len(c.paths(dirContents.lacksOwner)) > 0:
+		return doubtOwner
+	case c.metadata.used && !hasMetadataLog:
+		return doubtMetadataLog
+	}
+	return noDoubt
 }
 
 // unformatted returns a directory that is known to have no meta.properties.

@@ -21,7 +21,12 @@ func (s *Server) openDirectories(context.Context) error {
 		return err
 	}
 	s.fs.MakeRoom()
+	s.restoreMetaProperties()
 	found := s.readContents()
+	return s.withDoubt(s.openContents(found), found.doubt(s.cfg.DataDirs))
+}
+
+func (s *Server) openContents(found contents) error {
 	if err := s.checkContents(found); err != nil {
 		return err
 	}
@@ -33,7 +38,7 @@ func (s *Server) openDirectories(context.Context) error {
 		FS: s.fs, Paths: s.directories(), NodeID: s.cfg.NodeID, ClusterID: clusterID, Format: s.cfg.Alone, Random: rand.Reader, Now: time.Now(),
 		Registers: s.cfg.IsBroker,
 		OnOffline: s.dataDirFailed,
-		OnReport:  func(path string, what error) { s.log.Warn("repaired", "path", path, "what", what) },
+		OnReport:  s.reportRepair,
 	})
 	if errors.Is(err, logdir.ErrNotFormatted) {
 		return fmt.Errorf("%w; %w", err, config.ErrNeedsFormat)
@@ -57,8 +62,23 @@ func (s *Server) openDirectories(context.Context) error {
 	return nil
 }
 
+func (s *base) reportRepair(path string, what error) {
+	s.log.Warn("repaired", "path", path, "what", what)
+}
+
+// restoreMetaProperties comes before all that asks whether a directory is formatted.
+func (s *base) restoreMetaProperties() {
+	o := s.directoryOptions("", false)
+	o.OnReport = s.reportRepair
+	logdir.RestoreMetaProperties(o)
+}
+
 // checkContents ends a start that would format a directory, or found a cluster, beside data that the node has.
 func (s *base) checkContents(found contents) error {
+	if d, ok := found.find(dirContents.lacksOwner); ok && s.cfg.Alone {
+		return fmt.Errorf(`%w: %s has no %s but holds logs, and no %s says whose they are: put that file back. If they are this node's, run `+
+			`"tidemark cluster format --config FILE", with --cluster-id if you know that`, config.ErrRefused, d.path, logdir.MetaPropertiesFile, logdir.RecordFile)
+	}
 	if err := found.checkNewMetadataLog(s.cfg.Alone); err != nil {
 		return err
 	}

@@ -38,11 +38,16 @@ func (s *base) format(f config.Format) (clusterID string, err error) {
 		}
 	}
 	founds := s.cfg.Alone || f.Standalone || f.NewCluster || len(voters) == 1
-	if err := s.readContents().checkNewMetadataLog(founds); err != nil {
+	s.restoreMetaProperties()
+	found := s.readContents()
+	if err := found.checkNewMetadataLog(founds); err != nil {
 		return "", err
 	}
 	o := s.directoryOptions(f.ClusterID, true)
 	o.IDs = map[string]types.UUID{filepath.Clean(s.cfg.MetadataDir): own}
+	if err := s.adoptOwnLogs(&o, found); err != nil {
+		return "", err
+	}
 	err = s.lockDirectories(o, func() error {
 		switch dir := s.metadataDir(); {
 		case !own.IsZero() && own != dir.ID:
@@ -62,6 +67,28 @@ func (s *base) format(f config.Format) (clusterID string, err error) {
 		return s.checkFirstRecords(f)
 	})
 	return clusterID, err
+}
+
+// adoptOwnLogs lets a person give a single node the directories that have lost all that says whose they are. The
+// metadata directory gets the id under which its log knows this voter. A node of a cluster asks its peers instead.
+func (s *base) adoptOwnLogs(o *logdir.Options, found contents) error {
+	if !s.cfg.Alone {
+		return nil
+	}
+	o.Adopt = found.paths(dirContents.lacksOwner)
+	if !found.metadata.lacksOwner() || !found.metadata.metadataLog {
+		return nil
+	}
+	log, err := quorum.OpenStopped(quorum.Options{FS: s.fs, Dir: found.metadata.path, NodeID: s.cfg.NodeID})
+	if err != nil {
+		return err
+	}
+	if len(log.Voters) != 1 || log.Voters[0].NodeID != s.cfg.NodeID {
+		return fmt.Errorf("%w: %s has no %s, and its metadata log does not name node %d as the only voter: put that file back",
+			config.ErrRefused, found.metadata.path, logdir.MetaPropertiesFile, s.cfg.NodeID)
+	}
+	o.IDs[filepath.Clean(s.cfg.MetadataDir)] = log.Voters[0].DirectoryID
+	return nil
 }
 
 // directoryOptions are for all directories of this node. format allows empty ones to be formatted.
@@ -164,7 +191,7 @@ func (s *base) ensureMetadataLog() error {
 	}
 	ok, err := quorum.IsFormatted(s.fs, dir.Path)
 	if err == nil && !ok {
-		return fmt.Errorf("%s has no metadata log: %w", dir.Path, config.ErrNeedsFormat)
+		return s.withDoubt(fmt.Errorf("%s has no metadata log: %w", dir.Path, config.ErrNeedsFormat), s.readContents().doubt(s.cfg.DataDirs))
 	}
 	return err
 }

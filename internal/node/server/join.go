@@ -46,6 +46,7 @@ type joiner struct {
 
 func (s *Server) join(ctx context.Context, args config.Join) (string, config.JoinOutcome, error) {
 	defer s.abandon()
+	s.restoreMetaProperties()
 	if formatted, err := quorum.IsFormatted(s.fs, s.cfg.MetadataDir); formatted || err != nil {
 		if err != nil {
 			return "", "", err
@@ -264,17 +265,27 @@ func (j *joiner) enter(ctx context.Context, active membership.Answer) (string, c
 		j.args.Losing = nil
 	}
 	return w.ClusterID, outcome, j.lockDirectories(j.directoryOptions(w.ClusterID, true), func() error {
-		if w.Voter && !w.Static {
-			if err := j.removeVoter(ctx, j.channelTo(active.Address), w.Directory()); err != nil {
-				return err
-			}
+		if err := j.removeOldVoter(ctx, active); err != nil {
+			return err
 		}
-		o := j.formatOptions(config.Format{}, 0)
-		o.Bootstrap = append(o.Bootstrap, &recordschema.NoOpRecord{}) // see joinedLater
-		o.Joins = j.cfg.IsController && !w.Static
-		o.WantsVote = o.Joins
-		return quorum.Format(j.fs, j.metadataDir().Path, o)
+		return j.formatToJoin(w)
 	})
+}
+
+func (j *joiner) removeOldVoter(ctx context.Context, active membership.Answer) error {
+	if w := active.JoinInfo; w.Voter && !w.Static {
+		return j.removeVoter(ctx, j.channelTo(active.Address), w.Directory())
+	}
+	return nil
+}
+
+// formatToJoin makes an empty metadata log for a running cluster.
+func (j *joiner) formatToJoin(w membership.JoinInfo) error {
+	o := j.formatOptions(config.Format{}, 0)
+	o.Bootstrap = append(o.Bootstrap, &recordschema.NoOpRecord{}) // see joinedLater
+	o.Joins = j.cfg.IsController && !w.Static
+	o.WantsVote = o.Joins
+	return quorum.Format(j.fs, j.metadataDir().Path, o)
 }
 
 // removeVoter removes the voter with this node's id. An error that may pass is of the type waiting.

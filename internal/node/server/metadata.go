@@ -3,6 +3,8 @@ package server
 import (
 	"context"
 	"crypto/rand"
+	"fmt"
+	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/loader"
@@ -45,16 +47,28 @@ func (s *base) openQuorum(context.Context) (err error) {
 		o.Fetcher = s.voters
 	}
 	if _, err := quorum.ReadBootstrap(s.fs, dir.Path); err != nil && s.cfg.IsController { // before the log is changed
-		return err
+		return s.explainMetadataLog(err)
 	}
 	if s.node, err = quorum.Open(o); err != nil {
-		return err
+		return s.explainMetadataLog(err)
 	}
 	s.onStop(stopLogs, s.node.Close)
 	s.loader = loader.New(loader.Options{Logger: s.log, OnError: s.die})
 	s.channel = s.controllerChannel(0)
 	s.collect(func(m *telemetry.Registry) { m.CollectCluster(s.brokerSamples) })
 	return nil
+}
+
+// explainMetadataLog adds to a refusal what the node knows beyond that log.
+func (s *base) explainMetadataLog(refusal error) error {
+	switch dir := s.metadataDir(); {
+	case s.cfg.Alone && dir.Older && slices.Contains(s.dataDirs(), dir):
+		return fmt.Errorf(`%w. All of %s is older than the node's other directories, so its partitions may lack records too: mount or restore `+
+			`the newer one, or run "tidemark cluster accept-loss --config FILE" after the recovery`, refusal, dir.Path)
+	case quorum.IsReplaceable(refusal):
+		return s.withDoubt(refusal, doubtMetadataLog)
+	}
+	return refusal
 }
 
 // quorumOptions returns what the settings and the open directories say about the metadata log.

@@ -19,6 +19,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/handlers"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/loader"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum/membership"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/quorumnet"
 	"github.com/tidemark-io/tidemark/internal/node/network"
 	"github.com/tidemark-io/tidemark/internal/node/peer"
@@ -110,9 +111,8 @@ type base struct {
 	fatal      chan error      // the first failure that the node cannot survive
 }
 
-// Run starts a node, serves until ctx ends, and then stops it. It returns nil after a
-// clean stop.
-func Run(ctx context.Context, cfg config.ServerConfig, o Options) error {
+// runOnce is Run, without a second try after a refusal.
+func runOnce(ctx context.Context, cfg config.ServerConfig, o Options) error {
 	limitGarbage()
 	s := newServer(cfg, o)
 	watching, stopWatching := context.WithCancel(context.Background())
@@ -192,7 +192,7 @@ type step struct {
 //     wait in the kernel until step 6 or 8. Only the admin listener serves at once, since
 //     recovery may take long, and whoever probes the process must see that it lives.
 //  2. The data directories are locked, and compared with the node's record. A single node formats
-//     them at its first start.
+//     them at its first start. If this step or the next refuses, a node of a cluster asks its peers (mend.go).
 //  3. The metadata log is opened. A single node first formats it with the
 //     controller's address, which is known since the listeners are bound.
 //  4. The partitions' logs are opened and, after a crash, recovered. This must be done
@@ -258,6 +258,7 @@ func (s *Server) clusterSteps() []step {
 		{"register with the controller", b.register, b != nil},
 		{"serve clients", b.serveClients, b != nil},
 		{"collect the metrics", s.collectMetrics, true},
+		{"remove a replaced metadata log", s.removeReplacedLogs, true},
 		{"join the voters", c.joinVoters, c != nil},
 	})
 }
@@ -295,7 +296,7 @@ func (s *base) awaitOrDie(ctx context.Context, what string, done <-chan struct{}
 		err := fmt.Errorf("%s took longer than initial.broker.registration.timeout.ms (%d ms)", what, s.cfg.Lifecycle.RegistrationTimeoutMs)
 		if st := s.node.Status(); len(st.WaitingFor) > 0 {
 			err = fmt.Errorf("%w: this controller's metadata log is empty or incomplete, and it waits for the controllers %v; "+
-				"a new cluster needs all its controllers, an existing one a majority that has its metadata", err, st.WaitingFor)
+				"a new cluster needs all its controllers, an existing one a majority that has its metadata. %s", err, st.WaitingFor, membership.AdviceForEmptyVoters)
 		} else if st.Doubt != nil {
 			err = fmt.Errorf("%w: %w", err, st.Doubt)
 		} else if !s.cfg.Alone && st.LeaderID < 0 {

@@ -117,12 +117,28 @@ func replaceDisk(w *world, f fault) {
 	})
 }
 
+// mountLate hides a data directory. A node with another one does not refuse, but waits for the mount, and the operator
+// does not keep it waiting.
 func mountLate(w *world, f fault) {
+	n := f.node
+	var hiddenAt time.Duration
+	isOver := false
+	defer func() { isOver = true }()
+	w.office.Start(func() {
+		for !isOver && (hiddenAt == 0 || machine.Now() < hiddenAt+time.Second) {
+			time.Sleep(100 * time.Millisecond)
+		}
+		if !isOver && n.onRefusal != nil {
+			n.whileDown, n.onRefusal = n.onRefusal, nil
+			n.kill(0)
+		}
+	})
 	w.slip(f, func(files *vfs.Mem) {
-		dir := pick(w, f.node.config.DataDirs...)
-		w.tell("%s is not mounted on node %d", dir, f.node.id)
+		dir := pick(w, n.config.DataDirs...)
+		w.tell("%s is not mounted on node %d", dir, n.id)
 		w.must(files.RemoveAll(dir))
 		w.must(files.MkdirAll(dir))
+		hiddenAt = machine.Now()
 	})
 }
 

@@ -26,7 +26,7 @@
 //     commits there or is lost.
 //   - A start cuts the log at the first torn or corrupt batch. After a crash, that loses
 //     only bytes that were never acknowledged. A voter refuses to start if more is missing,
-//     and has changed no file by then (see evidence.go).
+//     and has changed no file by then (see evidence.go). Its node may then replace the log (see replace.go).
 //   - A voter whose log is empty, or is known to be an old copy, gives no vote until it has
 //     caught up with a leader, unless all voters are empty (see catchup.go).
 //   - The voters change by one node at a time, and a snapshot has those of its own offset.

@@ -29,7 +29,8 @@ type evidence struct {
 	// durable and committed are durableEndFile and committedEndFile.
 	durable, committed offsetFile
 	// marked is true if there is a lostFile.
-	marked bool
+	marked         bool
+	hasQuorumState bool
 }
 
 // offsetFile is a file in the format of durableEndFile. A damaged one has the offset 0.
@@ -64,7 +65,7 @@ func (n *Node) collectEvidence() (*evidence, error) {
 	if err := n.readSnapshotVoters(); err != nil {
 		return nil, err
 	}
-	e := &evidence{baseVoters: n.voters, marked: slices.Contains(names, lostFile)}
+	e := &evidence{baseVoters: n.voters, marked: slices.Contains(names, lostFile), hasQuorumState: slices.Contains(names, quorumStateFile)}
 	if e.inspection, err = inspect(n.fs, n.dir, names, n.snaps.newest()); err != nil {
 		return nil, err
 	}
@@ -127,12 +128,15 @@ func (n *Node) lossByRecord(e *evidence) string {
 func (n *Node) checkEvidence(e *evidence) error {
 	if n.isObserver() { // it fetches again what it has lost
 		if e.lacksStart() && e.snapshot.isBootstrap() {
-			return errorf("the metadata log in %s %s. %s Or move that directory away and run \"tidemark cluster join --replace\" (docs/voters.md)", n.dir, n.loss(e), putBack)
+			return replaceableError{errorf("the metadata log in %s %s. %s Or move that directory away and run \"tidemark cluster join --replace\" (docs/voters.md)", n.dir, n.loss(e), putBack)}
 		}
 		return nil
 	}
 	if n.shared && !e.durable.exists && e.end() > 0 {
-		return n.damaged("has no file %s. If Apache Kafka wrote it, run \"tidemark cluster adopt\" and nothing else (docs/moving.md). Otherwise files are missing", durableEndFile)
+		if mayBeKafkas := e.hasQuorumState && !e.committed.exists && n.opts.RecordedEnd == 0; mayBeKafkas {
+			return n.refusal(fmt.Sprintf("has no file %s. If Apache Kafka wrote it, run \"tidemark cluster adopt\" and nothing else (docs/moving.md). Otherwise files are missing", durableEndFile))
+		}
+		return n.damaged("has no file %s, so nothing shows that its end is there. If Apache Kafka has run on it, run \"tidemark cluster adopt\" (docs/moving.md)", durableEndFile)
 	}
 	if loss := n.loss(e); loss != "" {
 		return n.damaged("%s", loss)
@@ -161,13 +165,21 @@ func (n *Node) hasNoPeer() bool {
 
 const putBack = "Nothing has been changed. Put the damaged or missing file back, if you have a copy."
 
-// damaged returns the refusal of a voter, with the remedies.
+// damaged returns the refusal of a voter whose own files have lost something.
 func (n *Node) damaged(format string, args ...any) error {
+	err := n.refusal(fmt.Sprintf(format, args...))
+	if n.hasNoPeer() {
+		return err
+	}
+	return replaceableError{err}
+}
+
+// refusal adds the remedies to a cause.
+func (n *Node) refusal(cause string) error {
 	const (
 		replace = "move that directory away, run \"tidemark cluster join --replace\" and start the node; it then copies the metadata from the others"
 		goOn    = "\"tidemark cluster recover\" goes on with what is left, and deletes no records"
 	)
-	cause := fmt.Sprintf(format, args...)
 	switch {
 	case !n.hasNoPeer():
 		return errorf("the metadata log in %s %s: %w. %s Otherwise %s (docs/voters.md)", n.dir, cause, ErrDamaged, putBack, replace)

@@ -78,6 +78,9 @@ func Format(fsys vfs.FS, dir string, o FormatOptions) error {
 			}
 		}
 	}}
+	if err := fsys.SyncDir(dir); err != nil { // that file without the log's directory would look like a lost log
+		return errorf("format: %w", err)
+	}
 	if err := writeOnce(fsys, filepath.Join(dir, bootstrapFile), o.NowMs, boot); err != nil {
 		return err
 	}
@@ -140,8 +143,23 @@ func IsFormatted(fsys vfs.FS, dir string) (bool, error) {
 			return ok, err
 		}
 	}
+	if used, err := hasSegment(fsys, logDir); used || err != nil {
+		return used, err
+	}
 	records, err := ReadBootstrap(fsys, dir)
 	return len(records) > 0, err
+}
+
+// hasSegment reports whether a log has been opened before. No format makes a segment.
+func hasSegment(fsys vfs.FS, logDir string) (bool, error) {
+	names, err := fsys.List(logDir)
+	if err != nil {
+		return false, errorf("%w", err)
+	}
+	return slices.ContainsFunc(names, func(name string) bool {
+		_, suffix, ok := segment.ParseName(name)
+		return ok && suffix == segment.LogSuffix
+	}), nil
 }
 
 // FromFormat reports whether a name in dir is one that an interrupted Format leaves.
@@ -150,6 +168,9 @@ func FromFormat(fsys vfs.FS, dir, name string) bool {
 		return name == bootstrapFile+".part"
 	}
 	used, err := exists(fsys, filepath.Join(dir, logDirName, partitionMetadataFile)) // the first start writes it
+	if err == nil && !used {
+		used, err = hasSegment(fsys, filepath.Join(dir, logDirName))
+	}
 	return err == nil && !used
 }
 
@@ -178,7 +199,7 @@ func ReadBootstrap(fsys vfs.FS, dir string) ([]recordschema.MetadataRecord, erro
 	path := filepath.Join(dir, bootstrapFile)
 	records, err := recordsOf(fsys, path)
 	if isDamage(err) {
-		return nil, fmt.Errorf("%w. Put %s back, or remove it if the cluster has run before: only the first start needs it", err, path)
+		return nil, replaceableError{fmt.Errorf("%w. Put %s back, or remove it if the cluster has run before: only the first start needs it", err, path)}
 	}
 	return records, err
 }

@@ -13,7 +13,7 @@
 //   - Directory ids are unique within a node.
 //   - The clean-shutdown marker is removed, and the removal fsynced, before Open returns.
 //     CloseClean writes it again, unless the directory has failed.
-//   - A start that is refused here has changed no file.
+//   - OpenAll has changed no file if it refuses.
 //   - A copy of the record names the generation of another directory only when that is durable.
 //   - A directory that goes offline stays offline until the process ends.
 //

@@ -46,6 +46,8 @@ type Options struct {
 	// Format allows a missing or empty directory to be formatted. Without it, such a
 	// directory is refused with ErrNotFormatted.
 	Format bool
+	// Adopt has the paths that are formatted although they hold files. Those stay.
+	Adopt []string
 	// KeepMarker leaves the clean-shutdown marker where it is. The caller must open no partition.
 	KeepMarker bool
 	// Registers is set for the start of a broker. The node's record then has the broker epoch of the markers before
@@ -270,6 +272,8 @@ func (op *opener) inspect(path string) (meta MetaProperties, formatted bool, err
 	case !errors.Is(err, ErrNotFormatted):
 		// Do not continue without the file: we could format a directory that has data.
 		return meta, false, fatalIfContent(err)
+	case slices.Contains(op.o.Adopt, path):
+		return meta, false, nil
 	case !op.o.Format:
 		return meta, false, fatalError{err}
 	}

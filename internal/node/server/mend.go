@@ -1,0 +1,248 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum/membership"
+	"github.com/tidemark-io/tidemark/internal/node/peer"
+	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
+	"github.com/tidemark-io/tidemark/internal/wait"
+)
+
+// A start judges by its own files, and refuses what they cannot settle. A node of a cluster then asks the active
+// controller, which the others have elected without it. If the answer settles the doubt, the node mends its directories
+// and starts again. Otherwise the refusal stands, and nothing has been changed.
+//
+//	doubt             the answer must say                   the node then
+//	----------------  ------------------------------------  ------------------------------------------------------
+//	doubtMetadataLog  that it is a node of this cluster     sets that log aside, and joins as "join --replace" does
+//	doubtOwner        the same, which gives the cluster id  formats those directories, and keeps their partitions
+//	doubtEmptyDisk    that others have all that was there   runs without that directory, and writes nothing into it
+//
+// No doubt is settled by formatting an empty directory, which may be a disk that is not mounted yet.
+
+// doubt is a reason for a refusal that the other nodes may remove.
+type doubt int
+
+const (
+	noDoubt doubt = iota
+	// doubtMetadataLog means that the metadata log is damaged, or is missing from a directory that is formatted.
+	doubtMetadataLog
+	// doubtOwner means that directories have logs, and no file that says whose they are.
+	doubtOwner
+	// doubtEmptyDisk means that a data directory is empty or missing, and the node can run on the others.
+	doubtEmptyDisk
+)
+
+// mountSessions is for how many session timeouts an empty directory may yet be mounted, before the node copies its
+// replicas again. That is 18 seconds by default.
+const mountSessions = 2
+
+// doubtError is the refusal of a start that has a doubt.
+type doubtError struct {
+	error
+	doubt doubt
+}
+
+func (e doubtError) Unwrap() error { return e.error }
+
+// withDoubt marks a refusal, if the node has anybody to ask.
+func (s *base) withDoubt(refusal error, d doubt) error {
+	if refusal == nil || d == noDoubt || s.cfg.Alone {
+		return refusal
+	}
+	return doubtError{refusal, d}
+}
+
+// Run starts a node, serves until ctx ends, and then stops it. It returns nil after a clean stop.
+func Run(ctx context.Context, cfg config.ServerConfig, o Options) error {
+	for mended := map[doubt]bool{}; ; {
+		err := runOnce(ctx, cfg, o)
+		var refusal doubtError
+		if !errors.As(err, &refusal) || mended[refusal.doubt] {
+			return err
+		}
+		mended[refusal.doubt] = true
+		m := &mender{doubt: refusal.doubt, joiner: joiner{Server: newServer(cfg, o), asked: map[string]*peer.Channel{}}}
+		m.log.Warn("this node cannot start on its own word, and asks the other controllers", "reason", err)
+		unsettled := m.mend(ctx)
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case unsettled != nil:
+			return fmt.Errorf("%w. The cluster could not make up for that: %v", err, unsettled)
+		}
+		cfg.DataDirs = slices.DeleteFunc(slices.Clone(cfg.DataDirs), func(path string) bool { return slices.Contains(m.leftOut, path) })
+		cfg.Warnings = nil // they have been logged
+	}
+}
+
+// mender is a node that asks its cluster about a doubt.
+type mender struct {
+	joiner
+	doubt doubt
+	// mountBy is when the wait for empty directories ends.
+	mountBy time.Time
+	// leftOut are the data directories without which the node is to run.
+	leftOut []string
+}
+
+// mend returns nil if another start may succeed. It waits for as long as a broker waits for its registration.
+func (m *mender) mend(ctx context.Context) error {
+	defer m.abandon()
+	patience := time.Duration(m.cfg.Lifecycle.RegistrationTimeoutMs) * time.Millisecond
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	session := time.Duration(m.cfg.Controller.SessionTimeoutMs) * time.Millisecond
+	m.mountBy = time.Now().Add(min(mountSessions*session, patience/2))
+	m.args = config.Join{Replace: true}
+	if err := m.open(ctx); err != nil {
+		return err
+	}
+	for told := ""; ; {
+		var reason waiting
+		if err := m.try(ctx); !errors.As(err, &reason) {
+			return err
+		}
+		if told == "" || ctx.Err() == nil && string(reason) != told {
+			told = string(reason)
+			m.log.Info("waiting", "reason", told)
+		}
+		if wait.Sleep(ctx, joinRetry) != nil {
+			return errors.New(told)
+		}
+	}
+}
+
+// try asks once. An error that may pass is of the type waiting.
+func (m *mender) try(ctx context.Context) error {
+	found := m.readContents()
+	if m.doubt == doubtEmptyDisk {
+		empty, formatted := found.paths(dirContents.isEmpty), found.paths(func(d dirContents) bool { return d.formatted })
+		if len(empty) == 0 { // it has been mounted
+			return nil
+		}
+		if logdir.AreAllDirectories(m.fs, formatted) { // it is new, or an earlier start has given it up
+			m.leaveOut(empty)
+			return nil
+		}
+	}
+	active, err := m.askActive(ctx, found)
+	switch {
+	case err != nil:
+		return err
+	case m.doubt == doubtEmptyDisk:
+		return m.goOnWithoutEmptyDisks(found, active.JoinInfo)
+	}
+	return m.rejoin(ctx, found, active)
+}
+
+// askActive returns the answer of the active controller, if that knows this node and has seen its last process end.
+func (m *mender) askActive(ctx context.Context, found contents) (membership.Answer, error) {
+	plan := m.self.Decide(m.askAll(ctx))
+	switch {
+	case plan.Step == membership.Refuse:
+		return plan.Active, errors.New(plan.Reason)
+	case plan.NoCluster:
+		return plan.Active, waiting("no other controller with metadata answers; start them")
+	case plan.Step != membership.Join:
+		return plan.Active, waiting(plan.Reason)
+	}
+	w := plan.Active.JoinInfo
+	if own := m.knownClusterID(found); own != "" && own != w.ClusterID {
+		return plan.Active, fmt.Errorf("%s belongs to cluster %s, not to %s", plan.Active.Address, w.ClusterID, own)
+	}
+	if m.cfg.IsBroker && !w.Broker || m.doubt == doubtOwner && !w.Broker && !w.Voter {
+		return plan.Active, fmt.Errorf("cluster %s has no node %d", w.ClusterID, m.cfg.NodeID)
+	}
+	return plan.Active, nil
+}
+
+// knownClusterID returns the id in the directories, or else that in the environment, or "".
+func (m *mender) knownClusterID(found contents) string {
+	for _, d := range found.dirs {
+		if meta, err := logdir.ReadMetaProperties(m.fs, d.path); err == nil {
+			return meta.ClusterID
+		}
+	}
+	if m.cfg.FirstStart != nil {
+		return m.cfg.FirstStart.ClusterID
+	}
+	return ""
+}
+
+func (m *mender) goOnWithoutEmptyDisks(found contents, w membership.JoinInfo) error {
+	for _, partition := range w.Partitions {
+		if _, here := found.find(func(d dirContents) bool { return slices.Contains(d.names, partition) }); !here {
+			return fmt.Errorf("no other broker is known to have all records of %s", partition)
+		}
+	}
+	switch {
+	case w.OnlyCopies > len(w.Partitions):
+		return fmt.Errorf("no other broker is known to have all records of %d partitions", w.OnlyCopies)
+	case time.Now().Before(m.mountBy):
+		return waiting("the disk may be mounted yet; if not, this node copies its replicas to its other directories")
+	}
+	m.leaveOut(found.paths(dirContents.isEmpty))
+	return nil
+}
+
+func (m *mender) leaveOut(paths []string) {
+	m.leftOut = paths
+	m.log.Warn(`this node runs without a data directory that is empty or missing. To use it, mount its disk or run "tidemark cluster format", `+
+		"and restart the node", "directories", paths)
+}
+
+// rejoin gives the directories without an owner to this cluster. It replaces the metadata log if that is in doubt, or
+// is in such a directory: the voter had the old directory's id.
+func (m *mender) rejoin(ctx context.Context, found contents, active membership.Answer) error {
+	o := m.directoryOptions(active.JoinInfo.ClusterID, false)
+	o.Adopt = found.paths(dirContents.lacksOwner)
+	return m.lockDirectories(o, func() error {
+		if m.doubt == doubtOwner && found.metadata.formatted {
+			return nil
+		}
+		if err := m.removeOldVoter(ctx, active); err != nil {
+			return err
+		}
+		// A log without an owner may be that of another cluster, so only a person removes it.
+		if err := quorum.SetAside(m.fs, m.metadataDir().Path, found.metadata.lacksOwner()); err != nil {
+			return err
+		}
+		m.log.Warn("the metadata log of this node is set aside; the node copies that of the active controller", "from", active.Address)
+		return errors.Join(m.forgetLostMetadata(), m.formatToJoin(active.JoinInfo))
+	})
+}
+
+// removeReplacedLogs removes in the background what rejoin has set aside, as soon as the new log has caught up.
+func (s *base) removeReplacedLogs(context.Context) error {
+	paths, _ := quorum.Replaced(s.fs, s.metadataDir().Path) // the next start looks again
+	if len(paths) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithCancel(s.background)
+	var remover sync.WaitGroup
+	remover.Go(func() {
+		caughtUp := func() (bool, error) { return !s.node.Status().CatchingUp && s.loader.Image().Offset > 0, nil }
+		if wait.Until(ctx, joinRetry, caughtUp) != nil {
+			return
+		}
+		for _, path := range paths {
+			if err := s.fs.RemoveAll(path); err != nil {
+				s.log.Warn("a metadata log that was replaced could not be removed", "error", err)
+			}
+		}
+	})
+	s.onRelease(stopBackgroundWork, infallible(func() {
+		cancel()
+		remover.Wait()
+	}))
+	return nil
+}
