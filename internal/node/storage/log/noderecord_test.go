@@ -237,8 +237,10 @@ func TestOneSlipOfASideFileCostsNoRecordAndBringsNoneBack(t *testing.T) {
 				}
 				b, refusal := openTwoDisks(t, disk, true)
 				if refusal == nil { // this start fails later, and the next one counts
+					refusal = b.m.Refusal()
 					b.kill()
-				} else {
+				}
+				if refusal != nil {
 					for path := range files {
 						putFile(t, disk, path, fileOrNil(t, whole, path))
 					}
