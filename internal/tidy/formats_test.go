@@ -20,10 +20,10 @@ import (
 // kafkasFiles are the constants that name files which Apache Kafka has too.
 var kafkasFiles = []string{
 	"quorum.bootstrapFile", "quorum.deletedSuffix", "quorum.partSuffix", "quorum.partitionMetadataFile",
-	"quorum.quorumStateFile", "quorum.snapshotSuffix", "replica.highWatermarkFile",
+	"quorum.quorumStateFile", "quorum.replacedSuffix", "quorum.snapshotSuffix", "replica.highWatermarkFile",
 	"checkpoint.CleanerFile", "checkpoint.HighWatermarkFile", "checkpoint.LeaderEpochFile",
 	"checkpoint.LogStartFile", "checkpoint.RecoveryPointFile", "checkpoint.TempSuffix",
-	"log.deleteSuffix", "log.futureSuffix", "segments.StraySuffix",
+	"inventory.DeleteSuffix", "inventory.FutureSuffix", "segments.StraySuffix",
 	"logdir.CleanShutdownFile", "logdir.LockFile", "logdir.MetaPropertiesFile",
 	"logdir.PartitionMetadataFile", "producerstate.SnapshotSuffix",
 	"segment.CleanedSuffix", "segment.DeletedSuffix", "segment.IndexSuffix",

@@ -85,7 +85,7 @@ func (b *brokerRole) openLogs(context.Context) error {
 		FS: b.fs, Dirs: b.dataDirs(), Config: b.cfg.Log, Cleaner: b.cfg.Cleaner, Defaults: b.cfg.TopicDefaults, SyncObserver: b.metrics.Storage(),
 		OnDurable: b.replicas.OnDurable, OnDirOffline: b.replicas.OnDirOffline, Logger: b.log,
 		ProducerExpirationCheckMs: b.cfg.ProducerExpirationCheckMs, Admit: b.fs.Admit,
-		Alone: b.cfg.Alone, OnlyCopy: b.hasOnlyCopy,
+		Alone: b.cfg.Alone, OnlyCopy: b.hasOnlyCopy, HasPeerCopy: b.hasPeerCopy,
 
 		Budgets: b.logBudgets(),
 
@@ -179,6 +179,7 @@ func (b *brokerRole) openLifecycle() {
 			b.die(fmt.Errorf("another process has registered as broker %d while this one gave no sign of life; "+
 				"start this node again only when the other is gone for good, or give it another node.id", b.cfg.NodeID))
 		},
+		LostDirectories: func() []types.UUID { return b.logs.LostRecords().Directories },
 	})
 	b.producers = lifecycle.NewProducerIDs(b.channel, b.cfg.NodeID, b.lifecycle.Epoch)
 }
