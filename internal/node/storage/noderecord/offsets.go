@@ -81,6 +81,9 @@ type Known struct {
 	// RecordOutdated is set if a checkpoint was written for a later generation. Then an older record was put back, or
 	// the disk had no room for the newer one.
 	RecordOutdated bool
+	// StartsRecorded is set if the log starts are those of the record. Foreign is set if another program has run since,
+	// whose checkpoint may leave out a log start that is the base offset of the first segment.
+	StartsRecorded, Foreign bool
 }
 
 // source says where the offsets of one kind come from.
@@ -120,6 +123,8 @@ func Reconcile(own Record, files Checkpoints) Known {
 		PointsKnown: !superseded || files.RecoveryPoints != nil || files.Cleaned != nil,
 	}
 	known.RecordOutdated = known.Generation > recorded.Generation
+	known.StartsRecorded = !superseded && !known.RecordOutdated
+	known.Foreign = files.Writer() == OtherProgram
 	if points == fromRecord {
 		known.Journal = recorded.Journal
 	}
