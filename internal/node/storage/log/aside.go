@@ -20,7 +20,7 @@ func (l *Log) HasRecords(from, upper int64) (bool, error) {
 	if from >= min(upper, l.end.Load()) {
 		return false, nil
 	}
-	got, err := l.Read(ReadInput{StartOffset: from, UpperBound: upper, MaxBytes: 1, MinOneBatch: true})
+	got, err := l.Read(ReadInput{StartOffset: from, UpperBound: upper, MaxBytes: 1, MinOneBatch: true, passesGaps: true})
 	defer got.Release()
 	return got.SizeBytes > 0, err
 }
@@ -135,7 +135,7 @@ func (l *Log) linkSegment(offset int64, name string, mayLink bool) (next int64, 
 			return next, wire.Range{}, err
 		}
 	}
-	got, err := l.Read(ReadInput{StartOffset: max(offset, l.local.Load()), UpperBound: next, MaxBytes: math.MaxInt32, MinOneBatch: true})
+	got, err := l.Read(ReadInput{StartOffset: max(offset, l.local.Load()), UpperBound: next, MaxBytes: math.MaxInt32, MinOneBatch: true, passesGaps: true})
 	if !v[i].Damaged() && !isCorrupt(err) {
 		return next, got.Records, err
 	}

@@ -122,6 +122,9 @@ func (c compacted) CreateCleaned(old []*segment.Segment) (*segment.Segment, erro
 	if err := c.l.usable(); err != nil {
 		return nil, err
 	}
+	c.l.mu.Lock()
+	c.l.segs.CloseGaps(0, c.l.start.Load())
+	c.l.mu.Unlock()
 	return c.l.segs.CreateCleaned(old)
 }
 

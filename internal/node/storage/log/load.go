@@ -70,7 +70,7 @@ func open(home *dataDir, src source) (*Log, error) {
 	options := func() segment.Options { return l.home.segmentOptions(l.dir, l.cfg.Load()) }
 	l.segs, opened, err = segments.Open(options, segments.Start{
 		Offset: lowest, Clean: src.clean, RecoveryPoint: src.recoveryPoint, HolesFrom: src.holesFrom, Visit: l.epochs.Visit, Tails: src.tails(),
-		OnLoss: func() error { return home.markLoss(src.tp) }, New: src.isNew, Names: names,
+		OnLoss: func() error { return home.markLoss(src.tp) }, New: src.isNew, Names: names, Summary: summary,
 		RemoveReplaced: home.removeSegment,
 	})
 	if err != nil {
@@ -85,13 +85,14 @@ func open(home *dataDir, src source) (*Log, error) {
 	if opened.Lost {
 		l.epochs.Clear()
 	}
-	at := startsOf(&src, tiered, summary, opened.First)
-	err = l.segs.FindGaps(segments.Expected{Summary: summary, Start: at.segmentsFrom, End: opened.End, RecoveryPoint: src.recoveryPoint})
+	at, err := l.findGaps(&src, tiered, summary, &opened)
 	if err != nil {
 		return nil, err
 	}
-	at.passGapsInBucket(l.segs.Gaps())
 	start, local := at.start, at.local
+	if at.tiered == nil { // the log may have begun again there, so older epochs and producers do not count
+		start, local = max(start, at.unlistedEnd), max(local, at.unlistedEnd)
+	}
 	l.cleaned.Store(src.cleaned)
 	l.start.Store(start)
 	l.local.Store(local)
@@ -115,6 +116,9 @@ func open(home *dataDir, src source) (*Log, error) {
 	if src.isNew {
 		return l, nil
 	}
+	l.start.Store(at.start)
+	l.local.Store(at.local)
+	l.hw.Store(at.local)
 	if err := l.doubtTxns(summary); err != nil {
 		return nil, err
 	}
@@ -144,6 +148,12 @@ func (l *Log) loadProducers(names []string) (err error) {
 	l.producers, err = openProducers(m.o.FS, l.segs, names, l.tp, m.cfg.Load().ProducerIDExpirationMs, l.home.logger)
 	if err != nil {
 		return err
+	}
+	// A snapshot that a compaction has removed may have come back; beforeReplace says what is wrong with it.
+	if cleaned := l.segs.View().LastCleaned(); cleaned != nil {
+		if _, err := l.producers.RemoveSnapshotsBelow(cleaned.BaseOffset() + 1); err != nil {
+			return err
+		}
 	}
 	if err := l.reloadProducers(l.end.Load()); err != nil {
 		return err

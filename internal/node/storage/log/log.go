@@ -2,6 +2,7 @@ package log
 
 import (
 	"errors"
+	"io/fs"
 	"sync"
 	"sync/atomic"
 
@@ -126,6 +127,8 @@ type Log struct {
 	savesStart atomic.Bool
 	// summarizes is set while summarizeSoon has work scheduled.
 	summarizes atomic.Bool
+	// looksForGaps is set while lookForGapsSoon has work scheduled. gapsAreLost: see GiveUpGaps.
+	looksForGaps, gapsAreLost atomic.Bool
 	// entry is the log's record in the scheduler of its disk. journaled is the end of the tail that a round of the
 	// journal has copied; only that round uses it.
 	entry     scheduler.Entry
@@ -158,6 +161,8 @@ type Log struct {
 	summarizedBytes int64
 	// summaryBehind is set if open has found segments that the summary does not list.
 	summaryBehind bool
+	// missedTxns is set if a filled gap had transactions, until the producers are read again. files guards it.
+	missedTxns bool
 
 	txnCheck txnCheck // its lock comes before mu
 }
@@ -180,6 +185,10 @@ func (l *Log) storage(err error, what string) error {
 	what += " of " + l.tp.String()
 	if l.gone.Load() {
 		return kerrors.Wrap(kerrors.KafkaStorageError, err, "%s: the log is closed", what)
+	}
+	if errors.Is(err, fs.ErrNotExist) && l.isMended() && len(l.segs.Vanished()) > 0 { // the disk is sound
+		l.lookForGapsSoon()
+		return kerrors.Wrap(kerrors.KafkaStorageError, err, "%s: a segment is gone", what)
 	}
 	if isCorrupt(err) {
 		err = l.noteCorrupt(err)

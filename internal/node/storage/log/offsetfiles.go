@@ -21,6 +21,8 @@ type offsetFiles struct {
 	// changed is set if record needs a new generation.
 	changed                 bool
 	points, starts, cleaned stampedTable
+	// startsRecorded and foreign are those of the noderecord.Known that the start has found.
+	startsRecorded, foreign bool
 }
 
 // stampedTable is a checkpoint file with the row that says for which generation of the record it was written.
@@ -32,6 +34,7 @@ type stampedTable struct {
 // begin prepares for the first checkpoint after a start, which writes all files.
 func (f *offsetFiles) begin(known noderecord.Known, names []string) {
 	f.record.Generation = known.Generation
+	f.startsRecorded, f.foreign = known.StartsRecorded, known.Foreign
 	f.changed = true
 	if !slices.Contains(names, checkpoint.CleanerFile) { // a data directory without compacted logs has no such file
 		f.cleaned.Table = *checkpoint.TableOf(nil)

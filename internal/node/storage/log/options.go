@@ -70,6 +70,10 @@ type ManagerOptions struct {
 	// how much; a truncation may have lowered it again. The call comes from a goroutine
 	// of the disk's scheduler, with no lock held. It also follows Log.SaveLogStartSoon.
 	OnDurable func(l *Log)
+	// OnGap is called, with no lock held, when l has found records missing or damaged while it is in service. Its owner
+	// copies them from other replicas, as it does for the gaps that a start finds. Without an owner who does that, nobody
+	// can settle a doubt: the files decide then, and a gap counts among the LostRecords.
+	OnGap func(l *Log)
 	// OnDirOffline is called once for a data directory that failed, after its logs were
 	// closed.
 	OnDirOffline func(d *logdir.Dir, reason error)

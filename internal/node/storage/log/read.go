@@ -10,17 +10,53 @@ import (
 // Read returns batches from a single segment, beginning with the one that holds
 // StartOffset. If StartOffset is below the log start or above the log end, Read returns
 // OFFSET_OUT_OF_RANGE. If only the bucket has it, the error is OFFSET_MOVED_TO_TIERED_STORAGE.
-// If it is at or above UpperBound, the result is empty.
+// If it is at or above UpperBound, the result is empty. While the log AwaitsPeers, missing and damaged records get
+// KAFKA_STORAGE_ERROR, on which clients try again.
 func (l *Log) Read(in ReadInput) (ReadResult, error) {
 	if err := l.usable(); err != nil {
 		return ReadResult{}, err
 	}
 	var r ReadResult
 	err := l.segs.Read(func(v segments.View) (err error) {
-		r, err = l.read(&in, v)
+		r, err = l.readUpToGap(in, v)
 		return err
 	})
+	if isCorrupt(err) && !in.passesGaps && l.AwaitsPeers() {
+		l.lookForGapsSoon()
+		return r, kerrors.New(kerrors.KafkaStorageError, "%v; %s", err, damageRemedy)
+	}
 	return r, l.storage(err, "read the log")
+}
+
+// readUpToGap is read for a log that may have gaps. The segments would pass over missing records.
+func (l *Log) readUpToGap(in ReadInput, v segments.View) (ReadResult, error) {
+	g, stops := l.gapFor(&in)
+	for l.segs.Changed(v) { // the gaps may be those of other segments
+		v = l.segs.View()
+		g, stops = l.gapFor(&in)
+	}
+	if stops {
+		in.UpperBound = g.Start
+	}
+	r, err := l.read(&in, v)
+	if err == nil && stops && r.SizeBytes == 0 && !r.FirstBatchIncomplete {
+		r.Release()
+		return ReadResult{LogStartOffset: r.LogStartOffset}, l.errGap(g)
+	}
+	return r, err
+}
+
+// gapFor returns the first missing records that a read must not pass over.
+func (l *Log) gapFor(in *ReadInput) (segments.Gap, bool) {
+	if in.passesGaps || !in.ForCopy && !l.AwaitsPeers() {
+		return segments.Gap{}, false
+	}
+	for _, g := range l.Missing() {
+		if !g.Corrupt && in.StartOffset < min(g.End, in.UpperBound) && g.Start < in.UpperBound {
+			return g, true
+		}
+	}
+	return segments.Gap{}, false
 }
 
 func (l *Log) read(in *ReadInput, v segments.View) (ReadResult, error) {
@@ -71,6 +107,9 @@ func (l *Log) OffsetForTimestamp(ts, upper int64) (TimestampOffset, bool, error)
 	f, ok, err := l.find("look up a time in the log", func(v segments.View) (segment.Found, bool, error) {
 		return v.FirstSince(ts, l.local.Load(), upper)
 	})
+	if err == nil && ok && l.AwaitsPeers() { // the first such record may be a missing one
+		err = l.refuseGaps(l.start.Load(), f.Offset)
+	}
 	return f, ok && f.Offset < upper, err
 }
 

@@ -107,7 +107,7 @@ func flipBit(t *testing.T, fs vfs.FS, path string, bit int) {
 
 func segmentPath(base int64) string { return slipDir + segment.FileName(base, segment.LogSuffix) }
 
-// copyAgain does what a follower does about a gap.
+// copyAgain cuts a log at its gap, and appends the rest again.
 func copyAgain(t *testing.T, l *Log) {
 	t.Helper()
 	if offset, ok := l.FirstMissing(); ok {
@@ -347,10 +347,10 @@ func TestSegmentFromBeforeACompactionIsNotServed(t *testing.T) {
 	}
 	cleaned := j.l.segs.View()
 	need(t, h.stop(true))
-	merged := 0
+	replaced := 0
 	for _, seg := range older[:len(older)-1] {
 		path := segmentPath(seg.BaseOffset)
-		if bytes.Equal(contentOf(before, path), contentOf(mem, path)) {
+		if bytes.Equal(contentOf(before, path), contentOf(mem, path)) || !cleaned.Has(seg.BaseOffset) { // see obsolete_test.go
 			continue
 		}
 		fs := mem.CrashClone(vfs.CrashOptions{UnsyncedPercent: 100})
@@ -367,12 +367,8 @@ func TestSegmentFromBeforeACompactionIsNotServed(t *testing.T) {
 			h.m.ForgetLostRecords()
 			need(t, h.stop(true))
 		}
-		if cleaned.Has(seg.BaseOffset) {
-			replaceFile(t, fs, path, contentOf(mem, path))
-		} else {
-			merged++
-			need(t, fs.Remove(path))
-		}
+		replaced++
+		replaceFile(t, fs, path, contentOf(mem, path))
 		h := mustStart(t, fs, compactConfig())
 		j.l = h.log(t)
 		j.l.SetHighWatermark(j.end())
@@ -381,8 +377,8 @@ func TestSegmentFromBeforeACompactionIsNotServed(t *testing.T) {
 		}
 		need(t, h.stop(false))
 	}
-	if merged == 0 {
-		t.Error("no segment was merged")
+	if replaced == 0 {
+		t.Error("no segment was compacted")
 	}
 }
 

@@ -62,6 +62,9 @@ func (l *Log) summary(locked bool) *segments.Summary {
 // needsSummary reports whether a start could miss something without a summary. The caller holds l.files.
 func (l *Log) needsSummary() bool {
 	v := l.segs.View()
+	if slices.ContainsFunc(l.Missing(), func(g segments.Gap) bool { return g.Unlisted }) {
+		return false // the next start would take the doubt for settled
+	}
 	return l.segs.HasSummary() || len(v) > 1 || v[0].Size() > unsummarizedBytes || v[0].Damaged() ||
 		l.start.Load() < l.local.Load() || len(l.segs.Gaps()) > 0
 }

@@ -35,6 +35,7 @@ func (l *Log) TruncateTo(offset int64) error {
 		if offset >= l.end.Load() {
 			return l.epochs.truncate(l.end.Load())
 		}
+		offset = l.belowDamage(offset)
 		if start := l.start.Load(); start < l.local.Load() && offset < l.local.Load() {
 			return l.beginAnew(unfinishedCut{end: min(start, offset)})
 		}

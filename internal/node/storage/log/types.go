@@ -68,6 +68,10 @@ type ReadInput struct {
 	MinOneBatch bool
 	// IncludeAborted also returns the aborted transactions that overlap the range.
 	IncludeAborted bool
+	// ForCopy refuses to pass over missing records, even if no replica has them. The copy would pass for a whole one.
+	ForCopy bool
+	// passesGaps is for reads that ask what the files have.
+	passesGaps bool
 }
 
 // ReadResult is a range of one segment's file.

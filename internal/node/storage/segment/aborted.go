@@ -176,6 +176,15 @@ func (s *Segment) NoteLostMarker(first int64) {
 	s.aborted.lostMarkerFrom = first
 }
 
+// NoteGapClosed says that a gap of the log has been closed, right behind this segment or before it. What was
+// concluded from the missing records no longer holds.
+func (s *Segment) NoteGapClosed() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.aborted.lostMarker = false
+	s.aborted.decidedBelow = 0
+}
+
 // CollectAborted appends to dst the aborted transactions that overlap [from, upper) and
 // end in this segment. complete means that later segments have no more of them.
 func (s *Segment) CollectAborted(dst []index.AbortedTxn, from, upper int64) (_ []index.AbortedTxn, complete bool, err error) {

@@ -2,7 +2,7 @@
 // metadata log are both built on it.
 //
 // A List opens and recovers the segments, rolls the active one, finds and reads batches,
-// truncates, drops the oldest segments, and replaces those that were compacted. It knows
+// truncates, drops the oldest segments, replaces those that were compacted, and fills gaps. It knows
 // nothing about producers, leader epochs or high watermarks: its owner does, and the owner
 // decides which offsets may be read.
 //

@@ -8,8 +8,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 )
 
-// Gap is a range of offsets whose records a log had, and has lost through damage. Reads pass over missing records, as
-// they do after a compaction. Nothing is changed on the disk, so putting the files back restores the log.
+// Gap is a range of offsets whose records a log had, and has lost through damage. View.Read passes over missing records,
+// as it does after a compaction. A gap ends when the files are put back, or the records are copied again (fill.go).
 type Gap struct {
 	Start, End int64
 	// Corrupt is set if the segment of these offsets is there, and has a damaged batch or is outdated.
@@ -18,7 +18,15 @@ type Gap struct {
 	Outdated bool
 	// MayHaveAborts is set unless the missing records are known to have had no abort marker.
 	MayHaveAborts bool
+	// Unlisted is set if no summary says that this directory had the records. A tiered log may have them in its bucket.
+	Unlisted bool
+	// Doubted goes with Unlisted. Retention or a compaction may have removed the records, and only other replicas can tell.
+	Doubted bool
 }
+
+// GapRemedy ends the messages about missing and damaged records.
+const GapRemedy = "the broker copies them from another replica by itself; if none has them, " +
+	"stop the broker and put the files back, or give them up with \"tidemark cluster accept-loss\""
 
 // Expected is what the owner knows about a log that it has just opened.
 type Expected struct {
@@ -28,16 +36,20 @@ type Expected struct {
 	Start, End int64
 	// RecoveryPoint is where a batch ended when the last checkpoint was written.
 	RecoveryPoint int64
+	// Head has the flags for the gap before the first segment, if there is one.
+	Head Gap
+	// DoubtsHoles makes each hole between two segments a doubted gap, if there is no summary.
+	DoubtsHoles bool
 }
 
 // FindGaps compares the segments with what is expected, and has their first reads verified. It reads only segments
-// that differ from the summary, or that it calls damaged. Records that are missing at the end of the log make no
-// gap: the recovery point shows those.
+// that differ from the summary, or that it calls damaged, and with DoubtsHoles the end of each. Records that are missing
+// at the end of the log make no gap: the recovery point shows those.
 func (l *List) FindGaps(want Expected) error {
 	v, s := l.View(), want.Summary
 	var gaps []Gap
 	if first := v[0].BaseOffset(); want.Start < first {
-		gaps = append(gaps, Gap{Start: want.Start, End: first})
+		gaps = append(gaps, Gap{Start: want.Start, End: first, MayHaveAborts: true, Unlisted: want.Head.Unlisted, Doubted: want.Head.Doubted})
 	}
 	l.noteSummary(s)
 	for i, seg := range v {
@@ -50,11 +62,14 @@ func (l *List) FindGaps(want Expected) error {
 		gap, err := gapOf(s, seg, end, i == len(v)-1)
 		if err == nil && gap.Start >= gap.End && i < len(v)-1 {
 			gap, err = l.gapAtOrphan(seg, end, want.Start)
+			if err == nil && gap.Start >= gap.End && s == nil && want.DoubtsHoles && end > want.Start {
+				gap, err = holeAfter(seg, end)
+			}
 		}
 		if err != nil {
 			return err
 		}
-		if gap.Start < gap.End {
+		if gap.End = min(gap.End, want.End); gap.Start < gap.End {
 			gaps = append(gaps, gap)
 		}
 	}
@@ -116,6 +131,9 @@ func gapOf(s *Summary, seg *segment.Segment, end int64, active bool) (Gap, error
 	if err != nil {
 		return whole, unlessCorrupt(err)
 	}
+	if next > end {
+		return overlap(seg, next), nil
+	}
 	return s.lostPart(Gap{Start: next, End: end}), nil
 }
 
@@ -136,6 +154,24 @@ func (l *List) gapAtOrphan(seg *segment.Segment, end, start int64) (Gap, error) 
 		return Gap{}, unlessCorrupt(err)
 	}
 	return Gap{Start: next, End: end, MayHaveAborts: true}, nil
+}
+
+// holeAfter returns the offsets between the last batch of seg and end.
+func holeAfter(seg *segment.Segment, end int64) (Gap, error) {
+	next, err := seg.NextOffset()
+	if err != nil {
+		return Gap{Start: seg.BaseOffset(), End: end, Corrupt: true}, unlessCorrupt(err)
+	}
+	if next > end {
+		return overlap(seg, next), nil
+	}
+	return Gap{Start: next, End: end, MayHaveAborts: true, Unlisted: true, Doubted: true}, nil
+}
+
+// overlap is the gap of a segment that reaches up to next, beyond the beginning of a later one. Nothing says which of
+// them is from before a compaction or a truncation.
+func overlap(seg *segment.Segment, next int64) Gap {
+	return Gap{Start: seg.BaseOffset(), End: next, Corrupt: true, Outdated: true, Unlisted: true}
 }
 
 func unlessCorrupt(err error) error {
@@ -197,8 +233,7 @@ func (l *List) dropGaps(gone func(Gap) bool) {
 func (l *List) refuseWithMissingSegments() error {
 	for _, g := range l.Gaps() {
 		if !g.Corrupt || g.Outdated {
-			return fmt.Errorf("offsets %d to %d are missing or outdated in %s; stop the broker, and put their files back, or accept the loss by removing %s",
-				g.Start, g.End-1, l.dir.Path(), summaryFile)
+			return fmt.Errorf("offsets %d to %d are missing or outdated in %s; %s", g.Start, g.End-1, l.dir.Path(), GapRemedy)
 		}
 	}
 	return nil

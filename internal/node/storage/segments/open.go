@@ -22,6 +22,8 @@ type Start struct {
 	New bool
 	// Names are the files in the directory, sorted, if the owner has listed them already.
 	Names []string
+	// Summary tells which files are obsolete. May be nil.
+	Summary *Summary
 	// RecoveryPoint is the offset below which everything was fsynced.
 	RecoveryPoint int64
 	// HolesFrom tells two kinds of holes between segments apart. At or above this offset, a
@@ -81,6 +83,9 @@ func Open(options func() segment.Options, from Start) (*List, Opened, error) {
 		return nil, Opened{}, err
 	}
 	v, err := l.load(names)
+	if err == nil {
+		v, err = l.setObsoleteAside(v, from.Summary)
+	}
 	if err != nil {
 		return nil, Opened{}, err
 	}
@@ -146,7 +151,7 @@ func (l *List) names(from *Start) (names []string, err error) {
 			return nil, err
 		}
 	}
-	names, err = l.sweep(names)
+	names, err = l.sweep(names, from.Summary)
 	return append([]string{}, names...), err
 }
 
@@ -198,10 +203,11 @@ func (l *List) create(base int64) error {
 
 // findEnd sets the end of the log, by recovery if that is necessary.
 func (l *List) findEnd(from Start) (Opened, error) {
-	if !from.Clean {
+	active := l.Active()
+	// A clean stop leaves no segment above the recovery point. One that a truncation has removed may have come back.
+	if !from.Clean || 0 < from.RecoveryPoint && from.RecoveryPoint < active.BaseOffset() {
 		return l.recover(from)
 	}
-	active := l.Active()
 	active.Unseal()
 	end, err := active.NextOffset()
 	if err == nil || !errors.Is(err, segment.ErrCorrupt) {

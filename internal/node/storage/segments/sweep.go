@@ -34,7 +34,7 @@ type leftovers struct {
 // sweep finishes or undoes an interrupted replacement, removes .deleted files, and
 // returns the names that are left. Where the order of two steps matters, it fsyncs the
 // directory between them.
-func (l *List) sweep(names []string) ([]string, error) {
+func (l *List) sweep(names []string, summary *Summary) ([]string, error) {
 	left := leftovers{lowest: math.MaxInt64}
 	var keep []string
 	for _, name := range names {
@@ -55,6 +55,9 @@ func (l *List) sweep(names []string) ([]string, error) {
 		default:
 			keep = append(keep, name)
 		}
+	}
+	if err := l.dropStaleSwaps(&left, summary); err != nil {
+		return nil, err
 	}
 	if err := l.undoSwap(&left); err != nil {
 		return nil, err

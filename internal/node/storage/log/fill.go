@@ -1,0 +1,436 @@
+package log
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
+	"github.com/tidemark-io/tidemark/internal/node/storage/segments"
+	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+	"github.com/tidemark-io/tidemark/internal/protocol/record"
+)
+
+// This file closes the gaps of a log with what other replicas have or know. The log end never moves, so all of it is
+// safe on a leader, and on a follower that may be elected. Appends go on meanwhile. One goroutine at a time mends a log.
+
+// errChanged means that the gap that was being filled is no longer there as it was.
+var errChanged = kerrors.New(kerrors.KafkaStorageError, "the log has changed while its gap was being filled")
+
+// MayLackDeletions reports whether a cleaner may have removed tombstones or transaction markers here. Each replica cleans
+// in its own time. So a part of such a log does not fit a part of another replica's: deleted keys could come back.
+func (l *Log) MayLackDeletions() bool { return l.IsCompacted() || l.cleaned.Load() > 0 }
+
+// mend runs change with l.files and l.mu held, and then brings the summary up to date.
+func (l *Log) mend(what string, change func() error) error {
+	l.files.Lock()
+	defer l.files.Unlock()
+	l.mu.Lock()
+	err := l.usable()
+	if err == nil && l.cutting != nil {
+		err = errChanged
+	}
+	if err != nil {
+		l.mu.Unlock()
+		return err
+	}
+	if err = change(); err == nil {
+		err = l.afterGaps()
+	}
+	l.mu.Unlock()
+	l.writeSummary(false)
+	return l.storage(err, what)
+}
+
+// afterGaps takes back what was concluded from gaps that are closed now. The caller holds l.files and l.mu.
+func (l *Log) afterGaps() error {
+	l.segs.CloseGaps(0, l.start.Load())
+	gaps := l.Missing()
+	for _, seg := range l.segs.View() {
+		if len(gaps) == 0 || gaps[len(gaps)-1].End <= seg.BaseOffset() {
+			seg.NoteGapClosed()
+		}
+	}
+	if len(gaps) > 0 {
+		return nil
+	}
+	l.gapsAreLost.Store(false)
+	if !l.missedTxns {
+		return nil
+	}
+	l.producers.partial = true // so that they are read again
+	err := l.reloadProducers(l.end.Load())
+	l.missedTxns = err != nil
+	l.setHighWatermarkLocked(l.hw.Load())
+	return err
+}
+
+// NoteDeletedBelow raises the log start into a gap, because a leader has deleted the records below offset.
+func (l *Log) NoteDeletedBelow(offset int64) error {
+	err := l.mend("raise the log start", func() error { return l.raiseStartOverGap(offset) })
+	l.home.checkpointWithin(startDelayMs)
+	return err
+}
+
+// raiseStartOverGap needs no high watermark, whose checkpoint may be gone with the segments. The caller holds l.mu.
+func (l *Log) raiseStartOverGap(offset int64) error {
+	offset = min(offset, l.end.Load())
+	l.setHighWatermarkLocked(max(l.hw.Load(), offset))
+	_, err := l.raiseStart(offset)
+	return err
+}
+
+// NoteInBucketBelow raises the local start into a gap, because tiered storage has the records below offset.
+func (l *Log) NoteInBucketBelow(offset int64) error {
+	return l.mend("raise the local start", func() error { l.raiseLocalOverGap(offset); return nil })
+}
+
+// raiseLocalOverGap leaves a log that DoubtsTiered, if its file "tiered" is gone. The caller holds l.files and l.mu.
+func (l *Log) raiseLocalOverGap(offset int64) {
+	offset = min(offset, l.end.Load())
+	if t := l.Tiered(); t.End() < offset {
+		l.tiered.Store(&tier.Local{LogStart: t.LogStart, RestartedAt: t.RestartedAt})
+	}
+	l.local.Store(max(l.local.Load(), offset))
+	l.setHighWatermarkLocked(l.hw.Load())
+	l.segs.CloseGaps(0, offset)
+}
+
+// GiveUpGaps is called when no other replica has the missing records either. That settles all doubts. The other gaps stay
+// until a person accepts the loss, and consumers skip them.
+func (l *Log) GiveUpGaps() error {
+	if !l.AwaitsPeers() {
+		return nil
+	}
+	defer l.home.checkpointWithin(startDelayMs)
+	return l.mend("give up the gaps", func() error {
+		for _, g := range l.Missing() {
+			isHead := g.End <= l.segs.View()[0].BaseOffset()
+			switch {
+			case g.Unlisted && isHead && l.cfg.Load().RemoteLogID != "" && l.tiered.Load() == nil:
+				l.raiseLocalOverGap(g.End)
+			case g.Doubted && isHead:
+				l.home.logger.Warn("no replica has the oldest records of a log, and nothing says why; its log start rises",
+					"partition", l.tp.String(), "firstOffset", g.Start, "lastOffset", g.End-1)
+				if err := l.raiseStartOverGap(g.End); err != nil {
+					return err
+				}
+			case g.Doubted:
+				if !l.MayLackDeletions() {
+					l.home.logger.Warn("no replica has a segment for some offsets of a log, and nothing says why; consumers skip them",
+						"partition", l.tp.String(), "firstOffset", g.Start, "lastOffset", g.End-1)
+				}
+				l.segs.CloseGaps(g.Start, g.End)
+			default:
+				l.home.logger.Error("records are missing or damaged, and no other replica has them; stop the broker and put the files back, "+
+					"or give them up with \"tidemark cluster accept-loss\"", "partition", l.tp.String(), "firstOffset", g.Start, "lastOffset", g.End-1)
+			}
+		}
+		l.gapsAreLost.Store(true)
+		return nil
+	})
+}
+
+// SealAll begins a new segment, so that all records are in segments that can be replaced.
+func (l *Log) SealAll() error {
+	return l.mend("roll a segment", func() error { return l.roll(l.end.Load()) })
+}
+
+// SealDamaged ends the appends to a damaged segment, and extends its gap to all that it has got since the start.
+func (l *Log) SealDamaged() error {
+	if !slices.ContainsFunc(l.Missing(), func(g segments.Gap) bool { return g.Corrupt }) {
+		return nil
+	}
+	return l.mend("roll a segment", func() error {
+		for _, g := range l.Missing() {
+			if !g.Corrupt {
+				continue
+			}
+			v, end := l.segs.View(), l.end.Load()
+			last := v[v.Floor(g.End-1)]
+			if last == l.segs.Active() {
+				if err := l.roll(end); err != nil {
+					return err
+				}
+			}
+			l.segs.NoteDamaged(last, end)
+		}
+		return nil
+	})
+}
+
+// SealedEnd returns the offset at which the active segment begins.
+func (l *Log) SealedEnd() int64 { return l.segs.Active().BaseOffset() }
+
+// saveRecoveryPoint comes before a hole is made or changed. Above that point, a start would end the log at the hole.
+func (l *Log) saveRecoveryPoint() error {
+	if err := l.syncNow(); err != nil {
+		return err
+	}
+	l.home.noteChanged(l.tp)
+	return l.home.checkpoint()
+}
+
+// DropForCopy removes the segments below end, which makes all their offsets a gap. It is for a log that MayLackDeletions,
+// once another replica is known to have them all. So the copy needs no more space than the log had.
+func (l *Log) DropForCopy(end int64) error {
+	l.distrustCleaned() // the other replica may have cleaned less
+	if err := l.saveRecoveryPoint(); err != nil {
+		return err
+	}
+	return l.mend("remove the segments", func() error {
+		l.gapsAreLost.Store(false)
+		return l.segs.TakeOutBetween(0, end)
+	})
+}
+
+// Filling is a segment for a gap, while its records are being fetched.
+type Filling struct {
+	l          *Log
+	gap        segments.Gap
+	generation uint64
+	// The segment has all records from offset from to next. seg is nil until the first one has come.
+	from, next int64
+	seg        *segment.Segment
+	epochs     []tier.Epoch
+	hasTxns    bool
+	hasEmpty   bool
+}
+
+// Fill begins a segment at an offset in one of the gaps that Missing returns. Call Discard in the end.
+func (l *Log) Fill(g segments.Gap, from int64) *Filling {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return &Filling{l: l, gap: g, generation: l.segs.Generation(), from: from, next: from}
+}
+
+// Next returns the offset to fetch next.
+func (f *Filling) Next() int64 { return f.next }
+
+// IsFull reports whether the segment should end. One that replaces a damaged segment must have all its offsets.
+func (f *Filling) IsFull() bool {
+	return f.next >= f.gap.End || !f.gap.Corrupt && f.seg != nil && f.seg.Size() >= int64(f.l.cfg.Load().SegmentBytes)
+}
+
+// SkipRest notes that the rest of the gap has no records.
+func (f *Filling) SkipRest() { f.next = f.gap.End }
+
+// Append adds fetched batches as long as they belong to the gap, fit the segment, and accept agrees. The last one may be
+// cut short. A batch beyond the gap shows that the rest of it has no records.
+func (f *Filling) Append(records []byte, accept func(record.Batch) bool) error {
+	sizeBytes, next := 0, f.next
+	for b, err := range record.Batches(records) {
+		if errors.Is(err, record.ErrShort) {
+			break
+		}
+		if err == nil {
+			err = b.Verify()
+		}
+		if err != nil {
+			return kerrors.Wrap(kerrors.CorruptMessage, err, "fetched batch for %s", f.l.tp)
+		}
+		if !accept(b) {
+			break
+		}
+		if b.BaseOffset() >= f.gap.End {
+			next = f.gap.End
+			break
+		}
+		if err := f.begin(b, next); err != nil {
+			return err
+		}
+		if !f.seg.Fits(b.LastOffset()) || f.seg.Size()+int64(sizeBytes+len(b)) > maxFillBytes {
+			break
+		}
+		f.note(b)
+		sizeBytes, next = sizeBytes+len(b), b.NextOffset()
+	}
+	if sizeBytes > 0 {
+		if err := f.write(records[:sizeBytes]); err != nil {
+			return err
+		}
+	}
+	f.next = next
+	return nil
+}
+
+// maxFillBytes is what the positions of an index can name.
+const maxFillBytes = 1<<31 - 1
+
+// begin checks that a batch goes on at next, and creates the segment for the first one. That may begin below the log start.
+func (f *Filling) begin(b record.Batch, next int64) (err error) {
+	l := f.l
+	straddlesStart := f.seg == nil && next == l.start.Load()
+	if b.BaseOffset() < next && !straddlesStart || b.NextOffset() <= next || b.NextOffset() > f.gap.End {
+		return kerrors.New(kerrors.CorruptMessage, "a fetched batch of %s has the offsets %d to %d, which do not fit the gap from %d to %d",
+			l.tp, b.BaseOffset(), b.LastOffset(), next, f.gap.End-1)
+	}
+	if f.seg != nil {
+		return nil
+	}
+	base := min(b.BaseOffset(), f.from)
+	if b.LastOffset()-base > maxFillBytes {
+		base = b.BaseOffset()
+	}
+	l.files.Lock()
+	defer l.files.Unlock()
+	if err := l.usable(); err != nil {
+		return err
+	}
+	v := l.segs.View()
+	f.seg, err = l.segs.CreateFetched(base, max(int64(l.cfg.Load().SegmentBytes), v[v.Floor(base)].Size()))
+	return l.storage(err, "create a segment")
+}
+
+func (f *Filling) note(b record.Batch) {
+	epoch := b.PartitionLeaderEpoch()
+	if own, known := f.l.EpochForOffset(b.LastOffset()); (!known || own < epoch) && (len(f.epochs) == 0 || f.epochs[len(f.epochs)-1].Epoch < epoch) {
+		f.epochs = append(f.epochs, tier.Epoch{Epoch: epoch, StartOffset: b.BaseOffset()})
+	}
+	f.hasTxns = f.hasTxns || b.IsTransactional() || b.IsControl()
+	f.hasEmpty = f.hasEmpty || b.Count() == 0
+}
+
+func (f *Filling) write(set []byte) error {
+	l := f.l
+	l.mu.Lock()
+	err := l.admit(set)
+	l.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	if err := f.seg.Append(set); err != nil {
+		return f.failed(err, "fill a gap")
+	}
+	f.seg.WriteOut()
+	return nil
+}
+
+// failed is Log.storage for the files of the new segment. They are named like rubbish, so somebody may have removed them.
+func (f *Filling) failed(err error, what string) error {
+	if segments.Vanished(err) {
+		return errChanged
+	}
+	return f.l.storage(err, what)
+}
+
+// Sync prepares Commit. It reports whether there is anything to commit.
+func (f *Filling) Sync() (bool, error) {
+	if f.next == f.from || f.gap.Corrupt && f.next < f.gap.End {
+		return false, nil
+	}
+	if f.seg != nil {
+		if err := f.seg.Seal(); err != nil {
+			return false, f.failed(err, "fill a gap")
+		}
+		if err := f.seg.Sync(); err != nil {
+			return false, f.l.home.synced(err, "fill a gap of "+f.l.tp.String())
+		}
+	}
+	err := f.l.saveRecoveryPoint()
+	return err == nil, err
+}
+
+// Commit makes the segment a part of the log. The log's epochs change in several steps, so nobody may compare them meanwhile.
+func (f *Filling) Commit() error {
+	l := f.l
+	l.txnCheck.mu.Lock()
+	defer l.txnCheck.mu.Unlock()
+	return l.mend("fill a gap", func() error {
+		from := f.from
+		if f.gap.Corrupt {
+			from = f.gap.Start
+		}
+		isOpen := slices.ContainsFunc(l.Missing(), func(g segments.Gap) bool { return g.Start <= from && f.next <= g.End })
+		endsWithSegment := !f.gap.Corrupt || l.segs.View().Has(f.next)
+		if !isOpen || !endsWithSegment || l.segs.Generation() != f.generation {
+			return errChanged
+		}
+		var err error
+		if f.seg != nil {
+			err = f.insert(min(from, f.seg.BaseOffset()))
+		} else if f.gap.Corrupt {
+			err = l.segs.TakeOutBetween(from, f.next)
+		}
+		if err == nil {
+			l.segs.CloseGaps(from, f.next)
+		}
+		return err
+	})
+}
+
+// insert takes the steps in an order in which a crash leaves nothing that a start would trust wrongly.
+func (f *Filling) insert(from int64) error {
+	l := f.l
+	if err := f.addEpochs(); err != nil {
+		return err
+	}
+	if f.hasTxns {
+		if err := l.doubtTxnsFrom(from); err != nil {
+			return err
+		}
+	}
+	if f.hasTxns && f.next < f.gap.End {
+		f.seg.NoteLostMarker(from)
+	}
+	if f.hasEmpty {
+		l.noteEmptyBelow(f.next)
+		l.markCompacted()
+	}
+	l.distrustCleaned()
+	f.seg.DoubtAborted(segment.AbortedSum{}, f.next)
+	if v := l.segs.View(); v[0].BaseOffset() < from { // the check of the index before must end where the new segment begins
+		before := v[v.Floor(from-1)]
+		before.DoubtAborted(before.AbortedSum(from), from)
+	}
+	if err := l.segs.Insert(f.seg, from, f.next); err != nil {
+		return err
+	}
+	f.seg = nil
+	l.local.Store(max(l.start.Load(), min(l.local.Load(), f.from))) // that of a tiered log lies behind its first gap
+	return nil
+}
+
+// addEpochs notes the epochs that only the fetched batches show, because the epoch file was gone too.
+func (f *Filling) addEpochs() error {
+	if len(f.epochs) == 0 {
+		return nil
+	}
+	all := slices.Concat(f.l.Epochs(), f.epochs)
+	slices.SortFunc(all, func(a, b tier.Epoch) int {
+		return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.StartOffset, b.StartOffset))
+	})
+	f.l.epochs.replace(slices.CompactFunc(all, func(a, b tier.Epoch) bool { return a.Epoch == b.Epoch }))
+	f.l.epochs.TruncateFromStart(f.l.start.Load())
+	return f.l.epochs.catchUp()
+}
+
+// doubtTxnsFrom drops what is known of the transactions from offset on. It may have been read from the log while the
+// beginnings or the markers of some were missing. The caller holds l.txnCheck.mu, l.files and l.mu.
+func (l *Log) doubtTxnsFrom(offset int64) error {
+	l.missedTxns = true
+	l.txnCheck.reached = openTxns{offset: none}
+	l.producers.atRoll = nil
+	v := l.segs.View()
+	for i, seg := range v {
+		if seg.BaseOffset() >= offset {
+			seg.DoubtAborted(segment.AbortedSum{}, v.EndOf(i, l.end.Load()))
+		}
+	}
+	for _, snapshot := range l.producers.SnapshotOffsets() {
+		if snapshot > offset {
+			if err := l.producers.RemoveSnapshot(snapshot); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// Discard removes the segment, unless Commit has taken it.
+func (f *Filling) Discard() {
+	if f.seg != nil {
+		_ = f.seg.Remove() // the next try uses the files again, and a start removes them
+	}
+}

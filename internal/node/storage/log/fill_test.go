@@ -1,0 +1,253 @@
+package log
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
+	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/errfs"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+	"github.com/tidemark-io/tidemark/internal/protocol/record"
+)
+
+func withPeers(o *ManagerOptions) { o.OnGap = func(*Log) {} }
+
+func startWithPeers(t *testing.T, fs vfs.FS) *host {
+	t.Helper()
+	cfg := testConfig()
+	cfg.SegmentBytes = 600
+	h := mustStart(t, fs, cfg, withPeers)
+	h.quiet()
+	return h
+}
+
+func removeMatching(t *testing.T, fs vfs.FS, dir string, matches func(name string) bool) {
+	t.Helper()
+	names, err := fs.List(dir)
+	need(t, err)
+	for _, name := range names {
+		if matches(name) {
+			need(t, fs.Remove(dir+name))
+		}
+	}
+}
+
+func removeSegment(t *testing.T, fs vfs.FS, base int64) {
+	t.Helper()
+	removeMatching(t, fs, slipDir, func(name string) bool { return strings.HasPrefix(name, segment.FileName(base, ".")) })
+}
+
+func removeSummary(t *testing.T, fs vfs.FS) {
+	t.Helper()
+	removeMatching(t, fs, slipDir, func(name string) bool { return strings.HasSuffix(name, segment.DeletedSuffix) })
+}
+
+func removeAllButSegments(t *testing.T, fs vfs.FS) {
+	t.Helper()
+	removeMatching(t, fs, slipDir, func(name string) bool { return !strings.HasSuffix(name, segment.LogSuffix) })
+	removeMatching(t, fs, "/data/", func(name string) bool { return strings.HasSuffix(name, "checkpoint") || name == logdir.RecordFile })
+}
+
+// fillOnce fills one segment of the first gap, as a mender does. The source sends one batch at a time.
+func fillOnce(l *Log, source []record.Batch) error {
+	if err := l.SealDamaged(); err != nil {
+		return err
+	}
+	g := l.Missing()[0]
+	f := l.Fill(g, max(g.Start, l.LogStartOffset()))
+	defer f.Discard()
+	for _, b := range source {
+		if b.NextOffset() > f.Next() && !f.IsFull() {
+			if err := f.Append(b, func(record.Batch) bool { return true }); err != nil {
+				return err
+			}
+		}
+	}
+	if filled, err := f.Sync(); !filled {
+		return fmt.Errorf("nothing was filled: %w", err)
+	}
+	return f.Commit()
+}
+
+func fillAll(l *Log, source []record.Batch) error {
+	for range source {
+		if !l.AwaitsPeers() {
+			return nil
+		}
+		if err := fillOnce(l, source); err != nil {
+			return err
+		}
+	}
+	return fmt.Errorf("it still lacks %+v", l.Missing())
+}
+
+func TestLogWithPeersKeepsItsStartAndFetchesOnlyWhatItLacks(t *testing.T) {
+	for what, removeSideFiles := range map[string]func(*testing.T, vfs.FS){
+		"nothing": func(*testing.T, vfs.FS) {}, "the summary": removeSummary, "all but the segments": removeAllButSegments,
+	} {
+		for _, clean := range []bool{true, false} {
+			s := newSlipScene(t, 600, clean)
+			for _, lost := range [][2]int{{0, 1}, {0, 3}, {1, 2}, {2, 4}} {
+				name := fmt.Sprintf("without %s and the segments %v, clean %t", what, lost, clean)
+				from, end := s.bases[lost[0]], s.bases[lost[1]]
+				fs := s.copy()
+				removeSideFiles(t, fs)
+				for _, base := range s.bases[lost[0]:lost[1]] {
+					removeSegment(t, fs, base)
+				}
+				need(t, startWithPeers(t, fs).stop(clean)) // a start that cannot ask anybody must not bless the files
+				h := startWithPeers(t, fs)
+				l := h.log(t)
+				if gaps := l.Missing(); l.LogStartOffset() != 0 || len(gaps) != 1 || gaps[0].Start != from || gaps[0].End != end || h.m.LostRecords().Any() {
+					t.Fatalf("%s: it starts at %d, and lacks %+v\n%s", name, l.LogStartOffset(), gaps, h.logged)
+				}
+				got, err := readAll(l, 0, 36)
+				if kerrors.CodeOf(err) != kerrors.KafkaStorageError || int64(len(got)) != from {
+					t.Fatalf("%s: a reader gets %d records, and %v", name, len(got), err)
+				}
+				kept := slices.Clone(l.segs.View())
+				need(t, fillAll(l, slipBatches()))
+				if slices.ContainsFunc(kept, (*segment.Segment).Retired) || len(h.m.Strays()) > 0 {
+					t.Errorf("%s: it has not kept its other segments in place", name)
+				}
+				for range 2 {
+					h.log(t).SetHighWatermark(36)
+					if d := cmp.Diff(s.want, served(h.log(t))); d != "" || h.log(t).CheckWhole() != nil || h.log(t).LastStableOffset() != 36 {
+						t.Fatalf("%s: %s\n%s", name, d, h.logged)
+					}
+					need(t, h.stop(clean))
+					h = startWithPeers(t, fs)
+				}
+				need(t, h.stop(false))
+			}
+		}
+	}
+}
+
+func TestNoPowerCutWhileAGapIsFilledHidesWhatIsStillMissing(t *testing.T) {
+	s := newSlipScene(t, 600, true)
+	for name, slip := range map[string]func(*vfs.Mem){
+		"oldest": func(fs *vfs.Mem) { removeSummary(t, fs); removeSegment(t, fs, 0); removeSegment(t, fs, s.bases[1]) },
+		"damaged": func(fs *vfs.Mem) {
+			replaceFile(t, fs, segmentPath(s.bases[1]), contentOf(fs, segmentPath(s.bases[1]))[:100])
+		},
+	} {
+		fs := s.copy()
+		slip(fs)
+		mends := false
+		need(t, errfs.EachCrash(fs.CrashClone(vfs.CrashOptions{UnsyncedPercent: 100}), func(fsys vfs.FS, _ func()) error {
+			h := startWithPeers(t, fsys)
+			defer h.stop(false)
+			mends = true
+			defer func() { mends = false }()
+			return fillAll(h.log(t), slipBatches())
+		}, func(c errfs.Crash) {
+			if !mends || t.Failed() || c.Percent == 50 && c.Seed&3 != 0 {
+				return
+			}
+			h := startWithPeers(t, c.Left)
+			defer h.stop(false)
+			err := fillAll(h.log(t), slipBatches())
+			if d := cmp.Diff(s.want, served(h.log(t))); err != nil || d != "" || h.m.LostRecords().Any() {
+				t.Errorf("%s, after %s %s, keeping %d%%: %v %s\n%s", name, c.After.Kind, c.After.Path, c.Percent, err, d, h.logged)
+			}
+		}))
+	}
+}
+
+func TestWhatNoReplicaHasIsLostOnlyIfSomethingProvesThatItWasThere(t *testing.T) {
+	for _, clean := range []bool{true, false} { // after a crash, the recorded log start may lag behind retention
+		s := newSlipScene(t, 600, clean)
+		removeSummary(t, s.mem)
+		removeSegment(t, s.mem, 0)
+		h := startWithPeers(t, s.mem)
+		l := h.log(t)
+		need(t, l.GiveUpGaps())
+		got, err := readAll(l, l.LogStartOffset(), 36)
+		if err != nil || int64(len(got)) != 36-s.bases[1] || (l.CheckWhole() != nil) != clean || (l.LogStartOffset() == 0) != clean {
+			t.Errorf("clean %t: from %d on it serves %d records, %v, and reports %v", clean, l.LogStartOffset(), len(got), err, l.CheckWhole())
+		}
+		if clean {
+			_, err = l.Read(ReadInput{MaxBytes: 1, UpperBound: 36, MinOneBatch: true, ForCopy: true})
+			wantCode(t, err, kerrors.KafkaStorageError)
+		}
+		need(t, h.stop(false))
+	}
+}
+
+func TestSegmentThatGoesOrBreaksUnderARunningLogBecomesAGap(t *testing.T) {
+	s := newSlipScene(t, 600, true)
+	active := s.bases[len(s.bases)-1]
+	for name, slip := range map[string]func(*vfs.Mem){
+		"removed":        func(fs *vfs.Mem) { removeSegment(t, fs, 0); removeSegment(t, fs, s.bases[2]) },
+		"damaged":        func(fs *vfs.Mem) { overwrite(t, fs, segmentPath(s.bases[1]), 65) },
+		"damaged active": func(fs *vfs.Mem) { overwrite(t, fs, segmentPath(active), 65) },
+	} {
+		fs := s.copy()
+		h := startWithPeers(t, fs)
+		told := 0
+		h.m.o.OnGap = func(*Log) { told++ }
+		l := h.log(t)
+		slip(fs)
+		if _, err := readAll(l, 0, 36); err == nil {
+			t.Fatalf("%s: the log is read", name)
+		}
+		h.m.dirs[0].tick(h.now.Load())
+		if told != 1 || !l.AwaitsPeers() || l.Dir().IsOffline() {
+			t.Fatalf("%s: its owner is told %d times, of %+v\n%s", name, told, l.Missing(), h.logged)
+		}
+		need(t, fillAll(l, slipBatches()))
+		if d := cmp.Diff(s.want, served(l)); d != "" {
+			t.Errorf("%s: %s\n%s", name, d, h.logged)
+		}
+		need(t, h.stop(false))
+	}
+}
+
+func overwrite(t *testing.T, fs vfs.FS, path string, pos int64) {
+	t.Helper()
+	f, err := fs.OpenReadWrite(path, false)
+	need(t, err)
+	_, err = f.WriteAt([]byte("garbage"), pos)
+	need(t, err, f.Close())
+}
+
+func TestRetentionDoesNotPassRecordsThatAnotherReplicaMayHave(t *testing.T) {
+	s := newSlipScene(t, 600, true)
+	removeSegment(t, s.mem, s.bases[1])
+	h := startWithPeers(t, s.mem)
+	defer h.stop(false)
+	l, cfg := h.log(t), h.cfg
+	l.SetHighWatermark(36)
+	cfg.RetentionBytes = l.SizeBytes() - l.Segments()[0].SizeBytes
+	l.Reconfigure(cfg)
+	if n, err := l.DeleteOldSegments(day0); n != 0 || err != nil || l.LogStartOffset() != 0 {
+		t.Errorf("it deletes %d segments, and starts at %d: %v", n, l.LogStartOffset(), err)
+	}
+}
+
+func TestStrayGoesOnlyIfEachOfItsBatchesIsCopied(t *testing.T) {
+	s := newSlipScene(t, 600, true)
+	h := startWithPeers(t, s.mem)
+	defer h.stop(false)
+	l := h.log(t)
+	need(t, l.SetAsideAndTruncateTo(10))
+	stray := l.Strays()[0]
+	for _, leaderLacks := range []int64{10, 35, none} {
+		seen := 0
+		removed, err := l.RemoveStrayIfCopied(stray, func(b record.Batch) (bool, error) {
+			seen++
+			return b.BaseOffset() != leaderLacks && slices.Equal(b, slipBatches()[b.BaseOffset()]), nil
+		})
+		_, gone := s.mem.Stat(stray)
+		if err != nil || removed != (leaderLacks == none) || removed != (gone != nil) || removed && (seen != 26 || len(l.Strays()) > 0) {
+			t.Errorf("the leader lacks %d: removed %t after %d batches: %v", leaderLacks, removed, seen, err)
+		}
+	}
+}

@@ -1,0 +1,129 @@
+package segments
+
+import (
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+)
+
+// A copy in two passes, such as rsync without --delete, brings back files that the log has removed in between. A file
+// too many is no damage. What the summary proves obsolete leaves the log before anything is read.
+
+// setObsoleteAside returns v without the segments that lie inside an earlier one. s may be nil.
+func (l *List) setObsoleteAside(v View, s *Summary) (View, error) {
+	var kept View
+	for _, seg := range v {
+		obsolete := false
+		var err error
+		if len(kept) > 0 {
+			obsolete, err = l.liesInside(seg, kept[len(kept)-1], s)
+		}
+		if obsolete {
+			err = l.moveAside(seg)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if !obsolete {
+			kept = append(kept, seg)
+		}
+	}
+	return kept, nil
+}
+
+// liesInside reports whether the summary and the file both say that the segment before has the first offset of seg.
+// Neither is enough alone: the summary may be older than a truncation, and the CRC does not cover a batch's offset.
+func (l *List) liesInside(seg, before *segment.Segment, s *Summary) (bool, error) {
+	at, listed := s.find(before)
+	if !listed {
+		return false, nil
+	}
+	base := seg.BaseOffset()
+	if base >= s.Segments[at].End && s.cleanedBytesOf(base) != segment.MergedAway {
+		return false, nil
+	}
+	end, err := segment.FileEnd(l.fs, before.LogPath(), before.BaseOffset())
+	return err == nil && end > base, err
+}
+
+// moveAside moves the .log of an obsolete segment into a stray directory. A full disk keeps nothing.
+func (l *List) moveAside(seg *segment.Segment) error {
+	path := seg.LogPath()
+	err := l.makeAside()
+	if err == nil {
+		err = l.fs.Rename(path, filepath.Join(l.aside.Path, filepath.Base(path)))
+	}
+	if err != nil && !vfs.IsFull(err) {
+		return err
+	}
+	l.logger.Warn("a file that the log has replaced long ago has come back, as after a copy in two passes; it is set aside, and the log is whole",
+		"file", path, "keptIn", l.aside.Path)
+	if err := seg.Remove(); err != nil {
+		return err
+	}
+	return l.SyncNames()
+}
+
+// dropStaleSwaps takes the .swap files of compactions that were finished long ago for files to be deleted. Otherwise
+// they would replace the result of a later compaction. s may be nil.
+func (l *List) dropStaleSwaps(left *leftovers, s *Summary) error {
+	for _, name := range slices.Clone(left.swapped) {
+		base, suffix, _ := segment.ParseName(name)
+		if s == nil || suffix != segment.LogSuffix+segment.SwapSuffix {
+			continue
+		}
+		stale, err := l.isStaleSwap(name, base, s)
+		if err != nil {
+			return err
+		}
+		left.swapped = slices.DeleteFunc(left.swapped, func(other string) bool {
+			otherBase, _, _ := segment.ParseName(other)
+			if stale && otherBase == base {
+				left.deleted = append(left.deleted, other)
+			}
+			return stale && otherBase == base
+		})
+	}
+	return nil
+}
+
+// isStaleSwap reports whether a cleaned segment is there as the summary lists it, and has all offsets of a .swap file.
+// A compaction that replaces a cleaned segment removes the summary first.
+func (l *List) isStaleSwap(name string, base int64, s *Summary) (bool, error) {
+	i, found := s.search(base)
+	if !found {
+		i--
+	}
+	if i < 0 || s.Segments[i].CleanedBytes <= 0 {
+		return false, nil
+	}
+	cleaned := s.Segments[i]
+	path := l.Path(segment.FileName(cleaned.Base, segment.LogSuffix))
+	info, err := l.fs.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	if err != nil || info.Size() != cleaned.CleanedBytes {
+		return false, err
+	}
+	cleanedEnd, err := segment.FileEnd(l.fs, path, cleaned.Base)
+	if err != nil {
+		return false, err
+	}
+	swapEnd, err := segment.FileEnd(l.fs, l.Path(name), base)
+	return err == nil && base < cleanedEnd && swapEnd <= cleanedEnd, err
+}
+
+// LastCleaned returns the newest segment that the cleaner is known to have written, or nil.
+func (v View) LastCleaned() *segment.Segment {
+	for _, seg := range slices.Backward(v) {
+		if seg.CleanedBytes() > 0 {
+			return seg
+		}
+	}
+	return nil
+}
