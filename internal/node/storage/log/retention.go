@@ -307,6 +307,8 @@ func (l *Log) confirm(r *retained, i int) (bool, error) {
 	switch {
 	case l.gone.Load() || l.cutting != nil || l.segs.Generation() != r.generation || l.cfg.Load() != r.cfg || now[0] != r.segs[i]:
 		return false, nil
+	case !r.keepsStart && l.awaitsRecordsAfterOldest():
+		return false, nil // the log start would pass them, and other replicas may have to keep them
 	case l.tiered.Load() != r.tiered:
 		return false, nil // what the bucket is known to have has changed
 	case i+1 == len(r.segs) && (l.end.Load() != r.end || l.hw.Load() < r.end):
