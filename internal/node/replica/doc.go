@@ -11,6 +11,8 @@
 // throttles limit them on both sides. A dirMove takes a replica to another data directory.
 // The leader of a mirror gets its batches from internal/node/replica/mirrorfetch, and none from producers (mirror.go).
 //
+// A replica that lacks records before its end has a mender, which fetches them from the others (mend.go).
+//
 // A replica of a tiered topic has a remote.Partition, which talks to the bucket (tiered.go). Reads below the local start
 // go through it (tiered_read.go).
 //
@@ -24,6 +26,7 @@
 //   - A leader that may have been replaced gives no final answer on its own word (lease.go), and one
 //     that is replaced while it runs first lets its successor fetch what it has acknowledged (succession.go).
 //   - Only a leader's retention raises a log start, and a follower compacts only what its leader would (retention.go).
+//   - No replica copies across another's gap, so a copy never passes for more than it has.
 //   - When a data directory fails, its partitions answer KAFKA_STORAGE_ERROR. All other
 //     partitions continue.
 //   - Nothing waits for tiered storage under a lock. A read that needs it gets ErrLoading, and is woken later.

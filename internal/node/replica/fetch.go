@@ -41,7 +41,7 @@ func (m *Manager) Fetch(in *FetchInput, done func([]FetchResult)) *FetchOp {
 	if in.Feed != nil {
 		in.Feed.keepUnsettled(results)
 	}
-	if urgent || in.MaxWaitMs <= 0 || !some || bytes >= int(in.MinBytes) {
+	if urgent || in.MaxWaitMs <= 0 || in.Mends || !some || bytes >= int(in.MinBytes) {
 		in.answer(results, done)
 		return nil
 	}
@@ -145,8 +145,9 @@ func (m *Manager) readPartition(in *FetchInput, fp *FetchPartition, res *FetchRe
 		return
 	}
 	res.Records.Release()
-	logStart := res.LogStartOffset
+	logStart, holdMs := res.LogStartOffset, res.holdMs
 	res.reset(fp)
+	res.holdMs = holdMs
 	res.ErrorCode = int16(code)
 	if code == kerrors.OffsetOutOfRange && in.fromFollower() {
 		res.LogStartOffset = logStart // where to start again; Kafka's followers ask with ListOffsets
@@ -171,6 +172,9 @@ func (p *Partition) read(in *FetchInput, fp *FetchPartition, res *FetchResult, m
 	p.leadership.RLock()
 	defer p.leadership.RUnlock()
 	v := p.view.Load()
+	if in.Mends {
+		return p.readForMend(v, in, fp, res, maxBytes)
+	}
 	if c := p.serves(v, in, fp); c != kerrors.None {
 		return c
 	}
@@ -279,7 +283,7 @@ func (p *Partition) readLog(l *log.Log, in *FetchInput, fp *FetchPartition, res 
 	}
 	want := log.ReadInput{
 		StartOffset: fp.FetchOffset, MaxBytes: max(maxBytes, 0), UpperBound: upper, MinOneBatch: minOne,
-		IncludeAborted: in.ReplicaID == -1 && in.ReadCommitted,
+		IncludeAborted: in.ReplicaID == -1 && in.ReadCommitted, ForCopy: in.fromFollower(),
 	}
 	var got log.ReadResult
 	var empty wire.EmptyBatches
@@ -296,6 +300,9 @@ func (p *Partition) readLog(l *log.Log, in *FetchInput, fp *FetchPartition, res 
 		return kerrors.None
 	}
 	if err != nil {
+		if l.AwaitsPeers() { // a consumer would ask again without a pause
+			res.holdMs = askAgainAfter.Milliseconds()
+		}
 		return kerrors.CodeOf(err)
 	}
 	if got.FirstBatchIncomplete {

@@ -235,7 +235,7 @@ func (f *fetcher) apply(resp *kmsg.FetchResponse) {
 		}
 		fp.awaited = false
 		f.makeDue(fp)
-		if a.Diverging != nil || a.Code == kerrors.OffsetOutOfRange || a.Code == kerrors.OffsetMovedToTieredStorage || fp.asked.AtGap {
+		if a.Diverging != nil || a.Code == kerrors.OffsetOutOfRange || a.Code == kerrors.OffsetMovedToTieredStorage {
 			// The high watermark in this answer does not hold for this log yet, and the
 			// session would not repeat it.
 			f.session.Reset()

@@ -154,9 +154,6 @@ func (p *Partition) cut(l *log.Log, asked partition.FetchPosition, to partition.
 		logger.Info("the leader does not have the records that come next; starting again at its log start")
 		return l.TruncateFullyAndStartAt(to.Offset)
 	}
-	if asked.AtGap {
-		logger.Warn("records of this replica are missing or damaged; copying the log again from there")
-	}
 	if to.SetAside {
 		return l.SetAsideAndTruncateTo(to.Offset)
 	}

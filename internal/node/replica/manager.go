@@ -34,6 +34,7 @@ type Manager struct {
 	waker       *waker
 	fetchers    fetchers
 	mirrors     mirrors
+	menders     menders
 
 	dirMoves   dirMoves
 	throttles  throttles
@@ -77,6 +78,7 @@ func New(opts Options) *Manager {
 	m.table.Store(&table{})
 	m.mirrors.led = map[*Partition]bool{}
 	m.mirrors.changed = make(chan struct{}, 1)
+	m.menders.init()
 	m.feeds.byConn = map[uint64]*Feed{}
 	m.ticking.flag = func(p *Partition) *atomic.Bool { return &p.ticking }
 	m.unreported.flag = func(p *Partition) *atomic.Bool { return &p.unreported }
@@ -136,6 +138,7 @@ func (m *Manager) Replicated() <-chan struct{} { return m.replicated }
 func (m *Manager) Close() {
 	close(m.stop)
 	m.dirMoves.close()
+	m.menders.close()
 	m.fetchers.close()
 	m.background.Wait()
 	m.produces.Close()

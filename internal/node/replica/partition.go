@@ -143,20 +143,10 @@ func (p *Partition) logConfig(cfg config.TopicConfig) config.TopicConfig {
 }
 
 func logEnds(l *log.Log) partition.LogEnds {
-	return partition.LogEnds{Start: l.LogStartOffset(), Local: l.LocalStartOffset(), End: l.LogEndOffset(), Durable: l.DurableEndOffset(), Gap: firstGap(l)}
-}
-
-// firstGap returns nil if the log has no missing or damaged records.
-func firstGap(l *log.Log) *partition.Gap {
-	offset, missing := l.FirstMissing()
-	if !missing {
-		return nil
-	}
-	epoch, known := l.EpochForOffset(offset - 1)
-	if !known {
-		epoch = -1
-	}
-	return &partition.Gap{Offset: offset, LastEpoch: epoch}
+	ends := partition.LogEnds{Start: l.LogStartOffset(), Local: l.LocalStartOffset(), End: l.LogEndOffset(), Durable: l.DurableEndOffset()}
+	_, ends.HasGap = l.FirstMissing()
+	ends.HasOnlyGap = ends.HasGap && l.SizeBytes() == 0
+	return ends
 }
 
 // publish makes the state of the core visible, if it has changed. The caller holds p.mu.

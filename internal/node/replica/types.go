@@ -80,6 +80,8 @@ type FetchInput struct {
 	// chooses the partitions to read, and has results only for those.
 	Feed      *Feed
 	Forgotten []types.TopicIDPartition
+	// Mends is set if another replica asks for records that it lacks before its end (MendsTag).
+	Mends bool
 
 	nowMs int64 // time of the last read, for consumers
 }

@@ -43,5 +43,8 @@ func (s *Server) inSync(context.Context) error {
 	if lacks := node.Lacks(); lacks != "" {
 		return errors.New("the broker " + lacks)
 	}
+	if s.broker.replicas.Mending() {
+		return errors.New("the broker is copying missing records from other replicas")
+	}
 	return nil
 }

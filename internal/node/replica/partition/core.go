@@ -148,8 +148,8 @@ type Core struct {
 	yielded         bool      // it has asked that such a follower leads, and has not followed anybody since
 
 	// See gap.go.
-	gap    *Gap // LogEnds.Gap
-	hasLed bool // since the broker started
+	hasGap, hasOnlyGap bool  // those of LogEnds
+	gapSharedIn        int32 // the leader epoch whose leader lacks the records too, or -1
 
 	inELR bool // it is among State.Eligible
 
@@ -162,7 +162,7 @@ type Core struct {
 // one.
 func New(cfg Config, highWatermark int64) *Core {
 	return &Core{
-		cfg: cfg, leader: NoLeader, leaderEpoch: -1, partitionEpoch: -1,
+		cfg: cfg, leader: NoLeader, leaderEpoch: -1, partitionEpoch: -1, gapSharedIn: -1,
 		epochStart: UnknownOffset, hw: highWatermark, leaderHW: UnknownOffset,
 	}
 }

@@ -20,7 +20,8 @@
 //     ISR is the union of the committed and the proposed ISR.
 //   - A follower joins the ISR only with records that were compared with the leader's, or with none.
 //   - A follower removes records only where its leader's epochs say so (see NextFetch), or
-//     when it is known to lack committed ones (see noteAbsence and gap.go).
+//     when it is known to lack committed ones (see noteAbsence).
+//   - A follower with a gap joins the ISR only if its leader cannot fill it (gap.go).
 //   - After clean elections, a follower removes no committed record that its leader lacks (committed.go).
 //   - A leader with other replicas acknowledges a record above the high watermark only while its
 //     broker has a lease, and not after Retire.

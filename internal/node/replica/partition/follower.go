@@ -32,8 +32,6 @@ type FetchPosition struct {
 	LogStart    int64
 	// KeepsCommitted is set if the log goes on beyond Offset, with committed records that the leader lacks.
 	KeepsCommitted bool
-	// AtGap is set if the log goes on beyond Offset, behind records that are missing or damaged.
-	AtGap bool
 }
 
 // FetchAnswer is the leader's answer for one partition, without the records.
@@ -93,17 +91,22 @@ type Step struct {
 	SetAside bool
 }
 
-// NextFetch returns what to ask of the leader, or false if there is nobody to follow or a
-// transaction marker has to be fsynced first (MarkerAppended).
+// NextFetch returns what to ask of the leader, or false if there is nobody to follow, a
+// transaction marker has to be fsynced first (MarkerAppended), or a gap has to be filled (AwaitsMend).
 //
 // A follower never truncates on its own, for example to its high watermark: that lags
 // behind the leader's, so acknowledged records would go (KIP-101). It names its last epoch
 // in every fetch, and the leader checks it before it counts the fetch. The epoch always
 // comes from the log and not from the last response, which may be empty (KAFKA-15510).
 func (c *Core) NextFetch(log Epochs) (FetchPosition, bool) {
-	if c.role != RoleFollower || c.leader == NoLeader || !c.strict() && c.durable < c.markerEnd {
+	if c.role != RoleFollower || c.leader == NoLeader || c.AwaitsMend() || !c.strict() && c.durable < c.markerEnd {
 		return FetchPosition{}, false
 	}
+	return c.Position(log), true
+}
+
+// Position returns where this follower stands, for a fetch or for a comparison with its leader.
+func (c *Core) Position(log Epochs) FetchPosition {
 	offset := c.fetchOffset()
 	at := FetchPosition{
 		Leader: c.leader, LeaderEpoch: c.leaderEpoch, LastEpoch: log.LatestEpoch(),
@@ -113,18 +116,10 @@ func (c *Core) NextFetch(log Epochs) (FetchPosition, bool) {
 		at.LastEpoch = c.kept.lastEpoch
 		at.KeepsCommitted = true
 	}
-	if c.mendsGap() {
-		at.LastEpoch = c.gap.LastEpoch
-		at.LogStart = min(at.LogStart, offset)
-		at.AtGap = true
-	}
-	return at, true
+	return at
 }
 
 func (c *Core) fetchOffset() int64 {
-	if c.mendsGap() {
-		return min(c.gap.Offset, c.logEnd)
-	}
 	if c.kept != nil {
 		return c.kept.from
 	}
@@ -143,8 +138,6 @@ func (c *Core) Fetched(asked FetchPosition, a FetchAnswer, log Epochs) Step {
 	switch {
 	case c.role != RoleFollower || asked.LeaderEpoch != c.leaderEpoch || asked.Offset != c.fetchOffset():
 		return Step{Action: Ignore}
-	case c.mendsGap():
-		return c.fetchedAtGap(a)
 	case c.kept != nil && a.Diverging == nil:
 		return c.fetchedWhileKeeping(a)
 	case a.Code == kerrors.OffsetOutOfRange:
@@ -207,7 +200,7 @@ func (c *Core) diverged(a FetchAnswer, log Epochs) Step {
 // that would come next. It does the same for an empty log that is ahead of the leader after
 // an unclean election, because such a log has no epoch to compare.
 func (c *Core) outOfRange(leaderStart int64) Step {
-	emptyAndAhead := !c.hasLocalRecords() && 0 <= leaderStart && leaderStart < c.logEnd
+	emptyAndAhead := (!c.hasLocalRecords() || c.hasOnlyGap) && 0 <= leaderStart && leaderStart < c.logEnd
 	if leaderStart > c.logEnd || emptyAndAhead {
 		return Step{Action: Restart, Offset: leaderStart}
 	}

@@ -1,30 +1,46 @@
 package partition
 
-import "github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+import "slices"
 
-// A start may find records missing or damaged in the middle of a log. The broker reports that as a loss, so the replica
-// is neither in sync nor eligible. As a follower it copies the records again:
+// A log may lack records before its end: a segment is gone or damaged. Such a gap is filled in place, from another
+// replica, and the log end never moves for that. So the gap costs no other replica a record, whoever leads.
 //
-//  1. It fetches as if its log ended at the gap. At its real end it would join the ISR with the gap.
-//  2. An answer shows that the leader lives. Only then does the follower cut its log at the gap. It sets the later
-//     records aside, because nothing shows that the leader has them all.
+// A follower with a gap does not fetch, so it does not join the ISR. There are three exceptions:
 //
-// A replica that has been elected with its gap is in sync, and the others rely on its later records. It therefore
-// follows like any other until its broker starts again.
+//   - Its leader lacks the records too (GapIsShared). The two are equal then.
+//   - It is in the ISR already, because it has found the gap while it ran. Producers wait for it.
+//   - It keeps committed records that its leader lacks, and has to say so (committed.go).
 
-// Gap is where the first missing or damaged records of a log begin.
-type Gap struct {
-	Offset    int64
-	LastEpoch int32 // of the record before, or -1
+// AwaitsMend reports whether this follower fetches nothing until its gap is filled.
+func (c *Core) AwaitsMend() bool {
+	return c.role == RoleFollower && c.hasGap && !c.inISR && c.kept == nil && c.gapSharedIn != c.leaderEpoch
 }
 
-func (c *Core) mendsGap() bool { return c.gap != nil && !c.hasLed }
+// GapIsShared notes that the leader of leaderEpoch cannot fill the gap.
+func (c *Core) GapIsShared(leaderEpoch int32) Effects {
+	c.gapSharedIn = leaderEpoch
+	return c.effects()
+}
 
-// fetchedAtGap is Fetched for a follower that has asked for the records of its gap.
-func (c *Core) fetchedAtGap(a FetchAnswer) Step {
-	leads := a.Code == kerrors.None || a.Code == kerrors.OffsetOutOfRange || a.Code == kerrors.OffsetMovedToTieredStorage
-	if !leads || c.inISR { // the leader takes it out of the ISR, because it falls behind
-		return Step{Action: BackOff}
+// LogMended records that a gap has come or gone. The log start may have risen over it.
+func (c *Core) LogMended(log LogEnds) Effects {
+	c.hasGap, c.hasOnlyGap = log.HasGap, log.HasOnlyGap
+	c.localStart = log.Local
+	c.logStart = max(c.logStart, log.Start)
+	return c.raise(min(max(c.logStart, c.localStart), c.logEnd))
+}
+
+// GapSources returns the brokers to ask for missing records, or false while there is no leader. A follower asks only its
+// leader, which asks everybody for what it lacks itself. Those in the ISR come first.
+func (c *Core) GapSources() ([]int32, bool) {
+	if c.role != RoleLeader {
+		return []int32{c.leader}, c.role == RoleFollower && c.leader != NoLeader
 	}
-	return Step{Action: Truncate, Offset: c.fetchOffset(), SetAside: true}
+	var sources []int32
+	for _, id := range slices.Concat(c.committed, c.replicas) {
+		if id != c.cfg.NodeID && !slices.Contains(sources, id) {
+			sources = append(sources, id)
+		}
+	}
+	return sources, true
 }

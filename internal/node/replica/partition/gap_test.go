@@ -1,53 +1,65 @@
 package partition
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 )
 
-func TestFollowerWithAGap(t *testing.T) {
+func TestFollowerWithAGapFetchesOnlyIfItIsMendedInSyncOrEqualToItsLeader(t *testing.T) {
 	own := epochLog{0, 0, 1, 1, 1, 1}
 	ends := own.ends()
-	ends.Gap = &Gap{Offset: 2, LastEpoch: 0}
-	cut := Step{Action: Truncate, Offset: 2, SetAside: true}
+	ends.HasGap = true
+	follows := State{Leader: 2, LeaderEpoch: 3, Replicas: []int32{1, 2}, ISR: []int32{2}, CleanIsComplete: true}
 	for name, tc := range map[string]struct {
-		isr    []int32
-		answer FetchAnswer
-		want   Step
+		then    func(*Core)
+		fetches bool
 	}{
-		"cuts when its leader answers":   {nil, FetchAnswer{}, cut},
-		"cuts before it compares epochs": {nil, FetchAnswer{Diverging: &EpochEnd{EndOffset: 1}}, cut},
-		"cuts before it asks the bucket": {nil, FetchAnswer{Code: kerrors.OffsetMovedToTieredStorage}, cut},
-		"cuts below the leader's start":  {nil, FetchAnswer{Code: kerrors.OffsetOutOfRange, LogStart: 4}, cut},
-		"waits for a leader":             {nil, FetchAnswer{Code: kerrors.FencedLeaderEpoch}, Step{Action: BackOff}},
-		"waits while it is in sync":      {[]int32{1, 2}, FetchAnswer{}, Step{Action: BackOff}},
+		"with its gap":              {func(*Core) {}, false},
+		"mended":                    {func(c *Core) { c.LogMended(own.ends()) }, true},
+		"the leader lacks the same": {func(c *Core) { c.GapIsShared(3) }, true},
+		"an earlier leader did":     {func(c *Core) { c.GapIsShared(2) }, false},
+		"in the ISR": {func(c *Core) {
+			inSync := follows
+			inSync.ISR = []int32{1, 2}
+			c.BecomeFollower(inSync, ends)
+		}, true},
+		"the leader lacks committed records": {func(c *Core) {
+			c.Fetched(c.Position(own), FetchAnswer{Diverging: &EpochEnd{Epoch: 1, EndOffset: 4}}, own)
+		}, true},
 	} {
 		c := New(Config{NodeID: 1}, 6)
-		c.BecomeFollower(State{Leader: 2, LeaderEpoch: 3, ISR: tc.isr, CleanIsComplete: true}, ends)
-		at, _ := c.NextFetch(own)
-		if at.Offset != 2 || at.Durable != 2 || at.LastEpoch != 0 || !at.AtGap {
-			t.Errorf("%s: it asks %+v", name, at)
-		}
-		if got := c.Fetched(at, tc.answer, own); got != tc.want {
-			t.Errorf("%s: %+v, want %+v", name, got, tc.want)
-		}
-		c.Truncated(own[:2].ends())
-		if at, _ = c.NextFetch(own[:2]); c.Fetched(at, FetchAnswer{}, own[:2]).Action != AppendRecords || c.HighWatermark() != 2 {
-			t.Errorf("%s: after the cut it asks %+v, with high watermark %d", name, at, c.HighWatermark())
+		c.BecomeFollower(follows, ends)
+		tc.then(c)
+		if _, fetches := c.NextFetch(own); fetches != tc.fetches {
+			t.Errorf("%s: it fetches: %t", name, fetches)
 		}
 	}
 }
 
-func TestReplicaThatHasLedWithAGapKeepsItsLaterRecords(t *testing.T) {
-	own := epochLog{0, 0, 1, 1, 1, 1}
-	ends := own.ends()
-	ends.Gap = &Gap{Offset: 2, LastEpoch: 0}
-	c := New(Config{NodeID: 1}, 6)
-	c.BecomeLeader(1, State{Leader: 1, LeaderEpoch: 2, Replicas: []int32{1, 2}, ISR: []int32{1}}, ends)
-	c.BecomeFollower(State{Leader: 2, LeaderEpoch: 3, PartitionEpoch: 1, Replicas: []int32{1, 2}, ISR: []int32{1, 2}}, ends)
-	at, _ := c.NextFetch(own)
-	if got := c.Fetched(at, FetchAnswer{}, own); at.Offset != 6 || got.Action != AppendRecords {
-		t.Errorf("it asks %+v, and then does %+v", at, got)
+func TestLeaderAsksAllOthersForItsGapAndAFollowerOnlyItsLeader(t *testing.T) {
+	ends := epochLog{0, 0}.ends()
+	c := New(Config{NodeID: 1}, 0)
+	c.BecomeLeader(1, State{Leader: 1, Replicas: []int32{1, 2, 3}, ISR: []int32{3, 1}}, ends)
+	if got, ok := c.GapSources(); !ok || !slices.Equal(got, []int32{3, 2}) {
+		t.Errorf("the leader asks %v", got)
+	}
+	c.BecomeFollower(State{Leader: 2, LeaderEpoch: 1, Replicas: []int32{1, 2, 3}}, ends)
+	if got, ok := c.GapSources(); !ok || !slices.Equal(got, []int32{2}) {
+		t.Errorf("the follower asks %v", got)
+	}
+	c.BecomeFollower(State{Leader: NoLeader, LeaderEpoch: 2, Replicas: []int32{1, 2, 3}}, ends)
+	if got, ok := c.GapSources(); ok {
+		t.Errorf("without a leader it asks %v", got)
+	}
+}
+
+func TestFollowerWithNothingButAGapBeyondItsLeaderStartsAgain(t *testing.T) {
+	c := New(Config{NodeID: 1}, 0)
+	c.BecomeFollower(State{Leader: 2, LeaderEpoch: 3}, LogEnds{End: 9, Durable: 9, HasGap: true, HasOnlyGap: true})
+	got := c.Fetched(c.Position(epochLog{}), FetchAnswer{Code: kerrors.OffsetOutOfRange, LogStart: 2}, epochLog{})
+	if got != (Step{Action: Restart, Offset: 2}) {
+		t.Errorf("it does %+v", got)
 	}
 }

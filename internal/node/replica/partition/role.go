@@ -8,7 +8,8 @@ type LogEnds struct {
 	Local   int64 // local start offset; 0 stands for Start
 	End     int64 // log end offset
 	Durable int64 // everything below is fsynced
-	Gap     *Gap  // nil unless records before End are missing or damaged
+	// HasGap is set if records before End are missing or damaged, and HasOnlyGap if no others are left.
+	HasGap, HasOnlyGap bool
 }
 
 // BecomeLeader applies a registration in which this broker leads. It ignores a partition
@@ -30,7 +31,6 @@ func (c *Core) BecomeLeader(nowMs int64, st State, log LogEnds) Effects {
 	c.noteCrash(st, log)
 	c.mayMissDeletions = false
 	c.kept = nil
-	c.hasLed = true
 	// One image can hold several elections. If an epoch is missing, another broker may have
 	// led it, and the followers may have truncated what they reported to this one.
 	interrupted := !wasLeader || st.LeaderEpoch > c.leaderEpoch+1
@@ -104,7 +104,7 @@ func (c *Core) Resign() Effects {
 func (c *Core) setLog(log LogEnds) {
 	c.logStart, c.logEnd, c.durable = log.Start, log.End, log.Durable
 	c.localStart = log.Local
-	c.gap = log.Gap
+	c.hasGap, c.hasOnlyGap = log.HasGap, log.HasOnlyGap
 }
 
 // clampHighWatermark moves a checkpointed high watermark into the range of the log, which

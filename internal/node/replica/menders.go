@@ -1,0 +1,134 @@
+package replica
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/log"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+)
+
+const (
+	// mendsAtOnce is how many partitions ask for records at the same time. Each has one connection and one response.
+	mendsAtOnce = 4
+	// maxMendPauseMs is the longest pause between two rounds of a mender.
+	maxMendPauseMs = 2000
+)
+
+// menders runs a mender for each partition that has a gap, or strays that its leader may have made needless.
+type menders struct {
+	ctx   context.Context
+	stop  context.CancelFunc
+	turns chan struct{}
+
+	mu      sync.Mutex // a leaf
+	all     map[*Partition]*mender
+	running sync.WaitGroup
+}
+
+func (ms *menders) init() {
+	ms.ctx, ms.stop = context.WithCancel(context.Background())
+	ms.turns = make(chan struct{}, mendsAtOnce)
+	ms.all = map[*Partition]*mender{}
+}
+
+// close returns when no mender changes a log any more.
+func (ms *menders) close() {
+	ms.mu.Lock()
+	ms.stop()
+	ms.mu.Unlock()
+	ms.running.Wait()
+}
+
+// OnGap is log.ManagerOptions.OnGap.
+func (m *Manager) OnGap(l *log.Log) {
+	if p, _ := m.partitionOf(l); p != nil {
+		m.startMender(p, l, false)
+	}
+}
+
+// Mending reports whether a replica of this broker lacks records that another one may have.
+func (m *Manager) Mending() bool {
+	ms := &m.menders
+	ms.mu.Lock()
+	defer ms.mu.Unlock()
+	for p, md := range ms.all {
+		if v := p.view.Load(); v.check() == kerrors.None && v.log.AwaitsPeers() && !md.sharesGap.Load() {
+			return true
+		}
+	}
+	return false
+}
+
+// startMender starts or wakes the mender of a partition, if it needs one. Only a start sets records aside that the
+// leader may have, so strays count only when the log is new to the partition.
+func (m *Manager) startMender(p *Partition, l *log.Log, isNew bool) {
+	var strays []string
+	if isNew {
+		strays = l.Strays()
+	}
+	_, missing := l.FirstMissing()
+	if !missing && len(strays) == 0 {
+		return
+	}
+	ms := &m.menders
+	ms.mu.Lock()
+	defer ms.mu.Unlock()
+	if running := ms.all[p]; running != nil {
+		signal(running.woken)
+	} else if ms.ctx.Err() == nil {
+		md := &mender{p: p, strays: strays, hadGap: missing, woken: make(chan struct{}, 1), copiesFrom: noReplica}
+		ms.all[p] = md
+		ms.running.Go(func() { ms.run(md) })
+	}
+}
+
+func (ms *menders) run(md *mender) {
+	pause := time.NewTimer(0)
+	defer pause.Stop()
+	var waiting, trouble backoff
+	for ms.ctx.Err() == nil {
+		select {
+		case ms.turns <- struct{}{}:
+		case <-ms.ctx.Done():
+			return
+		}
+		changed, err := md.round(ms.ctx)
+		<-ms.turns
+		if err == nil {
+			trouble.passed()
+		} else if trouble.failed(0) && ms.ctx.Err() == nil {
+			md.logger().Warn("a replica cannot get its missing records yet, and keeps asking; start the brokers of the other replicas", "error", err)
+		}
+		if ms.ends(md) {
+			return
+		}
+		if changed {
+			waiting.passed()
+			continue
+		}
+		waiting.failed(maxMendPauseMs)
+		pause.Reset(time.Until(waiting.until))
+		select {
+		case <-pause.C:
+		case <-md.woken:
+			waiting.passed()
+		case <-ms.ctx.Done():
+		}
+	}
+}
+
+// ends takes a mender off the list if it has nothing left to do, and nobody has woken it meanwhile.
+func (ms *menders) ends(md *mender) bool {
+	if md.hasWork() {
+		return false
+	}
+	ms.mu.Lock()
+	defer ms.mu.Unlock()
+	if len(md.woken) > 0 {
+		return false
+	}
+	delete(ms.all, md.p)
+	return true
+}
