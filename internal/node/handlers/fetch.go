@@ -121,6 +121,7 @@ func (b *Broker) fetchInput(r *network.Request, req *kmsg.FetchRequest) replica.
 		MinBytes: req.MinBytes, MaxBytes: req.MaxBytes, Version: r.Header.Version,
 		ReadCommitted: req.IsolationLevel == 1, RackID: req.Rack, Listener: r.Conn.Listener(),
 	}
+	in.Mends = replicaID >= 0 && apis.HasTag(&req.UnknownTags, replica.MendsTag)
 	if replicaID < 0 {
 		in.Client = replica.Client{ID: r.Header.ClientID, Host: r.Conn.RemoteHost(), Conn: r.Conn.ID(), Gone: r.Conn.Done()}
 		in.Client.Unlisted = apis.HasTag(&req.UnknownTags, readerreport.Tag)

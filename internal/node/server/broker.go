@@ -81,7 +81,7 @@ func (b *brokerRole) openLogs(context.Context) error {
 	var err error
 	b.logs, err = log.OpenManager(log.ManagerOptions{
 		FS: b.fs, Dirs: b.dataDirs(), Config: b.cfg.Log, Cleaner: b.cfg.Cleaner, Defaults: b.cfg.TopicDefaults, SyncObserver: b.metrics.Storage(),
-		OnDurable: b.replicas.OnDurable, OnDirOffline: b.replicas.OnDirOffline, Logger: b.log,
+		OnDurable: b.replicas.OnDurable, OnGap: b.replicas.OnGap, OnDirOffline: b.replicas.OnDirOffline, Logger: b.log,
 		ProducerExpirationCheckMs: b.cfg.ProducerExpirationCheckMs, Admit: b.fs.Admit,
 		Alone: b.cfg.Alone, OnlyCopy: b.hasOnlyCopy,
 

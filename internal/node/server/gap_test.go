@@ -2,7 +2,9 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
 	"reflect"
 	"slices"
 	"strings"
@@ -10,37 +12,156 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
+	"github.com/tidemark-io/tidemark/internal/node/storage/log"
+	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
-func TestFollowerCopiesMissingSegmentsAgain(t *testing.T) {
+var smallSegments = map[string]string{"internal.segment.bytes": "3000"}
+
+// removeFiles removes the files of a directory for which goes is true.
+func (s withBucket) removeFiles(broker int, dir string, goes func(name string) bool) {
+	s.t.Helper()
+	names, err := s.disks[broker].List(dir)
+	s.must(err)
+	for _, name := range names {
+		if goes(name) {
+			s.must(s.disks[broker].Remove(dir + "/" + name))
+		}
+	}
+}
+
+// freeLog removes the segments from first to last of a log, and every file beside the other ones.
+func (s withBucket) freeLog(broker int, topic string, first, last int) {
+	s.t.Helper()
+	i := -1
+	s.removeFiles(broker, "/data/"+topic+"-0", func(name string) bool {
+		if !strings.HasSuffix(name, segment.LogSuffix) {
+			return name != logdir.PartitionMetadataFile
+		}
+		i++
+		return first <= i && i <= last
+	})
+}
+
+func (s withBucket) awaitISR(topic string, size int) {
+	s.t.Helper()
+	s.awaitPartition(0, topic, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader >= 0 && len(p.ISR) == size })
+}
+
+func (s withBucket) awaitSameLog(broker int, topic string, want replicaLog) {
+	s.t.Helper()
+	testkit.Await(s.t, fmt.Sprint("broker ", broker, " to have all records of ", topic), func(ctx context.Context) error {
+		got, err := s.readReplica(ctx, broker, topic)
+		if err == nil && !reflect.DeepEqual(got, want) {
+			err = fmt.Errorf("it has %d batches from %d on, want %d from %d on", len(got.batches), got.start, len(want.batches), want.start)
+		}
+		return err
+	})
+}
+
+func (s withBucket) straysOn(broker int) []string {
+	names, err := s.disks[broker].List("/data")
+	s.must(err)
+	return slices.DeleteFunc(names, func(name string) bool { return !log.IsStray(name) })
+}
+
+func TestFollowerFetchesWhatItLacksWhateverFilesAreGone(t *testing.T) {
 	t.Parallel()
 	s := startWithBucket(t, "gaps", 2)
-	removed := map[string]int{"first": 0, "middle": 2}
-	for topic := range removed {
-		s.create(topic, []int32{0, 1}, map[string]string{"internal.segment.bytes": "3000"})
+	topics := []string{"first", "middle", "compacted", "deleted", "tiered"}
+	settings := map[string]map[string]string{
+		"compacted": {"internal.segment.bytes": "3000", "cleanup.policy": "compact", "min.compaction.lag.ms": "3600000"},
+		"tiered":    onlyInBucket(),
+	}
+	for _, topic := range topics {
+		if settings[topic] == nil {
+			settings[topic] = smallSegments
+		}
+		s.create(topic, []int32{0, 1}, settings[topic])
 		s.fill(topic, 12)
 	}
+	s.deleteBelow("deleted", 45)
+	s.awaitOnlyInBucket(0, "tiered", 120)
+	testkit.Await(t, "local retention on the follower", func(context.Context) error {
+		if _, err := s.disks[1].Stat("/data/tiered-0/" + segment.FileName(0, segment.LogSuffix)); err == nil {
+			return errors.New("it has its first segment")
+		}
+		return nil
+	})
 	s.stop(1)
-	for topic, i := range removed {
-		dir := "/data/" + topic + "-0/"
-		names, err := s.disks[1].List(dir)
-		s.must(err)
-		names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, segment.LogSuffix) })
-		s.must(s.disks[1].Remove(dir + names[i]))
+	s.freeLog(1, "first", 0, 1)
+	s.freeLog(1, "middle", 2, 3)
+	s.freeLog(1, "compacted", 1, 1)
+	s.freeLog(1, "deleted", 0, 2)
+	s.freeLog(1, "tiered", -1, -1)
+	s.removeFiles(1, "/data", func(name string) bool { return name == logdir.RecordFile || strings.HasSuffix(name, "checkpoint") })
+	s.start(1)
+	for _, topic := range topics {
+		s.awaitISR(topic, 2)
+		s.awaitSameLog(1, topic, s.logOf(0, topic))
+	}
+	if got := s.logOf(0, "first"); got.start != 0 || len(got.batches) != 12 || s.logOf(1, "tiered").start != 0 || len(s.straysOn(1)) > 0 {
+		t.Errorf("the leader has %d batches from %d on; the follower has the strays %v", len(got.batches), got.start, s.straysOn(1))
+	}
+}
+
+func TestLastLeaderGetsItsOldestRecordsBackFromAFollower(t *testing.T) {
+	t.Parallel()
+	s := startWithBucket(t, "gaps", 3)
+	for _, topic := range []string{"one-lacks", "both-lack"} {
+		s.create(topic, []int32{1, 2}, smallSegments)
+		s.fill(topic, 12)
+	}
+	whole := s.logOf(1, "one-lacks")
+	rest := s.logOf(1, "both-lack").batches
+	s.stop(2)
+	s.fill("one-lacks", 1)
+	s.stop(1)
+	s.freeLog(1, "one-lacks", 0, 1)
+	s.freeLog(1, "both-lack", 0, 2)
+	s.freeLog(2, "both-lack", 0, 0)
+
+	s.start(1)
+	s.awaitISR("one-lacks", 1)
+	s.fill("one-lacks", 1)
+	if got, err := s.readReplica(t.Context(), 1, "one-lacks"); err == nil || got.start != 0 || len(got.batches) > 0 {
+		t.Errorf("alone, it serves %d batches from %d on: %v", len(got.batches), got.start, err)
+	}
+
+	s.start(2)
+	s.awaitISR("one-lacks", 2)
+	if got := s.logOf(1, "one-lacks"); got.start != 0 || len(got.batches) != 14 || !reflect.DeepEqual(got.batches[:12], whole.batches) {
+		t.Errorf("it has %d batches from %d on", len(got.batches), got.start)
+	}
+	// Only the first segment is gone on both. They are equal then, and serve the rest.
+	s.nodes[1].logs.find(t, `no other replica has them.*accept-loss.* partition=(both-lack-0) firstOffset=0 lastOffset=19`)
+	s.awaitISR("both-lack", 2)
+	if got := s.logOf(1, "both-lack"); got.start != 0 || !reflect.DeepEqual(got.batches, rest[2:]) {
+		t.Errorf("of what both lack in part, it has %d batches from %d on", len(got.batches), got.start)
+	}
+	awaitStatus(t, "http://"+s.adminOf(2)+"/readyz?in-sync", http.StatusOK)
+}
+
+func TestFollowerDropsAStrayOnlyIfTheLeaderHasAllOfIt(t *testing.T) {
+	t.Parallel()
+	s := startWithBucket(t, "gaps", 2)
+	s.create("t", []int32{0, 1}, smallSegments)
+	s.fill("t", 4)
+	batches := s.logOf(0, "t").batches
+	other := slices.Clone(batches[3])
+	other.SetPartitionLeaderEpoch(7)
+	s.stop(1)
+	kept := "t-0." + strings.Repeat("0", 32) + "-stray"
+	for name, last := range map[string][]byte{kept: other, "t-0." + strings.Repeat("1", 32) + "-stray": batches[3]} {
+		s.must(s.disks[1].MkdirAll("/data/" + name))
+		s.must(checkpoint.WriteFile(s.disks[1], "/data/"+name+"/"+segment.FileName(10, segment.LogSuffix), slices.Concat(batches[1], batches[2], last)))
 	}
 	s.start(1)
-	for topic := range removed {
-		s.nodes[1].logs.find(t, `records are missing in a log.* partition=(`+topic+`-0)`)
-		s.awaitPartition(0, topic, func(p kmsg.MetadataResponseTopicPartition) bool { return len(p.ISR) == 2 })
-		want := s.logOf(0, topic).batches
-		testkit.Await(t, "the follower to have all records of "+topic, func(ctx context.Context) error {
-			got, err := s.readReplica(ctx, 1, topic)
-			if err == nil && (len(want) != 12 || !reflect.DeepEqual(got.batches, want)) {
-				err = fmt.Errorf("it has %d batches, and the leader %d", len(got.batches), len(want))
-			}
-			return err
-		})
+	s.nodes[1].logs.find(t, `(removed records that were set aside)`)
+	if left := s.straysOn(1); !slices.Equal(left, []string{kept}) {
+		t.Errorf("it keeps %v", left)
 	}
 }
