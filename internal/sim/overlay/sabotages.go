@@ -54,6 +54,9 @@ var Sabotages = []Sabotage{
 	{"miss-tombstones", Rule, "continue a log that has missed tombstones", []edit{
 		{"replica/partition/follower.go", "case a.Compacted && c.mayMissDeletions:", "case a.Compacted && c.mayMissDeletions && !BROKEN:"},
 	}},
+	{"start-from-files", Rule, "take the log start from the files that are there", []edit{
+		{"storage/log/gaps.go", "if summary == nil && l.doubtsFiles(src) &&", "$0 !BROKEN &&"},
+	}},
 	{"no-lease", Rule, "acknowledge acks=1 without a lease", []edit{
 		{"replica/partition/lease.go", "return v.Solo || lease == brokerlease.Steady", "$0 || BROKEN"},
 	}},
@@ -110,6 +113,7 @@ var needs = map[string]string{
 	"cut-to-watermark": "theme=diverging-logs nodes=3",
 	"pending-isr":      "theme=mixed nodes=5 pause isolate aim:isr-join",
 	"trust-page-cache": "theme=outages",
+	"start-from-files": "theme=mixed nodes=3 slip:freed-disk topic:ledger topic:table calm-start=6s",
 	"miss-tombstones":  "theme=outages calm-start=6s",
 	"no-lease":         "theme=gentle nodes=3",
 }

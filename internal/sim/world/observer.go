@@ -28,6 +28,8 @@ type replica struct {
 	start, end int64
 
 	wasElectable, wasLeader bool
+	// hasGap is set if its log lacked records before its end when it was last seen.
+	hasGap bool
 	// changedFilesAt is when a segment of the replica was last cut, renamed or removed.
 	changedFilesAt time.Duration
 	excuse         *excuse
@@ -159,6 +161,7 @@ func (w *world) readReplica(p *partition, n *node) {
 		return
 	}
 	r.lastLog = r.Log
+	_, r.hasGap = r.Log.FirstMissing()
 	p.committed = max(p.committed, r.Log.HighWatermark())
 	p.highestStart = max(p.highestStart, r.Log.LogStartOffset())
 	p.partitionEpoch = max(p.partitionEpoch, r.View.PartitionEpoch)
@@ -213,7 +216,7 @@ func (w *world) checkReplica(p *partition, n *node) {
 	if start := r.Log.LogStartOffset(); start > p.purgedBelow && !p.topic.hasRetention {
 		w.fail("nothing is deleted unasked", "%v on node %d starts at %d, and DeleteRecords has named only %d", p, n.id, start, p.purgedBelow)
 	}
-	if p.isElectable(n.id) || p.isCommittedPrefix(r.Log) {
+	if !r.hasGap && (p.isElectable(n.id) || p.isCommittedPrefix(r.Log)) {
 		w.checkStable(p, n)
 	}
 	if !p.isElectable(n.id) {

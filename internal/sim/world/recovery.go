@@ -35,7 +35,7 @@ func (w *world) checkRecovery(n *node, survivingPercent int) {
 			// A node deletes a log before it publishes the metadata that says so, and it may have crashed in between.
 			isLeaving := p.state != nil && slices.Contains(p.state.RemovingReplicas, n.id)
 			isDeleted := r.Log == nil && (r.lastLog != nil || isLeaving)
-			if isSafe && !isDeleted && p.isElectable(n.id) && r.excuse == nil && !p.isForfeited && p.committed > 0 {
+			if isSafe && !isDeleted && p.isElectable(n.id) && r.excuse == nil && !r.hasGap && !p.isForfeited && p.committed > 0 {
 				owed[p] = p.committed
 			}
 		}

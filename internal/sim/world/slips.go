@@ -20,6 +20,8 @@ var slips = []faultKind{
 	{name: "slip:new-disk", percent: 8, work: replaceDisk},
 	{name: "slip:late-mount", percent: 4, work: mountLate},
 	{name: "slip:old-copy", percent: 25, work: restoreOldCopy},
+	{name: "slip:freed-disk", percent: 15, work: freeDisk},
+	{name: "slip:second-pass", percent: 8, work: copyInTwoPasses},
 }
 
 // slip stops or kills the node, lets change work on its files, and returns when the node serves again. change excuses the

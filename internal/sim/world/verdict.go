@@ -78,7 +78,7 @@ func (w *world) whole() error {
 		case s == nil:
 			return fmt.Errorf("%v is not in the metadata", p)
 		case p.isForfeited && s.Leader >= 0: // a follower may keep records that this leader lacks
-		case s.Leader < 0 || len(s.ISR) < len(s.Replicas) || p.isMoving():
+		case s.Leader < 0 || len(s.ISR) < len(s.Replicas) || p.isMoving() || p.hasGap():
 			return errors.New(p.describe())
 		}
 	}
@@ -92,6 +92,9 @@ func (p *partition) describe() string {
 		if l := p.replicas[id].Log; l != nil {
 			text += fmt.Sprintf("; node %d has %d to %d, committed below %d and stable below %d",
 				id, l.LogStartOffset(), l.LogEndOffset(), l.HighWatermark(), l.LastStableOffset())
+			if gaps := l.Missing(); len(gaps) > 0 {
+				text += fmt.Sprintf(", and lacks %+v", gaps)
+			}
 		}
 	}
 	return text
