@@ -10,7 +10,6 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
-	"github.com/tidemark-io/tidemark/internal/node/storage/segments"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
 )
@@ -245,7 +244,7 @@ func (r *mendRound) compareEnd(ctx context.Context, s *mendSource) (changed bool
 	return err == nil && action.RemovesRecords(), err
 }
 
-func (r *mendRound) askForGap(ctx context.Context, s *mendSource, g segments.Gap) (changed bool, err error) {
+func (r *mendRound) askForGap(ctx context.Context, s *mendSource, g log.Gap) (changed bool, err error) {
 	for offset := max(g.Start, r.l.LogStartOffset()); offset < g.End; {
 		a, err := s.read(ctx, offset)
 		if err != nil {
@@ -291,7 +290,7 @@ func (r *mendRound) compareAt(ctx context.Context, s *mendSource, end int64) (le
 }
 
 // take copies from a source that does not lack offset.
-func (r *mendRound) take(ctx context.Context, s *mendSource, g segments.Gap, offset int64, sourceCompacts bool) (changed bool, err error) {
+func (r *mendRound) take(ctx context.Context, s *mendSource, g log.Gap, offset int64, sourceCompacts bool) (changed bool, err error) {
 	compacted := sourceCompacts || g.Outdated || r.l.MayLackDeletions()
 	if compacted && s.conn.leader != r.copiesFrom && (!r.takesParts || g.Outdated) {
 		return r.copyAll(ctx, s)
@@ -317,7 +316,7 @@ func (r *mendRound) take(ctx context.Context, s *mendSource, g segments.Gap, off
 
 // fill fetches until the segment is full, or the source has no more. Of a source that does not agree, as one that is
 // behind, it takes only what this log's epochs vouch for.
-func (r *mendRound) fill(ctx context.Context, s *mendSource, f *log.Filling, g segments.Gap, agrees bool) error {
+func (r *mendRound) fill(ctx context.Context, s *mendSource, f *log.Filling, g log.Gap, agrees bool) error {
 	for !f.IsFull() {
 		offset := f.Next()
 		a, err := s.read(ctx, offset)

@@ -15,6 +15,9 @@ import (
 // This file has what a log does about records that are missing or damaged before its end. It keeps its start and its
 // end, and serves the rest. Its owner copies the records from other replicas (fill.go).
 
+// Gap is a range of offsets that a log lacks.
+type Gap = segments.Gap
+
 const damageRemedy = segments.GapRemedy
 
 // isMended reports whether somebody asks other replicas for what the log lacks.
