@@ -88,6 +88,9 @@ func TestSegmentThatLocalRetentionHasDeletedHidesNothingInTheBucket(t *testing.T
 	oldest := d.l.segs.View()[0].LogPath()
 	content := contentOf(mem, oldest)
 	need(t, d.noteAndDelete(30), d.l.Flush(), d.m.Checkpoint())
+	d.l.files.Lock()
+	d.l.writeSummary(false) // as a roll or a stop does; the one before still lists a deleted segment
+	d.l.files.Unlock()
 	local := d.l.LocalStartOffset()
 	d.crash()
 	replaceFile(t, mem, oldest, content)
