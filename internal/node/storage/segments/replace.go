@@ -22,6 +22,10 @@ func (l *List) CreateCleaned(old []*segment.Segment) (*segment.Segment, error) {
 	if err := l.refuseWithMissingSegments(); err != nil {
 		return nil, err
 	}
+	return l.createReplacement(old)
+}
+
+func (l *List) createReplacement(old []*segment.Segment) (*segment.Segment, error) {
 	// If a start finds a .cleaned file, it deletes the .swap files with the same or a higher
 	// base offset, because it takes them for part of an unfinished compaction (undoSwap). So
 	// the last replacement must have no .swap file left when the .cleaned file is created.
