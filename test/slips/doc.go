@@ -4,9 +4,10 @@
 // A cell has four coordinates:
 //
 //   - where: a single node, a follower that later leads, or the leader of a cluster of three.
-//   - slip: a row of fileSlips or of wrongRuns.
+//   - slip: a row of fileSlips or of wrongRuns, or "chore" for one of the chores, which touch many files at once.
 //   - what: a kind of file or directory of node 1, or of object in the bucket. The kinds are taken from the files that
-//     the cluster has written, so a new kind joins by itself. The slip hits that kind in all partitions at once.
+//     the cluster has written, so a new kind joins by itself. The slip hits that kind in all partitions at once. A chore
+//     has its name here.
 //   - start: at once, or after a start that failed.
 //
 // The table lacks only the cells in which the slip would change nothing, such as a flipped bit in an empty file.

@@ -29,7 +29,7 @@ var (
 // sampleSize is how many cells run without -cells.
 const sampleSize = 30
 
-// cell is one row of the table. It has either a slip of a kind of file, or a wrong run.
+// cell is one row of the table. It has either a slip of a kind of file, or a wrong run. A chore is a slip of all of node 1.
 type cell struct {
 	template *template
 	slip     *fileSlip
@@ -79,6 +79,9 @@ func cellsOf(tpl *template) (cells []cell) {
 				cells = append(cells, c)
 			}
 		}
+	}
+	if tpl.stopped == nil {
+		cells = append(cells, choreCells(tpl)...)
 	}
 	for i := range wrongRuns {
 		if tpl.stopped == nil {
