@@ -17,6 +17,7 @@ func clusterCommand(a *app.App, node serve.Node) *cobra.Command {
 	return cluster.Command(a,
 		cluster.APIsCommand(a),
 		partitions.ElectCommand(a),
+		serve.AcceptLossCommand(a, node),
 		partitions.ReassignCommand(a),
 		provision.InitCommand(a, node),
 		provision.AddCommand(a, node),

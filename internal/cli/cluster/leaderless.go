@@ -14,7 +14,7 @@ const shownReasons = 10
 
 // waitReason is why partitions have no leader, as far as a client can see.
 type waitReason struct {
-	// text leads up to an unclean election, unless that cannot help.
+	// text leads up to accepting a loss, unless that cannot help.
 	text     string
 	electing bool
 }
@@ -43,7 +43,7 @@ func showLeaderless(a *app.App, d *description) {
 		}
 		a.Printf("no leader for %s/%d%s: %s", first.Topic, first.Partition, more, why.text)
 		if why.electing {
-			a.Printf(", \"tidemark cluster elect --unclean --topic %s\" shows what an election would lose, and asks", words.Shell(first.Topic))
+			a.Printf(", \"tidemark cluster accept-loss --topic %s\" shows what is lost, and asks", words.Shell(first.Topic))
 		}
 		a.Printf("\n")
 	}

@@ -20,7 +20,7 @@ func TestSaysWhyPartitionsHaveNoLeaderAndWhatToType(t *testing.T) {
 			{ID: 6, Leader: 1, Replicas: []int32{1, 3}, ISR: []int32{1}},
 		}}}, nil, nil),
 	})
-	const elect = `, "tidemark cluster elect --unclean --topic t" shows what an election would lose, and asks` + "\n"
+	const elect = `, "tidemark cluster accept-loss --topic t" shows what is lost, and asks` + "\n"
 	want := "no leader for t/0 and 1 more: all brokers are up, but no usable replica is known to have all records; their logs say why. If no disk can be repaired" + elect +
 		"no leader for t/2: start broker 3, where all committed records are. If that cannot be done" + elect +
 		"no leader for t/3: no replica that is up is known to have all records; start the brokers 3,4. If that cannot be done or does not help" + elect +

@@ -29,6 +29,7 @@ type Node interface {
 	// Format prepares the data directories for a cluster.
 	Format(cfg config.ServerConfig, f config.Format) (clusterID string, err error)
 	Adopter
+	LossAccepter
 	with.Starter
 }
 

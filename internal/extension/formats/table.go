@@ -113,5 +113,8 @@ var table = []Format{
 	{Name: "KeptRecords", Where: "tag 10041 of DescribeLogDirs", Constant: "strayreport.KeptTag"},
 	{Name: "UnservedReplicas", Where: "tag 10042 of DescribeLogDirs", Constant: "strayreport.UnservedTag"},
 	{Name: "BucketFault", Where: "tag 10043 of DescribeLogDirs", Constant: "strayreport.BucketTag"},
+	{Name: "LossReport", Where: "tag 10044 of DescribeLogDirs", Constant: "lossreport.ReportTag"},
+	{Name: "AcceptedLoss", Where: "tag 10045 of DeleteRecords", Constant: "lossreport.AcceptTag"},
+	{Name: "NamedLeader", Where: "tag 10046 of ElectLeaders", Constant: "lossreport.LeaderTag"},
 	{Name: "EpochEnded", Where: "tag 10002 of DescribeTransactions", Constant: "apis.FlagEpochEnded"},
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/extension/denials"
+	"github.com/tidemark-io/tidemark/internal/extension/lossreport"
 	"github.com/tidemark-io/tidemark/internal/node/auth/audit"
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/telemetry"
@@ -121,9 +122,14 @@ func tellDeleteTopics(_ *kmsg.DeleteTopicsRequest, resp *kmsg.DeleteTopicsRespon
 	}
 }
 
-func tellDeleteRecords(_ *kmsg.DeleteRecordsRequest, resp *kmsg.DeleteRecordsResponse, tell teller) {
+func tellDeleteRecords(req *kmsg.DeleteRecordsRequest, resp *kmsg.DeleteRecordsResponse, tell teller) {
+	loss, accepts := lossreport.AcceptanceIn(req)
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
+			if accepts {
+				tell(acl.Topic.Named(t.Topic), p.ErrorCode, "accept the loss of %s of partition %d", loss.What(), p.Partition)
+				continue
+			}
 			tell(acl.Topic.Named(t.Topic), p.ErrorCode, "partition %d starts at %d", p.Partition, p.LowWatermark)
 		}
 	}
@@ -134,6 +140,9 @@ func tellElectLeaders(req *kmsg.ElectLeadersRequest, resp *kmsg.ElectLeadersResp
 		return
 	}
 	kind := map[int8]string{0: "preferred", 1: "unclean"}[req.ElectionType]
+	if broker, named := lossreport.LeaderIn(req); named {
+		kind = fmt.Sprintf("accept the loss of what broker %d lacks: unclean", broker)
+	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			tell(acl.Topic.Named(t.Topic), p.ErrorCode, "%s election in partition %d", kind, p.Partition)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/lossreport"
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
@@ -110,6 +111,10 @@ func countMentions(req *kmsg.ListOffsetsRequest) map[types.TopicPartition]int {
 // watermark. The response is sent when the low watermark of the live replicas has reached the
 // offset. The connection's next requests are handled meanwhile.
 func (b *Broker) deleteRecords(_ context.Context, r *network.Request, req *kmsg.DeleteRecordsRequest) {
+	if a, accepts := lossreport.AcceptanceIn(req); accepts {
+		b.acceptLoss(r, req, a)
+		return
+	}
 	in := replica.DeleteRecordsInput{TimeoutMs: req.TimeoutMillis}
 	at, denied := map[types.TopicPartition]int{}, []replica.DeleteRecordsResult(nil)
 	for _, t := range req.Topics {

@@ -29,7 +29,7 @@ var (
 	toGetMetadata        = inHandler("Describe T; to create it on demand, Create on T or C")
 	toDescribePartitions = inHandler("Describe T")
 	toDescribeCluster    = inHandler("none; Describe C for the authorized operations and for the tag of `tidemark security`")
-	toDeleteRecords      = inHandler("Delete T")
+	toDeleteRecords      = inHandler("Delete T; Alter C for the tag of `tidemark cluster accept-loss`")
 	toDeleteTopics       = inHandler("Delete on T or C")
 
 	toListOffsets = needsEach("Describe T", onEach(acl.Describe,

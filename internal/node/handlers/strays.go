@@ -10,6 +10,7 @@ import (
 // tellStrays adds the logs that lie aside to each directory, the records that followers keep against their
 // leaders, the replicas that have no log or a gap, and a fault of the bucket, if the request asks for them.
 func (b *Broker) tellStrays(req *kmsg.DescribeLogDirsRequest, resp *kmsg.DescribeLogDirsResponse) {
+	b.tellLosses(req, resp)
 	if apis.HasTag(&req.UnknownTags, strayreport.KeptTag) {
 		if kept := b.d.Replicas.Kept(); len(kept) > 0 {
 			resp.UnknownTags.Set(strayreport.KeptTag, strayreport.EncodeKept(kept))

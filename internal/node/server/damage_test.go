@@ -71,7 +71,7 @@ func TestTornPageTakesOnlyItsPartitionOffline(t *testing.T) {
 		}
 	}
 	commitOne(t, cl, "orders")
-	c.nodes[1].logs.find(t, `(their last leader has lost records).*cluster elect --unclean.* partitions=1 first=clicks-0`)
+	c.nodes[1].logs.find(t, `(their last leader has lost records).*cluster accept-loss.* partitions=1 first=clicks-0`)
 	c.awaitPartition(1, "clicks", func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader < 0 })
 }
 

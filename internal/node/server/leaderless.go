@@ -32,7 +32,7 @@ func (b *brokerRole) warnOfLeaderless(ctx context.Context) {
 		lasting := maps.Clone(now)
 		maps.DeleteFunc(lasting, func(tp types.TopicPartition, why string) bool { return before[tp] != why })
 		for why, partitions := range lasting.since(told) {
-			b.log.Warn("partitions have no leader: "+why+`, run "tidemark cluster elect --unclean --topic NAME", which shows first what it would lose`,
+			b.log.Warn("partitions have no leader: "+why+`, run "tidemark cluster accept-loss", which shows first what is lost`,
 				"partitions", len(partitions), "first", slices.Min(partitions))
 		}
 		before = now
@@ -67,7 +67,7 @@ func leaderlessOn(im *image.Image, broker int32) waitingReasons {
 	return found
 }
 
-// whyNoLeader follows the order in which the controller elects. The text leads up to an unclean election.
+// whyNoLeader follows the order in which the controller elects. The text leads up to accepting a loss.
 func whyNoLeader(p *image.Partition) string {
 	const goneForGood = "; start those that are down, or repair their disks. If they are gone for good"
 	complete := slices.Sorted(slices.Values(slices.Concat(p.ISR, p.ELR, p.Restarted)))

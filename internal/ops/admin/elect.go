@@ -16,9 +16,8 @@ import (
 // maxElections bounds the partitions of one request. A controller writes a limited number of records at once.
 const maxElections = 1000
 
-// chosen reads the topics of an election. An empty topic means all, and nil partitions all of the topic.
-func chosen(ctx context.Context, r *cluster.Reader, topic string, partitions []int32) (cluster.Layout, cover.Gaps, error) {
-	const what = "elect leaders"
+// chosen reads the topics of a change. An empty topic means all, and nil partitions all of the topic.
+func chosen(ctx context.Context, r *cluster.Reader, what, topic string, partitions []int32) (cluster.Layout, cover.Gaps, error) {
 	var names []string
 	if topic != "" {
 		names = []string{topic}
@@ -57,7 +56,7 @@ func elect(r *cluster.Reader, how cluster.Election, partitions []cluster.TopicPa
 
 // PlanPreferred plans to make the first replica the leader, wherever it is in sync and does not lead.
 func PlanPreferred(ctx context.Context, r *cluster.Reader, topic string, partitions []int32) (*Plan, error) {
-	l, gaps, err := chosen(ctx, r, topic, partitions)
+	l, gaps, err := chosen(ctx, r, "elect leaders", topic, partitions)
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +124,7 @@ func PlanUnclean(ctx context.Context, r *cluster.Reader, topic string, partition
 	if topic == "" {
 		return nil, wrong("an unclean election", "name the topic", "it may lose records, so it is for one topic at a time")
 	}
-	l, gaps, err := chosen(ctx, r, topic, partitions)
+	l, gaps, err := chosen(ctx, r, "elect leaders", topic, partitions)
 	if err != nil {
 		return nil, err
 	}

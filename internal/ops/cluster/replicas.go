@@ -84,11 +84,15 @@ const (
 
 // Elect elects leaders for some partitions. One that needs no election is no error.
 func (r *Reader) Elect(ctx context.Context, how Election, partitions []TopicPartition) error {
+	req := kmsg.NewPtrElectLeadersRequest()
+	req.ElectionType = int8(how)
+	return r.elect(ctx, req, partitions)
+}
+
+func (r *Reader) elect(ctx context.Context, req *kmsg.ElectLeadersRequest, partitions []TopicPartition) error {
 	if len(partitions) == 0 { // the request would mean all partitions
 		return nil
 	}
-	req := kmsg.NewPtrElectLeadersRequest()
-	req.ElectionType = int8(how)
 	for topic, numbers := range byTopic(partitions) {
 		t := kmsg.NewElectLeadersRequestTopic()
 		t.Topic, t.Partitions = topic, numbers

@@ -35,6 +35,8 @@ type change struct {
 	minISR     int
 	elr        bool // eligible.leader.replicas.version >= 1
 	election   election
+	// wanted is the only replica that an unclean election may take. With nil it may take any.
+	wanted *int32
 
 	isr, replicas, adding, removing []int32
 	recovery                        int8
@@ -133,8 +135,16 @@ func (b *change) pickLeader() (leader int32, unclean bool) {
 			return id, false
 		}
 	}
-	if id, proven := b.pickRestarted(); proven || id != recordschema.NoLeader && b.election == electUnclean {
-		return id, !proven
+	id, proven := b.pickRestarted()
+	switch {
+	case proven:
+		return id, false
+	case b.wanted != nil && slices.Contains(b.replicas, *b.wanted) && b.acceptable(*b.wanted):
+		return *b.wanted, true
+	case b.wanted != nil:
+		return recordschema.NoLeader, false
+	case id != recordschema.NoLeader && b.election == electUnclean:
+		return id, true
 	}
 	if b.canElectLastKnownLeader() {
 		return b.part.LastKnownELR[0], true

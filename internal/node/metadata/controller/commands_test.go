@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/extension/formats"
+	"github.com/tidemark-io/tidemark/internal/extension/lossreport"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
@@ -486,7 +487,7 @@ func electRequest(text string, kind int8) *kmsg.ElectLeadersRequest {
 	return req
 }
 
-// elect type=preferred|unclean|N [all]
+// elect type=preferred|unclean|N [all] [leader=ID]
 func (w *world) elect(a args, out *strings.Builder) recs {
 	kind := map[string]int64{"preferred": 0, "unclean": 1}[a.str("type", "")]
 	if kind == 0 && a.str("type", "preferred") != "preferred" {
@@ -495,6 +496,9 @@ func (w *world) elect(a args, out *strings.Builder) recs {
 	req := electRequest(a.d.Input, int8(kind))
 	if a.has("all") {
 		req.Topics = nil
+	}
+	if a.has("leader") {
+		lossreport.NameLeader(req, int32(a.int("leader", -1)))
 	}
 	r := w.core.ElectLeaders(req)
 	fmt.Fprintf(out, "%s\n", codeLine(r.Response.ErrorCode, nil))

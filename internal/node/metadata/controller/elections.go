@@ -3,6 +3,7 @@ package controller
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/lossreport"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
@@ -21,12 +22,16 @@ const (
 func (c *Core) ElectLeaders(req *kmsg.ElectLeadersRequest) Result[*kmsg.ElectLeadersResponse] {
 	resp := kmsg.NewPtrElectLeadersResponse()
 	resp.Version = req.Version
-	if req.ElectionType != electionTypePreferred && req.ElectionType != electionTypeUnclean {
+	wanted, named := lossreport.LeaderIn(req)
+	if req.ElectionType != electionTypePreferred && req.ElectionType != electionTypeUnclean && !named {
 		return Result[*kmsg.ElectLeadersResponse]{Response: unknownElection(req, resp)}
 	}
 	p := c.newPlan()
 	var messages messageLimit
 	elect := func(topic string, id int32) *kerrors.Error {
+		if named {
+			return messages.apply(c.electWanted(p, topic, id, electionTypeUnclean, &wanted))
+		}
 		return messages.apply(c.electLeader(p, topic, id, req.ElectionType))
 	}
 	if req.Topics == nil {
@@ -78,6 +83,11 @@ func unknownElection(req *kmsg.ElectLeadersRequest, resp *kmsg.ElectLeadersRespo
 }
 
 func (c *Core) electLeader(p *plan, topicName string, id int32, electionType int8) *kerrors.Error {
+	return c.electWanted(p, topicName, id, electionType, nil)
+}
+
+// electWanted is electLeader with a value for change.wanted.
+func (c *Core) electWanted(p *plan, topicName string, id int32, electionType int8, wanted *int32) *kerrors.Error {
 	topic, ok := c.now().Topics.ByName(topicName)
 	if !ok {
 		return kerrors.New(kerrors.UnknownTopicOrPartition, "No such topic as %.249s", topicName)
@@ -99,6 +109,7 @@ func (c *Core) electLeader(p *plan, topicName string, id int32, electionType int
 	}
 	b := p.change(k, part, topicName)
 	b.election = electUnclean
+	b.wanted = wanted
 	if preferred {
 		b.election = electPreferred
 	}

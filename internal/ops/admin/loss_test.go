@@ -1,0 +1,110 @@
+package admin
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/tidemark-io/tidemark/internal/extension/lossreport"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+)
+
+func logOf(epoch int32, end int64, lacks ...lossreport.Range) lossreport.Replica {
+	return lossreport.Replica{State: lossreport.HasLog, LastEpoch: epoch, End: end, Lacks: lacks}
+}
+
+func missing(from, end int64) lossreport.Range {
+	return lossreport.Range{From: from, End: end, Kind: lossreport.Missing}
+}
+
+func hasOffset(r lossreport.Replica, offset int64) bool {
+	return offset < r.End && !slices.ContainsFunc(r.Lacks, func(l lossreport.Range) bool { return l.From <= offset && offset < l.End })
+}
+
+// planFor makes the plan for t/0 on the brokers 1 to 3. Each replica has all records that it does not say it lacks.
+func planFor(at cluster.Partition, told map[int32]lossreport.Replica, without ...int32) *lossPlan {
+	at.Replicas = []int32{1, 2, 3}
+	s := &stricken{Partition: at, at: cluster.TopicPartition{Topic: "t"}, told: told}
+	pieces := s.pieces()
+	for id, r := range told {
+		for _, piece := range pieces {
+			holds := false
+			for offset := piece.From; offset < piece.End; offset++ {
+				holds = holds || hasOffset(r, offset)
+			}
+			r.Holds = append(r.Holds, holds)
+		}
+		told[id] = r
+	}
+	p := &lossPlan{Plan: &Plan{}, scope: LossScope{Without: without}, commits: map[cluster.TopicPartition]int64{s.at: 95}}
+	p.add(s, pieces)
+	p.conclude()
+	return p
+}
+
+func TestPlanOfALoss(t *testing.T) {
+	type replicas = map[int32]lossreport.Replica
+	leaderless, gap := cluster.Partition{Leader: -1}, missing(10, 20)
+	for name, c := range map[string]struct {
+		plan *lossPlan
+		says string
+		acts bool
+	}{
+		"the longest log leads": {
+			planFor(cluster.Partition{Leader: -1, LastKnownELR: []int32{1}}, replicas{1: logOf(4, 80), 2: logOf(4, 90), 3: logOf(4, 0)}),
+			"t/0|90 to 94, and any later|no replica is known to be complete|broker 2 leads", true,
+		},
+		"a later epoch counts more than a longer log": {
+			planFor(leaderless, replicas{1: logOf(3, 120), 2: logOf(4, 100), 3: logOf(-1, 0)}), "any from 100 on|no replica is known to be complete|broker 2 leads", true,
+		},
+		"a broker that is down may have the records": {
+			planFor(leaderless, replicas{1: logOf(4, 80), 2: logOf(4, 90)}), "add --without-broker 3", false,
+		},
+		"giving up a complete replica is said plainly": {
+			planFor(cluster.Partition{Leader: -1, ELR: []int32{3}}, replicas{1: logOf(4, 80), 2: logOf(4, 90)}, 3), "Broker 3 HAS the records", true,
+		},
+		"a complete replica that runs needs no person": {
+			planFor(cluster.Partition{Leader: -1, ELR: []int32{1}}, replicas{1: logOf(4, 80), 2: logOf(4, 90), 3: logOf(4, 90)}), "elects it by itself", false,
+		},
+		"a gap that a follower can fill is no loss, whoever is down": {
+			planFor(cluster.Partition{Leader: 1}, replicas{1: logOf(4, 80, gap), 2: logOf(4, 80)}), "10 to 19 of t/0 are not lost: broker 2 has them", false,
+		},
+		"a gap waits for a broker that is down": {
+			planFor(cluster.Partition{Leader: 1}, replicas{1: logOf(4, 80, gap), 2: logOf(4, 80, gap)}), "add --without-broker 3", false,
+		},
+		"no replica runs": {planFor(leaderless, replicas{}, 1, 2, 3), "No replica of t/0 is running", false},
+	} {
+		p := c.plan
+		said := strings.Join(slices.Concat(p.Warnings, p.Notes, []string{p.Blocked}, slices.Concat(p.Rows...)), "|")
+		if acts := p.Blocked == "" && p.Needless == ""; acts != c.acts || !strings.Contains(said, c.says) {
+			t.Errorf("%s: the plan acts: %t, and says %s", name, acts, said)
+		}
+	}
+}
+
+func TestExactlyTheOffsetsThatNoReplicaHasAreGivenUp(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		told := map[int32]lossreport.Replica{}
+		for id := range int32(3) {
+			r := logOf(1, rapid.Int64Range(0, 30).Draw(t, "end"))
+			bounds := rapid.SliceOfNDistinct(rapid.Int64Range(0, 30), 0, 6, rapid.ID).Draw(t, "bounds")
+			slices.Sort(bounds)
+			for pair := range slices.Chunk(bounds, 2) {
+				if len(pair) == 2 && pair[1] <= r.End {
+					r.Lacks = append(r.Lacks, missing(pair[0], pair[1]))
+				}
+			}
+			told[id+1] = r
+		}
+		step := planFor(cluster.Partition{Leader: -1}, told).steps[0]
+		for offset := range int64(30) {
+			exists := hasOffset(told[1], offset) || hasOffset(told[2], offset) || hasOffset(told[3], offset)
+			kept := hasOffset(logOf(1, told[step.heir].End, step.accept.Ranges...), offset)
+			if exists != kept {
+				t.Fatalf("offset %d exists: %t, and is kept: %t, by %+v", offset, exists, kept, step)
+			}
+		}
+	})
+}
