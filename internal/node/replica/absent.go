@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
-	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
@@ -25,9 +24,8 @@ func (m *Manager) mayBeInAbsentDir(reg *image.Partition) bool {
 
 func (m *Manager) errAbsentDir(tp types.TopicPartition) error {
 	return kerrors.New(kerrors.KafkaStorageError, "%s has no other replica, and may be in %s, which log.dirs no longer names: stop the node and put "+
-		"that disk back into log.dirs. To give the records up, create the directory %[1]s empty in a data directory instead, or delete the topic. "+
-		"To give up all of that disk, remove %[3]s from all directories of the stopped node",
-		tp, strings.Join(m.opts.AbsentDirs, " or "), logdir.RecordFile)
+		"that disk back into log.dirs. To give the records up, run \"tidemark cluster accept-loss\"",
+		tp, strings.Join(m.opts.AbsentDirs, " or "))
 }
 
 // AwaitsAbsentDir reports whether a partition is offline because its log may be in one of Options.AbsentDirs. Call it

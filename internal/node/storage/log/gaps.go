@@ -16,7 +16,7 @@ import (
 
 // damageRemedy ends the messages about missing and damaged records.
 const damageRemedy = "a follower copies them again after a restart of its broker; if this is the only replica, " +
-	"stop the broker and put the files back, or delete the records up to there"
+	"stop the broker and put the files back, or run \"tidemark cluster accept-loss\""
 
 // starts says where a log that is being opened begins.
 type starts struct {

@@ -202,7 +202,7 @@ func (inv *inventory) checkWhole() error {
 		return nil
 	}
 	if d.m.o.Alone && !d.lossWasAnnounced() {
-		return fmt.Errorf("%s: %s: %s. To go on without those records, create the empty file %s", d.dir.Path, cause, remedy, d.dir.Join(lostFile))
+		return fmt.Errorf("%s: %s: %s. To go on without those records, run \"tidemark cluster accept-loss --config FILE\"", d.dir.Path, cause, remedy)
 	}
 	d.logger.Error("any partition of a data directory may have lost records", "cause", cause)
 	d.noteLossAnywhere()

@@ -56,7 +56,7 @@ func (m *Manager) replaceMissing(tp types.TopicPartition) error {
 		}
 		if m.awaited(tp, row) {
 			return kerrors.New(kerrors.KafkaStorageError, "%s is missing, and was the only replica, with the log start %d and the log end %d or more: "+
-				"stop the node and put the directory back. To give its records up, create it empty instead, or delete the topic",
+				"stop the node and put the directory back. To give its records up, run \"tidemark cluster accept-loss\"",
 				d.dir.Join(tp.String()), row.LogStart, row.RecoveryPoint)
 		}
 		if err := d.forget(tp); err != nil {

@@ -197,8 +197,8 @@ func (l *List) dropGaps(gone func(Gap) bool) {
 func (l *List) refuseWithMissingSegments() error {
 	for _, g := range l.Gaps() {
 		if !g.Corrupt || g.Outdated {
-			return fmt.Errorf("offsets %d to %d are missing or outdated in %s; stop the broker, and put their files back, or accept the loss by removing %s",
-				g.Start, g.End-1, l.dir.Path(), summaryFile)
+			return fmt.Errorf("offsets %d to %d are missing or outdated in %s; stop the broker, and put their files back, or run \"tidemark cluster accept-loss\"",
+				g.Start, g.End-1, l.dir.Path())
 		}
 	}
 	return nil
