@@ -16,7 +16,7 @@
 //
 //   - served: all that was acknowledged is served, and nothing that was aborted or deleted.
 //   - refused: the node or a partition refuses, the log has the cause and a remedy, and all is served once the files
-//     are back.
+//     are back. In a cluster this passes only for the few slips that no other replica can mend (mayNeedPerson).
 //   - lost: the slip has destroyed the only copy of some batches, or the leader's own retention has dropped them. Nothing
 //     else is missing, and the log names the partition and the place.
 //

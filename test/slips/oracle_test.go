@@ -97,7 +97,7 @@ func (r *run) judge(nodeOneLeads bool) (refusing []string, err error) {
 			}
 		}
 		if err := errors.Join(failures...); err != nil {
-			return fmt.Errorf("not served, and no log has a cause with a remedy:\n%w", err)
+			return fmt.Errorf("not served, and no log has a cause with a remedy, or a person may not be needed:\n%w", err)
 		}
 		for _, s := range waiting {
 			refusing = append(refusing, s.name)
@@ -160,8 +160,11 @@ func hasRemedy(text string) bool {
 }
 
 // isRefusalLogged reports whether a node has complained with a remedy about one of the topics, or about a slip that
-// lies outside of all partitions.
+// lies outside of all partitions. A complaint is no refusal where the node has to mend itself.
 func (r *run) isRefusalLogged(lines, topics []string) bool {
+	if !r.mayNeedPerson() {
+		return false
+	}
 	outside := slices.ContainsFunc(r.changed, func(name string) bool { return partitionOf(name) == "" || partitionOf(name) == metadataDir })
 	return slices.ContainsFunc(lines, func(line string) bool {
 		if !complaint.MatchString(line) || !hasRemedy(line) {
@@ -183,6 +186,8 @@ func (r *run) checkNodeRefusal() error {
 	switch {
 	case r.nodeOne().process.Terminate() == 0:
 		return errors.New("node 1 has ended with the exit code 0")
+	case !r.mayNeedPerson():
+		return errors.New("node 1 has ended and needs a person, although the other replicas are complete")
 	case !r.namesCause(text):
 		return errors.New("node 1 has ended without naming the cause")
 	case !hasRemedy(text):

@@ -1,0 +1,27 @@
+package slips
+
+import (
+	"bytes"
+	"regexp"
+	"slices"
+)
+
+var nodeIDLine = regexp.MustCompile(`node\.id=.*`)
+
+// mayNeedPerson reports whether a refusal can pass. In a cluster the other replicas are complete, so node 1 has to mend
+// itself. The exceptions are what no replica can tell it.
+func (r *run) mayNeedPerson() bool {
+	return r.template.size == 1 || slices.ContainsFunc(r.changed, func(name string) bool {
+		was, is := r.template.files[name], r.slipped[name]
+		switch {
+		case isWithin(name, bucketDir): // it is the only copy of its records, or a setting names another one
+			return true
+		case name == diskA: // without the metadata log, it looks like a disk that is not mounted
+			return r.slip.name != "older"
+		case name == diskB: // it says that it is another disk
+			return r.slip.name == "late-mount-formatted" || r.slip.name == "moved"
+		}
+		own, now := nodeIDLine.Find(was.data), nodeIDLine.Find(is.data)
+		return own != nil && now != nil && !bytes.Equal(own, now) // it says that it is the disk of another node
+	})
+}
