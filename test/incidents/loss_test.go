@@ -114,9 +114,7 @@ func TestOneCommandAcceptsEveryLossOfAnOnlyReplica(t *testing.T) {
 	s.must(os.RemoveAll(s.fileOf(node, "gone")))
 	node.Start()
 	reader := s.client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"spoilt": {0: kgo.NewOffset().At(4)}}))
-	s.await("the broker to read the damaged batches", func() bool {
-		return strings.Count(s.tm("cluster describe").out, "are damaged") == 2
-	})
+	s.until("5 replicas without a log or with missing records", "cluster describe") // damage shows only at a read
 	reader.Close()
 	check := s.tm("cluster describe --check").wants(2)
 	for _, topic := range []string{"head", "keyed", "gone", "__consumer_offsets"} {
