@@ -71,7 +71,7 @@ func (n *node) openLogs(disk vfs.FS, logger *slog.Logger) (*log.Manager, []*logd
 	}
 	logs, err := log.OpenManager(log.ManagerOptions{
 		FS: disk, Dirs: set.Dirs[:len(set.Dirs)-1], Config: n.config.Log, Defaults: n.config.TopicDefaults, Alone: n.config.Alone,
-		Logger: logger,
+		Logger: logger, OnGap: func(*log.Log) {},
 	})
 	return logs, set.Dirs, err
 }
@@ -91,6 +91,9 @@ func (w *world) checkRecovered(p *partition, logs *log.Manager, end int64, witne
 	}
 	if p.topic.isInternal {
 		return nil
+	}
+	if err := l.GiveUpGaps(); err != nil { // the copy must do without the other replicas
+		return err
 	}
 	if start := l.LogStartOffset(); start > p.purgedBelow && !p.topic.hasRetention {
 		return fmt.Errorf("its log starts at %d, and DeleteRecords has named only %d", start, p.purgedBelow)

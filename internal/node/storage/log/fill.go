@@ -110,6 +110,8 @@ func (l *Log) GiveUpGaps() error {
 			switch {
 			case g.Unlisted && isHead && l.cfg.Load().RemoteLogID != "" && l.tiered.Load() == nil:
 				l.raiseLocalOverGap(g.End)
+			case g.Doubted && isHead && l.tiered.Load() != nil: // a higher log start would delete what the bucket has
+				l.raiseLocalOverGap(g.End)
 			case g.Doubted && isHead:
 				l.home.logger.Warn("no replica has the oldest records of a log, and nothing says why; its log start rises",
 					"partition", l.tp.String(), "firstOffset", g.Start, "lastOffset", g.End-1)

@@ -181,6 +181,23 @@ func TestWhatNoReplicaHasIsLostOnlyIfSomethingProvesThatItWasThere(t *testing.T)
 	}
 }
 
+// A higher log start would make the leader delete the slices below it.
+func TestASegmentThatNoReplicaHasCostsATieredLogNothingInTheBucket(t *testing.T) {
+	const inBucket = 18
+	fs := vfs.NewMem()
+	tieredLog{lineage: committed, noted: inBucket, end: tieredEnd}.on(t, fs).crash()
+	removeMatching(t, fs, "/a/"+testTP.String()+"/", func(name string) bool {
+		return strings.HasPrefix(name, segment.FileName(inBucket, ".")) || strings.HasSuffix(name, segment.DeletedSuffix)
+	})
+	d, err := startDisksWith(fs, func(*Log) {}, "/a", "/b")
+	need(t, err)
+	defer d.crash()
+	need(t, d.l.GiveUpGaps())
+	if start := d.l.LogStartOffset(); start != tieredStart || !d.l.DoubtsTiered() {
+		t.Errorf("the log starts at %d, and asks the bucket: %t", start, d.l.DoubtsTiered())
+	}
+}
+
 func TestSegmentThatGoesOrBreaksUnderARunningLogBecomesAGap(t *testing.T) {
 	s := newSlipScene(t, 600, true)
 	active := s.bases[len(s.bases)-1]

@@ -30,7 +30,9 @@ type disks struct {
 	now  atomic.Int64
 }
 
-func startDisks(fs vfs.FS, paths ...string) (*disks, error) {
+func startDisks(fs vfs.FS, paths ...string) (*disks, error) { return startDisksWith(fs, nil, paths...) }
+
+func startDisksWith(fs vfs.FS, onGap func(*Log), paths ...string) (*disks, error) {
 	set, err := logdir.OpenAll(logdir.Options{FS: fs, Paths: paths, NodeID: 1, ClusterID: "c", Format: true, Random: &counting{}, Now: time.UnixMilli(day0)})
 	if err != nil {
 		return nil, err
@@ -39,7 +41,7 @@ func startDisks(fs vfs.FS, paths ...string) (*disks, error) {
 	d.now.Store(day0)
 	d.m, err = OpenManager(ManagerOptions{
 		FS: fs, Dirs: set.Dirs, Now: d.now.Load, Uptime: func() int64 { return 0 }, Logger: slog.New(slog.DiscardHandler),
-		Config: nodeDefaults.Log, Cleaner: inForeground(), Defaults: compactConfig(),
+		Config: nodeDefaults.Log, Cleaner: inForeground(), Defaults: compactConfig(), OnGap: onGap,
 	})
 	if err != nil {
 		return nil, err
