@@ -83,7 +83,7 @@ func TestTheAdviceForTwoLostVolumesWorksWordForWord(t *testing.T) {
 			cl := persistentClient(t, c.clientAddr(0))
 			writeOne(t, cl, "kept")
 			c.awaitAllInSync(0)
-			for id := range 3 {
+			for _, id := range []int{2, 1, 0} { // node 0 stays in sync, or a person would have to accept a loss
 				c.stop(id)
 			}
 			c.disks[1], c.disks[2] = vfs.NewMem(), vfs.NewMem()

@@ -478,7 +478,7 @@ func TestKIP113_PropertyMovesChangeNoRecord(t *testing.T) {
 func TestKIP113_NoStartChoosesBetweenTwoLogsOfAPartition(t *testing.T) {
 	mem := vfs.NewMem()
 	d := filledDisks(t, mem)
-	need(t, d.flush(), d.begin(), d.copyAll(), d.l.Future().complete(), d.l.Future().markComplete())
+	need(t, d.flush(), d.m.Checkpoint(), d.begin(), d.copyAll(), d.l.Future().complete(), d.l.Future().markComplete())
 	d.crash()
 	alone, err := startDisks(mem, "/b")
 	need(t, err)
