@@ -3,6 +3,8 @@ package network
 import (
 	"fmt"
 	"sync"
+	"sync/atomic"
+	"time"
 )
 
 // budget limits the memory that all requests of the server use together: their frames,
@@ -15,7 +17,8 @@ import (
 //     request larger than the limit would wait forever.
 //   - The first request in the queue that already holds memory may exceed the limit
 //     (overdraft). Without this, half-received frames could use up the budget and all
-//     wait for each other.
+//     wait for each other. A request that is stuck, on a frozen disk for example, passes
+//     the overdraft on (passOverdraft).
 type budget struct {
 	mu        sync.Mutex
 	limit     int64
@@ -35,7 +38,12 @@ type grant struct {
 	queued     bool
 	ready      chan struct{}
 	prev, next *grant
+	// handled is set once the request has gone to its handler. Other goroutines read it.
+	handled atomic.Bool
 }
+
+// stuckAfter is how long a half-received request waits for an overdraft that a handler keeps.
+const stuckAfter = 2 * time.Second
 
 func newBudget(limit int64) *budget { return &budget{limit: limit} }
 
@@ -60,11 +68,10 @@ func (b *budget) take(g *grant, n int64, done <-chan struct{}) bool {
 	}
 	b.enqueue(g)
 	b.wake()
+	holds := g.held > 0
 	b.mu.Unlock()
-	select {
-	case <-g.ready:
+	if b.await(g, holds, done) {
 		return true
-	case <-done:
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -75,6 +82,48 @@ func (b *budget) take(g *grant, n int64, done <-chan struct{}) bool {
 		<-g.ready // served just before done; the caller's release returns it
 	}
 	return false
+}
+
+// await returns false if done is closed before g is served. holds says whether g may need the overdraft.
+func (b *budget) await(g *grant, holds bool, done <-chan struct{}) bool {
+	var look <-chan time.Time
+	if holds {
+		ticker := time.NewTicker(stuckAfter)
+		defer ticker.Stop()
+		look = ticker.C
+	}
+	for {
+		stuck := b.handledOverdraft()
+		select {
+		case <-g.ready:
+			return true
+		case <-done:
+			return false
+		case <-look:
+			b.passOverdraft(stuck)
+		}
+	}
+}
+
+// handledOverdraft returns the grant that has the overdraft, if its request has gone to its handler. Otherwise it is nil.
+func (b *budget) handledOverdraft() *grant {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.overdraft != nil && b.overdraft.handled.Load() {
+		return b.overdraft
+	}
+	return nil
+}
+
+// passOverdraft takes the overdraft from stuck, if that still has it. Otherwise one request for a frozen disk would stop
+// all that are half received. Each pass exceeds the limit further, so none follows at twice the limit.
+func (b *budget) passOverdraft(stuck *grant) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if stuck != nil && b.overdraft == stuck && b.used < 2*b.limit {
+		b.overdraft = nil
+		b.wake()
+	}
 }
 
 // release returns n of the bytes that g holds.

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"pgregory.net/rapid"
 )
@@ -166,4 +167,24 @@ func checkBudget(t *testing.T, b *budget, holders []holder, limit int64, largest
 	if b.overdraft == nil && b.holders > 0 {
 		t.Fatal("the overdraft is free and somebody in line holds memory")
 	}
+}
+
+func TestAStuckRequestPassesTheOverdraftOn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBudget(100)
+		var stuck, half grant
+		b.tryTake(&stuck, 50)
+		b.tryTake(&half, 50)
+		b.take(&stuck, 20, nil)
+		stuck.handled.Store(true)
+		gaveUp := make(chan struct{})
+		defer time.AfterFunc(time.Minute, func() { close(gaveUp) }).Stop()
+		if !b.take(&half, 80, gaveUp) {
+			t.Fatal("a half-received request waits for one that is stuck")
+		}
+		half.handled.Store(true)
+		if b.take(&stuck, 1, gaveUp) {
+			t.Error("the overdraft was passed on at twice the limit")
+		}
+	})
 }

@@ -142,6 +142,7 @@ func (c *Conn) mustWait(n int) bool {
 // that decoding its body may need.
 func (c *Conn) readRequest(r *Request, n int) error {
 	c.pending = &r.mem
+	r.mem.all.handled.Store(false)
 	r.mem.small = n <= smallRequest
 	frame, err := c.reader.body(n)
 	if err != nil {
@@ -186,6 +187,7 @@ func (c *Conn) handle(r *Request) {
 		r.startedAt = time.Now()
 	}
 	if !c.handleLogin(r) {
+		r.mem.all.handled.Store(true)
 		c.srv.handler.Handle(c.ctx, r)
 	}
 	c.endHandle(r)
