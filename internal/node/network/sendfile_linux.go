@@ -1,6 +1,7 @@
 package network
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"syscall"
@@ -64,12 +65,12 @@ func (f *fileSend) ready(out uintptr) bool {
 		slots <- struct{}{}
 		n, err := f.sendfile(int(out))
 		<-slots
-		switch err {
-		case nil:
+		switch {
+		case err == nil:
 			f.n = n
-		case unix.EINTR:
+		case errors.Is(err, unix.EINTR):
 			continue
-		case unix.EAGAIN:
+		case errors.Is(err, unix.EAGAIN):
 			return false
 		default:
 			f.err = err

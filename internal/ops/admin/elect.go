@@ -29,7 +29,7 @@ func chosen(ctx context.Context, r *cluster.Reader, what, topic string, partitio
 	}
 	reading, err := r.Partitions(ctx, names)
 	if err != nil {
-		return cluster.Layout{}, nil, cluster.Failed(err, what)
+		return cluster.Layout{}, nil, cluster.Failed(err, "%s", what)
 	}
 	l, gaps := cover.Seen(reading)
 	if t := l.Topic(topic); t != nil && partitions != nil {

@@ -15,13 +15,12 @@ import (
 	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
-// election says how a lossStep gives its partition a leader.
+// election says how a lossStep gives its partition a leader. It is 0 if the partition has one.
 type election int
 
 const (
-	noElection election = iota
 	// namedElection names the heir to the controller.
-	namedElection
+	namedElection election = iota + 1
 	// plainElection is for a cluster that chooses by itself, and is known to choose the heir.
 	plainElection
 )
