@@ -39,7 +39,8 @@ EXAMPLES := ./examples/...
 # The packages in which nothing can race. The race detector would make their property tests several times slower.
 CORES = $(shell $(QUICK) $(GO) run ./internal/tidy/cores)
 # The packages that take longest. "go test" starts packages in the order given, so these do not run alone at the end.
-SLOW := $(addprefix ./,internal/node/server consumer internal/cli internal/console internal/ops/drill \
+SERVER := ./internal/node/server
+SLOW := $(SERVER) $(addprefix ./,consumer internal/cli internal/console internal/ops/drill \
 	consumer/outbox internal/node/metadata/quorum internal/node/storage/log)
 # Suites that start servers and peers as processes: every package right below test/.
 SUITES := $(notdir $(patsubst %/,%,$(dir $(wildcard test/*/doc.go))))
@@ -144,11 +145,14 @@ unit: build-quick ## unit, property and crash tests
 kills: build-quick ## three real nodes and a real client, while the nodes are killed
 	@$(GO_TEST) -count=1 ./test/cluster
 
+# The server's tests run whole clusters in one process, with heartbeats in real time. Under the detector they need both
+# cores, so they run alone.
 # Of the cores, Go's test cache leaves only those to run again that have a test which needs another program.
 .PHONY: race
+race: RACE_TEST = TESTKIT_BIN=$(CURDIR)/bin/tidemark $(QUICK) env CGO_ENABLED=$(if $(RACE),1,0) $(GO) test -vet=off $(RACE) $(UNWATCHED)
 race: build-quick ## the unit tests with the race detector, those that need other programs, and those of the examples
-	@TESTKIT_BIN=$(CURDIR)/bin/tidemark $(QUICK) env CGO_ENABLED=$(if $(RACE),1,0) $(GO) test -vet=off $(RACE) $(UNWATCHED) $(UNIT_FLAGS) \
-		$(EXAMPLES) $(SLOW) $(filter-out $(shell $(GO) list $(CORES) $(SLOW)),$(UNIT))
+	@$(RACE_TEST) $(UNIT_FLAGS) $(SERVER)
+	@$(RACE_TEST) $(UNIT_FLAGS) $(EXAMPLES) $(filter-out $(SERVER),$(SLOW)) $(filter-out $(shell $(GO) list $(CORES) $(SLOW)),$(UNIT))
 	@$(GO_TEST) $(UNIT_FLAGS) $(CORES)
 
 .PHONY: simulator
