@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/wire"
+	"github.com/tidemark-io/tidemark/internal/testkit"
 	"github.com/tidemark-io/tidemark/internal/testkit/allocs"
 )
 
@@ -67,6 +68,7 @@ func TestC008ExactLimit(t *testing.T) {
 	if testing.Short() {
 		t.Skip("moves 100 MiB")
 	}
+	testkit.WithoutRace(t, "it tests a size, and the detector takes seconds for 100 MiB")
 	h := handlerFunc(func(_ context.Context, r *Request) {
 		var p wire.Payload
 		p.AppendBytes(wire.AppendResponseHeader(nil, r.Header))
