@@ -201,11 +201,20 @@ func (l *List) create(base int64) error {
 	return nil
 }
 
+// mayHaveComeBack reports whether a segment may be one that a truncation has removed. A clean stop leaves none above the
+// recovery point that its summary lacks. Without a summary, the log may have been put here by hand, with holes from compaction.
+func (s *Start) mayHaveComeBack(seg *segment.Segment) bool {
+	if s.Summary == nil || s.RecoveryPoint <= 0 || seg.BaseOffset() <= s.RecoveryPoint {
+		return false
+	}
+	_, listed := s.Summary.search(seg.BaseOffset())
+	return !listed
+}
+
 // findEnd sets the end of the log, by recovery if that is necessary.
 func (l *List) findEnd(from Start) (Opened, error) {
 	active := l.Active()
-	// A clean stop leaves no segment above the recovery point. One that a truncation has removed may have come back.
-	if !from.Clean || 0 < from.RecoveryPoint && from.RecoveryPoint < active.BaseOffset() {
+	if !from.Clean || from.mayHaveComeBack(active) {
 		return l.recover(from)
 	}
 	active.Unseal()
