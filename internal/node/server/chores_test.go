@@ -322,11 +322,12 @@ func TestChoresOnASingleNode(t *testing.T) {
 }
 
 func TestChoresOnOneNodeOfThree(t *testing.T) {
+	testkit.WithoutRace(t, "it runs several clusters at once, which would miss their heartbeats")
 	t.Parallel()
 	made := makeChoreDisks(t, 3)
 	// The scenes mostly wait for sessions to end, so more of them run at once than t.Parallel would allow.
 	var scenes errgroup.Group
-	scenes.SetLimit(6)
+	scenes.SetLimit(4)
 	defer scenes.Wait()
 	play := func(name string, run func(*choreScene)) {
 		scenes.Go(func() error {
