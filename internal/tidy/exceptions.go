@@ -13,6 +13,7 @@ var toolExceptions = map[string]map[string]string{
 	},
 	"internal/ops/remote": {
 		"internal/node/storage/objstore": "reads and writes a bucket, also when no cluster is left",
+		"internal/node/storage/points":   "reads restore points, also when no cluster is left",
 		"internal/node/storage/tier":     "has the formats of the objects in a bucket",
 	},
 }

@@ -22,7 +22,7 @@ const nodeFolder = "internal/node/"
 // A folder in one of these lists imports only those after it.
 var (
 	nodeFolders = []string{
-		"throwaway", "server", "handlers", "registry", "share", "coordinator", "replica", "auth", "metadata", "network", "storage", "peer",
+		"throwaway", "server", "handlers", "backup", "registry", "share", "coordinator", "replica", "auth", "metadata", "network", "storage", "peer",
 		"telemetry", "config", "wire", "sorted",
 	}
 	sharedFolders = []string{"client", "extension", "security", "protocol", "text", "wait"}

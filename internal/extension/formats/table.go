@@ -33,6 +33,7 @@ var table = []Format{
 	{Name: "BucketMarker", Where: "the setting `remote.log.marker` of all brokers"},
 	{Name: "BucketConflicts", Where: "the setting `remote.log.conflicts` of all brokers"},
 	{Name: "HighestSchemaIDs", Where: "the settings `schema.registry.highest.id.*` of broker -1"},
+	{Name: "FirstProducerID", Where: "the setting `restore.first.producer.id` of broker -1"},
 
 	// Internal topics.
 	{Name: "PreviousEpoch", Where: "tag 10002 in `__transaction_state`", Constant: "apis.PreviousEpoch"},
@@ -57,6 +58,7 @@ var table = []Format{
 	{Name: "CompleteCopy", Where: "a `-future` directory with an id of zeros", Constant: "log.completeSuffix"},
 	{Name: "SpaceProbe", Where: "file `space-probe.tmp`", Constant: "diskwatch.probeFile"},
 	{Name: "SpaceReserve", Where: "file `space-reserve`", Constant: "diskwatch.reserveFile"},
+	{Name: "Restoring", Where: "file `restoring`", Constant: "server.restoringFile"},
 	{Name: "Secured", Where: "file `secured`", Constant: "server.securedFile"},
 	{Name: "NodesLogIn", Where: "file `nodes-log-in`", Constant: "server.nodesLogInFile"},
 
@@ -71,6 +73,7 @@ var table = []Format{
 	// Requests between nodes.
 	{Name: "RaftAPI", Where: "API 20000", Constant: "wire.KeyRaft"},
 	{Name: "SchemaLogAPI", Where: "API 20001", Constant: "wire.KeySchemaLog"},
+	{Name: "BackupAPI", Where: "API 20002", Constant: "wire.KeyBackup"},
 	{Name: "Identity", Where: "tag 10042 of ApiVersions", Constant: "wire.identityTag"},
 	{Name: "RaftSender", Where: "field 10000 of a raft message", Constant: "quorum.senderTag"},
 	{Name: "JoinInfo", Where: "tag 10040 of DescribeCluster", Constant: "membership.JoinInfoTag"},
@@ -117,6 +120,7 @@ var table = []Format{
 	{Name: "Replacements", Where: "tag 10110 of ListPartitionReassignments", Constant: "replacing.StatusTag"},
 	{Name: "StoredLevel", Where: "tag 10041 of ApiVersions", Constant: "formats.StoredLevelTag"},
 	{Name: "ClientMetrics", Where: "tag 10070 of DescribeCluster", Constant: "report.Tag"},
+	{Name: "RestorePoints", Where: "tag 10130 of DescribeCluster", Constant: "backupreport.Tag"},
 	{Name: "Differences", Where: "tag 10061 of DescribeLogDirs", Constant: "strayreport.DifferencesTag"},
 	{Name: "Strays", Where: "tag 10040 of DescribeLogDirs", Constant: "strayreport.Tag"},
 	{Name: "KeptRecords", Where: "tag 10041 of DescribeLogDirs", Constant: "strayreport.KeptTag"},

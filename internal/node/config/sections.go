@@ -10,6 +10,7 @@ type Sections struct {
 	Admin          AdminConfig
 	Audit          AuditConfig
 	Authorizer     AuthorizerConfig
+	Backup         BackupConfig
 	ClassicGroups  ClassicGroupsConfig
 	Cleaner        CleanerConfig
 	ConsumerGroups ConsumerGroupsConfig
@@ -69,6 +70,14 @@ type AuthorizerConfig struct {
 	Enabled      bool       // authorizer.class.name
 	Observe      bool       // authorizer.mode
 	SuperUsers   Principals // super.users
+}
+
+// BackupConfig is the type of ServerConfig.Backup.
+type BackupConfig struct {
+	Enable      bool  // backup.enable
+	IntervalMs  int64 // backup.interval.ms
+	KeepMs      int64 // backup.keep.ms
+	RestoreHold bool  // restore.hold
 }
 
 // ClassicGroupsConfig is the type of ServerConfig.ClassicGroups.

@@ -96,7 +96,7 @@ func (t *table) sort() {
 var (
 	brokerTable = newTable(ScopeBroker, brokerLogRows, brokerNetworkRows, brokerQuorumRows, brokerGroupRows,
 		brokerShareRows, brokerStreamsRows, brokerTxnRows, brokerSecurityRows, brokerACLRows, brokerTokenRows, brokerPeerRows,
-		brokerAdminRows, brokerRemoteRows, brokerMemoryRows, brokerMiscRows, twinRows())
+		brokerAdminRows, brokerRemoteRows, brokerBackupRows, brokerMemoryRows, brokerMiscRows, twinRows())
 	topicTable   = newTopicTable()
 	groupTable   = newGroupTable()
 	metricsTable = newTable(ScopeClientMetrics, clientMetricsRows)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tidemark-io/tidemark/internal/extension/backupreport"
 	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 )
 
@@ -120,6 +121,13 @@ func checkTieredDefaults(r Resolved) error {
 		if total, local := retentionIn(Effective(ScopeTopic, r.layers...), unit); keepsMore(local, total) {
 			return r.refuse("log.local.retention."+unit, "must not keep more than log.retention.%s, which is %d", unit, total)
 		}
+	}
+	return nil
+}
+
+func checkBackup(r Resolved) error {
+	if r.Bool(backupreport.EnableSetting) && r.String(BucketSetting) == "" {
+		return r.refuse(backupreport.EnableSetting, "needs a bucket: set %s in the settings of every node, and restart them", BucketSetting)
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 func checkTogether(r Resolved) error {
 	for _, check := range []func(Resolved) error{
 		checkLogs, checkCleaner, checkCordoned, checkConnections, checkReplication, checkGroups, checkTieredDefaults,
+		checkBackup,
 	} {
 		if err := check(r); err != nil {
 			return err

@@ -53,6 +53,8 @@ type BrokerDeps struct {
 	ShareState    *shareservice.Service
 	Queues        *sharefetch.Manager
 	Schemas       *registryservice.Service
+	// Backups takes the restore points.
+	Backups       Backups
 	Quotas        *Quotas
 	Authorizer    *Authorizer
 	Exposure      Exposure
@@ -102,6 +104,7 @@ func NewBroker(d BrokerDeps) *Broker {
 	}
 	b.dispatcher.quotas, b.dispatcher.exempt, b.dispatcher.auth = d.Quotas, b.fromPeer, d.Authorizer
 	b.dispatcher.open[wire.KeySchemaLog] = schemaLogEntry()
+	b.dispatcher.open[wire.KeyBackup] = backupEntry()
 	return b
 }
 

@@ -49,6 +49,7 @@ func (b *Broker) describeCluster(ctx context.Context, r *network.Request, req *k
 	b.tellDenials(ctx, r, req, resp)
 	b.d.ClientMetrics.answer(b.dispatcher.caller(r), req, resp)
 	b.tellExposure(ctx, r, req, resp)
+	b.tellBackups(r, req, resp)
 	return resp
 }
 

@@ -121,7 +121,7 @@ func clientOf(r *network.Request) quota.Client {
 func (b *Broker) fromPeer(r *network.Request) bool {
 	rest, ok := strings.CutPrefix(r.Header.ClientID, "broker-")
 	purpose := strings.TrimLeft(rest, "0123456789")
-	return ok && (purpose == "-txn" || purpose == "-fetcher") && b.fromNode(r, Listing)
+	return ok && (purpose == "-txn" || purpose == "-fetcher" || purpose == "-backup") && b.fromNode(r, Listing)
 }
 
 // limits reports whether a quota may apply to a request.

@@ -188,6 +188,7 @@ func (c *Conn) askVersions() error {
 	}
 	c.versions[wire.KeyRaft] = 0 // our own APIs are never advertised
 	c.versions[wire.KeySchemaLog] = 0
+	c.versions[wire.KeyBackup] = 0
 	return c.identify(resp)
 }
 

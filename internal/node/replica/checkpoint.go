@@ -58,6 +58,22 @@ func (c *checkpoints) load(dirs []*logdir.Dir, logs *log.Manager, logger *slog.L
 	}
 }
 
+// SaveHighWatermarks writes the checkpoint files for logs that no Manager runs, as after a restore.
+func SaveHighWatermarks(dirs []*logdir.Dir, logs *log.Manager) error {
+	c := checkpoints{files: map[*logdir.Dir]*checkpoint.Table{}}
+	for _, l := range logs.All() {
+		c.note(l)
+	}
+	for _, d := range dirs {
+		if file := c.files[d]; file != nil {
+			if err := file.Save(d.FS(), d.Join(highWatermarkFile)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
 // CheckpointHighWatermarks writes the high watermarks of every data directory in which
 // one has changed. If a write fails, the next checkpoint tries again.
 func (m *Manager) CheckpointHighWatermarks() {

@@ -54,6 +54,7 @@ func (m *Manager) deleteRecords(q *DeleteRecordsPartition) (*Partition, int64, k
 }
 
 func (p *Partition) deleteRecords(offset int64) (int64, kerrors.Code) {
+	p.awaitCut()
 	p.leadership.RLock()
 	defer p.leadership.RUnlock()
 	v := p.view.Load()

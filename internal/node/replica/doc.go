@@ -16,6 +16,8 @@
 // A replica of a tiered topic has a remote.Partition, which talks to the bucket (tiered.go). Reads below the local start
 // go through it (tiered_read.go).
 //
+// A restore point gets the ends of all logs at one instant from a Cut (cut.go).
+//
 // Work that repeats does not walk all partitions. A partition tells those who need to know when it
 // changes: its fetcher, the Feed of each follower, and the manager's worklists.
 //

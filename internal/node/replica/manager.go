@@ -24,6 +24,7 @@ type Manager struct {
 	applyMu sync.Mutex // one metadata change at a time
 	table   atomic.Pointer[table]
 	image   atomic.Pointer[image.Image]
+	cut     atomic.Pointer[Cut] // nil except for a moment of each restore point
 
 	produces    *purgatory.Purgatory[*Partition]
 	fetches     *purgatory.Purgatory[*Partition]

@@ -217,6 +217,7 @@ var ErrStepIsLate = errors.New("the mirror has changed since its source was aske
 // refused while too few replicas are in sync, and on a disk that is short of space.
 func (mi Mirror) Apply(s mirror.Step) (end int64, err error) {
 	p := mi.p
+	p.awaitCut()
 	p.following.Lock()
 	defer p.following.Unlock()
 	restarts := s.Action == mirror.StartAgain || record.Batch(s.Batches).BaseOffset() < s.End

@@ -215,6 +215,7 @@ func (r *ProduceResult) fail(m *Manager, err error, version int16) {
 // appendAsLeader appends in the current leader epoch, which must be in.LeaderEpoch unless that
 // is -1. It returns the view that was current during the append.
 func (p *Partition) appendAsLeader(acks int16, in log.AppendInput) (log.AppendInfo, *view, error) {
+	p.awaitCut()
 	p.leadership.RLock()
 	defer p.leadership.RUnlock()
 	v := p.view.Load()

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/node/backup"
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/groupservice"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/txnservice"
@@ -49,6 +50,7 @@ type brokerRole struct {
 	store        objstore.Store
 	remote       *remote.Service
 	remover      *remote.Remover // nil without remote.log.storage.url
+	backups      *backup.Service
 	brokers      *peer.Peers
 	groups       *groupservice.Service
 	transactions *txnservice.Service
@@ -63,6 +65,8 @@ type brokerRole struct {
 	logsUntouched bool
 	// hasServed is set when the client listeners begin to accept connections.
 	hasServed atomic.Bool
+	// restoreHold is the setting restore.hold.
+	restoreHold atomic.Bool
 }
 
 // openLogs opens the partitions' logs and recovers them after a crash.
@@ -109,6 +113,7 @@ func (b *brokerRole) openLogs(context.Context) error {
 	b.onStop(stopServices, infallible(b.replicas.Close))
 	b.onStop(stopServices, infallible(b.remote.Close))
 	b.openMirrors()
+	b.openBackups()
 	b.collect(func(m *telemetry.Registry) {
 		for kind, waiting := range b.replicas.Waiting() {
 			m.CollectPurgatory(kind, waiting)
@@ -259,6 +264,7 @@ func (b *brokerRole) serveClients(ctx context.Context) error {
 	b.hasServed.Store(true)
 	b.clients.Serve()
 	b.onStop(stopServing, infallible(b.stopServing))
+	b.backups.Start()
 	return nil
 }
 
@@ -320,6 +326,7 @@ func (b *brokerRole) deps() handlers.BrokerDeps {
 		ShareState:    b.shares.state,
 		Queues:        b.shares.queues,
 		Schemas:       b.schemas.service,
+		Backups:       b.backups,
 		Quotas:        b.quotas,
 		Authorizer:    b.authorizer,
 		Voters:        voters{b.base},

@@ -17,7 +17,7 @@ import (
 
 // openDirectories locks the data directories. A single node formats them at its first start.
 func (s *Server) openDirectories(context.Context) error {
-	if err := s.checkOldLevel(); err != nil {
+	if err := errors.Join(s.checkNotRestoring(), s.checkOldLevel()); err != nil {
 		return err
 	}
 	s.fs.MakeRoom()

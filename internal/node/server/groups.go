@@ -37,7 +37,7 @@ func (b *brokerRole) openGroups() {
 		},
 		QueueStates: func() groupservice.QueueStates { return b.shares.state },
 		InDoubt:     b.replicas.InDoubt, NodeID: b.cfg.NodeID,
-		MayExpire:     b.agreement.MayExpireBy(majority.OffsetsRetention),
+		MayExpire:     b.unlessHeld(b.agreement.MayExpireBy(majority.OffsetsRetention)),
 		MayHaveStrays: func() bool { return wasAlone || isAlone() },
 		Send: func(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
 			return b.brokers.Try(ctx, broker, req)

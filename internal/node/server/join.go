@@ -280,12 +280,12 @@ func (j *joiner) removeOldVoter(ctx context.Context, active membership.Answer) e
 }
 
 // formatToJoin makes an empty metadata log for a running cluster.
-func (j *joiner) formatToJoin(w membership.JoinInfo) error {
-	o := j.formatOptions(config.Format{}, 0)
+func (s *base) formatToJoin(w membership.JoinInfo) error {
+	o := s.formatOptions(config.Format{}, 0)
 	o.Bootstrap = append(o.Bootstrap, &recordschema.NoOpRecord{}) // see joinedLater
-	o.Joins = j.cfg.IsController && !w.Static
+	o.Joins = s.cfg.IsController && !w.Static
 	o.WantsVote = o.Joins
-	return quorum.Format(j.fs, j.metadataDir().Path, o)
+	return quorum.Format(s.fs, s.metadataDir().Path, o)
 }
 
 // removeVoter removes the voter with this node's id. An error that may pass is of the type waiting.

@@ -37,6 +37,7 @@ func (b *brokerRole) followSettings(d *image.Delta, im *image.Image) {
 	b.replicas.SetMoveRates(now.Moves)
 	b.mirrors.Reconfigure(now.Mirrors)
 	b.remote.Reconfigure(now.Remote)
+	b.configureBackups(now.Backup)
 	b.lifecycle.Cordon(b.logs.Cordoned())
 	if !reflect.DeepEqual(now.Network, b.inForce.Network) || !maps.Equal(now.MaxConnections, b.inForce.MaxConnections) { // other changes must not repeat the host name lookups
 		b.clients.SetLimits(b.connectionLimits(now))

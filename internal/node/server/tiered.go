@@ -18,19 +18,26 @@ const tieredClusterTimeout = 30 * time.Second
 
 // openStore checks the bucket's URL and keys. It makes no request, so a store that is down does not hold up the start.
 func (b *brokerRole) openStore(context.Context) (err error) {
-	cfg := b.cfg.Remote
-	if cfg.URL == "" {
+	if b.cfg.Remote.URL == "" {
 		b.store = objstore.Failing(remote.ErrNoStore)
 		return nil
 	}
-	b.store, err = objstore.Open(objstore.Options{URL: cfg.URL, AccessKey: cfg.AccessKey, SecretKey: cfg.SecretKey, Role: cfg.Role})
-	if err != nil {
-		return fmt.Errorf("remote.log.storage.url: %w", err)
+	if b.store, err = b.newStore(); err != nil {
+		return err
 	}
 	if b.dryRun != nil {
 		b.store = objstore.Failing(remote.ErrNoStore)
 	}
 	return nil
+}
+
+func (s *base) newStore() (objstore.Store, error) {
+	cfg := s.cfg.Remote
+	store, err := objstore.Open(objstore.Options{URL: cfg.URL, AccessKey: cfg.AccessKey, SecretKey: cfg.SecretKey, Role: cfg.Role})
+	if err != nil {
+		return nil, fmt.Errorf("remote.log.storage.url: %w", err)
+	}
+	return store, nil
 }
 
 // openRemote prepares tiered storage.

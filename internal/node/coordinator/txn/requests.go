@@ -47,7 +47,7 @@ func (s *Shard) Init(now coordinator.Now, id string, timeoutMs int32, has record
 	running := known && has != record.NoProducer
 	retry := running && has == st.previous && st.Status != Ongoing
 	switch {
-	case running && has != st.Producer && !retry:
+	case running && has != st.Producer && !retry, s.isFromBeforeRestore(has):
 		return refuse(kerrors.ProducerFenced)
 	case st.ending():
 		return refuse(kerrors.ConcurrentTransactions)
@@ -61,7 +61,7 @@ func (s *Shard) Init(now coordinator.Now, id string, timeoutMs int32, has record
 	next := State{Producer: st.Producer, Status: Empty, TimeoutMs: timeoutMs, StartedMs: -1, previous: has, nextID: -1}
 	switch {
 	case retry && st.Producer.Epoch <= lastEpoch: // it gets the same again
-	case known && st.Producer.Epoch < lastEpoch:
+	case known && st.Producer.Epoch < lastEpoch && !s.isFromBeforeRestore(st.Producer):
 		next.Producer.Epoch++
 	default:
 		pid, ok := s.env.NewProducerID()
@@ -99,6 +99,8 @@ func (s *Shard) raiseEpoch(st *State) (ok bool) {
 func (s *Shard) authenticate(id string, p record.Producer) (State, kerrors.Code) {
 	st, known := s.latest(id)
 	switch {
+	case s.isFromBeforeRestore(p):
+		return st, kerrors.ProducerFenced
 	case st.ending() && p == st.successor():
 		// If the epochs are used up, the client has its new id before the state does.
 	case !known || p.ID != st.Producer.ID:

@@ -58,6 +58,8 @@ type Shard struct {
 	history   timeline.Registry
 	states    timeline.Map[string, State]
 	committed int64
+	// firstProducerID is the lowest one since the cluster was restored. See isFromBeforeRestore.
+	firstProducerID int64
 
 	timers     coordinator.Timers[timer]
 	deliveries map[string]*delivery
@@ -112,6 +114,12 @@ func (s *Shard) Describe(id string) (State, bool) { return s.states.Get(id, s.co
 func (s *Shard) All() iter.Seq2[string, State] { return s.states.All(s.committed) }
 
 func (s *Shard) latest(id string) (State, bool) { return s.states.Get(id, timeline.Latest) }
+
+// isFromBeforeRestore reports whether a producer got its id from the cluster that this one was restored from. It may still run,
+// and its transaction may lack the records that it wrote after the restore point. So it is fenced, whatever its epoch is.
+func (s *Shard) isFromBeforeRestore(p record.Producer) bool {
+	return p.ID >= 0 && p.ID < s.firstProducerID
+}
 
 // store returns the record that gives an id a new state.
 func (s *Shard) store(now coordinator.Now, id string, st State, then ...coordinator.Effect) coordinator.Output {

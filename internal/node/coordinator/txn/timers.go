@@ -31,10 +31,14 @@ const writePauseMs = 500
 // Loaded sets the timers. Each open transaction gets what its record has left of the timeout. The time without a
 // coordinator does not count, because its producer could not end it then.
 func (s *Shard) Loaded(now coordinator.Now) coordinator.Output {
+	s.firstProducerID = s.env.Image().Configs.FirstProducerID()
 	for _, id := range s.idsWhere(func(st State) bool { return st.Status == Ongoing || st.ending() }) {
-		if st, _ := s.latest(id); st.ending() {
+		switch st, _ := s.latest(id); {
+		case st.ending():
 			s.timers.Set(timer{finish, id}, now.TickMs)
-		} else {
+		case s.isFromBeforeRestore(st.Producer):
+			s.timers.Set(timer{timeOut, id}, now.TickMs)
+		default:
 			s.startTimeout(now, id, max(int64(st.TimeoutMs)-st.ageMs(), 0))
 		}
 	}

@@ -64,6 +64,7 @@ type Service struct {
 	copied    map[string]int64 // bytes, by source
 	throttle  partition.Throttle
 	throttled bool
+	held      bool // restore.hold
 }
 
 // New returns a service that follows the mirrors of o.Replicas until Close.
@@ -99,6 +100,13 @@ func (s *Service) Reconfigure(c config.MirrorsConfig) {
 	defer s.mu.Unlock()
 	s.throttled = c.Throttled()
 	s.throttle.SetRate(s.nowMs(), c.Rate)
+}
+
+// SetHeld stops all copies, or lets them go on.
+func (s *Service) SetHeld(held bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.held = held
 }
 
 func (s *Service) nowMs() int64 { return time.Since(s.started).Milliseconds() }
@@ -144,11 +152,14 @@ func (s *Service) follow(ctx context.Context) {
 	}
 }
 
-// allowance returns how many bytes the next response may have. If that is 0, mirror.rate asks for a pause.
+// allowance returns how many bytes the next response may have. If that is 0, mirror.rate or restore.hold asks for a pause.
 func (s *Service) allowance() (bytes int, pause time.Duration) {
 	share := int(min(max(budgetBytes/max(s.fetchers.Load(), 1), minResponseBytes), maxResponseBytes))
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.held {
+		return 0, time.Second
+	}
 	if !s.throttled {
 		return share, 0
 	}

@@ -79,6 +79,9 @@ func (c compacted) CleanView() (cleaner.View, error) {
 	if cutting {
 		return v, errCutting
 	}
+	if l.isKept() { // after Decided, which must not lie beyond the cut of a restore point
+		return cleaner.View{}, cleaner.ErrChanged
+	}
 	v.KeepTombstones = l.KeepsTombstones() || l.Future() != nil // after Decided, so that it holds for all records below
 	for _, s := range v.Files {
 		seg := cleaner.Segment{BaseOffset: s.BaseOffset(), SizeBytes: s.Size(), FirstMs: -1, NewestMs: -1}

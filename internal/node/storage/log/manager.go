@@ -37,6 +37,8 @@ type Manager struct {
 	retirements map[types.TopicPartition][]retirement
 
 	retains atomic.Bool // set by StartRetention
+	// keeper is the number of the present Keeper, or 0. keepers counts them.
+	keeper, keepers atomic.Int64
 	// Settings that can change at run time: producer.id.expiration.ms, and
 	// log.segment.delete.delay.ms for deleted partitions.
 	cfg      atomic.Pointer[config.LogConfig]

@@ -278,6 +278,9 @@ func (l *Log) emptyWithoutRoom(end int64) error {
 func (l *Log) deleteOldest(r *retained, i int) (bool, error) {
 	l.files.Lock() // the cleaner may be replacing segments
 	defer l.files.Unlock()
+	if l.keepsOldSegments() {
+		return false, nil
+	}
 	l.mu.Lock()
 	ok, err := l.confirm(r, i)
 	unsynced := l.segs.NamesUnsynced()

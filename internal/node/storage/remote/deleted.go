@@ -187,6 +187,9 @@ func (r *Remover) removeIfDue(ctx context.Context, id string) error {
 	if now, err := storeTime(ctx, r.s.store, folder); err != nil || now.Sub(markedAt) < removeAfter {
 		return err
 	}
+	if needs, err := r.s.readNeeds(ctx); err != nil || needs != nil && needs.HasFolder(id, markedAt.UnixMilli()) {
+		return err
+	}
 	r.s.logger.Info("removing a deleted topic from the bucket", "folder", folder, "deleted", markedAt)
 	return objstore.RemoveFolder(ctx, r.s.store, folder, tier.DeletedObject)
 }

@@ -9,6 +9,8 @@
 // manifest again (putback.go). A broker knows the bucket of its cluster (marker.go). A cluster stays away from a folder
 // in which it has met another history (conflict.go). The last two keep their state in the cluster's settings (Metadata).
 //
+// A slice also stays for as long as a restore point may need it (points.go).
+//
 // Invariants:
 //   - Only methods with a context wait for the store. The others return ErrLoading, and call Host.Wake later.
 //   - No read is answered with OFFSET_OUT_OF_RANGE, which would make a consumer skip records.

@@ -35,6 +35,8 @@ type grace struct {
 	swept bool
 	// overBelow is the offset up to which the grace is over.
 	overBelow int64
+	// neededFrom is the offset above which a restore point may need the slices.
+	neededFrom int64
 
 	// markedBelow is the highest offset of any mark, and deletedBelow that of a mark of DeleteRecords.
 	markedBelow, deletedBelow int64
@@ -95,6 +97,12 @@ func (w *writer) keepGrace(ctx context.Context) error {
 	if lengthMs == 0 {
 		g.overBelow = max(g.overBelow, g.logStart)
 	}
+	if len(g.slices) > 0 {
+		var err error
+		if g.neededFrom, err = w.p.neededFrom(ctx); err != nil {
+			return err
+		}
+	}
 	w.discardExpired() // before any write, which a full store refuses
 	if deleted > g.deletedBelow {
 		if err := w.putMark(ctx, tier.DropMark{Offset: deleted, Deleted: true}); err != nil {
@@ -123,7 +131,7 @@ func (w *writer) keepGrace(ctx context.Context) error {
 // discardExpired moves as many slices to the trash as that has room for.
 func (w *writer) discardExpired() {
 	g := &w.grace
-	for len(g.slices) > 0 && g.slices[0].End <= g.overBelow && w.trash.hasRoom() {
+	for len(g.slices) > 0 && g.slices[0].End <= min(g.overBelow, g.neededFrom) && w.trash.hasRoom() {
 		id := g.slices[0].SliceID
 		w.trash.add(w.p.bucket.logKey(id), w.p.bucket.metaKey(id))
 		g.slices = g.slices[1:]

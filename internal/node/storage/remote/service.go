@@ -69,10 +69,12 @@ type Service struct {
 	metadata  Metadata
 	logger    *slog.Logger
 	cfg       atomic.Pointer[config.RemoteConfig]
+	backup    atomic.Pointer[config.BackupConfig] // nil stands for off
 
 	copiers, readers limiter
 	cache            cache
 	marker           markerState
+	pointNeeds       pointNeeds
 
 	uploadedBytes, downloadedBytes atomic.Int64
 

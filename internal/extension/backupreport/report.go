@@ -1,0 +1,101 @@
+package backupreport
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
+)
+
+// Settings of all brokers.
+const (
+	// EnableSetting turns restore points on.
+	EnableSetting = "backup.enable"
+	// HoldSetting is set by a restore, and removed by a person.
+	HoldSetting = "restore.hold"
+)
+
+const (
+	// Tag is the tagged field of DescribeCluster.
+	Tag = 10_130
+	// MaxFailureBytes limits Answer.Failure.
+	MaxFailureBytes = 1500
+
+	maxBytes = 16 << 10
+)
+
+// ErrNotTold is the error of a broker that does not know the question.
+var ErrNotTold = errors.New("it takes no restore points; it is Apache Kafka or an earlier release")
+
+// Question is what a tool asks.
+type Question struct {
+	// Now asks for a point at once. It needs Alter on the cluster.
+	Now bool `json:"now,omitempty"`
+}
+
+// Answer is what one broker knows. Without Describe on the cluster, it has only Denied.
+type Answer struct {
+	Denied  bool `json:"denied,omitempty"`
+	Enabled bool `json:"enabled"`
+	// Held is the value of HoldSetting.
+	Held bool `json:"held,omitempty"`
+	// Takes is set by the live broker with the lowest id. Only that one fills the fields below.
+	Takes      bool  `json:"takes,omitempty"`
+	IntervalMs int64 `json:"interval_ms,omitempty"`
+	// Whole is the newest whole point, or nil if there is none, or if the bucket has not answered yet.
+	Whole *Point `json:"whole,omitempty"`
+	// AgeMs is that of Whole. Without it, it is for how long this broker has tried.
+	AgeMs int64 `json:"age_ms,omitempty"`
+	// Failure says why the last attempt has made no whole point. It is empty after one that has.
+	Failure string `json:"failure,omitempty"`
+	// Begun and Ended count the attempts of this process. The first one that a Question with Now can cause is number Begun+1
+	// of its answer. Succeeded is the number of the last one that has made a whole point.
+	Begun     int64 `json:"begun,omitempty"`
+	Ended     int64 `json:"ended,omitempty"`
+	Succeeded int64 `json:"succeeded,omitempty"`
+	// Process differs after each start of the broker, with which the numbers begin again.
+	Process uint32 `json:"process,omitempty"`
+}
+
+// Point is a restore point.
+type Point struct {
+	Sequence int64 `json:"sequence"`
+	TimeMs   int64 `json:"time_ms"`
+}
+
+// Request returns a request that asks q.
+func (q Question) Request() *kmsg.DescribeClusterRequest {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	b, _ := json.Marshal(q) // it has only a flag
+	req.UnknownTags.Set(Tag, b)
+	return req
+}
+
+// Asked returns the question of a request, if it has one that can be read.
+func Asked(req *kmsg.DescribeClusterRequest) (q Question, ok bool) {
+	b, found := apis.FindTag(&req.UnknownTags, Tag)
+	ok = found && len(b) <= maxBytes && json.Unmarshal(b, &q) == nil
+	return q, ok
+}
+
+// AddTo puts the answer into a response.
+func (a Answer) AddTo(resp *kmsg.DescribeClusterResponse) {
+	b, _ := json.Marshal(a) // it has only texts and whole numbers
+	resp.UnknownTags.Set(Tag, b)
+}
+
+// In returns the answer in a response.
+func In(resp *kmsg.DescribeClusterResponse) (a Answer, err error) {
+	b, found := apis.FindTag(&resp.UnknownTags, Tag)
+	switch {
+	case !found:
+		return a, ErrNotTold
+	case len(b) > maxBytes:
+		return a, fmt.Errorf("its answer has %d bytes", len(b))
+	}
+	err = json.Unmarshal(b, &a)
+	return a, err
+}

@@ -1,0 +1,333 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/node/storage/points"
+	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
+	"github.com/tidemark-io/tidemark/internal/node/wire"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+)
+
+const (
+	// pointsPerCheck is how often the packs are listed, to delete old ones and to notice lost ones.
+	pointsPerCheck = 10
+	// metadataTimeout bounds the wait for the controller, and endTimeout that for the end of an attempt that has failed.
+	metadataTimeout = 10 * time.Second
+	endTimeout      = time.Second
+	// tidyTimeout bounds the deletions of one check, so that they do not hold up the points. The next check goes on.
+	tidyTimeout = 30 * time.Second
+)
+
+var errNotTaking = errors.New("another broker takes the points now")
+
+// attempt is one try to take a point, on the broker that leads it.
+type attempt struct {
+	s       *Service
+	name    tier.PointName
+	brokers []int32
+	marker  string
+	// parent has the rows that the point continues. It is empty for the first point.
+	parent *tier.Point
+}
+
+// takePoint returns nil if it has written a whole point.
+func (s *Service) takePoint(ctx context.Context) error {
+	// The parent and its packs stay for a window. Half of that allows for a request that is carried out late.
+	ctx, cancel := context.WithTimeoutCause(ctx, time.Duration(s.Config().KeepMs/2)*time.Millisecond,
+		errors.New("the upload has taken longer than half of backup.keep.ms"))
+	defer cancel()
+	a := &attempt{s: s}
+	a.name.Random = max(1, rand.Uint64())
+	if err := a.prepare(ctx); err != nil {
+		return err
+	}
+	point, err := a.collect(ctx)
+	if err != nil {
+		return causeOr(ctx, err)
+	}
+	if err := s.opts.Bucket.WriteObject(ctx, s.opts.Bucket.Key(point.Name), point.Encode()); err != nil {
+		return fmt.Errorf("write the point: %w", err)
+	}
+	s.checkIn--
+	s.noteWhole(point.Name)
+	return staleness(point)
+}
+
+// causeOr returns why ctx has ended, or else err.
+func causeOr(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return err
+}
+
+// prepare does all that may take long before the hold.
+func (a *attempt) prepare(ctx context.Context) (err error) {
+	s := a.s
+	if _, err := a.newestImage(ctx); err != nil {
+		return err
+	}
+	if a.marker, err = s.opts.Remote.Marker(ctx); err != nil {
+		return err
+	}
+	if err := a.readParent(ctx); err != nil {
+		return fmt.Errorf("read the bucket: %w", err)
+	}
+	a.brokers = liveBrokers(s.opts.Image())
+	return nil
+}
+
+// newestImage keeps a broker that is cut off from the controller from disturbing its successor.
+func (a *attempt) newestImage(ctx context.Context) (*image.Image, error) {
+	ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
+	defer cancel()
+	im, err := a.s.opts.NewestImage(ctx)
+	if err == nil && !a.s.takes(im) {
+		err = errNotTaking
+	}
+	return im, err
+}
+
+// readParent reads the newest point that is not damaged. Now and then it also deletes what has expired, and leaves out
+// the rows whose packs are lost, so that those get a new base.
+func (a *attempt) readParent(ctx context.Context) (err error) {
+	s, bucket := a.s, a.s.opts.Bucket
+	checks := s.checkIn <= 0
+	var packs points.Packs
+	if checks {
+		if packs, err = bucket.ListPacks(ctx); err != nil {
+			return err
+		}
+	}
+	listed, err := bucket.List(ctx)
+	if err != nil {
+		return err
+	}
+	a.name.Sequence = 1
+	for _, p := range listed {
+		a.name.Sequence = p.Sequence + 1
+		s.noteWhole(p.PointName)
+	}
+	a.parent, _, err = bucket.Choose(ctx, listed, points.Choice{AllowPartial: true})
+	if errors.Is(err, points.ErrNoPoint) {
+		a.parent, err = &tier.Point{}, nil
+	}
+	if err != nil {
+		return err
+	}
+	a.name.Parent = a.parent.Name.Random
+	if !checks {
+		return nil
+	}
+	a.prune(ctx, packs, listed)
+	if !a.dropRowsOf(packs.Incomplete(a.parent.Uploads)) {
+		s.checkIn = pointsPerCheck // otherwise this attempt may fail, and the next must know of the loss too
+	}
+	return nil
+}
+
+func (a *attempt) prune(ctx context.Context, packs points.Packs, listed []tier.ListedPoint) {
+	bounded, cancel := context.WithTimeout(ctx, tidyTimeout)
+	defer cancel()
+	err := a.s.opts.Bucket.Prune(bounded, packs, listed, a.s.Config().KeepMs, time.Now().UnixMilli())
+	if err != nil && bounded.Err() == nil {
+		a.s.opts.Logger.Warn("cannot delete old restore points; it tries again later", "error", err)
+	}
+}
+
+// dropRowsOf reports whether there were any uploads.
+func (a *attempt) dropRowsOf(lost []tier.Upload) bool {
+	if len(lost) == 0 {
+		return false
+	}
+	a.s.opts.Logger.Warn("the bucket has lost packs of the newest restore point; the next point gets their records again",
+		"folder", tier.PackFolder(a.s.opts.Bucket.ClusterID), "attempt", lost[0].Attempt.String(), "broker", lost[0].Broker)
+	a.parent.Rows = slices.DeleteFunc(a.parent.Rows, func(row tier.Row) bool {
+		return slices.ContainsFunc(lost, func(u tier.Upload) bool { return row.Needs(u.Sequence) })
+	})
+	return true
+}
+
+// collect leads the brokers through their steps, and returns the point.
+func (a *attempt) collect(ctx context.Context) (*tier.Point, error) {
+	im, err := a.cut(ctx)
+	if err != nil {
+		a.end()
+		return nil, err
+	}
+	point, shares := a.divide(im)
+	if err := a.upload(ctx, shares); err != nil {
+		a.end()
+		a.abandon()
+		return nil, err
+	}
+	a.merge(point, shares)
+	return point, nil
+}
+
+// cut returns the metadata of the instant at which all brokers have held their appends.
+func (a *attempt) cut(ctx context.Context) (*image.Image, error) {
+	if err := a.askAll(ctx, wire.BackupPrepare); err != nil {
+		return nil, err
+	}
+	if err := a.askAll(ctx, wire.BackupHold); err != nil {
+		return nil, err
+	}
+	a.name.TimeMs = time.Now().UnixMilli()
+	if err := a.askAll(ctx, wire.BackupRelease); err != nil {
+		return nil, err
+	}
+	return a.newestImage(ctx)
+}
+
+func (a *attempt) end() {
+	ctx, cancel := context.WithTimeout(a.s.ctx, endTimeout)
+	defer cancel()
+	_ = a.askAll(ctx, wire.BackupEnd) // a broker that hears nothing ends its part by itself
+}
+
+// abandon keeps attempts that fail again and again from filling the bucket. Prune finds what it misses.
+func (a *attempt) abandon() {
+	ctx, cancel := context.WithTimeout(a.s.ctx, tidyTimeout)
+	defer cancel()
+	_ = a.s.opts.Bucket.Abandon(ctx, a.name.Attempt)
+}
+
+func (a *attempt) askAll(ctx context.Context, step wire.BackupStep) error {
+	errs := make([]error, len(a.brokers))
+	var asking sync.WaitGroup
+	for i, broker := range a.brokers {
+		asking.Go(func() { _, errs[i] = a.ask(ctx, broker, step, nil) })
+	}
+	asking.Wait()
+	for _, err := range errs {
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ask returns the share of the answer, or nil.
+func (a *attempt) ask(ctx context.Context, broker int32, step wire.BackupStep, share []byte) ([]byte, error) {
+	req := &wire.BackupRequest{Attempt: a.name.Random, Step: step, Share: share}
+	var resp *wire.BackupResponse
+	if broker == a.s.opts.NodeID {
+		resp = a.s.Serve(ctx, req)
+	} else {
+		answer, err := a.s.opts.Send(ctx, broker, req)
+		if err != nil {
+			return nil, fmt.Errorf("broker %d does not answer, or runs a release without restore points: %w", broker, err)
+		}
+		resp = answer.(*wire.BackupResponse)
+	}
+	switch {
+	case resp.ErrorCode == 0:
+		return resp.Share, nil
+	case resp.ErrorMessage == nil:
+		return nil, fmt.Errorf("broker %d: %w", broker, kerrors.Code(resp.ErrorCode))
+	}
+	return nil, fmt.Errorf("broker %d: %s", broker, *resp.ErrorMessage)
+}
+
+// divide returns a point in which every row is stale, and for each broker the rows of the partitions that it leads.
+func (a *attempt) divide(im *image.Image) (*tier.Point, []*tier.Share) {
+	point := &tier.Point{ClusterID: a.s.opts.Bucket.ClusterID, MetadataOffset: im.Offset}
+	image.WriteRecords(im, func(r recordschema.MetadataRecord) bool {
+		if _, isToken := r.(*recordschema.DelegationTokenRecord); !isToken { // no restore takes them
+			point.Metadata = append(point.Metadata, recordschema.AppendFrame(nil, r))
+		}
+		return true
+	})
+	shares := make([]*tier.Share, len(a.brokers))
+	for i, broker := range a.brokers {
+		shares[i] = &tier.Share{Marker: a.marker, Upload: tier.Upload{Sequence: a.name.Sequence, Attempt: a.name.Attempt, Broker: broker}}
+	}
+	before := rowsByKey(a.parent.Rows)
+	for topic := range im.Topics.All() {
+		for n, partition := range topic.Partitions {
+			row := tier.Row{Key: types.PartitionKey{TopicID: topic.ID, Partition: int32(n)}}
+			if old := before[row.Key]; old != nil {
+				row = *old
+			}
+			row.LeaderEpoch = partition.LeaderEpoch
+			row.Stale = true
+			point.Rows = append(point.Rows, row)
+			if i := slices.Index(a.brokers, partition.Leader); i >= 0 {
+				shares[i].Rows = append(shares[i].Rows, row)
+			}
+		}
+	}
+	return point, shares
+}
+
+func rowsByKey(rows []tier.Row) map[types.PartitionKey]*tier.Row {
+	byKey := make(map[types.PartitionKey]*tier.Row, len(rows))
+	for i := range rows {
+		byKey[rows[i].Key] = &rows[i]
+	}
+	return byKey
+}
+
+// upload replaces each share by its broker's answer.
+func (a *attempt) upload(ctx context.Context, shares []*tier.Share) error {
+	uploads, ctx := errgroup.WithContext(ctx)
+	for i, broker := range a.brokers {
+		uploads.Go(func() error {
+			answer, err := a.ask(ctx, broker, wire.BackupUpload, shares[i].Encode())
+			for err == nil && answer == nil && ctx.Err() == nil {
+				answer, err = a.ask(ctx, broker, wire.BackupUpload, nil)
+			}
+			if err != nil || answer == nil {
+				return causeOr(ctx, err)
+			}
+			shares[i], err = tier.DecodeShare(answer)
+			return err
+		})
+	}
+	return uploads.Wait()
+}
+
+// merge puts the brokers' answers into the point, and names it.
+func (a *attempt) merge(point *tier.Point, shares []*tier.Share) {
+	rows := rowsByKey(point.Rows)
+	uploads := a.parent.Uploads
+	for _, share := range shares {
+		uploads = append(uploads, share.Upload)
+		for _, row := range share.Rows {
+			if own := rows[row.Key]; own != nil {
+				*own = row
+			}
+		}
+	}
+	point.Uploads = tier.NeededUploads(uploads, point.Rows)
+	point.Name = a.name
+	point.Name.Partial = slices.ContainsFunc(point.Rows, func(row tier.Row) bool { return row.Stale })
+}
+
+// staleness returns an error for a partial point.
+func staleness(point *tier.Point) error {
+	stale := slices.DeleteFunc(point.Rows, func(row tier.Row) bool { return !row.Stale })
+	if len(stale) == 0 {
+		return nil
+	}
+	records, err := points.Records(point)
+	if err != nil {
+		return err
+	}
+	first := types.TopicPartition{Topic: points.TopicNames(records)[stale[0].Key.TopicID], Partition: stale[0].Key.Partition}
+	return fmt.Errorf("the newest point is partial: it lacks the end of %s, and of %d more partitions. Such a partition has no leader, "+
+		"has too few in-sync replicas, lacks records, or still waits for its first upload", first, len(stale)-1)
+}

@@ -1,0 +1,109 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"crypto/md5" //nolint:gosec // S3 checks an upload by its MD5
+	"fmt"
+	"io"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
+	"github.com/tidemark-io/tidemark/internal/node/storage/points"
+	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
+)
+
+const (
+	// packBytes is the size at which a pack is sent, unless remote.log.slice.bytes is less.
+	packBytes = 8 << 20
+	// packsAtOnce is how many packs are on their way while the next one is filled. So an upload takes about 32 MiB.
+	packsAtOnce = 2
+)
+
+// packWriter collects pieces, and sends each pack when it is full. One goroutine uses it.
+type packWriter struct {
+	s      *Service
+	upload *tier.Upload
+	// ctx ends when a pack cannot be written.
+	ctx        context.Context
+	sending    *errgroup.Group
+	limitBytes int
+
+	pieces []tier.Piece
+	data   []byte
+	// free has the buffers of the packs that were sent.
+	free chan []byte
+}
+
+func newPackWriter(ctx context.Context, s *Service, upload *tier.Upload) *packWriter {
+	w := &packWriter{
+		s: s, upload: upload, limitBytes: min(packBytes, s.opts.Remote.Config().SliceBytes), free: make(chan []byte, packsAtOnce+1),
+	}
+	w.sending, w.ctx = errgroup.WithContext(ctx)
+	w.sending.SetLimit(packsAtOnce)
+	return w
+}
+
+// fill lets read append to the pack, and returns what it has appended. That becomes part of the pack only by add.
+func (w *packWriter) fill(read func(pack []byte) ([]byte, error)) ([]byte, error) {
+	at := len(w.data)
+	grown, err := read(w.data)
+	w.data = grown[:at]
+	return grown[at:], err
+}
+
+// add takes the first bytes of the last fill as a piece.
+func (w *packWriter) add(piece tier.Piece) {
+	w.pieces = append(w.pieces, piece)
+	w.data = w.data[:len(w.data)+int(piece.SizeBytes)]
+	if len(w.data) >= w.limitBytes {
+		w.send()
+	}
+}
+
+func (w *packWriter) send() {
+	index := tier.PackIndex{Name: w.upload.PackName(w.upload.Packs), Pieces: w.pieces}
+	data := w.data
+	w.upload.Packs++
+	w.sending.Go(func() error {
+		defer func() { w.free <- data[:0] }()
+		return w.put(index, data)
+	})
+	w.pieces = nil
+	select {
+	case w.data = <-w.free:
+	default:
+		w.data = nil
+	}
+}
+
+func (w *packWriter) put(index tier.PackIndex, data []byte) error {
+	head := index.Encode()
+	sum := md5.New() //nolint:gosec // see the import
+	sum.Write(head)
+	sum.Write(data)
+	content := objstore.Content{SizeBytes: int64(len(head) + len(data)), MD5: [md5.Size]byte(sum.Sum(nil))}
+	bucket := w.s.opts.Bucket
+	err := points.Retry(w.ctx, func() error {
+		content.Reader = io.MultiReader(bytes.NewReader(head), bytes.NewReader(data))
+		return bucket.Store.Put(w.ctx, tier.PackFolder(bucket.ClusterID)+index.Name, content)
+	})
+	if err != nil {
+		return fmt.Errorf("upload a pack: %w", err)
+	}
+	w.s.uploadedBytes.Add(content.SizeBytes)
+	return nil
+}
+
+// close sends the last pack, and returns nil when the bucket has all.
+func (w *packWriter) close() error {
+	cancelled := w.ctx.Err()
+	if len(w.pieces) > 0 && cancelled == nil {
+		w.send()
+	}
+	if err := w.sending.Wait(); err != nil {
+		return err
+	}
+	return cancelled
+}

@@ -1,0 +1,38 @@
+package server
+
+import (
+	"fmt"
+
+	"github.com/tidemark-io/tidemark/internal/node/backup"
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/node/peer"
+	"github.com/tidemark-io/tidemark/internal/node/storage/points"
+)
+
+// openBackups prepares this broker's part in the restore points. It opens after the replicas, and so stops before them.
+func (b *brokerRole) openBackups() {
+	brokers := peer.NewPeers(peer.ChannelOptions{
+		ClientID: fmt.Sprintf("broker-%d-backup", b.cfg.NodeID), Dialer: b.toBrokers, MaxInFlight: 1, Timeout: peerTimeout, Logger: b.log,
+	}, b.replicas.AddressOf)
+	b.backups = backup.New(backup.Options{
+		NodeID: b.cfg.NodeID, Bucket: points.Bucket{Store: b.store, ClusterID: b.dirs.ClusterID}, Replicas: b.replicas, Remote: b.remote,
+		Config: b.cfg.Backup, Image: func() *image.Image { return b.loader.Image() }, NewestImage: b.newestImage, Send: brokers.Try,
+		Logger: b.log,
+	})
+	b.onRelease(stopServices, infallible(brokers.Close))
+	b.onRelease(stopServices, infallible(b.backups.Close))
+	b.configureBackups(b.cfg.Backup)
+}
+
+func (b *brokerRole) configureBackups(cfg config.BackupConfig) {
+	b.restoreHold.Store(cfg.RestoreHold)
+	b.remote.ReconfigureBackup(cfg)
+	b.mirrors.SetHeld(cfg.RestoreHold)
+	b.backups.Reconfigure(cfg)
+}
+
+// unlessHeld returns a function like mayExpire, which is false while restore.hold is set.
+func (b *brokerRole) unlessHeld(mayExpire func() bool) func() bool {
+	return func() bool { return !b.restoreHold.Load() && mayExpire() }
+}

@@ -1,0 +1,159 @@
+package points
+
+import (
+	"context"
+	"math"
+	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
+	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
+)
+
+// eachRoot reads those of the points that do not continue another one of them. A damaged point does not count, so its
+// children are roots.
+func (b Bucket) eachRoot(ctx context.Context, listed []tier.ListedPoint, visit func(tier.ListedPoint, *tier.Point)) error {
+	isCovered := map[uint64]bool{}
+	for _, l := range listed {
+		if !isCovered[l.Parent] {
+			root, err := b.Read(ctx, l.PointName)
+			if IsDamage(err) {
+				continue
+			}
+			if err != nil {
+				return err
+			}
+			visit(l, root)
+		}
+		isCovered[l.Random] = true
+	}
+	return nil
+}
+
+// Packs is a listing of the packs of a cluster.
+type Packs []objstore.Entry
+
+// ListPacks returns all packs, in the order of their names.
+func (b Bucket) ListPacks(ctx context.Context) (Packs, error) {
+	return b.list(ctx, tier.PackFolder(b.ClusterID))
+}
+
+// Incomplete returns those of the uploads of which the listing lacks a pack.
+func (packs Packs) Incomplete(uploads []tier.Upload) (lacking []tier.Upload) {
+	has := make(map[string]bool, len(packs))
+	for _, e := range packs {
+		has[e.Name] = e.SizeBytes > 0
+	}
+	for _, u := range uploads {
+		for n := range u.Packs {
+			if !has[u.PackName(n)] {
+				lacking = append(lacking, u)
+				break
+			}
+		}
+	}
+	return lacking
+}
+
+// Prune deletes the points that have expired, and then the packs that no other point needs. List the packs first, so that
+// the points of all finished attempts are among listed.
+func (b Bucket) Prune(ctx context.Context, packs Packs, listed []tier.ListedPoint, keepMs, nowMs int64) error {
+	window := tier.Window{KeepMs: keepMs, NowMs: nowMs}
+	for _, p := range listed {
+		window.StoreMs = max(window.StoreMs, p.WrittenMs)
+	}
+	kept, expired := window.Expire(listed)
+	isNeeded := map[tier.Attempt]bool{}
+	for _, p := range kept {
+		isNeeded[p.Attempt] = true
+	}
+	err := b.eachRoot(ctx, kept, func(_ tier.ListedPoint, root *tier.Point) {
+		for _, u := range root.Uploads {
+			isNeeded[u.Attempt] = true
+		}
+	})
+	if err != nil {
+		return err
+	}
+	for _, p := range expired {
+		if err := b.Store.Delete(ctx, b.Key(p.PointName)); err != nil {
+			return err
+		}
+	}
+	return b.deletePacks(ctx, packs, func(a tier.Attempt, writtenMs int64) bool {
+		return !isNeeded[a] && window.HasLeft(a, writtenMs)
+	})
+}
+
+// Abandon deletes the packs of an attempt whose point will never be written.
+func (b Bucket) Abandon(ctx context.Context, failed tier.Attempt) error {
+	packs, err := b.ListPacks(ctx)
+	if err != nil {
+		return err
+	}
+	return b.deletePacks(ctx, packs, func(a tier.Attempt, _ int64) bool { return a == failed })
+}
+
+func (b Bucket) deletePacks(ctx context.Context, packs Packs, mayGo func(a tier.Attempt, writtenMs int64) bool) error {
+	for _, e := range packs {
+		if attempt, isPack := tier.AttemptOfPack(e.Name); !isPack || !mayGo(attempt, writtenMs(e)) {
+			continue
+		}
+		if err := b.Store.Delete(ctx, tier.PackFolder(b.ClusterID)+e.Name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// SliceNeeds says which slices of tiered topics the points may need. It also holds for all points that are taken later,
+// because a log start only rises.
+type SliceNeeds struct {
+	roots []rootNeeds
+}
+
+type rootNeeds struct {
+	writtenMs int64
+	// starts has the log start of each partition, by remote.log.id.
+	starts map[string]map[int32]int64
+}
+
+// ReadSliceNeeds reads the roots of all points.
+func (b Bucket) ReadSliceNeeds(ctx context.Context) (*SliceNeeds, error) {
+	listed, err := b.List(ctx)
+	if err != nil {
+		return nil, err
+	}
+	needs := &SliceNeeds{}
+	return needs, b.eachRoot(ctx, listed, func(l tier.ListedPoint, root *tier.Point) {
+		starts := map[string]map[int32]int64{}
+		for i := range root.Rows {
+			row := &root.Rows[i]
+			if row.TieredID == "" {
+				continue
+			}
+			if starts[row.TieredID] == nil {
+				starts[row.TieredID] = map[int32]int64{}
+			}
+			starts[row.TieredID][row.Key.Partition] = row.Start
+		}
+		needs.roots = append(needs.roots, rootNeeds{writtenMs: l.WrittenMs, starts: starts})
+	})
+}
+
+// From returns the offset above which a point may need the slices of a partition. That is 0 if the partition is newer than
+// a root, or if the first point has yet to be written.
+func (n *SliceNeeds) From(id string, partition int32) int64 {
+	if len(n.roots) == 0 {
+		return 0
+	}
+	from := int64(math.MaxInt64)
+	for _, root := range n.roots {
+		from = min(from, root.starts[id][partition])
+	}
+	return from
+}
+
+// HasFolder reports whether a point may have the topic whose folder was marked as deleted at that time of the store.
+func (n *SliceNeeds) HasFolder(id string, markedMs int64) bool {
+	return slices.ContainsFunc(n.roots, func(root rootNeeds) bool { return root.starts[id] != nil || root.writtenMs <= markedMs })
+}
