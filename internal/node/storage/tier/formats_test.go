@@ -57,6 +57,9 @@ var formats = []struct {
 	{"manifest", goldenManifest, func(b []byte) (encoder, error) { return DecodeManifest(b) }},
 	{"slice.meta", goldenMeta, func(b []byte) (encoder, error) { return DecodeMeta(b, goldenSlice) }},
 	{"tiered", goldenLocal, func(b []byte) (encoder, error) { return DecodeLocal(b) }},
+	{"point", goldenPoint, func(b []byte) (encoder, error) { return DecodePoint(b) }},
+	{"share", goldenShare, func(b []byte) (encoder, error) { return DecodeShare(b) }},
+	{"pack-index", (*framedIndex)(goldenIndex), decodeFramedIndex},
 	{TopicObject, goldenTopic, func(b []byte) (encoder, error) { return DecodeTopic(b) }},
 }
 

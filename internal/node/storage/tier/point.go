@@ -154,10 +154,19 @@ func (r Row) appendTo(b []byte) []byte {
 
 func readRow(r *kbin.Reader) Row {
 	return Row{
-		Key: readKey(r), LeaderEpoch: r.Int32(), Stale: r.Bool(), Start: r.Int64(), End: r.Int64(), Base: r.Int64(),
+		Key: readKey(r), LeaderEpoch: r.Int32(), Stale: readFlag(r), Start: r.Int64(), End: r.Int64(), Base: r.Int64(),
 		Newest: r.Int64(), BaseMs: r.Int64(), First: r.Int64(), Last: readMark(r), TieredID: r.String(), Tiered: readMark(r),
 		Epochs: readList(r, readEpoch),
 	}
+}
+
+// readFlag takes only the two values that are written.
+func readFlag(r *kbin.Reader) bool {
+	value := r.Int8()
+	if value != 0 && value != 1 {
+		r.Span(-1) // which makes the reader fail
+	}
+	return value == 1
 }
 
 func appendKey(b []byte, k types.PartitionKey) []byte {
