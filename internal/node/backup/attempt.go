@@ -246,7 +246,7 @@ func (a *attempt) ask(ctx context.Context, broker int32, step wire.BackupStep, s
 func (a *attempt) divide(im *image.Image) (*tier.Point, []*tier.Share) {
 	point := &tier.Point{ClusterID: a.s.opts.Bucket.ClusterID, MetadataOffset: im.Offset}
 	image.WriteRecords(im, func(r recordschema.MetadataRecord) bool {
-		if _, isToken := r.(*recordschema.DelegationTokenRecord); !isToken { // no restore takes them
+		if !isSecretOfOldNodes(r) {
 			point.Metadata = append(point.Metadata, recordschema.AppendFrame(nil, r))
 		}
 		return true
@@ -271,6 +271,17 @@ func (a *attempt) divide(im *image.Image) (*tier.Point, []*tier.Share) {
 		}
 	}
 	return point, shares
+}
+
+// isSecretOfOldNodes is true for tokens, and for the settings of single brokers, which may have private keys. No restore
+// takes those, so the bucket does not get them.
+func isSecretOfOldNodes(r recordschema.MetadataRecord) bool {
+	if setting, ok := r.(*recordschema.ConfigRecord); ok {
+		resource := image.Resource{Type: image.ResourceType(setting.ResourceType), Name: setting.ResourceName}
+		return resource.Type == image.ResourceBroker && resource.Name != "" && !resource.IsHidden()
+	}
+	_, isToken := r.(*recordschema.DelegationTokenRecord)
+	return isToken
 }
 
 func rowsByKey(rows []tier.Row) map[types.PartitionKey]*tier.Row {

@@ -129,6 +129,11 @@ func (r *restorer) findPlan(ctx context.Context) (err error) {
 	if r.cfg.Alone && len(r.args.Brokers) == 0 {
 		r.args.Brokers = []int32{r.cfg.NodeID}
 	}
+	if r.founds {
+		if err := restore.CheckUnused(ctx, r.store, r.newID, r.repeats); err != nil {
+			return err
+		}
+	}
 	if !r.founds || r.repeats {
 		r.plan, err = restore.Load(ctx, r.store, r.newID, r.args)
 		r.isStored = err == nil
@@ -147,14 +152,6 @@ func (r *restorer) findPlan(ctx context.Context) (err error) {
 }
 
 func (r *restorer) makePlan(ctx context.Context) error {
-	isUsed, err := restore.IsUsed(ctx, r.store, r.newID)
-	if err != nil {
-		return err
-	}
-	if isUsed && !r.repeats {
-		return fmt.Errorf("%w: the bucket has objects of cluster %s already. A restore needs an id that no cluster has had; "+
-			`"tidemark cluster new-id" prints one for --cluster-id`, config.ErrRefused, r.newID)
-	}
 	plan, err := restore.Make(ctx, r.store, r.newID, r.args)
 	if err != nil {
 		return err

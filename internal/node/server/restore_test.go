@@ -19,6 +19,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/extension/backupreport"
 	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/errfs"
@@ -305,27 +306,32 @@ func TestARestoreRefusesWhatIsWrong(t *testing.T) {
 	old.must(err)
 	asFirst := config.Format{ClusterID: first.ClusterID}
 
+	interrupted := vfs.NewMem() // in a restore to the id of a cluster that has run since
+	_, err = newServer(one.config(0), Options{fs: interrupted}).format(config.Format{ClusterID: testClusterID})
+	old.must(errors.Join(err, checkpoint.WriteFile(interrupted, "/data/"+restoringFile, nil)))
+
 	for want, wrong := range map[string]struct {
 		cfg  config.ServerConfig
 		disk vfs.FS
 		args config.Restore
 	}{
-		"/data is not empty":               {one.config(0), used, config.Restore{}},
-		"it has those of " + testClusterID: {one.config(0), vfs.NewMem(), config.Restore{Source: "other"}},
-		"is not the id of a cluster":       {one.config(0), vfs.NewMem(), config.Restore{Source: ".."}},
-		"check remote.log.storage.url":     {emptyCluster(t, t.TempDir(), 1).config(0), vfs.NewMem(), config.Restore{}},
-		"the oldest is from":               {one.config(0), vfs.NewMem(), config.Restore{At: first.At.AddDate(-1, 0, 0)}},
-		"the bucket has objects of":        {one.config(0), vfs.NewMem(), config.Restore{Format: asFirst}},
-		"is not among the brokers":         {three.config(0), vfs.NewMem(), config.Restore{Brokers: []int32{1, 2}}},
-		"gets a new id":                    {three.config(1), vfs.NewMem(), config.Restore{Format: config.Format{ClusterID: testClusterID}}},
-		"has no plan of a restore":         {three.config(1), vfs.NewMem(), config.Restore{Format: config.Format{ClusterID: "new"}}},
-		"has the brokers [0]":              {three.config(1), vfs.NewMem(), config.Restore{Format: asFirst, Brokers: []int32{0, 1}}},
+		"/data is not empty":                  {one.config(0), used, config.Restore{}},
+		"it has those of " + testClusterID:    {one.config(0), vfs.NewMem(), config.Restore{Source: "other"}},
+		"is not the id of a cluster":          {one.config(0), vfs.NewMem(), config.Restore{Source: ".."}},
+		"check remote.log.storage.url":        {emptyCluster(t, t.TempDir(), 1).config(0), vfs.NewMem(), config.Restore{}},
+		"the oldest is from":                  {one.config(0), vfs.NewMem(), config.Restore{At: first.At.AddDate(-1, 0, 0)}},
+		"the bucket has objects of":           {one.config(0), vfs.NewMem(), config.Restore{Format: asFirst}},
+		"objects of cluster " + testClusterID: {one.config(0), interrupted, config.Restore{Source: "other"}},
+		"is not among the brokers":            {three.config(0), vfs.NewMem(), config.Restore{Brokers: []int32{1, 2}}},
+		"gets a new id":                       {three.config(1), vfs.NewMem(), config.Restore{Format: config.Format{ClusterID: testClusterID}}},
+		"has no plan of a restore":            {three.config(1), vfs.NewMem(), config.Restore{Format: config.Format{ClusterID: "new"}}},
+		"has the brokers [0]":                 {three.config(1), vfs.NewMem(), config.Restore{Format: asFirst, Brokers: []int32{0, 1}}},
 	} {
 		_, err := restoreOnto(t.Context(), wrong.cfg, wrong.disk, wrong.args)
 		if !errors.Is(err, config.ErrRefused) || !strings.Contains(err.Error(), want) {
 			t.Errorf("the error is %v, want a refusal with %q", err, want)
 		}
-		if _, err := wrong.disk.Stat("/data"); err == nil && wrong.disk != used {
+		if _, err := wrong.disk.Stat("/data"); err == nil && wrong.disk != used && wrong.disk != interrupted {
 			t.Errorf("the refusal with %q has changed the disk", want)
 		}
 	}

@@ -73,14 +73,10 @@ func forBrokers(old *image.Image, brokers []int32) (*image.Image, error) {
 // isRestored is false for what belongs to the old nodes, or to the old cluster's folder in the bucket.
 func isRestored(r recordschema.MetadataRecord) bool {
 	switch r := r.(type) {
-	case *recordschema.RegisterBrokerRecord, *recordschema.RegisterControllerRecord, *recordschema.NoOpRecord, *recordschema.DelegationTokenRecord:
+	case *recordschema.RegisterBrokerRecord, *recordschema.RegisterControllerRecord, *recordschema.NoOpRecord:
 		return false
 	case *recordschema.ConfigRecord:
-		resource := image.Resource{Type: image.ResourceType(r.ResourceType), Name: r.ResourceName}
-		if resource.Type == image.ResourceBroker && !resource.IsHidden() {
-			return resource.Name == "" && r.Name != config.MarkerSetting && r.Name != config.ConflictsSetting
-		}
-		return resource.Type != image.ResourceTopic || !strings.HasSuffix(r.Name, ".throttled.replicas")
+		return r.Name != config.MarkerSetting && r.Name != config.ConflictsSetting && !strings.HasSuffix(r.Name, ".throttled.replicas")
 	}
 	return true
 }

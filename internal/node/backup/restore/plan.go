@@ -133,14 +133,19 @@ func (p *Plan) nameOf(k types.PartitionKey) types.TopicPartition {
 	return types.TopicPartition{Topic: topic.Name, Partition: k.Partition}
 }
 
-// IsUsed reports whether the bucket has any object of a cluster.
-func IsUsed(ctx context.Context, store objstore.Store, clusterID string) (isUsed bool, err error) {
-	err = points.Retry(ctx, func() error {
-		entries, err := store.List(ctx, clusterID+"/")
-		isUsed = len(entries) > 0
+// CheckUnused refuses the id of a cluster that has objects in the bucket. A restore that repeats may find its own, but not
+// the marker, which only a running broker writes.
+func CheckUnused(ctx context.Context, store objstore.Store, clusterID string, repeats bool) error {
+	var names []string
+	err := points.Retry(ctx, func() (err error) {
+		names, err = objstore.Names(ctx, store, clusterID+"/")
 		return err
 	})
-	return isUsed, err
+	if len(names) > 0 && !repeats || slices.ContainsFunc(names, tier.IsBucketObject) {
+		return refused(`the bucket has objects of cluster %s already. A restore needs empty directories and an id that no cluster `+
+			`has had; "tidemark cluster new-id" prints one for --cluster-id`, clusterID)
+	}
+	return err
 }
 
 // localKey returns the key of what the replicas of a tiered partition must know of its slices. They cannot read that from
@@ -149,8 +154,8 @@ func (p *Plan) localKey(row *tier.Row) string {
 	return fmt.Sprintf("%s%s-%d.tiered", tier.RestoreFolder(p.ClusterID), row.TieredID, row.Key.Partition)
 }
 
-// Store copies the slices, and then writes the plan. The folder of the new cluster must be known to have nothing but the
-// remains of an earlier call.
+// Store copies the slices, and then writes the plan. It first removes the remains of an earlier call, so CheckUnused
+// must have passed.
 func (p *Plan) Store(ctx context.Context, args config.Restore) error {
 	if err := points.Retry(ctx, func() error { return objstore.RemoveFolder(ctx, p.source.Store, p.ClusterID+"/", "") }); err != nil {
 		return err
