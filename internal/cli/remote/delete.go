@@ -9,6 +9,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/cli/preview"
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/remote"
 )
@@ -17,17 +18,21 @@ func deleteCommand(a *app.App) *cobra.Command {
 	var yes, clusterGone bool
 	cmd := &cobra.Command{
 		Use:   "delete URL CLUSTER/ID",
-		Short: "Remove a prefix that no topic has; shows the plan, and asks",
+		Short: "Remove a prefix that no topic has, or the restore points of a cluster; shows the plan, and asks",
 		Long: "Deletes a topic's bucket prefix. Its records cannot be restored afterwards. The command asks the cluster that owns\n" +
 			"the prefix, and refuses if a topic still uses it. It always refuses a prefix that a leader has written within two\n" +
 			"hours. It needs --cluster-gone if that cluster cannot be asked, or if it has the default cluster id of containers,\n" +
-			"which another cluster may have too.",
+			"which another cluster may have too. It also refuses a prefix that a restore point may need.\n\n" +
+			"With CLUSTER/backup, it deletes all restore points of a cluster that is gone or has turned them off, by the same rules.",
 		Example: "  tidemark remote delete file:///mnt/share/tidemark MkU3OEVBNTcwNTJENDM2Qg/q1Sh9_ISia2zwGINzRvyQw",
 		Args:    cobra.ExactArgs(2),
 	}
 	app.BindYes(cmd, &yes, "remove the prefix")
 	cmd.Flags().BoolVar(&clusterGone, "cluster-gone", false, "the cluster of the prefix no longer exists, so it cannot be asked")
 	return withBucket(cmd, func(ctx context.Context, b *remote.Bucket, args []string) error {
+		if clusterID, ok := remote.ParseBackupFolder(args[0]); ok {
+			return removeBackup(ctx, a, b, clusterID, clusterGone, yes)
+		}
 		return remove(ctx, a, b, args[0], clusterGone, yes)
 	})
 }
@@ -41,6 +46,9 @@ func remove(ctx context.Context, a *app.App, b *remote.Bucket, wanted string, cl
 		return app.Refused("%s is the name of a topic", wanted).Fix("give its prefix, %s", prefix)
 	}
 	if err := b.NoteUploads(ctx, prefix); err != nil {
+		return explain(err)
+	}
+	if err := b.NotePoints(ctx, prefix); err != nil {
 		return explain(err)
 	}
 	holding, _ := cover.Seen(b.Measure(ctx, prefix)) // a damaged prefix can be deleted too
@@ -86,6 +94,51 @@ func remove(ctx context.Context, a *app.App, b *remote.Bucket, wanted string, cl
 		a.Printf("deleted %s\n", prefix)
 	default:
 		a.Note("nothing was changed: add --yes to delete these records for good")
+	}
+	return nil
+}
+
+func removeBackup(ctx context.Context, a *app.App, b *remote.Bucket, clusterID string, clusterGone, yes bool) error {
+	folder, err := b.ReadBackupFolder(ctx, clusterID)
+	if err != nil {
+		return explain(err)
+	}
+	var asked remote.Taker
+	err = a.WithReader(ctx, func(ctx context.Context, r *cluster.Reader) (err error) {
+		asked, err = remote.ReadTaker(ctx, r)
+		return err
+	})
+	if err != nil {
+		a.Note("note: no cluster has said whether it takes restore points: %s", err.Error())
+	}
+	if err := remote.MayDeleteBackup(folder, asked, clusterGone); err != nil {
+		return explain(err)
+	}
+	if !a.JSON() {
+		showBackupFolder(a, folder)
+	}
+	question := &admin.Plan{Title: "Delete " + folder.String(), Warnings: []string{"The cluster cannot be restored afterwards."}, Typed: clusterID}
+	if yes, err = preview.Ask(a, preview.Flags{Yes: yes, DryRunInScripts: true}, "deleting "+folder.String(), question); err != nil {
+		return err
+	}
+	if yes {
+		err := b.DeleteBackup(ctx, clusterID, asked, clusterGone)
+		if _, refused := errors.AsType[*remote.RefusedError](err); refused {
+			return explain(err)
+		} else if err != nil {
+			return explain(err).Fix("some of the points may be gone; the same command removes the rest")
+		}
+	}
+	switch {
+	case a.JSON():
+		return a.Emit(struct {
+			Backup   remote.BackupFolder `json:"backup"`
+			Executed bool                `json:"executed"`
+		}{folder, yes})
+	case yes:
+		a.Printf("deleted %s\n", folder)
+	default:
+		a.Note("nothing was changed: add --yes to delete these restore points for good")
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ func listCommand(a *app.App) *cobra.Command {
 		Long: "Lists the bucket prefixes of tiered topics. The state \"in use\" or \"no topic\" comes from the cluster, if one answers.\n" +
 			"The prefixes of other clusters are \"unknown\". Brokers remove a prefix only if it is \"deleted\"; \"tidemark remote\n" +
 			"delete\" removes the others. Below the table it names the topics of which retention has dropped records that a\n" +
-			"restore can still bring back.",
+			"restore can still bring back, and the folders CLUSTER/backup, which have restore points.",
 		Example: "  tidemark remote list 's3://logs/kafka?region=eu-west-1'",
 		Args:    cobra.ExactArgs(1),
 	}
@@ -49,11 +49,18 @@ func list(ctx context.Context, a *app.App, b *remote.Bucket) error {
 		}{found, append(cover.Gaps{}, cover.GapsOf(reading)...)},
 		Text: func() {
 			showHoldings(a, found.Prefixes)
+			for _, folder := range found.Backups {
+				showBackupFolder(a, folder)
+			}
 			if found.Foreign > 0 {
 				a.Note("note: objects and folders that belong to no topic are left out: %d", found.Foreign)
 			}
 		},
 	})
+}
+
+func showBackupFolder(a *app.App, f remote.BackupFolder) {
+	a.Printf("%s has %s in %s\n", f, words.Of(f.Points, "restore point"), words.Bytes(f.SizeBytes))
 }
 
 func showHoldings(a *app.App, all []remote.Holding) {

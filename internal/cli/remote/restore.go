@@ -17,15 +17,17 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/remote"
+	"github.com/tidemark-io/tidemark/internal/text/moment"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 type restoreFlags struct {
-	name                string
+	name, at, cluster   string
 	replicas            int16
 	set, unset, startAt []string
 	wait                time.Duration
 	expired, yes        bool
+	allowPartial        bool
 }
 
 func restoreCommand(a *app.App) *cobra.Command {
@@ -36,16 +38,22 @@ func restoreCommand(a *app.App) *cobra.Command {
 		Long: "Restores a topic from the bucket. It copies the topic's objects to a new prefix in the same bucket, downloads them\n" +
 			"to compare their checksums, and creates the topic. The source stays as it is, and may still be in use. If the copy\n" +
 			"is interrupted, the same command continues it. It needs Create on the topic and Alter on the cluster.\n\n" +
+			"With --at, it takes any topic, tiered or not, from the newest restore point up to that time that has a topic of\n" +
+			"this name (docs/operations/backup.md). Transactions are then whole. The new topic is tiered, and so not compacted.\n\n" +
 			"From a damaged source it takes all intact objects, also without a manifest, and names the missing offsets.\n\n" +
 			"The exit code is 2 if the new topic has a gap or the brokers use another bucket, and 3 if a leader has not shown\n" +
 			"the offsets in time.",
 		Example: "  tidemark remote restore file:///mnt/share/tidemark clicks\n" +
 			"  tidemark remote restore file:///mnt/share/tidemark clicks --as clicks-old --yes\n" +
+			"  tidemark remote restore file:///mnt/share/tidemark orders --as orders-old --at latest\n" +
 			"  tidemark remote restore file:///mnt/share/tidemark clicks --as clicks-all --expired --config retention.ms=-1",
 		Args: cobra.ExactArgs(2),
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.name, "as", "", "`NAME` of the new topic, if not the old one")
+	f.StringVar(&o.at, "at", "", "take the topic from a restore point up to this `TIME`: latest, "+moment.Forms)
+	f.StringVar(&o.cluster, "cluster", "", "with --at: the `ID` of the cluster that has taken the points, if it is not the one that gets the topic")
+	f.BoolVar(&o.allowPartial, "allow-partial", false, "with --at: also take a point that lacks the ends of some partitions")
 	f.Int16Var(&o.replicas, "replication-factor", 0, "replicas of each partition; without it as many as before, if there are enough brokers")
 	f.StringArrayVar(&o.set, "config", nil, "`KEY=VALUE` in place of a setting that the topic had; may be repeated")
 	f.StringArrayVar(&o.unset, "unset", nil, "`KEY` of a setting that the new topic does not take over; may be repeated")
@@ -85,6 +93,26 @@ func (f restoreFlags) options(timeout time.Duration) (remote.RestoreOptions, err
 	return o, nil
 }
 
+// pointChoice returns nil without --at.
+func (f restoreFlags) pointChoice(now time.Time) (*remote.PointChoice, error) {
+	c := &remote.PointChoice{Cluster: f.cluster, AllowPartial: f.allowPartial}
+	switch {
+	case f.at == "" && (f.cluster != "" || f.allowPartial):
+		return nil, app.Usage("--cluster and --allow-partial need --at")
+	case f.at == "":
+		return nil, nil
+	case f.expired:
+		return nil, app.Usage("--expired does not go with --at").Fix("choose a time at which the topic still had the records")
+	case f.at == "latest":
+		return c, nil
+	}
+	var err error
+	if c.At, err = moment.Parse(f.at, now); err != nil {
+		return nil, app.Usage("--at: %w", err)
+	}
+	return c, nil
+}
+
 // restored is the JSON of a restore.
 type restored struct {
 	*remote.Restore
@@ -94,28 +122,53 @@ type restored struct {
 	*remote.Served
 }
 
+// findSource names --at if the bucket has no prefix of the topic.
+func findSource(ctx context.Context, b *remote.Bucket, topic string) (*remote.Prefix, error) {
+	source, err := b.Find(ctx, topic)
+	switch {
+	case errors.Is(err, remote.ErrNoPrefix):
+		return nil, explain(err).Fix("\"tidemark remote list\" shows the tiered topics; to take any topic from a restore point, add --at latest")
+	case err != nil:
+		return nil, explain(err)
+	}
+	return source, nil
+}
+
 func restore(ctx context.Context, a *app.App, b *remote.Bucket, topic string, f restoreFlags) error {
 	o, err := f.options(a.Timeout)
 	if err != nil {
 		return err
 	}
-	source, err := b.Find(ctx, topic)
+	choice, err := f.pointChoice(time.Now())
 	if err != nil {
-		return explain(err)
+		return err
+	}
+	var source *remote.Prefix
+	if choice == nil {
+		if source, err = findSource(ctx, b, topic); err != nil {
+			return err
+		}
 	}
 	here, err := a.Reader(ctx)
 	if err != nil {
 		return err
 	}
 	defer here.Close()
-	plan, err := b.PlanRestore(ctx, here, source, o)
+	var plan *remote.Restore
+	if choice == nil {
+		plan, err = b.PlanRestore(ctx, here, source, o)
+	} else {
+		show, end := progress(a, "packs checked")
+		plan, err = b.PlanRestoreAt(ctx, here, topic, *choice, o, show)
+		end()
+	}
 	if err != nil {
 		return explainRestore(err, "")
 	}
 	if !a.JSON() {
 		showPlan(a, plan)
 	}
-	question := &admin.Plan{Title: "Restore " + source.String() + " as topic " + plan.Topic}
+	question := &admin.Plan{Title: "Restore " + sourceOf(plan) + " as topic " + plan.Topic}
 	yes, err := preview.Ask(a, preview.Flags{Yes: f.yes, DryRunInScripts: true}, "restoring "+plan.Topic, question)
 	switch {
 	case err != nil:
@@ -142,10 +195,17 @@ func explainRestore(err error, fix string) error {
 	return e
 }
 
+func sourceOf(plan *remote.Restore) string {
+	if plan.Point == nil {
+		return plan.Source.String()
+	}
+	return plan.Source.Topic + " from a restore point of cluster " + plan.Source.Cluster
+}
+
 func showPlan(a *app.App, plan *remote.Restore) {
 	offsets, sizeBytes := sum(plan.Ranges)
 	a.Printf("Restore %s as topic %s: %s, %s to copy within the bucket.\n\n",
-		plan.Source, plan.Topic, words.Of(offsets, "offset"), words.Bytes(sizeBytes))
+		sourceOf(plan), plan.Topic, words.Of(offsets, "offset"), words.Bytes(sizeBytes))
 	showRanges(a, plan.Ranges)
 	a.Printf("\n")
 	if plan.Replicas > 0 {
@@ -179,14 +239,19 @@ func showWarnings(a *app.App, warnings []string) {
 
 func apply(ctx context.Context, a *app.App, plan *remote.Restore, wait time.Duration) error {
 	shown := len(plan.Warnings)
-	show, end := progress(a, "slices copied")
+	what, again := "slices copied", "the same command goes on with the copy"
+	if plan.Point != nil { // "latest" may be another point by then
+		what = "slices and packs copied"
+		again = "to go on with the copy, restore " + plan.From() + " under the same name"
+	}
+	show, end := progress(a, what)
 	err := plan.Copy(ctx, show)
 	end()
 	if err == nil {
 		err = plan.Create(ctx)
 	}
 	if err != nil {
-		return explainRestore(err, "the same command goes on with the copy")
+		return explainRestore(err, again)
 	}
 	reading := plan.Await(ctx, wait)
 	served, _ := cover.Seen(reading)
@@ -200,12 +265,12 @@ func apply(ctx context.Context, a *app.App, plan *remote.Restore, wait time.Dura
 			showMore(a, showSome(plan.Damage, func(d remote.Damage) { a.Printf("GAP: %s\n", d) }))
 		},
 		Finding: "topic " + plan.Topic + " was created with " + words.Of(len(plan.Damage), "gap"),
-		Fix:     "it has all that was whole; if you can put the lost objects back, restore " + plan.Source.String() + " again",
+		Fix:     "it has all that was whole; if you can put the lost objects back, restore " + plan.From() + " again",
 	}
 	if len(served.Elsewhere) > 0 {
 		ending.Finding = "topic " + plan.Topic + " was created without the records of " + words.Of(len(served.Elsewhere), "partition") +
 			", whose leaders use another bucket"
-		ending.Fix = "delete the topic, give all brokers this URL as remote.log.storage.url, and restore " + plan.Source.String() + " again"
+		ending.Fix = "delete the topic, give all brokers this URL as remote.log.storage.url, and restore " + plan.From() + " again"
 	}
 	return a.End(ending)
 }

@@ -24,6 +24,8 @@ const (
 type Bucket struct {
 	store objstore.Store
 	pause time.Duration
+	// tailBytes takes the place of tailBufferBytes, unless it is 0.
+	tailBytes int
 }
 
 // Open returns the bucket at a URL, and makes no request. The keys are those of the AWS variables. With role, they may

@@ -18,13 +18,26 @@ func (r *Restore) Copy(ctx context.Context, progress func(done, total int64)) er
 			return err
 		}
 	}
+	var packs int64
+	if r.Point != nil {
+		packs = r.Point.packs()
+		for i, p := range r.partitions {
+			p.manifest = r.Point.named[i]
+		}
+	}
 	m := newMeter(r.partitions, progress)
+	m.total += packs
 	r.Damage = nil
 	for i, p := range r.partitions {
 		if err := r.copyPartition(ctx, p, m); err != nil {
 			return err
 		}
 		r.Ranges[i] = p.extent()
+	}
+	if r.Point != nil {
+		if err := r.copyPieces(ctx, m); err != nil {
+			return err
+		}
 	}
 	return r.describeCopy(ctx)
 }
@@ -213,7 +226,7 @@ func (r *Restore) checkStillOurs(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if now.CopyOf != r.Source.String() || now.marked {
+	if now.note != r.note() || now.marked {
 		return fmt.Errorf("another command has finished or deleted the copy %s", r.target)
 	}
 	return each(ctx, len(r.partitions), func(ctx context.Context, i int) error {

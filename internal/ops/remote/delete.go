@@ -19,7 +19,7 @@ func MayDelete(p *Prefix, o Owners, clusterGone bool) (cover.Gaps, error) {
 	case o.StateOf(p) == InUse:
 		return nil, &RefusedError{
 			Why: fmt.Sprintf("%s has the records of topic %s", p, o.Topics[p.ID]),
-			Fix: "delete the topic, or turn its tiering off; the brokers then remove the prefix a day later",
+			Fix: "delete the topic, or turn its tiering off; the brokers then remove the prefix a day later, unless a restore point needs it",
 		}
 	case sameID && len(o.Gaps) > 0:
 		return o.Gaps, nil
@@ -28,20 +28,28 @@ func MayDelete(p *Prefix, o Owners, clusterGone bool) (cover.Gaps, error) {
 			Why: fmt.Sprintf("%s was written within the last two hours, so a cluster may still use it", p),
 			Fix: fmt.Sprintf("if the cluster that wrote it no longer exists, try again after %s", p.written.Add(liveFor).UTC().Format(time.RFC3339)),
 		}
+	case p.inPoints:
+		return nil, &RefusedError{
+			Why: fmt.Sprintf("a restore point of cluster %s may need the records in %s", p.Cluster, p.ID),
+			Fix: fmt.Sprintf("wait until the points have expired; if the cluster takes none any more, delete %s first", BackupFolder{Cluster: p.Cluster}),
+		}
 	case clusterGone:
 		return nil, nil
 	case !sameID:
-		return nil, &RefusedError{
-			Why: fmt.Sprintf("cluster %s was not asked whether one of its topics has %s", p.Cluster, p.ID),
-			Fix: "choose that cluster with --bootstrap-server or --context; if it no longer exists, add --cluster-gone",
-		}
+		return nil, &RefusedError{Why: fmt.Sprintf("cluster %s was not asked whether one of its topics has %s", p.Cluster, p.ID), Fix: fixOfNotAsked}
 	case p.Cluster == imageClusterID && !p.marked && p.CopyOf == "":
-		return nil, &RefusedError{
-			Why: fmt.Sprintf("%s is the id of every cluster in containers that was given none, so another may use %s", p.Cluster, p.ID),
-			Fix: "if no other cluster with this id uses the bucket, add --cluster-gone",
-		}
+		return nil, sharedIDError(p.ID)
 	}
 	return nil, nil
+}
+
+const fixOfNotAsked = "choose that cluster with --bootstrap-server or --context; if it no longer exists, add --cluster-gone"
+
+func sharedIDError(folder string) error {
+	return &RefusedError{
+		Why: fmt.Sprintf("%s is the id of every cluster in containers that was given none, so another may use %s", imageClusterID, folder),
+		Fix: "if no other cluster with this id uses the bucket, add --cluster-gone",
+	}
 }
 
 // Delete removes a prefix that MayDelete has allowed. The mark comes first and goes last, so that what an error leaves
@@ -77,6 +85,9 @@ func (b *Bucket) mayStillDelete(ctx context.Context, p *Prefix, clusterGone bool
 	}
 	now.marked = p.marked // the command's own mark proves nothing
 	if err := b.NoteUploads(ctx, now); err != nil {
+		return nil, err
+	}
+	if err := b.NotePoints(ctx, now); err != nil {
 		return nil, err
 	}
 	return MayDelete(now, o, clusterGone)

@@ -31,10 +31,13 @@ func (c *copied) add(s tier.Slice, meta *tier.Meta) {
 	c.last[s.SliceID] = meta.Last
 	for _, t := range meta.Aborted {
 		if t.LastOffset == tier.Undecided {
-			why := fmt.Sprintf("the outcome of a transaction of producer %d is lost, so read_committed hides its records among these", t.ProducerID)
-			c.hidden = append(c.hidden, Damage{Start: max(t.FirstOffset, s.Base), End: s.End, Why: why})
+			c.hidden = append(c.hidden, Damage{Start: max(t.FirstOffset, s.Base), End: s.End, Why: whyHidden(t.ProducerID)})
 		}
 	}
+}
+
+func whyHidden(producerID int64) string {
+	return fmt.Sprintf("the outcome of a transaction of producer %d is lost, so read_committed hides its records among these", producerID)
 }
 
 // salvage copies the slices with a fault whose metas can be rebuilt, and the whole blocks of the others.

@@ -18,6 +18,9 @@ func (r *Restore) lineage() lineage.Lineage {
 	parent := lineage.Predecessor{ID: id}
 	for _, p := range r.partitions {
 		shared := lineage.Shared{End: p.extent().End}
+		if r.Point != nil { // the markers beyond that end are the copy's own
+			shared.End = r.Point.rows[p.number].End
+		}
 		for _, gap := range r.Damage {
 			if gap.Partition == p.number {
 				shared.GapEnd = min(max(shared.GapEnd, gap.End), shared.End)

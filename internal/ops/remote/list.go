@@ -2,6 +2,7 @@ package remote
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -61,7 +62,7 @@ type State string
 const (
 	// InUse is the prefix of a topic of the cluster that was asked.
 	InUse State = "in use"
-	// Deleted has the mark of a broker, and goes a day later if its cluster runs.
+	// Deleted has the mark of a broker, and goes a day later if its cluster runs, or when no restore point needs it any more.
 	Deleted State = "deleted"
 	// Unfinished is the copy of a restore that runs or was interrupted.
 	Unfinished State = "unfinished restore"
@@ -105,17 +106,19 @@ type Holding struct {
 // Inventory is what a bucket holds.
 type Inventory struct {
 	Prefixes []Holding `json:"prefixes"`
-	// Foreign counts the objects and folders that are no prefix of a topic.
+	// Backups has the folders with restore points.
+	Backups []BackupFolder `json:"backups,omitempty"`
+	// Foreign counts the objects and folders that are neither.
 	Foreign int `json:"foreign_entries"`
 }
 
 // List reads all prefixes with their manifests.
 func (b *Bucket) List(ctx context.Context) (cover.Reading[Inventory], error) {
-	all, foreign, err := b.scan(ctx)
+	all, rest, err := b.scan(ctx)
 	if err != nil {
 		return cover.Reading[Inventory]{}, err
 	}
-	found := Inventory{Prefixes: make([]Holding, len(all)), Foreign: foreign}
+	found := Inventory{Prefixes: make([]Holding, len(all)), Foreign: rest.foreign}
 	lacking := make([]cover.Gaps, len(all))
 	err = each(ctx, len(all), func(ctx context.Context, i int) error {
 		found.Prefixes[i], lacking[i] = cover.Seen(b.Measure(ctx, all[i]))
@@ -124,6 +127,13 @@ func (b *Bucket) List(ctx context.Context) (cover.Reading[Inventory], error) {
 	var gaps cover.Gaps
 	for _, more := range lacking {
 		gaps = append(gaps, more...)
+	}
+	for _, clusterID := range rest.backups {
+		if folder, err := b.ReadBackupFolder(ctx, clusterID); err == nil {
+			found.Backups = append(found.Backups, folder)
+		} else if !errors.Is(err, ErrNoPrefix) {
+			gaps = append(gaps, cluster.GapOf(folder.String(), err))
+		}
 	}
 	return cover.Of(found, gaps...), err
 }

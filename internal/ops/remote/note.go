@@ -20,8 +20,10 @@ const (
 
 // restoreNote says that a prefix is an unfinished copy, whose id no cluster has been offered.
 type restoreNote struct {
-	From string `json:"from"` // CLUSTER/ID
+	From string `json:"from"` // as Restore.From returns it
 	Name string `json:"name"` // of the new topic
+	// Point is the name of the restore point, if the topic comes from one. Two points can have the same time.
+	Point string `json:"point,omitempty"`
 }
 
 func (n restoreNote) encode() []byte {
@@ -53,6 +55,7 @@ func (b *Bucket) readNote(ctx context.Context, p *Prefix) error {
 	if note, ok := decodeNote(data); ok {
 		p.CopyOf = note.From
 		p.Topic = note.Name
+		p.note = note
 	}
 	return nil
 }
@@ -71,7 +74,7 @@ func (b *Bucket) target(ctx context.Context, clusterID string, note restoreNote)
 		return nil, err
 	}
 	for _, p := range all {
-		if p.CopyOf != note.From || p.Topic != note.Name || p.marked {
+		if p.note != note || p.marked {
 			continue
 		}
 		if led, err := b.wasLed(ctx, p); err != nil || !led {

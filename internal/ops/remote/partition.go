@@ -35,6 +35,8 @@ type partition struct {
 	namedEnd int64
 	// lostEnd tells why records may be lost beyond the manifest's end.
 	lostEnd string
+	// lostBecause tells why the manifest lacks slices, if more is known than that it does.
+	lostBecause string
 	// lacksEpochs is set if the manifest has slices whose leader epochs it does not list.
 	lacksEpochs bool
 }

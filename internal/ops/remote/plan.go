@@ -15,6 +15,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/extension/lineage"
 	"github.com/tidemark-io/tidemark/internal/extension/tiering"
+	"github.com/tidemark-io/tidemark/internal/node/storage/points"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
@@ -38,8 +39,10 @@ type RestoreOptions struct {
 
 // Restore is the plan of a restore. Making it changes nothing.
 type Restore struct {
-	Source *Prefix `json:"source"`
-	Topic  string  `json:"topic"`
+	// Source describes the old topic. If Point is set, it has an ID only if that was tiered.
+	Source *Prefix      `json:"source"`
+	Point  *SourcePoint `json:"point,omitempty"`
+	Topic  string       `json:"topic"`
 	// Resumes is set if an earlier restore has copied a part.
 	Resumes  bool              `json:"resumes"`
 	Replicas int16             `json:"replication_factor"`
@@ -76,9 +79,8 @@ func (e *DamageError) Error() string {
 
 // PlanRestore reads the newest manifests of a prefix, and asks the cluster whether it would create the topic.
 func (b *Bucket) PlanRestore(ctx context.Context, here *cluster.Reader, source *Prefix, o RestoreOptions) (*Restore, error) {
-	r := &Restore{
-		Source: source, Topic: cmp.Or(o.Name, source.Topic), Warnings: []string{}, b: b, here: here, timeout: o.Timeout,
-	}
+	r := b.newRestore(here, source.Topic, o)
+	r.Source = source
 	switch {
 	case source.isPartCopy():
 		return nil, &RefusedError{Why: source.String() + " is an unfinished copy", Fix: "restore its source, " + source.CopyOf}
@@ -90,27 +92,58 @@ func (b *Bucket) PlanRestore(ctx context.Context, here *cluster.Reader, source *
 	if err := r.readSource(ctx, o); err != nil {
 		return nil, err
 	}
-	asking, cancel := context.WithTimeout(ctx, r.timeout)
-	defer cancel()
-	nodes, err := here.Nodes(asking)
+	clusterID, brokers, err := r.askCluster(ctx)
 	if err != nil {
-		return nil, cluster.Failed(err, "list the brokers")
-	}
-	if !isFolderName(nodes.ID) {
-		return nil, fmt.Errorf("the id of the cluster, %q, cannot name a folder", nodes.ID)
-	}
-	fenced, _ := cover.Seen(here.Fenced(asking)) // without them the plan shows fewer replicas
-	if err := r.chooseTarget(ctx, nodes.ID, o.StartAt); err != nil {
 		return nil, err
 	}
-	if err := r.fit(ctx, o, len(nodes.Brokers)+len(fenced)); err != nil {
+	if err := r.chooseTarget(ctx, clusterID, o.StartAt); err != nil {
 		return nil, err
 	}
+	inForce, err := r.fit(ctx, o, brokers)
+	if err != nil {
+		return nil, err
+	}
+	r.warnOfRetention(inForce, time.Now().UnixMilli())
 	r.Notes = append(r.Notes,
 		"Records that had not been uploaded are not restored, and new ones get their offsets.",
 		"A transaction at the end or at a gap may be cut: some of its records are there and others are not.",
-		"The bucket has no commits, ACLs or schemas. \"tidemark group restore\" brings back commits that were saved.")
+		"The prefix has no commits, ACLs or schemas. \"tidemark group restore\" brings back commits that were saved.")
+	if has, _ := b.hasPoints(ctx, source.Cluster); has { // only for a hint
+		r.tell("Its cluster has restore points, which may have later records, and whole transactions. To use them, add --at latest --cluster=%s.",
+			words.Shell(source.Cluster))
+	}
 	return r, nil
+}
+
+func (b *Bucket) newRestore(here *cluster.Reader, oldName string, o RestoreOptions) *Restore {
+	return &Restore{Topic: cmp.Or(o.Name, oldName), Warnings: []string{}, b: b, here: here, timeout: o.Timeout}
+}
+
+// askCluster returns the id of the cluster that gets the topic, and the number of its brokers.
+func (r *Restore) askCluster(ctx context.Context) (id string, brokers int, err error) {
+	ctx, cancel := context.WithTimeout(ctx, r.timeout)
+	defer cancel()
+	nodes, err := r.here.Nodes(ctx)
+	if err != nil {
+		return "", 0, cluster.Failed(err, "list the brokers")
+	}
+	if !isFolderName(nodes.ID) {
+		return "", 0, fmt.Errorf("the id of the cluster, %q, cannot name a folder", nodes.ID)
+	}
+	fenced, _ := cover.Seen(r.here.Fenced(ctx)) // without them the plan shows fewer replicas
+	return nodes.ID, len(nodes.Brokers) + len(fenced), nil
+}
+
+// From returns the arguments of "tidemark remote restore" that choose the same source again.
+func (r *Restore) From() string {
+	if r.Point == nil {
+		return r.Source.String()
+	}
+	from := fmt.Sprintf("%s --cluster=%s --at %s", words.Shell(r.Source.Topic), words.Shell(r.Source.Cluster), points.FormatTime(r.Point.At.UnixMilli()))
+	if r.Point.Partial {
+		from += " --allow-partial"
+	}
+	return from
 }
 
 // chooseTarget does not let a partition begin empty of which an earlier restore has saved something. The new leader
@@ -154,7 +187,17 @@ func (p *partition) lost(why string) Damage {
 	return Damage{Partition: p.number, Start: -1, End: -1, Why: why}
 }
 
-func (r *Restore) note() restoreNote { return restoreNote{From: r.Source.String(), Name: r.Topic} }
+func (r *Restore) note() restoreNote {
+	note := restoreNote{From: r.From(), Name: r.Topic}
+	if r.Point != nil {
+		note.Point = r.Point.Name
+	}
+	return note
+}
+
+func (r *Restore) tell(format string, args ...any) {
+	r.Notes = append(r.Notes, fmt.Sprintf(format, args...))
+}
 
 func (r *Restore) warn(format string, args ...any) {
 	r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...))
@@ -188,16 +231,17 @@ func settingsFor(old map[string]string, change cluster.Change) (map[string]strin
 	return settings, nil
 }
 
-// fit chooses the replicas and settings for a cluster with some number of brokers.
-func (r *Restore) fit(ctx context.Context, o RestoreOptions, brokers int) (err error) {
+// fit chooses the replicas and settings for a cluster with some number of brokers. It returns all settings that would be in
+// force.
+func (r *Restore) fit(ctx context.Context, o RestoreOptions, brokers int) (inForce map[string]string, err error) {
 	if r.Settings, err = settingsFor(r.Source.described.Settings, o.Settings); err != nil {
-		return err
+		return nil, err
 	}
 	had := r.Source.described.ReplicationFactor
 	r.Replicas = cmp.Or(o.Replicas, int16(min(int(max(had, 0)), brokers)), -1)
 	got, err := r.create(ctx, true)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if got.Replicas > 0 { // the cluster tells only those who may describe settings
 		r.Replicas = got.Replicas
@@ -213,8 +257,7 @@ func (r *Restore) fit(ctx context.Context, o RestoreOptions, brokers int) (err e
 		r.Settings[minISR] = strconv.Itoa(int(r.Replicas))
 		r.warn("%s is %d in place of %d, because the topic has no more replicas.", minISR, r.Replicas, needed)
 	}
-	r.warnOfRetention(got.Settings, time.Now().UnixMilli())
-	return nil
+	return got.Settings, nil
 }
 
 // warnOfRetention takes the settings that would be in force.

@@ -43,6 +43,8 @@ type Prefix struct {
 	Damage string `json:"damage,omitempty"`
 
 	described tier.Topic
+	note      restoreNote    // zero unless it has a whole one
+	inPoints  bool           // after NotePoints: a restore point may need its slices
 	folders   map[int32]bool // the partitions that have one
 	marked    bool           // it has tier.DeletedObject
 	exists    bool
@@ -67,37 +69,45 @@ func isFolderName(text string) bool {
 	return text != "" && text != "." && text != ".." && !strings.ContainsAny(text, `/\`)
 }
 
-// scan reads all prefixes, in the order of their topics. foreign counts what else lies beside them.
-func (b *Bucket) scan(ctx context.Context) (all []*Prefix, foreign int, err error) {
+// beside is what a bucket has other than prefixes.
+type beside struct {
+	foreign int
+	// backups has the clusters with a BackupFolder.
+	backups []string
+}
+
+// scan reads all prefixes, in the order of their topics.
+func (b *Bucket) scan(ctx context.Context) (all []*Prefix, rest beside, err error) {
 	top, err := b.list(ctx, "")
 	if err != nil {
-		return nil, 0, err
+		return nil, rest, err
 	}
 	for _, e := range top {
 		name := strings.TrimSuffix(e.Name, "/")
 		if !e.IsFolder() || !isFolderName(name) {
-			foreign++
+			rest.foreign++
 			continue
 		}
 		some, others, err := b.prefixesOf(ctx, name)
 		if isClosedToUs(err) && tiering.CheckID(name) != nil { // such as lost+found; a cluster's id looks like a topic's
-			foreign++
+			rest.foreign++
 			continue
 		}
 		if err != nil {
-			return nil, 0, err
+			return nil, rest, err
 		}
 		all = append(all, some...)
-		foreign += others
-		if len(all)+foreign > maxPrefixes {
-			return nil, 0, fmt.Errorf("the bucket has more than %d entries in its first two levels; name a prefix as CLUSTER/ID", maxPrefixes)
+		rest.foreign += others.foreign
+		rest.backups = append(rest.backups, others.backups...)
+		if len(all)+rest.foreign+len(rest.backups) > maxPrefixes {
+			return nil, rest, fmt.Errorf("the bucket has more than %d entries in its first two levels; name a prefix as CLUSTER/ID", maxPrefixes)
 		}
 	}
 	if all, err = b.describeAll(ctx, all); err != nil {
-		return nil, 0, err
+		return nil, rest, err
 	}
 	slices.SortStableFunc(all, func(a, b *Prefix) int { return cmp.Compare(a.Topic, b.Topic) })
-	return all, foreign, nil
+	return all, rest, nil
 }
 
 func isClosedToUs(err error) bool {
@@ -105,16 +115,19 @@ func isClosedToUs(err error) bool {
 }
 
 // prefixesOf returns the prefixes of a cluster, of which only the names are known.
-func (b *Bucket) prefixesOf(ctx context.Context, clusterID string) (found []*Prefix, foreign int, err error) {
+func (b *Bucket) prefixesOf(ctx context.Context, clusterID string) (found []*Prefix, rest beside, err error) {
 	entries, err := b.list(ctx, clusterID+"/")
 	for _, e := range entries {
-		if id := strings.TrimSuffix(e.Name, "/"); e.IsFolder() && tiering.CheckID(id) == nil {
+		switch id := strings.TrimSuffix(e.Name, "/"); {
+		case e.IsFolder() && tiering.CheckID(id) == nil:
 			found = append(found, &Prefix{Cluster: clusterID, ID: id})
-		} else if !tier.IsBucketObject(e.Name) {
-			foreign++
+		case e.Name == tier.BackupFolder:
+			rest.backups = append(rest.backups, clusterID)
+		case !tier.IsBucketObject(e.Name):
+			rest.foreign++
 		}
 	}
-	return found, foreign, err
+	return found, rest, err
 }
 
 // describeAll leaves out the prefixes that are empty.

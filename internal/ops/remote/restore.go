@@ -31,7 +31,7 @@ func (r *Restore) Create(ctx context.Context) error {
 		if err := r.checkNotDeleted(ctx); err != nil {
 			return &cluster.Error{
 				What: "topic " + r.Topic + " was created, and may lack its records", Err: err, Message: err.Error(),
-				Fix: fmt.Sprintf("unless \"tidemark remote check\" passes %s, delete the topic, and restore %s again", r.target, r.Source),
+				Fix: fmt.Sprintf("unless \"tidemark remote check\" passes %s, delete the topic, and restore %s again", r.target, r.From()),
 			}
 		}
 		return nil
@@ -39,7 +39,7 @@ func (r *Restore) Create(ctx context.Context) error {
 	return &cluster.Error{
 		What: "the copy is whole, and the topic may not exist", Err: err, Message: err.Error(),
 		Fix: fmt.Sprintf("if \"tidemark topic list\" lacks it, restore %s again; \"tidemark remote delete\" removes %s in two hours",
-			r.Source, r.target),
+			r.From(), r.target),
 	}
 }
 

@@ -17,10 +17,8 @@ import (
 
 // readSource fills in the ranges of the plan, and the gaps that the listings show.
 func (r *Restore) readSource(ctx context.Context, o RestoreOptions) (err error) {
-	for _, number := range slices.Sorted(maps.Keys(o.StartAt)) {
-		if number >= r.Source.Partitions {
-			return fmt.Errorf("%s has no partition %d", r.Source, number)
-		}
+	if err := r.checkStartAt(o.StartAt); err != nil {
+		return err
 	}
 	if r.partitions, err = r.b.partitions(ctx, r.Source); err != nil {
 		return err
@@ -63,8 +61,17 @@ func (r *Restore) readSource(ctx context.Context, o RestoreOptions) (err error) 
 		r.warn("The topic may lack settings or partitions, because %s.", r.Source.Damage)
 	}
 	if r.Source.marked {
-		r.warn("The source was deleted at %s. Its brokers remove it a day after that, also during a restore.",
+		r.warn("The source was deleted at %s. Its brokers remove it a day after that, also during a restore, unless a restore point needs it.",
 			r.Source.Deleted.Format(time.RFC3339))
+	}
+	return nil
+}
+
+func (r *Restore) checkStartAt(startAt map[int32]int64) error {
+	for _, number := range slices.Sorted(maps.Keys(startAt)) {
+		if number >= r.Source.Partitions {
+			return fmt.Errorf("%s has no partition %d", r.From(), number)
+		}
 	}
 	return nil
 }
@@ -203,7 +210,7 @@ func (p *partition) gapsAround(whole []tier.Slice, faults []error) (gaps []Damag
 		if offset <= next {
 			return
 		}
-		why := "no whole slice has them"
+		why := cmp.Or(p.lostBecause, "no whole slice has them")
 		if i := len(rows) - len(p.manifest.From(next)); i < len(rows) && rows[i].Base <= next && faults[i] != nil {
 			why = faults[i].Error()
 		}
