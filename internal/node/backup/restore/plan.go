@@ -160,6 +160,9 @@ func (p *Plan) Store(ctx context.Context, args config.Restore) error {
 	if err := points.Retry(ctx, func() error { return objstore.RemoveFolder(ctx, p.source.Store, p.ClusterID+"/", "") }); err != nil {
 		return err
 	}
+	if err := p.describeTopics(ctx); err != nil {
+		return err
+	}
 	progress := progressOf(args, "partitions whose slices are copied")
 	for i := range p.point.Rows {
 		row := &p.point.Rows[i]
@@ -176,6 +179,27 @@ func (p *Plan) Store(ctx context.Context, args config.Restore) error {
 		return err
 	}
 	return p.source.WriteObject(ctx, tier.RestoreFolder(p.ClusterID)+planObject, append(data, '\n'))
+}
+
+// describeTopics names the folders that get slices. Otherwise the tools would take them for damaged until their leaders run.
+func (p *Plan) describeTopics(ctx context.Context) error {
+	isDescribed := map[string]bool{}
+	for i := range p.point.Rows {
+		row := &p.point.Rows[i]
+		if !row.HasSlices() || isDescribed[row.TieredID] {
+			continue
+		}
+		isDescribed[row.TieredID] = true
+		t, _ := p.Image.Topics.ByID(row.Key.TopicID)
+		described := tier.Topic{
+			Name: t.Name, TopicID: t.ID.String(), Partitions: int32(len(t.Partitions)),
+			ReplicationFactor: int16(len(t.Partitions[0].Replicas)), Settings: p.Image.Configs.Get(image.ResourceTopic, t.Name),
+		}
+		if err := p.source.WriteObject(ctx, tier.TopicFolder(p.ClusterID, row.TieredID)+tier.TopicObject, described.Encode()); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (p *Plan) copySlices(ctx context.Context, row *tier.Row) error {
