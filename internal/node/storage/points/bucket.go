@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 	"github.com/tidemark-io/tidemark/internal/wait"
@@ -105,17 +107,24 @@ func Clusters(ctx context.Context, store objstore.Store) (ids []string, err erro
 		if !folder.IsFolder() {
 			continue
 		}
+		id := strings.TrimSuffix(folder.Name, "/")
 		within, err := b.list(ctx, folder.Name+tier.BackupFolder)
+		if isClosedToUs(err) && tiering.CheckID(id) != nil { // such as lost+found; a cluster's id looks like a topic's
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}
-		id := strings.TrimSuffix(folder.Name, "/")
 		hasPoints := func(e objstore.Entry) bool { return folder.Name+tier.BackupFolder+e.Name == tier.PointFolder(id) }
 		if slices.ContainsFunc(within, hasPoints) {
 			ids = append(ids, id)
 		}
 	}
 	return ids, err
+}
+
+func isClosedToUs(err error) bool {
+	return errors.Is(err, fs.ErrPermission) || errors.Is(err, objstore.ErrRefused)
 }
 
 // Choice says which point a restore wants.
