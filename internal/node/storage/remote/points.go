@@ -24,7 +24,11 @@ type pointNeeds struct {
 	mu     sync.Mutex
 	needs  *points.SliceNeeds
 	readAt time.Time
+	// isReading is set while one partition reads for all. A point has the metadata of the whole cluster.
+	isReading bool
 }
+
+var errNeedsUnread = errors.New("the restore points are still being read")
 
 // ReconfigureBackup applies the settings of the restore points.
 func (s *Service) ReconfigureBackup(cfg config.BackupConfig) { s.backup.Store(&cfg) }
@@ -39,21 +43,24 @@ func (s *Service) readNeeds(ctx context.Context) (*points.SliceNeeds, error) {
 	last.mu.Lock()
 	needs := last.needs
 	isFresh := time.Since(last.readAt).Milliseconds() < intervalsPerReading*cfg.IntervalMs
-	if needs != nil && !isFresh {
-		last.readAt = time.Now() // the other partitions go by the old reading meanwhile
-	}
+	reads := !last.isReading && (needs == nil || !isFresh)
+	last.isReading = last.isReading || reads
 	last.mu.Unlock()
-	if needs != nil && isFresh {
+	switch {
+	case !reads && needs == nil:
+		return nil, errNeedsUnread
+	case !reads:
 		return needs, nil
 	}
 	needs, err := points.Bucket{Store: s.store, ClusterID: s.clusterID}.ReadSliceNeeds(ctx)
+	last.mu.Lock()
+	defer last.mu.Unlock()
+	last.isReading = false
+	last.readAt = time.Now() // after an error, the other partitions go by the old reading
 	if err != nil {
 		return nil, err
 	}
-	last.mu.Lock()
-	defer last.mu.Unlock()
 	last.needs = needs
-	last.readAt = time.Now()
 	return needs, nil
 }
 
@@ -61,6 +68,8 @@ func (s *Service) readNeeds(ctx context.Context) (*points.SliceNeeds, error) {
 func (p *Partition) neededFrom(ctx context.Context) (int64, error) {
 	needs, err := p.s.readNeeds(ctx)
 	switch {
+	case errors.Is(err, errNeedsUnread):
+		return 0, nil
 	case err != nil:
 		return 0, err
 	case needs == nil:
