@@ -14,6 +14,8 @@ import (
 const (
 	// EnableSetting turns restore points on.
 	EnableSetting = "backup.enable"
+	// OwnerSetting has the ids by which a cluster recognizes its own points. The brokers set it.
+	OwnerSetting = "backup.owner.ids"
 	// HoldSetting is set by a restore, and removed by a person.
 	HoldSetting = "restore.hold"
 )

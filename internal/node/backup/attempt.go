@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/tidemark-io/tidemark/internal/extension/backupreport"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/storage/points"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
@@ -38,6 +40,7 @@ type attempt struct {
 	name    tier.PointName
 	brokers []int32
 	marker  string
+	owner   string
 	// parent has the rows that the point continues. It is empty for the first point.
 	parent *tier.Point
 }
@@ -76,14 +79,15 @@ func causeOr(ctx context.Context, err error) error {
 // prepare does all that may take long before the hold.
 func (a *attempt) prepare(ctx context.Context) (err error) {
 	s := a.s
-	if _, err := a.newestImage(ctx); err != nil {
+	im, err := a.newestImage(ctx)
+	if err != nil {
 		return err
 	}
 	if a.marker, err = s.opts.Remote.Marker(ctx); err != nil {
 		return err
 	}
-	if err := a.readParent(ctx); err != nil {
-		return fmt.Errorf("read the bucket: %w", err)
+	if err := a.readParent(ctx, im); err != nil {
+		return err
 	}
 	a.brokers = liveBrokers(s.opts.Image())
 	return nil
@@ -102,7 +106,7 @@ func (a *attempt) newestImage(ctx context.Context) (*image.Image, error) {
 
 // readParent reads the newest point that is not damaged. Now and then it also deletes what has expired, and leaves out
 // the rows whose packs are lost, so that those get a new base.
-func (a *attempt) readParent(ctx context.Context) (err error) {
+func (a *attempt) readParent(ctx context.Context, im *image.Image) (err error) {
 	s, bucket := a.s, a.s.opts.Bucket
 	checks := s.checkIn <= 0
 	var packs points.Packs
@@ -115,17 +119,20 @@ func (a *attempt) readParent(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	a.name.Sequence = 1
-	for _, p := range listed {
-		a.name.Sequence = p.Sequence + 1
-		s.noteWhole(p.PointName)
-	}
 	a.parent, _, err = bucket.Choose(ctx, listed, points.Choice{AllowPartial: true})
 	if errors.Is(err, points.ErrNoPoint) {
 		a.parent, err = &tier.Point{}, nil
 	}
 	if err != nil {
 		return err
+	}
+	if err := a.findOwner(ctx, im); err != nil {
+		return err
+	}
+	a.name.Sequence = 1
+	for _, p := range listed {
+		a.name.Sequence = p.Sequence + 1
+		s.noteWhole(p.PointName)
 	}
 	a.name.Parent = a.parent.Name.Random
 	if !checks {
@@ -136,6 +143,29 @@ func (a *attempt) readParent(ctx context.Context) (err error) {
 		s.checkIn = pointsPerCheck // otherwise this attempt may fail, and the next must know of the loss too
 	}
 	return nil
+}
+
+// findOwner refuses the points of another cluster with this id. A cluster that has lost its disks, and starts again empty, would
+// otherwise bury them under empty points, and delete them a window later. The setting is a list, because a request that sets
+// it may be carried out late.
+func (a *attempt) findOwner(ctx context.Context, im *image.Image) error {
+	stored, _ := im.Configs.Value(image.ResourceBroker, "", backupreport.OwnerSetting) // a file would outlast the disks
+	own := strings.Fields(strings.ReplaceAll(stored, ",", " "))
+	a.owner = a.parent.Owner
+	switch {
+	case slices.Contains(own, a.owner):
+		return nil
+	case a.parent.Name.Sequence > 0:
+		return fmt.Errorf(`the bucket has restore points of an earlier cluster with the id %s, the newest from %s, and they stay as they are. `+
+			`"tidemark backup restore" brings that cluster back. To let this cluster continue them, and delete them after backup.keep.ms, `+
+			`run "tidemark config set --cluster %s=%s"`,
+			a.parent.ClusterID, points.FormatTime(a.parent.Name.TimeMs), backupreport.OwnerSetting, a.owner)
+	case len(own) > 0:
+		a.owner = own[0]
+		return nil
+	}
+	a.owner = fmt.Sprintf("%016x", a.name.Random)
+	return a.s.opts.AddOwner(ctx, a.owner)
 }
 
 func (a *attempt) prune(ctx context.Context, packs points.Packs, listed []tier.ListedPoint) {
@@ -244,7 +274,7 @@ func (a *attempt) ask(ctx context.Context, broker int32, step wire.BackupStep, s
 
 // divide returns a point in which every row is stale, and for each broker the rows of the partitions that it leads.
 func (a *attempt) divide(im *image.Image) (*tier.Point, []*tier.Share) {
-	point := &tier.Point{ClusterID: a.s.opts.Bucket.ClusterID, MetadataOffset: im.Offset}
+	point := &tier.Point{ClusterID: a.s.opts.Bucket.ClusterID, Owner: a.owner, MetadataOffset: im.Offset}
 	image.WriteRecords(im, func(r recordschema.MetadataRecord) bool {
 		if !isSecretOfOldNodes(r) {
 			point.Metadata = append(point.Metadata, recordschema.AppendFrame(nil, r))

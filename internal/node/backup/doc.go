@@ -12,6 +12,7 @@
 //   - A whole point is a state that the cluster has had. It has only committed batches, and is written after all of them.
 //   - A partition that cannot be read up to its noted end is stale, and makes the point partial. What was uploaded of it
 //     counts for the next point, so a first upload of any size gets done.
+//   - A cluster neither continues nor deletes the points of an earlier cluster that has had its id (attempt.findOwner).
 //   - No producer waits for the bucket, and an attempt holds one for at most replica.MaxHold.
 //   - While backup.enable has never been on, there is no goroutine and no request.
 //

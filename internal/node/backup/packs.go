@@ -64,11 +64,12 @@ func (w *packWriter) add(piece tier.Piece) {
 
 func (w *packWriter) send() {
 	index := tier.PackIndex{Name: w.upload.PackName(w.upload.Packs), Pieces: w.pieces}
-	data := w.data
+	head, data := index.Encode(), w.data
 	w.upload.Packs++
+	w.upload.SizeBytes += int64(len(head) + len(data))
 	w.sending.Go(func() error {
 		defer func() { w.free <- data[:0] }()
-		return w.put(index, data)
+		return w.put(index.Name, head, data)
 	})
 	w.pieces = nil
 	select {
@@ -78,8 +79,7 @@ func (w *packWriter) send() {
 	}
 }
 
-func (w *packWriter) put(index tier.PackIndex, data []byte) error {
-	head := index.Encode()
+func (w *packWriter) put(name string, head, data []byte) error {
 	sum := md5.New() //nolint:gosec // see the import
 	sum.Write(head)
 	sum.Write(data)
@@ -87,7 +87,7 @@ func (w *packWriter) put(index tier.PackIndex, data []byte) error {
 	bucket := w.s.opts.Bucket
 	err := points.Retry(w.ctx, func() error {
 		content.Reader = io.MultiReader(bytes.NewReader(head), bytes.NewReader(data))
-		return bucket.Store.Put(w.ctx, tier.PackFolder(bucket.ClusterID)+index.Name, content)
+		return bucket.Store.Put(w.ctx, tier.PackFolder(bucket.ClusterID)+name, content)
 	})
 	if err != nil {
 		return fmt.Errorf("upload a pack: %w", err)

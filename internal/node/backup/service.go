@@ -41,6 +41,8 @@ type Options struct {
 	// Image returns the metadata that this broker has. NewestImage waits for all that was committed before the call.
 	Image       func() *image.Image
 	NewestImage func(context.Context) (*image.Image, error)
+	// AddOwner appends to backup.owner.ids. When it returns nil, Image has the id.
+	AddOwner func(ctx context.Context, id string) error
 	// Send makes one attempt to get an answer from another broker, within a limited time.
 	Send   func(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error)
 	Logger *slog.Logger
@@ -106,7 +108,7 @@ func (s *Service) Start() {
 
 // Reconfigure applies the settings.
 func (s *Service) Reconfigure(cfg config.BackupConfig) {
-	if old := s.cfg.Swap(&cfg); *old == cfg {
+	if old := s.cfg.Swap(&cfg); old.Enable == cfg.Enable && old.IntervalMs == cfg.IntervalMs {
 		return
 	}
 	s.mu.Lock()

@@ -1,8 +1,12 @@
 package server
 
 import (
+	"context"
 	"fmt"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/extension/backupreport"
 	"github.com/tidemark-io/tidemark/internal/node/backup"
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
@@ -19,6 +23,9 @@ func (b *brokerRole) openBackups() {
 		NodeID: b.cfg.NodeID, Bucket: points.Bucket{Store: b.store, ClusterID: b.dirs.ClusterID}, Replicas: b.replicas, Remote: b.remote,
 		Config: b.cfg.Backup, Image: func() *image.Image { return b.loader.Image() }, NewestImage: b.newestImage, Send: brokers.Try,
 		Logger: b.log,
+		AddOwner: func(ctx context.Context, id string) error {
+			return tieredMetadata{b}.alter(ctx, backupreport.OwnerSetting, kmsg.IncrementalAlterConfigOpAppend, id)
+		},
 	})
 	b.onRelease(stopServices, infallible(brokers.Close))
 	b.onRelease(stopServices, infallible(b.backups.Close))

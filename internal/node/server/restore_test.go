@@ -24,6 +24,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/errfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
@@ -350,4 +351,64 @@ func TestWithoutItsSettingABackupLeavesNothingInTheBucket(t *testing.T) {
 	}
 	s.setForBrokers(backupreport.EnableSetting, "true")
 	testkit.Until(t, "a pack", func() bool { return len(packsIn(t, bucket)) > 0 })
+}
+
+func TestAClusterThatBeginsEmptyUnderTheSameIDLeavesTheOldPointsAlone(t *testing.T) {
+	t.Parallel()
+	bucket := t.TempDir()
+	old := startTiered(t, bucket, 1, pointsOnDemand...)
+	old.create("orders", []int32{0}, nil)
+	old.write("orders", 1, 5, "order")
+	old.takePoint()
+	old.stop(0)
+
+	empty := startTiered(t, bucket, 1, pointsOnDemand...)
+	var answer backupreport.Answer
+	testkit.Await(t, "the first attempt", func(ctx context.Context) (err error) {
+		answer, err = empty.askForPoints(ctx, backupreport.Question{})
+		if err == nil && answer.Succeeded == 0 && !strings.Contains(answer.Failure, "an earlier cluster") {
+			err = fmt.Errorf("%+v", answer)
+		}
+		return err
+	})
+	if _, plan := emptyCluster(t, bucket, 1).restoreAll(config.Restore{}); plan.Topics != 1 || answer.Whole != nil {
+		t.Fatalf("the newest point has %d topics, and the empty cluster says %+v", plan.Topics, answer)
+	}
+	_, owner, _ := strings.Cut(answer.Failure, backupreport.OwnerSetting+"=")
+	empty.setForBrokers(backupreport.OwnerSetting, strings.TrimSuffix(owner, `"`))
+	empty.takePoint()
+}
+
+func TestNoTransactionHangsInAPartitionThatAPartialPointHasFromEarlier(t *testing.T) {
+	t.Parallel()
+	bucket := t.TempDir()
+	old := startTiered(t, bucket, 2, append([]string{"broker.session.timeout.ms=2000"}, pointsOnDemand...)...)
+	old.create(types.TransactionStateTopic, []int32{0}, map[string]string{"cleanup.policy": "compact"})
+	old.create("payments", []int32{1}, nil)
+	producer := old.transactional("payer", "payments")
+	old.begin(producer, "cut off")
+	old.takePoint()
+	old.must(producer.EndTransaction(t.Context(), kgo.TryCommit))
+	old.wantCommitted("payments", "cut off")
+	testkit.Await(t, "the end of the transaction", func(ctx context.Context) error {
+		described, err := old.admin.DescribeTransactions(ctx, "payer")
+		if state := described["payer"].State; err == nil && state != "CompleteCommit" {
+			err = errors.New(state)
+		}
+		return err
+	})
+	old.stop(1)
+	testkit.Await(t, "a partial point", func(ctx context.Context) error {
+		answer, err := old.askForPoints(ctx, backupreport.Question{Now: true})
+		if err == nil && !strings.Contains(answer.Failure, "is partial") {
+			err = fmt.Errorf("%+v", answer)
+		}
+		return err
+	})
+
+	s, plan := emptyCluster(t, bucket, 1).restoreAll(config.Restore{AllowPartial: true})
+	if !slices.Equal(plan.Stale, []string{"payments-0"}) {
+		t.Errorf("the plan has the stale partitions %q", plan.Stale)
+	}
+	s.wantRecords("payments", valuesAt(2, 3, "last"))
 }

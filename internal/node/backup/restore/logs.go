@@ -41,8 +41,9 @@ func (p *Plan) WriteLogs(ctx context.Context, logs *log.Manager, node config.Nod
 	if err = cmp.Or(err, p.requireNamed(damage)); err != nil {
 		return 0, err
 	}
+	lacksStates := p.lacksTransactionStates()
 	for _, row := range walk.Rows {
-		if err := p.finishLog(logOf[row.Key], row); err != nil {
+		if err := p.finishLog(logOf[row.Key], row, row.Stale || lacksStates); err != nil {
 			return 0, fmt.Errorf("finish %s: %w", p.nameOf(row.Key), err)
 		}
 	}
@@ -121,8 +122,18 @@ func (p *Plan) appendMarker(l *log.Log, m record.Marker, offset int64) error {
 	return appendAll(l, batch)
 }
 
+// lacksTransactionStates reports whether the coordinators' logs are stale or have a gap.
+func (p *Plan) lacksTransactionStates() bool {
+	isStale := func(row tier.Row) bool { return row.Stale && p.nameOf(row.Key).Topic == types.TransactionStateTopic }
+	isLost := func(gap config.LostRange) bool { return gap.Topic == types.TransactionStateTopic }
+	return slices.ContainsFunc(p.point.Rows, isStale) || slices.ContainsFunc(p.Gaps, isLost)
+}
+
 // finishLog gives the log the end and the start of its row. Consumers pass over a marker as they do over a hole.
-func (p *Plan) finishLog(l *log.Log, row *tier.Row) error {
+//
+// If the log and the coordinators are not from one instant, its open transactions are aborted behind that end. No
+// coordinator might end them, or one might commit a part. Those of a mirror are for its source to end.
+func (p *Plan) finishLog(l *log.Log, row *tier.Row, abortsOpen bool) error {
 	if l.LogEndOffset() < row.End {
 		if err := p.appendMarker(l, record.Marker{Producer: nobody}, row.End-1); err != nil {
 			return err
@@ -130,6 +141,11 @@ func (p *Plan) finishLog(l *log.Log, row *tier.Row) error {
 	}
 	if end := l.SetHighWatermark(l.LogEndOffset()); end != row.End {
 		return fmt.Errorf("it ends at offset %d, and the point has %d", end, row.End)
+	}
+	if abortsOpen && !p.Image.Configs.IsMirror(l.TopicPartition().Topic) {
+		if err := p.closeGap(l, points.Gap{From: row.End, End: math.MaxInt64}); err != nil {
+			return err
+		}
 	}
 	return l.IncrementLogStartOffset(row.Start)
 }

@@ -76,7 +76,8 @@ func isRestored(r recordschema.MetadataRecord) bool {
 	case *recordschema.RegisterBrokerRecord, *recordschema.RegisterControllerRecord, *recordschema.NoOpRecord:
 		return false
 	case *recordschema.ConfigRecord:
-		return r.Name != config.MarkerSetting && r.Name != config.ConflictsSetting && !strings.HasSuffix(r.Name, ".throttled.replicas")
+		ofTheFolder := []string{config.MarkerSetting, config.ConflictsSetting, backupreport.OwnerSetting}
+		return !slices.Contains(ofTheFolder, r.Name) && !strings.HasSuffix(r.Name, ".throttled.replicas")
 	}
 	return true
 }

@@ -90,6 +90,7 @@ func (h *history) take() {
 			row.Newest = sequence
 		}
 	}
+	upload.SizeBytes = int64(len(index.Encode()) + len(data))
 	point := tier.Point{
 		Name: tier.PointName{Sequence: sequence, Attempt: upload.Attempt, Parent: parent.Name.Random}, ClusterID: h.ClusterID,
 		Uploads: tier.NeededUploads(append(parent.Uploads, upload), parent.Rows), Rows: parent.Rows,

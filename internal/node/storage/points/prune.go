@@ -37,18 +37,19 @@ func (b Bucket) ListPacks(ctx context.Context) (Packs, error) {
 	return b.list(ctx, tier.PackFolder(b.ClusterID))
 }
 
-// Incomplete returns those of the uploads of which the listing lacks a pack.
+// Incomplete returns those of the uploads whose packs do not have their size in the listing.
 func (packs Packs) Incomplete(uploads []tier.Upload) (lacking []tier.Upload) {
-	has := make(map[string]bool, len(packs))
+	sizes := make(map[string]int64, len(packs))
 	for _, e := range packs {
-		has[e.Name] = e.SizeBytes > 0
+		sizes[e.Name] = e.SizeBytes
 	}
 	for _, u := range uploads {
+		var sizeBytes int64
 		for n := range u.Packs {
-			if !has[u.PackName(n)] {
-				lacking = append(lacking, u)
-				break
-			}
+			sizeBytes += sizes[u.PackName(n)]
+		}
+		if sizeBytes != u.SizeBytes {
+			lacking = append(lacking, u)
 		}
 	}
 	return lacking

@@ -88,6 +88,14 @@ func (g *grace) addDropped(before, counted *tier.Manifest) {
 	}
 }
 
+// readNeededFrom leaves 0 after an error, so that all slices stay.
+func (w *writer) readNeededFrom(ctx context.Context) (err error) {
+	if len(w.grace.slices) > 0 {
+		w.grace.neededFrom, err = w.p.neededFrom(ctx)
+	}
+	return err
+}
+
 // keepGrace writes the marks that are due, and moves the slices whose grace is over to the trash.
 func (w *writer) keepGrace(ctx context.Context) error {
 	g := &w.grace
@@ -96,12 +104,6 @@ func (w *writer) keepGrace(ctx context.Context) error {
 	g.overBelow = max(g.overBelow, deleted)
 	if lengthMs == 0 {
 		g.overBelow = max(g.overBelow, g.logStart)
-	}
-	if len(g.slices) > 0 {
-		var err error
-		if g.neededFrom, err = w.p.neededFrom(ctx); err != nil {
-			return err
-		}
 	}
 	w.discardExpired() // before any write, which a full store refuses
 	if deleted > g.deletedBelow {

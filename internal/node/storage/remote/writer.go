@@ -436,6 +436,7 @@ func (w *writer) tidy(ctx context.Context) (leftOver bool, err error) {
 	if w.owns() && w.unsent == nil && w.trash.sweepIsDue() {
 		err = w.sweep(ctx)
 	}
+	err = cmp.Or(err, w.readNeededFrom(ctx))
 	err = cmp.Or(err, w.keepGrace(ctx))
 	if w.p.tp.Partition == 0 || w.claimed {
 		err = cmp.Or(err, w.describe(ctx))

@@ -19,6 +19,8 @@ const (
 type Point struct {
 	Name      PointName
 	ClusterID string
+	// Owner is one of the cluster's backup.owner.ids. A cluster that begins empty under the same id has others.
+	Owner string
 	// MetadataOffset is the last offset of the metadata log that Metadata has.
 	MetadataOffset int64
 	// Metadata has the records of a metadata snapshot, each in its frame.
@@ -35,6 +37,8 @@ type Upload struct {
 	Attempt  Attempt
 	Broker   int32
 	Packs    int32
+	// SizeBytes is that of all its packs, by which a listing shows one that is missing or cut short.
+	SizeBytes int64
 }
 
 // Row is one partition in a point. Its records are the slices up to Tiered, and then a chain of pieces. The first pieces
@@ -95,6 +99,7 @@ func NeededUploads(uploads []Upload, rows []Row) []Upload {
 func (p *Point) Encode() []byte {
 	b := kbin.AppendString(begin(pointMagic), p.Name.String())
 	b = kbin.AppendString(b, p.ClusterID)
+	b = kbin.AppendString(b, p.Owner)
 	b = kbin.AppendInt64(b, p.MetadataOffset)
 	b = appendList(b, p.Metadata, func(frame, b []byte) []byte { return appendBlob(b, frame) })
 	b = appendList(b, p.Uploads, Upload.appendTo)
@@ -109,7 +114,7 @@ func DecodePoint(b []byte) (*Point, error) {
 	}
 	name, isName := ParsePointName(r.String())
 	p := &Point{
-		Name: name, ClusterID: r.String(), MetadataOffset: r.Int64(), Metadata: readList(r, readBlob),
+		Name: name, ClusterID: r.String(), Owner: r.String(), MetadataOffset: r.Int64(), Metadata: readList(r, readBlob),
 		Uploads: readList(r, readUpload), Rows: readList(r, readRow),
 	}
 	if err := finish(r); err != nil {
@@ -130,11 +135,12 @@ func (u Upload) appendTo(b []byte) []byte {
 	b = kbin.AppendInt64(b, u.Sequence)
 	b = u.Attempt.appendTo(b)
 	b = kbin.AppendInt32(b, u.Broker)
-	return kbin.AppendInt32(b, u.Packs)
+	b = kbin.AppendInt32(b, u.Packs)
+	return kbin.AppendInt64(b, u.SizeBytes)
 }
 
 func readUpload(r *kbin.Reader) Upload {
-	return Upload{Sequence: r.Int64(), Attempt: readAttempt(r), Broker: r.Int32(), Packs: r.Int32()}
+	return Upload{Sequence: r.Int64(), Attempt: readAttempt(r), Broker: r.Int32(), Packs: r.Int32(), SizeBytes: r.Int64()}
 }
 
 func (r Row) isImpossible() bool { return r.Key.Partition < 0 || r.Start < 0 || r.From() > r.End }

@@ -12,14 +12,14 @@ import (
 
 var (
 	goldenAttempt = Attempt{TimeMs: 1_800_000_000_000, Random: 0xfedcba9876543210}
-	goldenUpload  = Upload{Sequence: 41, Attempt: goldenAttempt, Broker: 3, Packs: 2}
+	goldenUpload  = Upload{Sequence: 41, Attempt: goldenAttempt, Broker: 3, Packs: 2, SizeBytes: 900}
 	goldenRow     = Row{
 		Key: types.PartitionKey{TopicID: types.UUID{15: 9}, Partition: 2}, LeaderEpoch: 8, Start: 100, End: 400, Stale: true,
 		Base: 40, Newest: 41, BaseMs: 1_799_999_000_000, First: 250, Last: Mark{End: 400, Epoch: 8, CRC: 7},
 		TieredID: "id", Tiered: Mark{End: 300, Epoch: 7, CRC: 6}, Epochs: []Epoch{{Epoch: 7, StartOffset: 100}},
 	}
 	goldenPoint = &Point{
-		Name: PointName{Sequence: 41, Attempt: goldenAttempt, Parent: 5, Partial: true}, ClusterID: "cluster", MetadataOffset: 77,
+		Name: PointName{Sequence: 41, Attempt: goldenAttempt, Parent: 5, Partial: true}, ClusterID: "cluster", Owner: "owner", MetadataOffset: 77,
 		Metadata: [][]byte{{1, 2, 3}}, Uploads: []Upload{goldenUpload}, Rows: []Row{goldenRow},
 	}
 	goldenShare = &Share{Upload: goldenUpload, Marker: "cluster/bucket-x", Rows: []Row{goldenRow}}
