@@ -40,6 +40,10 @@ func (node) Recover(ctx context.Context, cfg config.ServerConfig, confirm func(c
 	return server.Recover(ctx, cfg, confirm)
 }
 
+func (node) Restore(ctx context.Context, cfg config.ServerConfig, args config.Restore) (config.Restoration, error) {
+	return server.Restore(ctx, cfg, args)
+}
+
 // Run runs a server with its start-up screen on standard output and its log
 // on standard error. With a log in JSON there is no such screen, because
 // collectors read both as one.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/acl"
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/backup"
 	"github.com/tidemark-io/tidemark/internal/cli/bench"
 	"github.com/tidemark-io/tidemark/internal/cli/change"
 	"github.com/tidemark-io/tidemark/internal/cli/configs"
@@ -136,4 +137,5 @@ func addTools(root *cobra.Command, a *app.App, node serve.Node) {
 	root.AddCommand(contextcmd.Command(a), quota.Command(a))
 	root.AddCommand(push.Command(a), outbox.Command(a))
 	root.AddCommand(schema.Command(a), connect.Command(a), mirror.Command(a), remote.Command(a))
+	root.AddCommand(backup.Command(a, serve.RestoreCommand(a, node)))
 }

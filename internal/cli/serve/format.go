@@ -10,6 +10,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/security/scram"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // FormatCommand returns the format command of "tidemark cluster".
@@ -83,6 +84,21 @@ func FormatCommand(a *app.App, node Node) *cobra.Command {
 
 // completeFormat adds the users of --add-scram, and what the FormatFile and the environment say.
 func completeFormat(f config.Format, users []string, src config.ServerSources, cfg *config.ServerConfig) (config.Format, error) {
+	f, err := withUsers(f, users)
+	if err != nil {
+		return f, err
+	}
+	if f, err = withFormatFile(f, settingsFile(src), cfg); err != nil {
+		return f, formatFileError(err)
+	}
+	if cfg.FirstStart != nil && f.ClusterID == "" {
+		f.ClusterID = cfg.FirstStart.ClusterID
+	}
+	return f, checkClusterID(f.ClusterID)
+}
+
+// withUsers adds the users of --add-scram.
+func withUsers(f config.Format, users []string) (config.Format, error) {
 	for _, text := range users {
 		user, err := scram.ParseArgument(text, []byte(rand.Text()))
 		if err != nil {
@@ -90,17 +106,19 @@ func completeFormat(f config.Format, users []string, src config.ServerSources, c
 		}
 		f.Users = append(f.Users, user)
 	}
-	f, err := withFormatFile(f, settingsFile(src), cfg)
-	if err != nil {
-		return f, app.Failed("%w", err).Fix("restore that file; move it away if these settings are not from \"tidemark cluster init\"")
-	}
-	if cfg.FirstStart != nil && f.ClusterID == "" {
-		f.ClusterID = cfg.FirstStart.ClusterID
-	}
-	if f.ClusterID != "" && !config.ValidClusterID(f.ClusterID) {
-		return f, app.Usage("--cluster-id %q is not an id", f.ClusterID).Fix("\"tidemark cluster new-id\" prints one")
-	}
 	return f, nil
+}
+
+func formatFileError(err error) error {
+	return app.Failed("%w", err).Fix("restore that file; move it away if these settings are not from \"tidemark cluster init\"")
+}
+
+// checkClusterID lets an id pass that was left out.
+func checkClusterID(id string) error {
+	if id != "" && !config.ValidClusterID(id) {
+		return app.Usage("--cluster-id %q is not an id", id).Fix("\"tidemark cluster new-id\" prints one")
+	}
+	return nil
 }
 
 func runFormat(a *app.App, node Node, cfg config.ServerConfig, f config.Format) error {
@@ -143,19 +161,27 @@ func joinHint(src config.ServerSources) string {
 func sourceFlags(src config.ServerSources) string {
 	line := ""
 	if src.FileName != "" {
-		line += " --config " + src.FileName
+		line += " --config " + shellWord(src.FileName)
 	}
 	for _, kv := range src.Set {
 		if key, _, _ := strings.Cut(kv, "="); strings.Contains(key, "password") || strings.HasSuffix(key, ".key") {
 			kv = key + "=..."
 		}
-		line += " --set " + kv
+		line += " --set " + shellWord(kv)
 	}
 	if src.Flags.DataDir != "" {
-		line += " --set log.dirs=" + src.Flags.DataDir
+		line += " --set " + shellWord("log.dirs="+src.Flags.DataDir)
 	}
 	if src.Flags.NodeID != "" {
 		line += " --set node.id=" + src.Flags.NodeID
 	}
 	return line
+}
+
+// shellWord quotes what a shell would take apart, such as the URL of a bucket. It leaves KEY=A,B as it is.
+func shellWord(text string) string {
+	if plain := strings.NewReplacer("=", "-", ",", "-").Replace(text); words.Shell(plain) == plain {
+		return text
+	}
+	return words.Shell(text)
 }

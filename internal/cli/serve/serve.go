@@ -30,6 +30,7 @@ type Node interface {
 	Format(cfg config.ServerConfig, f config.Format) (clusterID string, err error)
 	Adopter
 	LossAccepter
+	Restorer
 	with.Starter
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/peer"
 	"github.com/tidemark-io/tidemark/internal/node/storage/points"
+	"github.com/tidemark-io/tidemark/internal/node/telemetry"
 )
 
 // openBackups prepares this broker's part in the restore points. It opens after the replicas, and so stops before them.
@@ -30,6 +31,16 @@ func (b *brokerRole) openBackups() {
 	b.onRelease(stopServices, infallible(brokers.Close))
 	b.onRelease(stopServices, infallible(b.backups.Close))
 	b.configureBackups(b.cfg.Backup)
+	b.collect(func(m *telemetry.Registry) { m.CollectBackups(b.backupSample) })
+}
+
+func (b *brokerRole) backupSample() (telemetry.BackupSample, bool) {
+	answer := b.backups.Answer(backupreport.Question{})
+	stats := b.backups.Stats()
+	return telemetry.BackupSample{
+		Takes: answer.Takes, AgeMs: answer.AgeMs, AgeLimitMs: backupreport.AgeLimitMs(b.backups.Config().IntervalMs),
+		LastHold: stats.LastHold, UploadedBytes: stats.UploadedBytes,
+	}, answer.Enabled
 }
 
 func (b *brokerRole) configureBackups(cfg config.BackupConfig) {

@@ -110,6 +110,7 @@ func filled() *Registry {
 	r.CollectMirrorCommits(func() []MirrorCommitsSample { return []MirrorCommitsSample{{Source: "old", Topic: "orders"}} })
 	r.CollectDataDirectories(func() map[string]bool { return map[string]bool{"/data": false} })
 	r.CollectController(func() ControllerSample { return ControllerSample{Topics: 2, Partitions: 3, Offline: 1} })
+	r.CollectBackups(func() (BackupSample, bool) { return BackupSample{Takes: true}, true })
 	fillTiered(r)
 	return r
 }

@@ -1,0 +1,77 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/extension/backupreport"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/text/moment"
+)
+
+// nowTimeout replaces the default of --timeout, because a first point uploads all records.
+const nowTimeout = 10 * time.Minute
+
+func nowCommand(a *app.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "now",
+		Short: "Take a restore point now, and wait until the bucket has it",
+		Long: "Asks the running cluster for a restore point, for example before a deployment. It ends when the bucket has a whole\n" +
+			"point with all that was acknowledged before the command began, and prints its instant for --at. It needs\n" +
+			"backup.enable=true, and Alter and Describe on the cluster.\n\n" +
+			"It gives up after 10 minutes, or after --timeout, or when the attempts have failed for 30 seconds. The exit code is\n" +
+			"then 1, and the cluster keeps trying.",
+		Example: "  tidemark backup now",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			timeout := nowTimeout
+			if cmd.Flags().Changed("timeout") {
+				timeout = a.Timeout
+			}
+			return takePoint(cmd.Context(), a, timeout)
+		},
+	}
+}
+
+func takePoint(ctx context.Context, a *app.App, timeout time.Duration) error {
+	from, err := a.Reader(ctx)
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	taken, err := from.TakePoint(ctx, func(reason error) { a.Note("waiting: %s", reason.Error()) })
+	if err != nil {
+		return explainNow(a, err, timeout)
+	}
+	if a.JSON() {
+		return a.Emit(taken)
+	}
+	a.Printf("cluster %s has a restore point of %s\n", taken.ClusterID, taken.At.Format(moment.Layout))
+	return nil
+}
+
+func explainNow(a *app.App, err error, timeout time.Duration) error {
+	switch {
+	case errors.Is(err, context.Canceled):
+		return err
+	case errors.Is(err, cluster.ErrBackupsOff):
+		return app.Failed("the cluster takes no restore points: %w", err).
+			Fix("give the brokers remote.log.storage.url, and run \"tidemark config set --cluster %s=true%s\"", backupreport.EnableSetting, a.ClusterFlags())
+	case errors.Is(err, backupreport.ErrNotTold):
+		return app.Failed("%w", err).Fix("restore points need this release of Tidemark on all brokers")
+	case errors.Is(err, kerr.ClusterAuthorizationFailed):
+		return app.Failed("this user may not ask for a restore point: %w", err).Fix("it needs Alter and Describe on the cluster")
+	case errors.Is(err, context.DeadlineExceeded):
+		return app.Failed("there is no new restore point after %s", moment.FormatDuration(timeout)).
+			Fix("a first point uploads all records; wait longer with --timeout")
+	}
+	return app.Failed("there is no new whole restore point: %s", err.Error()).
+		Fix("the cluster keeps trying; see \"tidemark cluster describe%s\"", a.ClusterFlags())
+}

@@ -1,0 +1,170 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/preview"
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/text/words"
+)
+
+// Restorer is what "backup restore" needs of the server.
+type Restorer interface {
+	// Restore fills the empty directories of a node from a restore point. An error with config.ErrRefused means that
+	// the request was wrong.
+	Restore(ctx context.Context, cfg config.ServerConfig, args config.Restore) (config.Restoration, error)
+}
+
+const restoreHelp = `Makes a new cluster from a restore point of CLUSTER, which "tidemark backup list" names. Run it on a stopped node with
+empty data directories, as the user of the server; then start the node with "tidemark server". The bucket is
+remote.log.storage.url of the node's settings. The objects of CLUSTER are only read, so it may still be running.
+
+Begin with the first controller that the settings list. There the command reads and checks the whole point, shows what
+is lost, and asks. It then prints the command for the other nodes, which carry out the same plan without a question.
+If a restore is interrupted, run it again.
+
+The new cluster gets a new id: that of --cluster-id, of the ` + FormatFile + ` from a new "tidemark cluster init", of the
+environment, or a random one. Users keep the passwords that they had at the point, except those of --add-scram and the
+first user of a new "cluster init". The old settings will do too; their ` + FormatFile + ` then gets the new id.
+
+The new cluster begins with restore.hold=true, and deletes nothing until you unset that. The exit code is 2 if the node
+is restored, but damage in the bucket has cost records. See docs/operations/backup.md.`
+
+// RestoreCommand returns the restore command of "tidemark backup".
+func RestoreCommand(a *app.App, node Restorer) *cobra.Command {
+	r := &restoreRun{a: a}
+	var point app.PointFlags
+	var users []string
+	cmd := &cobra.Command{
+		Use:   "restore CLUSTER",
+		Short: "Fill the empty disks of a node from a restore point, for a new cluster",
+		Long:  restoreHelp,
+		Example: `  tidemark backup restore MkU3OEVBNTcwNTJENDM2Qg --config server.properties
+  tidemark backup restore MkU3OEVBNTcwNTJENDM2Qg --config node1.properties --at 2026-12-25T21:00:00Z --brokers 1,2,3`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			r.args.Source = args[0]
+			r.args.AllowPartial = point.AllowPartial
+			if r.args.At, err = point.At(); err != nil {
+				return err
+			}
+			if r.cfg, err = load(cmd, r.src); err != nil {
+				return err
+			}
+			if err := r.chooseFormat(users); err != nil {
+				return err
+			}
+			return r.run(cmd.Context(), node)
+		},
+	}
+	settingsFlags(cmd, &r.src)
+	point.Bind(cmd)
+	f := cmd.Flags()
+	f.StringVar(&r.src.Flags.DataDir, "data-dir", "", "`DIR` for all data (log.dirs), as for the server")
+	f.Int32SliceVar(&r.args.Brokers, "brokers", nil, "`IDS` of all brokers of the new cluster; without it, a single node takes all, and a cluster has the brokers of the point")
+	f.StringVar(&r.args.Format.ClusterID, "cluster-id", "", "`ID` of the new cluster; the first controller prints it for the other nodes")
+	f.StringArrayVar(&users, "add-scram", nil, "a `USER` to add or to give a new password, as SCRAM-SHA-512=[name=N,password=P]; only on the first controller")
+	app.BindYes(cmd, &r.yes, "restore, and accept what is lost")
+	_ = cmd.MarkFlagDirname("data-dir")
+	return cmd
+}
+
+// restoreRun is one run of the command.
+type restoreRun struct {
+	a    *app.App
+	src  config.ServerSources
+	cfg  config.ServerConfig
+	args config.Restore
+	yes  bool
+
+	// formatFileID is the cluster that the FormatFile names, or "" without that file.
+	formatFileID string
+	// isPlanned is set if this run has made the plan and shown it. declined is the error of the question.
+	isPlanned bool
+	declined  error
+
+	step     string
+	progress *app.Progress
+}
+
+// restored is the result of a restore, or its plan if Done is false.
+type restored struct {
+	config.Restoration
+	Outcome cover.Outcome `json:"outcome,omitempty"`
+	Next    []nextStep    `json:"next_steps,omitempty"`
+}
+
+func (r *restoreRun) run(ctx context.Context, node Restorer) error {
+	owners := r.dirsOfOtherUsers()
+	r.args.Confirm = r.confirm
+	r.args.Progress = r.showProgress
+	plan, err := node.Restore(ctx, r.cfg, r.args)
+	r.endProgress()
+	switch {
+	case r.declined != nil && r.a.JSON():
+		return errors.Join(r.a.Emit(restored{Restoration: plan}), r.declined)
+	case r.declined != nil:
+		return r.declined
+	case err != nil:
+		return r.explain(err, plan)
+	}
+	r.updateSettings(plan.ClusterID)
+	verdict := cover.Judge(cover.Of(plan), func(p config.Restoration) bool { return len(p.Gaps) > 0 })
+	out := restored{Restoration: plan, Outcome: verdict.Outcome(), Next: r.nextSteps(plan, owners)}
+	return r.a.End(app.Ending{
+		Verdict: verdict,
+		JSON:    out,
+		Text:    func() { r.printResult(out) },
+		Finding: fmt.Sprintf("node %d is restored and can start, but the cluster lacks %s of offsets that the bucket has lost",
+			plan.NodeID, words.Of(len(plan.Gaps), "range")),
+		Fix: "go on without them, or put the damaged objects back and restore again, into empty directories and with another --cluster-id",
+	})
+}
+
+func (r *restoreRun) confirm(plan config.Restoration) error {
+	r.endProgress()
+	r.isPlanned = true
+	switch {
+	case !r.a.JSON():
+		printRestoration(r.a, plan, time.Now())
+	case r.a.Interactive && !r.yes:
+		printRestoration(&app.App{Out: r.a.Err}, plan, time.Now())
+	}
+	question := &admin.Plan{Title: fmt.Sprintf("Make a new cluster from this point, beginning with node %d", plan.NodeID)}
+	_, r.declined = preview.Ask(r.a, preview.Flags{Yes: r.yes}, "a restore", question)
+	return r.declined
+}
+
+func (r *restoreRun) showProgress(what string, done, total int64) {
+	if what != r.step {
+		r.endProgress()
+		r.step = what
+		r.progress = r.a.Progress(what, total)
+	}
+	r.progress.Done(done)
+}
+
+func (r *restoreRun) endProgress() {
+	if r.progress != nil {
+		r.progress.End()
+	}
+}
+
+func (r *restoreRun) explain(err error, plan config.Restoration) error {
+	err = fmt.Errorf("node %d was not restored: %w", r.cfg.NodeID, err)
+	if hint := ownerHint(err, &r.cfg); hint != "" {
+		return app.Failed("%w", err).Fix("%s", hint)
+	}
+	if hasBegun := plan.NodeID == r.cfg.NodeID && plan.ClusterID != ""; hasBegun && !errors.Is(err, config.ErrRefused) {
+		return app.Failed("%w", err).Fix("mend that, and run the same command again")
+	}
+	return memberError(err)
+}

@@ -1,0 +1,143 @@
+package serve
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/extension/backupreport"
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/text/moment"
+	"github.com/tidemark-io/tidemark/internal/text/words"
+)
+
+// shownInPlan is how many entries of a list the text of a restore has. JSON has them all.
+const shownInPlan = 10
+
+func someOf(names []string) string {
+	if more := len(names) - shownInPlan; more > 0 {
+		return fmt.Sprintf("%s and %s more (see --format json)", strings.Join(names[:shownInPlan], ", "), words.Count(more))
+	}
+	return strings.Join(names, ", ")
+}
+
+// printList prints an item of the plan, unless it has no names.
+func printList(a *app.App, what string, names []string) {
+	if len(names) > 0 {
+		a.Printf("  - %s: %s\n", what, someOf(names))
+	}
+}
+
+func printRestoration(a *app.App, p config.Restoration, now time.Time) {
+	a.Printf("the restore point of cluster %s is of %s\n", p.Source, moment.Describe(p.At, now))
+	a.Printf("the new cluster gets %s with %s, on the brokers %s\n", words.Of(p.Topics, "topic"), words.Of(p.Partitions, "partition"), app.Ints(p.Brokers))
+	a.Printf("one replica of all partitions takes %s on the disks\n", words.Bytes(p.DownloadBytes))
+	if p.CopyBytes > 0 {
+		a.Printf("%s of tiered records are copied within the bucket\n", words.Bytes(p.CopyBytes))
+	}
+	a.Printf("\nwhat is lost:\n")
+	a.Printf("  - everything that was acknowledged after %s: records, commits, and changes of topics, users and ACLs\n", p.At.Format(moment.Layout))
+	if p.Later != nil && len(p.Later.Written) > 0 {
+		a.Printf("    The point of %s has later offsets in %s\n", p.Later.At.Format(moment.Layout), someOf(writtenByTopic(p.Later.Written)))
+	}
+	printList(a, "the open transactions of these transactional ids, which are aborted", p.OpenTransactions)
+	printList(a, "the end of these partitions, which this partial point has from an earlier instant, so that transactions may be torn", p.Stale)
+	printDamage(a, p)
+	a.Printf("  - delegation tokens, and the settings of single brokers\n")
+	a.Printf("  - the nodes' own files, which no point has: settings, certificates, keys, and the client files of mirrors\n")
+	printChanges(a, p)
+	a.Printf("\n")
+}
+
+// writtenByTopic counts offsets, and not records: markers of transactions have offsets too.
+func writtenByTopic(ranges []config.LostRange) (texts []string) {
+	offsets := map[string]int64{}
+	for _, r := range ranges {
+		offsets[r.Topic] += r.EndOffset - r.FirstOffset
+	}
+	for topic, n := range offsets {
+		texts = append(texts, fmt.Sprintf("%s (%s)", topic, words.Count(n)))
+	}
+	slices.Sort(texts)
+	return texts
+}
+
+func printDamage(a *app.App, p config.Restoration) {
+	var gaps []string
+	for _, g := range p.Gaps {
+		gaps = append(gaps, fmt.Sprintf("%s/%d from %d to %d", g.Topic, g.Partition, g.FirstOffset, g.EndOffset-1))
+	}
+	printList(a, "these offsets, which the bucket has lost, so that transactions may be torn", gaps)
+	if len(p.Damaged) > 0 {
+		a.Printf("  - what these objects had:\n")
+	}
+	for _, d := range p.Damaged[:min(len(p.Damaged), shownInPlan)] {
+		a.Printf("      DAMAGED: %s: %s\n", d.Key, d.Why)
+	}
+	if more := len(p.Damaged) - shownInPlan; more > 0 {
+		a.Printf("      and %s more (see --format json)\n", words.Count(more))
+	}
+}
+
+func printChanges(a *app.App, p config.Restoration) {
+	a.Printf("\nwhat else changes:\n")
+	a.Printf("  - the cluster has a new id, and transactional producers from before the point are fenced: restart the clients\n")
+	printList(a, "these topics get fewer replicas than they had", p.FewerReplicas)
+	printList(a, "these users get the password that you have given, or that of "+FormatFile, p.NewPasswords)
+	if p.Later != nil {
+		printList(a, "these topics were deleted later, and come back", p.Later.Topics)
+		printList(a, "these users were deleted or got another password later, and come back as they were", p.Later.Users)
+		printList(a, "these ACLs were deleted later, and come back", p.Later.ACLs)
+	}
+}
+
+// nextStep is something that a person has to do after the restore of a node.
+type nextStep struct {
+	What    string `json:"what"`
+	Command string `json:"command"`
+}
+
+func (r *restoreRun) nextSteps(p config.Restoration, owners []ownedDir) (steps []nextStep) {
+	for _, d := range owners {
+		steps = append(steps, nextStep{
+			What:    fmt.Sprintf("The restored files belong to root. If the server runs as user %d, give them to that user", d.uid),
+			Command: fmt.Sprintf("chown -R %d %s", d.uid, words.Shell(d.path)),
+		})
+	}
+	isOnlyNode := r.cfg.Alone && slices.Equal(p.Brokers, []int32{p.NodeID})
+	if p.Founds && !isOnlyNode {
+		command := "tidemark backup restore " + words.Shell(p.Source) + " --cluster-id " + words.Shell(p.ClusterID)
+		if r.src.FileName != "" {
+			command += " --config FILE"
+		}
+		steps = append(steps, nextStep{What: "Restore each other broker and controller, with its own settings, before its first start", Command: command})
+	}
+	start := nextStep{What: "Start this node", Command: "tidemark server" + sourceFlags(r.src)}
+	if !isOnlyNode {
+		start.What = "Start this node, and each other one when it is restored"
+	}
+	return append(steps, start, nextStep{
+		What: "Until you end the hold, retention, compaction, the expiry of committed offsets and mirrors stand still, and the disks fill.\n" +
+			"Afterwards, records that are older than their retention are deleted. Look at the cluster, and then end it",
+		Command: "tidemark config unset --cluster " + backupreport.HoldSetting,
+	})
+}
+
+func (r *restoreRun) printResult(out restored) {
+	a := r.a
+	if !r.isPlanned && len(out.Gaps) > 0 {
+		a.Printf("what the bucket has lost:\n")
+		printDamage(a, out.Restoration)
+	}
+	a.Printf("node %d is restored for the new cluster %s, with %s as of %s\n",
+		out.NodeID, out.ClusterID, words.Of(out.Replicas, "replica"), out.At.Format(moment.Layout))
+	if r.cfg.IsBroker && !slices.Contains(out.Brokers, out.NodeID) {
+		a.Note("note: this node starts empty, because the plan puts all partitions on the brokers %s", app.Ints(out.Brokers))
+	}
+	for i, step := range out.Next {
+		a.PrintLines(fmt.Sprintf("\n%d. %s:\n", i+1, strings.ReplaceAll(step.What, "\n", "\n   ")))
+		a.Printf("     %s\n", step.Command)
+	}
+}

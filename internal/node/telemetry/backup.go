@@ -1,0 +1,41 @@
+package telemetry
+
+import "time"
+
+// Restore points. A broker has these series only while backup.enable is on.
+var (
+	backupAge = define("tidemark_backup_age_seconds", gauge,
+		"Age of the newest whole restore point. While none is known, for how long the broker has tried to take one. "+
+			"Reported by the live broker with the lowest id, which takes the points.")
+	backupAgeLimit = define("tidemark_backup_age_limit_seconds", gauge,
+		"The age beyond which the newest whole restore point is too old: ten times backup.interval.ms, and at least five minutes.")
+	backupHold = define("tidemark_backup_hold_seconds", gauge,
+		"For how long the last attempt at a restore point has held the appends of this broker.")
+	backupUploaded = define("tidemark_backup_uploaded_bytes_total", counter, "Bytes that this broker has written to the bucket for restore points.")
+)
+
+// BackupSample describes a broker's part in the restore points.
+type BackupSample struct {
+	// Takes is set on the broker that takes the points. Only its AgeMs counts.
+	Takes             bool
+	AgeMs, AgeLimitMs int64
+	LastHold          time.Duration
+	UploadedBytes     int64
+}
+
+// CollectBackups registers a collector for the restore points. read returns false while they are turned off.
+func (r *Registry) CollectBackups(read func() (BackupSample, bool)) {
+	all := []*metric{backupAge, backupAgeLimit, backupHold, backupUploaded}
+	r.onScrape(all, nil, func(emit func(*metric, float64, ...string)) {
+		s, ok := read()
+		if !ok {
+			return
+		}
+		if s.Takes {
+			emit(backupAge, float64(s.AgeMs)/1000)
+		}
+		emit(backupAgeLimit, float64(s.AgeLimitMs)/1000)
+		emit(backupHold, s.LastHold.Seconds())
+		emit(backupUploaded, float64(s.UploadedBytes))
+	})
+}
