@@ -15,6 +15,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/extension/replacing"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/text/moment"
 )
 
 type description struct {
@@ -43,6 +44,8 @@ type description struct {
 	Differences []cluster.Difference `json:"broker_differences,omitempty"`
 	// Logs are the partitions that are damaged or held, whose bucket fails, or whose copy or uploads do not go on.
 	Logs []troubledLog `json:"troubled_logs,omitempty"`
+	// Backups is nil unless a broker tells of restore points, or of the hold after a restore.
+	Backups *cluster.Backups `json:"backup,omitempty"`
 	// Quorum is nil if the cluster does not tell.
 	Quorum *cluster.Quorum `json:"quorum,omitempty"`
 	// QuorumMs is how long its leader took to answer.
@@ -72,7 +75,8 @@ func describeCommand(a *app.App) *cobra.Command {
 			"a broker is down, a voter is behind, a replica is out of the ISR or lacks its log or records, a disk is offline or\n" +
 			"full, a broker does not have the bucket of the cluster, a bucket is damaged or fails, or a mirror is on hold.\n" +
 			"It is also 2 if the metadata of a broker stays behind, or its clock or its defaults for deleting differ from those of\n" +
-			"the majority. Reassignments and warnings do not count.\n\n" +
+			"the majority. With backup.enable, it is 2 if the newest whole restore point is older than ten intervals and than five\n" +
+			"minutes. Reassignments and warnings, such as that of restore.hold, do not count.\n\n" +
 			"Without --check, the same problems are printed, but only two of them give exit code 2: the quorum has no leader, or\n" +
 			"no broker answers at the address that it advertises. So a partition without a leader gives exit code 0. What ACLs\n" +
 			"hide from the user is only a note.\n\n" +
@@ -123,7 +127,7 @@ func askBrokers(parent context.Context, a *app.App, from *cluster.Reader) (*desc
 	// What the controller answers may take all the time that there is, so it is asked beside the rest.
 	var asking sync.WaitGroup
 	var quorumErr, unreached error
-	var ofMoves, ofReports cover.Gaps
+	var ofMoves, ofReports, ofBackups cover.Gaps
 	var reports cluster.BrokerReports
 	asking.Go(func() {
 		quorumErr = d.readQuorum(ctx, from)
@@ -132,6 +136,7 @@ func askBrokers(parent context.Context, a *app.App, from *cluster.Reader) (*desc
 	asking.Go(func() { d.Moves, ofMoves = cover.Seen(readMoves(ctx, from)) })
 	asking.Go(func() { reports, ofReports = cover.Seen(from.BrokerReports(ctx, nodes.IDs())) })
 	asking.Go(func() { d.Logs, d.unreadLogs = cover.Seen(readTroubledLogs(ctx, from)) })
+	asking.Go(func() { d.Backups, ofBackups = cover.Seen(from.Backups(ctx, nodes.IDs())) })
 	asking.Go(func() { unreached = from.Ping(ctx) })
 	topics, minISR, gaps := d.readReplication(ctx, from)
 	d.Features, _ = from.Features(ctx) // they are shown if the cluster tells
@@ -144,7 +149,7 @@ func askBrokers(parent context.Context, a *app.App, from *cluster.Reader) (*desc
 	d.Unserved = reports.Unserved
 	d.BucketFaults = reports.BucketFaults
 	d.Differences = reports.Differences
-	d.Gaps = slices.Concat(gaps, d.Health.gaps, ofMoves)
+	d.Gaps = slices.Concat(gaps, d.Health.gaps, ofMoves, ofBackups)
 	if len(d.Health.gaps) == 0 { // else the same brokers are missing
 		d.Gaps = append(d.Gaps, ofReports...)
 	}
@@ -189,7 +194,7 @@ func (d *description) noteQuorum(err error) {
 const startVoters = "start voters until more than half of them run"
 
 func conclude(a *app.App, d *description, check bool) error {
-	d.Warnings = slices.Concat(d.Warnings, voterWarnings(d.Quorum), logSentences(d.Logs, false))
+	d.Warnings = slices.Concat(d.Warnings, voterWarnings(d.Quorum), logSentences(d.Logs, false), d.Backups.Warnings(a.ClusterFlags()))
 	if check && len(d.Gaps) == 0 { // else the same brokers or topics are missing
 		d.Gaps = d.unreadLogs
 	}
@@ -221,6 +226,11 @@ func show(a *app.App, d description) {
 	}
 	for _, f := range d.Features {
 		a.Printf("feature %s=%d (up to %d)%s\n", f.Name, f.Level, f.Max, release(f))
+	}
+	if b := d.Backups; b != nil && !b.Newest.IsZero() {
+		a.Printf("newest restore point: %s, %s ago\n", b.Newest.Format(moment.Layout), b.Age())
+	} else if b != nil && b.Enabled {
+		a.Printf("newest restore point: none is known\n")
 	}
 	showNodes(a, d)
 	if d.Controllers == nil {

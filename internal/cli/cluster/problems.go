@@ -75,7 +75,7 @@ func (d *description) problems(nowMs int64) []string {
 	if d.Health != nil {
 		all = append(all, d.Health.faults...)
 	}
-	return all
+	return append(all, d.Backups.Problems()...)
 }
 
 // usualReplicas is what the internal topics get in a cluster of three or more brokers.

@@ -4,14 +4,45 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/extension/backupreport"
-	"github.com/tidemark-io/tidemark/internal/wait"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
+
+// Backups is what the brokers tell of the restore points, and of a restore.
+type Backups struct {
+	// Enabled and Held are set if any broker has backup.enable or restore.hold.
+	Enabled bool `json:"enabled"`
+	Held    bool `json:"restore_hold"`
+	// Broker is the live one with the lowest id, which has to take the points.
+	Broker int32 `json:"broker"`
+	// Refusal says why it takes none, although other brokers have them turned on.
+	Refusal string `json:"refusal,omitempty"`
+	// Newest is the instant of the newest whole point, or zero if none is known.
+	Newest time.Time `json:"newest,omitzero"`
+	// AgeMs is that of Newest. Without it, it is for how long Broker has tried.
+	AgeMs      int64 `json:"age_ms,omitempty"`
+	AgeLimitMs int64 `json:"age_limit_ms,omitempty"`
+	// Failure says why the last attempt has made no whole point.
+	Failure string `json:"failure,omitempty"`
+}
+
+// Backups asks the live brokers. It returns nil and no gap unless one of them tells of either setting. So it is quiet
+// on Apache Kafka, on older releases, and for a user who may not describe the cluster.
+func (r *Reader) Backups(ctx context.Context, brokers []int32) cover.Reading[*Backups] {
+	brokers = slices.Sorted(slices.Values(brokers))
+	answers := Each(brokers, func(broker int32) answer[backupreport.Answer] {
+		a, err := r.askBackups(ctx, broker, backupreport.Question{})
+		return answer[backupreport.Answer]{a, err}
+	})
+	return backupsOf(brokers, answers)
+}
 
 // askBackups asks one broker about the restore points.
 func (r *Reader) askBackups(ctx context.Context, broker int32, q backupreport.Question) (backupreport.Answer, error) {
@@ -33,115 +64,76 @@ func (r *Reader) askBackups(ctx context.Context, broker int32, q backupreport.Qu
 	return a, err
 }
 
-// ErrBackupsOff means that the broker which would take the restore points has them turned off.
-var ErrBackupsOff = errors.New(backupreport.EnableSetting + " is off")
-
-// TakenPoint is a whole restore point that a cluster has taken on request.
-type TakenPoint struct {
-	ClusterID string    `json:"cluster_id"`
-	Sequence  int64     `json:"sequence"`
-	At        time.Time `json:"at"`
-}
-
-const (
-	pointPoll = 100 * time.Millisecond
-	// offPatience is the time that a broker gets to learn of a setting that was changed just now.
-	offPatience = 2 * time.Second
-	// FailingPatience is for how long TakePoint waits while attempts fail. It outlasts a failover.
-	FailingPatience = 30 * time.Second
-)
-
-// TakePoint asks for a restore point, and waits for a whole one whose instant is after the call. waiting is told the
-// first reason for a delay.
-func (r *Reader) TakePoint(ctx context.Context, waiting func(reason error)) (TakenPoint, error) {
-	order := pointOrder{nodes: r.Nodes, ask: r.askBackups}
-	return order.await(ctx, waiting)
-}
-
-// pointOrder is a request for a point. It is placed again if another broker or process comes to take the points.
-type pointOrder struct {
-	nodes func(context.Context) (Nodes, error)
-	ask   func(context.Context, int32, backupreport.Question) (backupreport.Answer, error)
-
-	clusterID string
-	broker    int32
-	process   uint32
-	// attempt is the number of the first one that has begun after the request. It is 0 until the request is placed.
-	attempt int64
-}
-
-func (o *pointOrder) await(ctx context.Context, waiting func(reason error)) (taken TakenPoint, err error) {
-	var reason error // the last one for which there is no point
-	var troubledSince time.Time
-	err = wait.Until(ctx, pointPoll, func() (bool, error) {
-		point, err := o.step(ctx)
-		switch {
-		case point != nil:
-			taken = TakenPoint{ClusterID: o.clusterID, Sequence: point.Sequence, At: time.UnixMilli(point.TimeMs).UTC()}
-			return true, nil
-		case ctx.Err() != nil:
-			return false, ctx.Err()
-		case err == nil:
-			troubledSince = time.Time{}
-			return false, nil
-		case denied(err), errors.Is(err, backupreport.ErrNotTold):
-			return false, err
-		}
-		patience := FailingPatience
-		if errors.Is(err, ErrBackupsOff) {
-			patience = offPatience
-		} else if reason == nil {
-			waiting(err)
-		}
-		reason = err
-		if troubledSince.IsZero() {
-			troubledSince = time.Now()
-		}
-		if time.Since(troubledSince) >= patience {
-			return false, err
-		}
-		return false, nil
-	})
-	if errors.Is(err, context.DeadlineExceeded) && reason != nil {
-		err = reason
+// backupsOf takes the answers of the brokers, in the order of their ids.
+func backupsOf(brokers []int32, answers []answer[backupreport.Answer]) cover.Reading[*Backups] {
+	b := &Backups{}
+	for _, got := range answers {
+		b.Enabled = b.Enabled || got.value.Enabled
+		b.Held = b.Held || got.value.Held
 	}
-	return taken, err
-}
-
-// step returns neither a point nor an error while an attempt is under way and none has failed.
-func (o *pointOrder) step(ctx context.Context) (*backupreport.Point, error) {
-	isPlaced := o.attempt > 0
-	if !isPlaced {
-		nodes, err := o.nodes(ctx)
-		if err != nil {
-			return nil, err
-		}
-		if len(nodes.Brokers) == 0 {
-			return nil, kerr.BrokerNotAvailable
-		}
-		o.clusterID = nodes.ID
-		o.broker = nodes.Brokers[0].ID
+	if !b.Enabled && !b.Held {
+		return cover.Of[*Backups](nil)
 	}
-	a, err := o.ask(ctx, o.broker, backupreport.Question{Now: !isPlaced})
-	switch {
-	case err != nil:
-	case !a.Enabled:
-		err = ErrBackupsOff
-	case !a.Takes:
-		err = errors.New("it leaves the restore points to a broker with a lower id")
-	case !isPlaced:
-		o.process = a.Process
-		o.attempt = a.Begun + 1
-		return nil, nil
-	case a.Process != o.process:
-		err = errors.New("it has started again")
-	case a.Succeeded >= o.attempt && a.Whole != nil:
-		return a.Whole, nil
-	case a.Ended >= o.attempt:
-		return nil, fmt.Errorf("broker %d: %s", o.broker, a.Failure)
+	b.Broker = brokers[0]
+	const what = "the age of the newest restore point"
+	switch first := answers[0]; {
+	case !b.Enabled:
+	case errors.Is(first.err, backupreport.ErrNotTold):
+		b.Refusal = "runs an earlier release"
+	case first.err != nil:
+		return cover.Of(b, GapOf(what, first.err))
+	case !first.value.Enabled:
+		b.Refusal = "has " + backupreport.EnableSetting + "=false"
+	case !first.value.Takes:
+		return cover.Of(b, GapOf(what, fmt.Errorf("broker %d leaves the points to one with a lower id", b.Broker)))
 	default:
-		return nil, nil
+		b.AgeMs = first.value.AgeMs
+		b.AgeLimitMs = backupreport.AgeLimitMs(first.value.IntervalMs)
+		b.Failure = first.value.Failure
+		if whole := first.value.Whole; whole != nil {
+			b.Newest = time.UnixMilli(whole.TimeMs).UTC()
+		}
 	}
-	o.attempt = 0
-	return nil, fmt.Errorf("broker %d: %w", o.broker, err)
+	return cover.Of(b)
+}
+
+// Age is AgeMs for people.
+func (b *Backups) Age() string { return words.Time(time.Duration(b.AgeMs) * time.Millisecond) }
+
+// Problems says why the cluster has no restore point that is new enough. b may be nil.
+func (b *Backups) Problems() []string {
+	switch {
+	case b == nil:
+		return nil
+	case b.Refusal != "":
+		return []string{fmt.Sprintf("no broker takes restore points: that is the task of broker %d, which has the lowest id, but it %s", b.Broker, b.Refusal)}
+	case b.AgeMs <= b.AgeLimitMs:
+		return nil
+	case b.Newest.IsZero():
+		return []string{fmt.Sprintf("no whole restore point is known after %s%s", b.Age(), b.reason())}
+	}
+	return []string{fmt.Sprintf("the newest whole restore point is %s old%s", b.Age(), b.reason())}
+}
+
+func (b *Backups) reason() string {
+	if b.Failure == "" {
+		return fmt.Sprintf("; broker %d reports no failure, so an upload may still be under way", b.Broker)
+	}
+	return fmt.Sprintf("; the last attempt of broker %d says: %s", b.Broker, b.Failure)
+}
+
+// Warnings tells of a hold, and of failures while no point is known: the age then begins again with each start of the
+// broker, and proves little. flags follow the command that it names. b may be nil.
+func (b *Backups) Warnings(flags string) (all []string) {
+	if b == nil {
+		return nil
+	}
+	if b.Newest.IsZero() && b.Failure != "" && len(b.Problems()) == 0 {
+		all = append(all, "no whole restore point is known yet"+b.reason())
+	}
+	if b.Held {
+		all = append(all, fmt.Sprintf("the setting %[1]s stops retention, compaction, the expiry of committed offsets and mirrors, so the disks fill: "+
+			`when you have looked at the restored cluster, run "tidemark config unset --cluster %[1]s%s"`, backupreport.HoldSetting, flags))
+	}
+	return all
 }

@@ -13,7 +13,7 @@ import (
 // Finding is something in the cluster that people should know.
 type Finding struct {
 	line.Summary
-	// Kind and Name tell what it is about: "topic", "group", "broker", "quorum" or
+	// Kind and Name tell what it is about: "topic", "group", "broker", "quorum", "backup" or
 	// "cluster", which is for a gap. Name is empty if it is about several.
 	Kind, Name string
 	// More is how many others of the kind have the same level, when they are summed up.
@@ -86,13 +86,19 @@ func sumUp(all []Finding) []Finding {
 	return out
 }
 
-// findings adds what is wrong with the brokers and the quorum.
+// findings adds what is wrong with the brokers, the restore points and the quorum.
 func (c *Cluster) findings(add func(kind, name string, v line.Summary)) {
 	for _, b := range c.Brokers {
 		name := fmt.Sprint(b.ID)
 		for _, d := range b.Dirs {
 			add("broker", name, d.Summary())
 		}
+	}
+	for _, text := range c.Backups.Problems() {
+		add("backup", "", line.Summary{Level: line.Bad, Text: text})
+	}
+	for _, text := range c.Backups.Warnings("") {
+		add("backup", "", line.Summary{Level: line.Warning, Text: text})
 	}
 	q := c.Quorum
 	if q == nil {

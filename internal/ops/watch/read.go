@@ -23,6 +23,7 @@ func (w *Watcher) read(ctx context.Context, prev *Snapshot) *Snapshot {
 	}
 	s.readEligible(ctx, w.from)
 	s.readQuorum(ctx, w.from)
+	s.readBackups(ctx, w.from)
 	groups := w.groups.Survey(ctx, survey.Scope{}, w.o.Lines)
 	views, _ := cover.Seen(groups)
 	for _, v := range views {
@@ -206,6 +207,16 @@ func (s *Snapshot) readQuorum(ctx context.Context, from *cluster.Reader) {
 		s.Gaps = append(s.Gaps, cluster.GapOf("the metadata quorum", err))
 	}
 	s.Cluster.Features, _ = from.Features(ctx) // no verdict depends on them
+}
+
+func (s *Snapshot) readBackups(ctx context.Context, from *cluster.Reader) {
+	var brokers []int32
+	for _, b := range s.Cluster.Brokers {
+		brokers = append(brokers, b.ID)
+	}
+	backups, gaps := cover.Seen(from.Backups(ctx, brokers))
+	s.Cluster.Backups = backups
+	s.Gaps = append(s.Gaps, gaps...)
 }
 
 func quorum(read *cluster.Quorum) *Quorum {

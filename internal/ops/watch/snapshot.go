@@ -48,6 +48,7 @@ type Cluster struct {
 	Brokers  []Broker // by id
 	Quorum   *Quorum  // nil if the cluster did not describe it
 	Features []cluster.Feature
+	Backups  *cluster.Backups // nil without restore points and without a hold
 }
 
 // Broker is one broker with the replicas it holds.

@@ -1,0 +1,109 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"math"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/tidemark-io/tidemark/internal/extension/backupreport"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+)
+
+func TestWhatIsSaidOfRestorePoints(t *testing.T) {
+	type told = answer[backupreport.Answer]
+	taker := func(intervalMs, ageMs int64, whole *backupreport.Point, failure string) told {
+		return told{value: backupreport.Answer{Enabled: true, Takes: true, IntervalMs: intervalMs, AgeMs: ageMs, Whole: whole, Failure: failure}}
+	}
+	point := &backupreport.Point{Sequence: 1, TimeMs: 1_800_000_000_000}
+	on := told{value: backupreport.Answer{Enabled: true}}
+	old := told{err: backupreport.ErrNotTold}
+	denied := told{err: kerr.ClusterAuthorizationFailed}
+	silent := told{err: &SilentError{Broker: 1}}
+	for name, c := range map[string]struct {
+		first, second         told
+		isQuiet               bool
+		problem, warning, gap string
+	}{
+		"Apache Kafka":          {first: old, second: old, isQuiet: true},
+		"no rights":             {first: denied, second: denied, isQuiet: true},
+		"off, and one silent":   {first: silent, isQuiet: true},
+		"at the limit":          {first: taker(60_000, 600_000, point, "an election"), second: on},
+		"beyond it":             {first: taker(60_000, 660_000, point, "no room"), second: on, problem: "11 min old; the last attempt of broker 1 says: no room"},
+		"a short interval":      {first: taker(100, 300_000, point, ""), second: on},
+		"the longest interval":  {first: taker(math.MaxInt64, 1<<40, point, ""), second: on},
+		"a long first upload":   {first: taker(100, 360_000, nil, ""), second: on, problem: "no whole restore point is known after"},
+		"a start and a failure": {first: taker(100, 1000, nil, "no room"), second: on, warning: "no room"},
+		"the taker is old":      {first: old, second: on, problem: "earlier release"},
+		"the taker has it off":  {second: on, problem: "backup.enable=false"},
+		"the taker is silent":   {first: silent, second: on, gap: "has not answered"},
+		"the taker is unknown":  {first: on, second: on, gap: "a lower id"},
+		"a hold":                {second: told{value: backupreport.Answer{Held: true}}, warning: `"tidemark config unset --cluster restore.hold -b k:1"`},
+	} {
+		b, gaps := cover.Seen(backupsOf([]int32{1, 2}, []told{c.first, c.second}))
+		if (b == nil) != c.isQuiet {
+			t.Errorf("%s: %+v", name, b)
+		}
+		for _, pair := range [][2]string{
+			{strings.Join(b.Problems(), "; "), c.problem}, {strings.Join(b.Warnings(" -b k:1"), "; "), c.warning}, {gaps.String(), c.gap},
+		} {
+			if got, want := pair[0], pair[1]; !strings.Contains(got, want) || want == "" && got != "" {
+				t.Errorf("%s: got %q, want %q", name, got, want)
+			}
+		}
+	}
+}
+
+// takeFrom asks a broker that gives these answers, and then the last one for ever. It also counts the requests for a point.
+func takeFrom(t *testing.T, answers ...backupreport.Answer) (taken TakenPoint, requests int, err error) {
+	synctest.Test(t, func(t *testing.T) {
+		order := pointOrder{
+			nodes: func(context.Context) (Nodes, error) { return Nodes{ID: "c", Brokers: []Broker{{ID: 1}}}, nil },
+			ask: func(_ context.Context, _ int32, q backupreport.Question) (backupreport.Answer, error) {
+				if q.Now {
+					requests++
+				}
+				next := answers[0]
+				answers = answers[min(1, len(answers)-1):]
+				return next, nil
+			},
+		}
+		taken, err = order.await(t.Context(), func(error) {})
+	})
+	return taken, requests, err
+}
+
+func attempts(process uint32, begun, ended, succeeded int64) backupreport.Answer {
+	return backupreport.Answer{
+		Enabled: true, Takes: true, Process: process, Begun: begun, Ended: ended, Succeeded: succeeded,
+		Whole: &backupreport.Point{Sequence: succeeded}, Failure: "no room",
+	}
+}
+
+func TestAPointThatWasUnderWayAtTheRequestDoesNotCount(t *testing.T) {
+	taken, requests, err := takeFrom(t, attempts(1, 5, 4, 4), attempts(1, 6, 5, 5), attempts(1, 7, 6, 5), attempts(1, 7, 7, 7))
+	if err != nil || taken.Sequence != 7 || requests != 1 {
+		t.Errorf("%+v after %d requests, %v", taken, requests, err)
+	}
+}
+
+func TestARequestForAPointIsRepeatedAfterARestart(t *testing.T) {
+	off := backupreport.Answer{}
+	taken, requests, err := takeFrom(t, off, attempts(1, 0, 0, 0), attempts(2, 1, 1, 1), attempts(2, 1, 1, 1), attempts(2, 2, 2, 2))
+	if err != nil || taken.Sequence != 2 || requests != 3 {
+		t.Errorf("%+v after %d requests, %v", taken, requests, err)
+	}
+}
+
+func TestARequestForAPointEndsWithTheReasonForWhichThereIsNone(t *testing.T) {
+	if _, _, err := takeFrom(t, attempts(1, 1, 1, 1), attempts(1, 2, 2, 1)); err == nil || err.Error() != "broker 1: no room" {
+		t.Errorf("with a full bucket: %v", err)
+	}
+	if _, _, err := takeFrom(t, backupreport.Answer{}); !errors.Is(err, ErrBackupsOff) {
+		t.Errorf("without the setting: %v", err)
+	}
+}

@@ -1,0 +1,126 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/tidemark-io/tidemark/internal/extension/backupreport"
+	"github.com/tidemark-io/tidemark/internal/wait"
+)
+
+// ErrBackupsOff means that the broker which would take the restore points has them turned off.
+var ErrBackupsOff = errors.New(backupreport.EnableSetting + " is off")
+
+// TakenPoint is a whole restore point that a cluster has taken on request.
+type TakenPoint struct {
+	ClusterID string    `json:"cluster_id"`
+	Sequence  int64     `json:"sequence"`
+	At        time.Time `json:"at"`
+}
+
+const (
+	pointPoll = 100 * time.Millisecond
+	// offPatience is the time that a broker gets to learn of a setting that was changed just now.
+	offPatience = 2 * time.Second
+	// failingPatience is for how long TakePoint waits while attempts fail. It outlasts a failover.
+	failingPatience = 30 * time.Second
+)
+
+// TakePoint asks for a restore point, and waits for a whole one whose instant is after the call. waiting is told the
+// first reason for a delay.
+func (r *Reader) TakePoint(ctx context.Context, waiting func(reason error)) (TakenPoint, error) {
+	order := pointOrder{nodes: r.Nodes, ask: r.askBackups}
+	return order.await(ctx, waiting)
+}
+
+// pointOrder is a request for a point. It is placed again if another broker or process comes to take the points.
+type pointOrder struct {
+	nodes func(context.Context) (Nodes, error)
+	ask   func(context.Context, int32, backupreport.Question) (backupreport.Answer, error)
+
+	clusterID string
+	broker    int32
+	process   uint32
+	// attempt is the number of the first one that has begun after the request. It is 0 until the request is placed.
+	attempt int64
+}
+
+func (o *pointOrder) await(ctx context.Context, waiting func(reason error)) (taken TakenPoint, err error) {
+	var reason error // the last one for which there is no point
+	var troubledSince time.Time
+	err = wait.Until(ctx, pointPoll, func() (bool, error) {
+		point, err := o.step(ctx)
+		switch {
+		case point != nil:
+			taken = TakenPoint{ClusterID: o.clusterID, Sequence: point.Sequence, At: time.UnixMilli(point.TimeMs).UTC()}
+			return true, nil
+		case ctx.Err() != nil:
+			return false, ctx.Err()
+		case err == nil:
+			troubledSince = time.Time{}
+			return false, nil
+		case denied(err), errors.Is(err, backupreport.ErrNotTold):
+			return false, err
+		}
+		patience := failingPatience
+		if errors.Is(err, ErrBackupsOff) {
+			patience = offPatience
+		} else if reason == nil {
+			waiting(err)
+		}
+		reason = err
+		if troubledSince.IsZero() {
+			troubledSince = time.Now()
+		}
+		if time.Since(troubledSince) >= patience {
+			return false, err
+		}
+		return false, nil
+	})
+	if errors.Is(err, context.DeadlineExceeded) && reason != nil {
+		err = reason
+	}
+	return taken, err
+}
+
+// step returns neither a point nor an error while an attempt is under way and none has failed.
+func (o *pointOrder) step(ctx context.Context) (*backupreport.Point, error) {
+	isPlaced := o.attempt > 0
+	if !isPlaced {
+		nodes, err := o.nodes(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if len(nodes.Brokers) == 0 {
+			return nil, kerr.BrokerNotAvailable
+		}
+		o.clusterID = nodes.ID
+		o.broker = nodes.Brokers[0].ID
+	}
+	a, err := o.ask(ctx, o.broker, backupreport.Question{Now: !isPlaced})
+	switch {
+	case err != nil:
+	case !a.Enabled:
+		err = ErrBackupsOff
+	case !a.Takes:
+		err = errors.New("it leaves the restore points to a broker with a lower id")
+	case !isPlaced:
+		o.process = a.Process
+		o.attempt = a.Begun + 1
+		return nil, nil
+	case a.Process != o.process:
+		err = errors.New("it has started again")
+	case a.Succeeded >= o.attempt && a.Whole != nil:
+		return a.Whole, nil
+	case a.Ended >= o.attempt:
+		return nil, fmt.Errorf("broker %d: %s", o.broker, a.Failure)
+	default:
+		return nil, nil
+	}
+	o.attempt = 0
+	return nil, fmt.Errorf("broker %d: %w", o.broker, err)
+}
