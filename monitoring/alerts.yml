@@ -149,6 +149,20 @@ groups:
         annotations:
           summary: "old records of {{ $labels.topic }} cannot be read from the bucket: {{ $labels.cause }}"
           description: "Their consumers wait, and skip nothing. `tidemark remote check URL {{ $labels.topic }}` looks for missing objects."
+      # It has no "for": the value is an age already, and another broker may take over.
+      - alert: RestorePointTooOld
+        expr: max by (cluster) (tidemark_backup_age_seconds > tidemark_backup_age_limit_seconds)
+        labels: {severity: warning}
+        annotations:
+          summary: "there has been no whole restore point for {{ $value | humanizeDuration }}"
+          description: "A restore would lose all that was written since. `tidemark cluster describe` has the reason."
+      - alert: RestorePointsNotTaken
+        expr: count by (cluster) (tidemark_backup_age_limit_seconds) unless count by (cluster) (tidemark_backup_age_seconds)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "brokers have backup.enable, but none reports restore points"
+          description: "The live broker with the lowest id takes them. It has the setting off, runs an earlier release, or is not scraped. See `tidemark cluster describe`."
 
   - name: tidemark-groups
     rules:

@@ -39,6 +39,12 @@ tests:
       - {series: 'tidemark_mirror_behind_records{source="old",topic="history",partition="0"}', values: 90000000x20}
       - {series: 'tidemark_mirror_commits_age_seconds{source="old",topic="orders"}', values: 3x17 63 123 3}
       - {series: 'tidemark_mirror_commits_age_seconds{source="old",topic="history"}', values: 3x20}
+      - {series: 'tidemark_backup_age_seconds{instance="a"}', values: 30x15 stale}
+      - {series: 'tidemark_backup_age_seconds{instance="b"}', values: _x18 200 260 20}
+      - {series: 'tidemark_backup_age_limit_seconds{instance="a"}', values: 600x15 stale}
+      - {series: 'tidemark_backup_age_limit_seconds{instance="b"}', values: 600x20}
+      - {series: 'tidemark_backup_age_seconds{cluster="hourly"}', values: 2000+60x20}
+      - {series: 'tidemark_backup_age_limit_seconds{cluster="hourly"}', values: 36000x20}
     promql_expr_test:
       - expr: &firing count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 20m
@@ -308,3 +314,18 @@ tests:
       - {series: 'tidemark_tiered_reads_failing{topic="clicks",partition="0",cause="damaged"}', values: 1x20}
     promql_expr_test:
       - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="TieredReadsFail"}', value: 1}]}
+  - name: the age of a restore point outlasts a change of the broker that takes them
+    interval: 1m
+    input_series:
+      - {series: 'tidemark_backup_age_seconds{instance="a"}', values: 0+60x18 stale}
+      - {series: 'tidemark_backup_age_seconds{instance="b"}', values: _x19 1140 1200}
+      - {series: 'tidemark_backup_age_limit_seconds{instance="a"}', values: 600x18 stale}
+      - {series: 'tidemark_backup_age_limit_seconds{instance="b"}', values: 600x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 10m, exp_samples: []}
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="RestorePointTooOld"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'tidemark_backup_age_limit_seconds{instance="b"}', values: 600x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="RestorePointsNotTaken"}', value: 1}]}
