@@ -85,8 +85,8 @@ type restoreRun struct {
 	args config.Restore
 	yes  bool
 
-	// formatFileID is the cluster that the FormatFile names, or "" without that file.
-	formatFileID string
+	// formatFile is the content of the FormatFile, or empty without one.
+	formatFile FormatArguments
 	// isPlanned is set if this run has made the plan and shown it. declined is the error of the question.
 	isPlanned bool
 	declined  error
@@ -116,7 +116,7 @@ func (r *restoreRun) run(ctx context.Context, node Restorer) error {
 	case err != nil:
 		return r.explain(err, plan)
 	}
-	r.updateSettings(plan.ClusterID)
+	r.updateSettings(plan)
 	verdict := cover.Judge(cover.Of(plan), func(p config.Restoration) bool { return len(p.Gaps) > 0 })
 	out := restored{Restoration: plan, Outcome: verdict.Outcome(), Next: r.nextSteps(plan, owners)}
 	return r.a.End(app.Ending{
@@ -162,6 +162,10 @@ func (r *restoreRun) explain(err error, plan config.Restoration) error {
 	err = fmt.Errorf("node %d was not restored: %w", r.cfg.NodeID, err)
 	if hint := ownerHint(err, &r.cfg); hint != "" {
 		return app.Failed("%w", err).Fix("%s", hint)
+	}
+	if errors.Is(err, config.ErrRefused) && r.isFormattedByInit() {
+		return app.Refused("%w", err).Fix("\"tidemark cluster init\" formats the nodes that stay in its folder. If this one has never run, "+
+			"move %s away, and keep its settings", r.cfg.MetadataDir)
 	}
 	if hasBegun := plan.NodeID == r.cfg.NodeID && plan.ClusterID != ""; hasBegun && !errors.Is(err, config.ErrRefused) {
 		return app.Failed("%w", err).Fix("mend that, and run the same command again")

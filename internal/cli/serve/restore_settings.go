@@ -1,11 +1,15 @@
 package serve
 
 import (
+	"bytes"
 	"cmp"
+	"fmt"
 	"os"
+	"path/filepath"
 	"syscall"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/ops/durable"
 	"github.com/tidemark-io/tidemark/internal/text/textfile"
 )
@@ -27,7 +31,7 @@ func (r *restoreRun) chooseFormat(users []string) error {
 		if err := textfile.ReadJSON(path, &in); err != nil {
 			return formatFileError(err)
 		}
-		r.formatFileID = in.ClusterID
+		r.formatFile = in
 		switch {
 		case in.ClusterID == r.args.Source:
 		case f.ClusterID == "" || f.ClusterID == in.ClusterID:
@@ -46,6 +50,12 @@ func (r *restoreRun) chooseFormat(users []string) error {
 	return checkClusterID(f.ClusterID)
 }
 
+// isFormattedByInit reports whether the metadata directory belongs to a cluster from "cluster init" that is not the source.
+func (r *restoreRun) isFormattedByInit() bool {
+	in := r.formatFile
+	return in.InitialControllers != "" && in.ClusterID != r.args.Source && isFormattedFor(r.cfg.MetadataDir, in.ClusterID)
+}
+
 func (r *restoreRun) idInEnvironment() string {
 	if r.cfg.FirstStart == nil {
 		return ""
@@ -55,20 +65,53 @@ func (r *restoreRun) idInEnvironment() string {
 
 // updateSettings makes the files beside the settings say that the node belongs to a cluster that exists. With a first
 // user or first controllers, a later "cluster format" of an empty disk could begin that cluster once more.
-func (r *restoreRun) updateSettings(clusterID string) {
+func (r *restoreRun) updateSettings(p config.Restoration) {
 	if path := formatFileOf(settingsFile(r.src)); path != "" {
-		// The file has no secret now, and the server's user must read it whoever has written it.
-		err := durable.WriteFile(path, FormatArguments{ClusterID: clusterID}.Text(), 0o644)
-		if err != nil && r.formatFileID != clusterID {
-			r.a.Note(`warning: %s still names cluster %s, because it cannot be written: %v. Replace its content with {"cluster_id": "%s"}, `+
-				`or "tidemark cluster join" will look for the wrong cluster`, path, r.formatFileID, err, clusterID)
-		}
+		r.rewriteFormatFile(path, p)
 	}
 	markFoundedOrWarn(r.a, r.src, &r.cfg)
-	if id := r.idInEnvironment(); id != "" && id != clusterID {
+	if id := r.idInEnvironment(); id != "" && id != p.ClusterID {
 		r.a.Note("warning: the environment names cluster %s. The server goes by its disks, but it would format an empty one with "+
-			"that id; change it to %s", id, clusterID)
+			"that id; change it to %s", id, p.ClusterID)
 	}
+}
+
+func (r *restoreRun) rewriteFormatFile(path string, p config.Restoration) {
+	var err error
+	if dir := r.otherNodeOf(path); dir != "" {
+		err = fmt.Errorf("it also belongs to the node in %s", dir)
+	} else { // it has no secret now, and the server's user must read it whoever has written it
+		err = durable.WriteFile(path, FormatArguments{ClusterID: p.ClusterID}.Text(), 0o644)
+	}
+	switch {
+	case r.formatFile.ClusterID == p.ClusterID:
+	case err != nil:
+		r.a.Note(`warning: %s still names cluster %s: %v. "tidemark cluster join" and "cluster format" for the restored node need `+
+			`one with only {"cluster_id": "%s"}`, path, r.formatFile.ClusterID, err, p.ClusterID)
+	case p.Founds:
+		r.a.Note(`note: before a "tidemark cluster add", write the new id into cluster_id of the cluster.json from "cluster init"`)
+	}
+}
+
+// otherNodeOf returns the metadata directory of a node that still has the cluster of a FormatFile, and its settings
+// beside that file, or "". A rehearsal may borrow the settings of a node that runs, and must leave them as they are.
+func (r *restoreRun) otherNodeOf(formatPath string) string {
+	for _, settings := range []string{settingsFile(r.src), filepath.Join(filepath.Dir(formatPath), "server.properties")} {
+		text, err := readSmallFile(settings)
+		if err != nil {
+			continue
+		}
+		cfg, err := config.LoadServer(config.ServerSources{FileName: settings, File: text})
+		if err == nil && absolute(cfg.MetadataDir) != absolute(r.cfg.MetadataDir) && isFormattedFor(cfg.MetadataDir, r.formatFile.ClusterID) {
+			return cfg.MetadataDir
+		}
+	}
+	return ""
+}
+
+func isFormattedFor(dir, clusterID string) bool {
+	meta, err := readSmallFile(filepath.Join(dir, metaPropertiesFile))
+	return err == nil && bytes.Contains(meta, []byte(clusterID))
 }
 
 // ownedDir is a data directory with its owner.
