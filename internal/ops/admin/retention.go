@@ -36,7 +36,7 @@ var losing = []string{"cleanup.policy", "retention.bytes", "retention.ms", "uncl
 func Losses(ctx context.Context, r *cluster.Reader, timeout time.Duration, of cluster.Resource, c cluster.Change) []string {
 	canLose := func(name string) bool {
 		if of.Type == kmsg.ConfigResourceTypeBroker {
-			return slices.Contains(losing, topicNames[name])
+			return slices.Contains(losing, topicNames[name]) || slices.Contains(ofBackups, name)
 		}
 		return of.Type == kmsg.ConfigResourceTypeTopic && slices.Contains(losing, name)
 	}
@@ -180,6 +180,11 @@ func (p *Plan) weighTopic(ctx context.Context, r *cluster.Reader, timeout time.D
 
 // weighBrokers counts what some edits cost the topics that have no value of their own.
 func (p *Plan) weighBrokers(ctx context.Context, r *cluster.Reader, whose string, edits []edit) {
+	for _, e := range edits {
+		if text := e.backupConsequence(); text != "" {
+			p.warn("%s", text)
+		}
+	}
 	edits = slices.DeleteFunc(edits, func(e edit) bool { return topicNames[e.name] == "" })
 	if len(edits) == 0 {
 		return
