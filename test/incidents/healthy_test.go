@@ -159,6 +159,13 @@ var rowsOfBuckets = []calmRow{
 	{"remote/delete.go", "remote delete {bucket} {unused} --yes; {refused} remote delete {bucket} {in use} --yes"},
 }
 
+// rowsOfBackups are for a cluster that takes restore points, while its topic busy is written and trimmed.
+var rowsOfBackups = []calmRow{
+	{"backup/list.go", "backup now; backup list {bucket}; backup list {bucket} {cluster}; backup list {bucket} --verify"},
+	{"cluster describe", "cluster describe --check"},
+	{"serve/restore.go", "backup restore {cluster} --data-dir {new} --set remote.log.storage.url={bucket} --yes"},
+}
+
 // withoutCalmRow tells why a healthy cluster is not asked a question.
 var withoutCalmRow = map[string]string{
 	"exporter/command.go": "it has no exit code: the test reads its verdicts in every round",
@@ -168,7 +175,7 @@ var withoutCalmRow = map[string]string{
 
 func TestEveryJudgingCommandIsAskedAboutAHealthyCluster(t *testing.T) {
 	asked := map[string]bool{}
-	for _, row := range slices.Concat(calmRows, calmRowsOfTidemark, disturbingRows, rowsInTransition, rowsOfMirrors, rowsOfBuckets) {
+	for _, row := range slices.Concat(calmRows, calmRowsOfTidemark, disturbingRows, rowsInTransition, rowsOfMirrors, rowsOfBuckets, rowsOfBackups) {
 		asked[row.judge] = true
 	}
 	all := slices.Concat(mustBeAsked(), slices.Collect(maps.Keys(judgedElsewhere)))

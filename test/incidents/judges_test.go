@@ -49,6 +49,7 @@ var judgedElsewhere = map[string]string{
 	"acl/acl.go":           "it judges whether a file can name each ACL, and has them all or none",
 	"acl/propose.go":       "TestWhyAsksAllNodesAndSaysWhichItCouldNot in test/access",
 	"acl/why.go":           "TestWhyAsksAllNodesAndSaysWhichItCouldNot in test/access",
+	"backup/list.go":       "TestAStoreThatFailsNeverLetsAPointPass in internal/ops/remote",
 	"bench/consume.go":     "it measures, and gives up on a log that ends early",
 	"consume/run.go":       "it prints records, and gives up on a log that ends early",
 	"consume/share.go":     "the same, for a share group that does not finish",
@@ -78,6 +79,7 @@ var judgedElsewhere = map[string]string{
 	"schema/copy.go":       "it reads two registries and no cluster: TestRecordsGoInAndComeOut in internal/cli has ones that fail",
 	"security/finish.go":   "TestNodeThatWasNotAskedNeverLetsSecurityPassOrFinish in test/nodes",
 	"security/status.go":   "the same",
+	"serve/restore.go":     "it reads a bucket and no cluster, and fails if a request does: TestARestoreWithGapsEndsWithAFinding in internal/cli",
 	"quarantine/change.go": "gaps_test.go beside it",
 }
 

@@ -48,6 +48,8 @@ func TestTraps(t *testing.T) {
 	t.Run("raft's messages need ClusterAction", s.raft)
 	t.Run("only Alter on the cluster makes or promotes a mirror", s.mirrors)
 	t.Run("only Alter on the cluster restores a topic from the bucket", s.restores)
+	t.Run("the steps of a restore point need ClusterAction", s.backupSteps)
+	t.Run("restore points are shown with Describe, and taken with Alter on the cluster", s.restorePoints)
 }
 
 func (s *scene) pushingClients(t *testing.T) {

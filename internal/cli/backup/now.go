@@ -23,7 +23,7 @@ func nowCommand(a *app.App) *cobra.Command {
 		Short: "Take a restore point now, and wait until the bucket has it",
 		Long: "Asks the running cluster for a restore point, for example before a deployment. It ends when the bucket has a whole\n" +
 			"point with all that was acknowledged before the command began, and prints its instant for --at. It needs\n" +
-			"backup.enable=true, and Alter and Describe on the cluster.\n\n" +
+			"backup.enable=true, and Alter on the cluster.\n\n" +
 			"It gives up after 10 minutes, or after --timeout, or when the attempts have failed for 30 seconds. The exit code is\n" +
 			"then 1, and the cluster keeps trying.",
 		Example: "  tidemark backup now",
@@ -67,7 +67,7 @@ func explainNow(a *app.App, err error, timeout time.Duration) error {
 	case errors.Is(err, backupreport.ErrNotTold):
 		return app.Failed("%w", err).Fix("restore points need this release of Tidemark on all brokers")
 	case errors.Is(err, kerr.ClusterAuthorizationFailed):
-		return app.Failed("this user may not ask for a restore point: %w", err).Fix("it needs Alter and Describe on the cluster")
+		return app.Failed("this user may not ask for a restore point: %w", err).Fix("it needs Alter on the cluster")
 	case errors.Is(err, context.DeadlineExceeded):
 		return app.Failed("there is no new restore point after %s", moment.FormatDuration(timeout)).
 			Fix("a first point uploads all records; wait longer with --timeout")
