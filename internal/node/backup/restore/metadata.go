@@ -19,8 +19,7 @@ import (
 // cleanly in this epoch, and so stays eligible.
 const BrokerEpoch = 1
 
-// skippedSchemaIDs keeps clients that have cached a schema from meeting another one under its id.
-const skippedSchemaIDs = 100_000
+const skippedSchemaIDs = image.SkippedSchemaIDs
 
 // defaultSchemaContext is the name of the registry's default context, which may have got its first id after the point.
 const defaultSchemaContext = "."

@@ -6,6 +6,10 @@ import (
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
 )
 
+// SkippedSchemaIDs is by how much a restore raises the highest schema ids. That keeps clients that have cached a schema
+// from meeting another one under its id.
+const SkippedSchemaIDs = 100_000
+
 // firstProducerIDSetting is stored beside the salt key, as a setting of the broker that cannot exist.
 const firstProducerIDSetting = "restore.first.producer.id"
 

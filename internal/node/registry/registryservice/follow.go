@@ -167,7 +167,8 @@ func (s *Service) keepIDs(r *reader, given map[string]int32) {
 	}
 	ctx, cancel := context.WithTimeout(s.running, readTimeout)
 	defer cancel()
-	if _, err := s.sendRecords(ctx, r.position, records); err == nil {
+	if _, err := s.sendRecords(ctx, r.position, records); err == nil && r.hasLoss {
+		r.hasLoss = false
 		s.opts.Logger.Warn("the schema registry has lost schemas; their ids stay taken", "topic", wire.SchemasTopic)
 	}
 }

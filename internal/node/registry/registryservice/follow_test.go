@@ -135,6 +135,24 @@ func TestLostIDsAreWrittenOnceWhenTheLeaderTakesThem(t *testing.T) {
 	}
 }
 
+func TestTheIDsThatARestoreSkipsAreNoLoss(t *testing.T) {
+	for highest, isLoss := range map[int32]bool{
+		1 + image.SkippedSchemaIDs: false, 1 + 2*image.SkippedSchemaIDs: false, 2: true, 2 + image.SkippedSchemaIDs: true,
+	} {
+		leader := &otherBroker{}
+		leader.write("kept", 1)
+		s := following(t, leader)
+		var logged strings.Builder
+		s.opts.Logger = slog.New(slog.NewTextHandler(&logged, nil))
+		r := s.mustRead(t, nil, "[kept] 1")
+		s.keepIDs(r, map[string]int32{registry.DefaultContext: highest})
+		s.mustRead(t, nil, fmt.Sprint("[kept] ", highest))
+		if strings.Contains(logged.String(), "has lost schemas") != isLoss {
+			t.Errorf("with the highest id %d, the log has %q", highest, &logged)
+		}
+	}
+}
+
 func TestALeaderWithoutTheAPIIsNamed(t *testing.T) {
 	s := following(t, &otherBroker{fault: func(*wire.SchemaLogRequest) error { return io.EOF }})
 	if r, err := s.readOn(nil, true); r != nil || err == nil || !strings.Contains(err.Error(), "release 0.3.0") {

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"maps"
 
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/registry"
 	"github.com/tidemark-io/tidemark/internal/node/wire"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
@@ -25,6 +26,8 @@ type reader struct {
 	troubles map[registry.TroubleKind]int64
 	logger   *slog.Logger
 	last     *snapshot
+	// hasLoss is set from when an id was kept that a schema has had, until that is reported.
+	hasLoss bool
 }
 
 func newReader(topicID types.UUID, logger *slog.Logger) *reader {
@@ -72,6 +75,11 @@ func (r *reader) note(t *registry.Trouble, offset int64) {
 
 // keepIDs makes the state give none of the ids up to the given ones, by context.
 func (r *reader) keepIDs(highest map[string]int32) {
+	for context, id := range highest {
+		lacking := id - r.state.HighestID(context)
+		isSkipped := lacking%image.SkippedSchemaIDs == 0 // by one restore or more
+		r.hasLoss = r.hasLoss || lacking > 0 && !isSkipped
+	}
 	if r.state.KeepIDs(highest) {
 		r.last = nil
 	}
