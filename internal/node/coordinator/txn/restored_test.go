@@ -24,6 +24,7 @@ func TestTxnTrapAProducerThatOutlivesARestoreCannotCommitWhatThePointLacks(t *te
 	r.restore()
 	want(r, "the open transaction", r.status(), PrepareAbort)
 	r.answerAll()
+	want(r, "the reason", r.events[0].Kind, CutByRestore)
 	later := record.Producer{ID: old.ID, Epoch: old.Epoch + 1} // the old cluster has given that after the point
 	for _, p := range []record.Producer{old, later, {ID: firstIDAfterRestore - 1}} {
 		want(r, "add", r.add(p), kerrors.ProducerFenced)

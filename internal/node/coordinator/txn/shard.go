@@ -50,6 +50,7 @@ const (
 	TimedOut
 	MarkerRefused // the partition will never take the marker
 	MarkerOverdue // the partition has not taken it for another minute
+	CutByRestore  // it was open at the restore point
 )
 
 // Shard holds the transactional ids of one partition. The caller makes one call at a time.

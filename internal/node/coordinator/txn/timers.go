@@ -110,14 +110,17 @@ func (s *Shard) timeOut(now coordinator.Now, id string) coordinator.Output {
 	if st.Status == Ongoing || st.ending() && s.deliveries[id] == nil {
 		s.timers.Set(timer{timeOut, id}, now.TickMs+writePauseMs) // the log may refuse the Prepare record
 	}
-	late := st.Producer
+	late, kind := st.Producer, TimedOut
+	if s.isFromBeforeRestore(late) {
+		kind = CutByRestore
+	}
 	if st.Status != Ongoing || !s.fence(&st) {
 		return coordinator.Output{}
 	}
 	out := s.prepare(now, id, st)
 	out.Effects = append(out.Effects, effect(func(_ coordinator.Now, err error) coordinator.Output {
 		if err == nil {
-			s.env.Observe(Event{Kind: TimedOut, ID: id, Producer: late})
+			s.env.Observe(Event{Kind: kind, ID: id, Producer: late})
 		}
 		return coordinator.Output{}
 	}))

@@ -172,6 +172,8 @@ func (s *Service) observe(e txn.Event) {
 	case txn.TimedOut:
 		s.timedOut.Add(1)
 		log(slog.LevelInfo, "aborted a transaction that its producer did not end within transaction.timeout.ms")
+	case txn.CutByRestore:
+		log(slog.LevelInfo, "aborted a transaction that was open at the restore point")
 	case txn.MarkerRefused:
 		log(slog.LevelWarn, "a partition refuses the marker of a transaction; if another broker has not taken over as coordinator, run tidemark txn list",
 			"partition", e.Partition.String(), "answer", e.Code.Name())
