@@ -70,7 +70,7 @@ func (p *Plan) beginLog(ctx context.Context, logs *log.Manager, node config.Node
 	case !row.HasSlices():
 		return l, l.TruncateFullyAndStartAt(row.Start)
 	}
-	data, err := p.source.ReadObject(ctx, p.localKey(row))
+	data, err := readSealed(ctx, p.source, p.localKey(row))
 	if err != nil {
 		return nil, err
 	}

@@ -19,7 +19,7 @@ import (
 )
 
 // planObject is the name of the plan within tier.RestoreFolder. It is written when the slices are copied.
-const planObject = "plan.json"
+const planObject = "plan"
 
 // ErrNoPlan means that the first controller has not got as far as storing the plan.
 var ErrNoPlan = errors.New("the bucket has no plan of a restore")
@@ -178,7 +178,7 @@ func (p *Plan) Store(ctx context.Context, args config.Restore) error {
 	if err != nil {
 		return err
 	}
-	return p.source.WriteObject(ctx, tier.RestoreFolder(p.ClusterID)+planObject, append(data, '\n'))
+	return writeSealed(ctx, p.source, tier.RestoreFolder(p.ClusterID)+planObject, append(data, '\n'))
 }
 
 // describeTopics names the folders that get slices. Otherwise the tools would take them for damaged until their leaders run.
@@ -214,7 +214,7 @@ func (p *Plan) copySlices(ctx context.Context, row *tier.Row) error {
 	if err != nil {
 		return err
 	}
-	return p.source.WriteObject(ctx, p.localKey(row), local.Encode())
+	return writeSealed(ctx, p.source, p.localKey(row), local.Encode())
 }
 
 // requireNamed returns an error for a gap that the plan does not name.
@@ -236,7 +236,7 @@ func (p *Plan) requireNamed(damage points.Damage) error {
 func Load(ctx context.Context, store objstore.Store, clusterID string, args config.Restore) (*Plan, error) {
 	source := points.Bucket{Store: store, ClusterID: args.Source}
 	key := tier.RestoreFolder(clusterID) + planObject
-	data, err := source.ReadObject(ctx, key)
+	data, err := readSealed(ctx, source, key)
 	if errors.Is(err, objstore.ErrNotFound) {
 		return nil, ErrNoPlan
 	}
@@ -247,7 +247,7 @@ func Load(ctx context.Context, store objstore.Store, clusterID string, args conf
 	err = json.Unmarshal(data, &r)
 	name, isName := tier.ParsePointName(r.Point)
 	if err != nil || !isName || r.ClusterID != clusterID {
-		return nil, fmt.Errorf("%s is damaged; begin again with empty directories and another cluster id", key)
+		return nil, damagedForGood(key)
 	}
 	if err := checkSameRequest(ctx, source, r, name, args); err != nil {
 		return nil, err

@@ -1,0 +1,41 @@
+package restore
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"hash/crc32"
+	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/points"
+)
+
+// What the first controller leaves for the other nodes ends with a seal: the checksum of its key and its content. A node that
+// took a changed plan, or the object of another partition, would get other replicas than its peers.
+
+const sealBytes = len("01234567\n")
+
+func sealOf(key string, content []byte) []byte {
+	table := crc32.MakeTable(crc32.Castagnoli)
+	return fmt.Appendf(nil, "%08x\n", crc32.Update(crc32.Checksum([]byte(key), table), table, content))
+}
+
+func writeSealed(ctx context.Context, b points.Bucket, key string, content []byte) error {
+	return b.WriteObject(ctx, key, slices.Concat(content, sealOf(key, content)))
+}
+
+func readSealed(ctx context.Context, b points.Bucket, key string) ([]byte, error) {
+	data, err := b.ReadObject(ctx, key)
+	if err != nil {
+		return nil, err
+	}
+	content := data[:max(0, len(data)-sealBytes)]
+	if !bytes.Equal(data[len(content):], sealOf(key, content)) {
+		return nil, damagedForGood(key)
+	}
+	return content, nil
+}
+
+func damagedForGood(key string) error {
+	return fmt.Errorf("%s is damaged. Put the object back, or begin again with empty directories and another cluster id", key)
+}
