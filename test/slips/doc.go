@@ -23,6 +23,12 @@
 // In each cell node 1 comes to lead, retention, the cleaner and the uploads get their turn, and clients write. At the
 // end, the other replicas and the bucket must still have everything.
 //
+// Two more places have the objects of restore points, with objectSlips (points_test.go):
+//
+//   - backup: a point or a pack of a single node has slipped. A restore takes the newest point that has not, names the
+//     damage, and lacks only what that held. Then the original runs, and its next point must bring everything back.
+//   - restoring: the first of three nodes is restored, and what it has left for the others has slipped. The second refuses.
+//
 // Without flags the test runs a sample that TESTKIT_SEED chooses. -cells takes a regular expression for the names of
 // cells, so "-cells ." runs the whole table. -list-cells only prints the names.
 package slips

@@ -80,6 +80,12 @@ func (r *run) play() (string, error) {
 }
 
 func (r *run) playSteps() error {
+	switch r.template.where {
+	case backup:
+		return r.playBackup()
+	case restoring:
+		return r.playRestoring()
+	}
 	r.step = "at the first start"
 	if err := r.site.load(r.slipped); err != nil {
 		return err

@@ -26,8 +26,8 @@ var (
 	fullLogs  = flag.Bool("full-logs", false, "print all that the nodes of a failed cell have logged")
 )
 
-// sampleSize is how many cells run without -cells.
-const sampleSize = 30
+// sampleSize is how many cells run without -cells. Those of restore points are few, and have a sample of their own.
+const sampleSize, pointSampleSize = 30, 8
 
 // cell is one row of the table. It has either a slip of a kind of file, or a wrong run. A chore is a slip of all of node 1.
 type cell struct {
@@ -65,21 +65,29 @@ func (c cell) applySlip() (files tree, changed []string) {
 	return files, changed
 }
 
-func cellsOf(tpl *template) (cells []cell) {
+func cellsOfKinds(tpl *template, kinds map[string][][]string, slips []fileSlip) (cells []cell) {
+	for _, kind := range slices.Sorted(maps.Keys(kinds)) {
+		for i := range slips {
+			c := cell{template: tpl, slip: &slips[i], kind: kind, candidates: kinds[kind]}
+			if _, changed := c.applySlip(); len(changed) > 0 {
+				cells = append(cells, c)
+			}
+		}
+	}
+	return cells
+}
+
+func cellsOf(tpl *template) []cell {
+	if tpl.history != nil {
+		return pointCells(tpl)
+	}
 	kinds := tpl.files.kinds()
 	if tpl.stopped != nil {
 		for kind := range tpl.stopped.kinds() {
 			delete(kinds, kind)
 		}
 	}
-	for _, kind := range slices.Sorted(maps.Keys(kinds)) {
-		for i := range fileSlips {
-			c := cell{template: tpl, slip: &fileSlips[i], kind: kind, candidates: kinds[kind]}
-			if _, changed := c.applySlip(); len(changed) > 0 {
-				cells = append(cells, c)
-			}
-		}
-	}
+	cells := cellsOfKinds(tpl, kinds, fileSlips)
 	if tpl.stopped == nil {
 		cells = append(cells, choreCells(tpl)...)
 	}
@@ -104,7 +112,9 @@ func choose(t *testing.T, table []cell, seed uint64) []cell {
 	}
 	chosen := slices.SortedFunc(slices.Values(table), func(a, b cell) int { return cmp.Compare(places[a.String()], places[b.String()]) })
 	if *cellsFlag == "" {
-		return chosen[:sampleSize]
+		ofNodes := slices.DeleteFunc(slices.Clone(chosen), func(c cell) bool { return c.template.history != nil })
+		ofPoints := slices.DeleteFunc(chosen, func(c cell) bool { return c.template.history == nil })
+		return slices.Concat(ofNodes[:sampleSize], ofPoints[:pointSampleSize])
 	}
 	wanted, err := regexp.Compile(*cellsFlag)
 	if err != nil {
@@ -119,19 +129,26 @@ func choose(t *testing.T, table []cell, seed uint64) []cell {
 
 // makeTable builds the templates. It leaves out those of which -cells cannot mean a cell.
 func makeTable(t *testing.T, program, sourcesDir string, seed uint64) (table []cell) {
-	sizes := []int{1, 3}
+	sizes, withPoints := []int{1, 3}, true
 	switch where, _, _ := strings.Cut(*cellsFlag, "/"); {
 	case strings.Contains(*cellsFlag, "|^"):
 	case where == "^"+single:
-		sizes = []int{1}
+		sizes, withPoints = []int{1}, false
 	case where == "^"+follower || where == "^"+leader:
-		sizes = []int{3}
+		sizes, withPoints = []int{3}, false
+	case where == "^"+backup || where == "^"+restoring || where == "^("+backup+"|"+restoring+")":
+		sizes = nil
 	}
+	var templates []*template
 	for _, size := range sizes {
-		for _, tpl := range newBuilder(t, program, sourcesDir, size).build() {
-			tpl.seed = seed
-			table = append(table, cellsOf(tpl)...)
-		}
+		templates = append(templates, newBuilder(t, program, sourcesDir, fmt.Sprint("source-", size), size).build()...)
+	}
+	if withPoints {
+		templates = append(templates, newBuilder(t, program, sourcesDir, "source-"+backup, 1).buildPoints()...)
+	}
+	for _, tpl := range templates {
+		tpl.seed = seed
+		table = append(table, cellsOf(tpl)...)
 	}
 	return table
 }

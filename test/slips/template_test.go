@@ -44,6 +44,8 @@ type template struct {
 	// stopped is set if the nodes were killed, and has their files at the last clean stop. Such a template is only for
 	// the kinds that a clean stop removes, like the journal.
 	stopped tree
+	// history is set if the template is for the objects of restore points.
+	history *history
 }
 
 const smallSegments = "internal.segment.bytes=1024"
@@ -72,8 +74,8 @@ type builder struct {
 }
 
 // newBuilder starts the source of the mirror, which runs until the test ends.
-func newBuilder(t *testing.T, program, sourcesDir string, size int) *builder {
-	b := &builder{t: t, sourceName: fmt.Sprint("source-", size), firstTimestamp: time.Now().Add(-48 * time.Hour)}
+func newBuilder(t *testing.T, program, sourcesDir, sourceName string, size int) *builder {
+	b := &builder{t: t, sourceName: sourceName, firstTimestamp: time.Now().Add(-48 * time.Hour)}
 	b.ledger = &ledger{topics: map[string]*topicLedger{}, states: map[string]string{}}
 	b.source = testkit.Start(t, rig.Spec{Program: program})
 	b.source.Nodes[0].LogLines = 1
@@ -333,11 +335,15 @@ func (b *builder) changeAndDelete() {
 	_, err := b.admin.DeleteTopic(b.t.Context(), deletedTopic)
 	b.must(err)
 	delete(b.ledger.topics, deletedTopic)
+	b.deleteGroup()
+	b.deleteKeyForGood("deleted early")
+}
+
+func (b *builder) deleteGroup() {
 	b.await("the deletion of a group", func(ctx context.Context) error {
 		_, err := b.admin.DeleteGroup(ctx, deletedGroup)
 		return err
 	})
-	b.deleteKeyForGood("deleted early")
 }
 
 // deleteKeyForGood returns when no replica has the key or its tombstone. Later tombstones stay.

@@ -108,6 +108,7 @@ var (
 	partitionName = regexp.MustCompile(`^[\w.-]+-\d+$`)
 	serialNumber  = regexp.MustCompile(`\d{10}[0-9a-f-]*`)
 	randomID      = regexp.MustCompile(`^([\w-]{22}|[0-9a-f]{32})$`)
+	idAndNumber   = regexp.MustCompile(`^[\w-]{22}-\d+\.tiered$`)
 	plainNumber   = regexp.MustCompile(`^\d+$`)
 )
 
@@ -136,6 +137,8 @@ func patternOf(name string) string {
 		switch {
 		case isWithin(name, bucketDir) && randomID.MatchString(part):
 			parts[i] = "ID"
+		case idAndNumber.MatchString(part):
+			parts[i] = "ID-P.tiered"
 		case plainNumber.MatchString(part) && len(part) < 10:
 			parts[i] = "P"
 		default:
