@@ -102,7 +102,7 @@ func (w *world) judgeLeader(p *partition, n *node) {
 	if election != nil || h.isSlip && isAllowed {
 		p.deletedBelow = 0
 	}
-	from := p.agreesBelow(r.Log)
+	from := p.agreesBelow(r.Log, r.View.EpochStart)
 	if from >= p.committed || !isAllowed {
 		return // the checks of electable replicas find a loss that is not allowed
 	}
@@ -139,9 +139,10 @@ func (w *world) checkOwed(p *partition, n *node, election *uncleanElection) {
 }
 
 // agreesBelow returns the offset below which a log is known to have the committed records. Two logs that have the same
-// leader epoch at an offset are equal up to there.
-func (p *partition) agreesBelow(l *log.Log) int64 {
-	end := min(l.LogEndOffset(), p.committed)
+// leader epoch at an offset are equal up to there. What a leader has appended since epochStart does not count, because it
+// may be deleted already, and its epoch with it.
+func (p *partition) agreesBelow(l *log.Log, epochStart int64) int64 {
+	end := min(l.LogEndOffset(), epochStart, p.committed)
 	for ; end > l.LocalStartOffset(); end-- {
 		known, isKnown := p.epochAt[end-1]
 		if epoch, ok := hooks.EpochAt(l, end-1); isKnown && ok && epoch == known {
