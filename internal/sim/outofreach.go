@@ -53,6 +53,9 @@ var outOfReach = []unreachable{
 		"metadata/controller/ownformats.go:ownFormatsUpdate:InvalidUpdateVersion",
 		"metadata/quorum/membership/change.go:Upgrade:InvalidUpdateVersion#2",
 	}},
+	{"a log must be closed or cut while its leader accepts a loss, and a run accepts one only after its faults", []string{
+		"storage/log/accept.go:changeGaps:NotLeaderOrFollower",
+	}},
 	{"no topic of a run validates the schemas of its records", []string{
 		"replica/produce.go:awaitSchemas:NotEnoughReplicas",
 	}},

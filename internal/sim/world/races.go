@@ -30,6 +30,10 @@ var races = []race{
 	{jobsTopic, "share/sharefetch/session.go:use:Lock", endSessions},
 	{mirroredTopic, "replica/mirrorfetch/service.go:follow:Lock", electAway},
 	{"", "metadata/quorum/change.go:beginChange:Lock", deposeDuringChange},
+	{"", "metadata/quorum/change.go:awaitStep:Lock", deposeDuringChange},
+	{"", "metadata/quorum/propose.go:NextOffset:Lock", deposeDuringChange},
+	{offsetsLog, "coordinator/runtime/load.go:listen:Lock", electAgainDuringLoad},
+	{offsetsLog, "replica/partition.go:stepQuietly:Lock", restartFollower},
 }
 
 // longestHold is long enough for a leader of the quorum to notice that it is alone.
@@ -62,9 +66,20 @@ func waitUpTo(limit time.Duration, holds func() bool) bool {
 	return holds()
 }
 
-// runRace draws one of the races that the run has the topic for.
+// drawRace draws a topic that the run has, and then one of its races. So those of a rare topic keep their share.
+func (w *world) drawRace() race {
+	var topics []string
+	for _, r := range races {
+		if !slices.Contains(topics, r.topic) && (r.topic == "" || w.onlyPartitionOf(r.topic) != nil) {
+			topics = append(topics, r.topic)
+		}
+	}
+	topic := pick(w, topics...)
+	return pick(w, slices.DeleteFunc(slices.Clone(races), func(r race) bool { return r.topic != topic })...)
+}
+
 func runRace(w *world, f fault) {
-	r := pick(w, slices.DeleteFunc(slices.Clone(races), func(r race) bool { return r.topic != "" && w.onlyPartitionOf(r.topic) == nil })...)
+	r := w.drawRace()
 	f.node = w.activeController()
 	if r.topic != "" {
 		f.partition = w.onlyPartitionOf(r.topic)
@@ -133,6 +148,45 @@ func electAwayAndBack(w *world, f fault, h *heldStep) {
 	}
 	electAway(w, f, h)
 	w.electAndWait(f.partition, f.node.id)
+}
+
+// electAgainDuringLoad gives a coordinator that loads its log a new leader epoch, of which its replica hears first.
+func electAgainDuringLoad(w *world, f fault, load *heldStep) {
+	electAway(w, f, nil)
+	w.electAndWait(f.partition, f.node.id)
+	if !load.isReached {
+		return
+	}
+	heal := cutOffFromControllers(w, f) // so that one image has both elections
+	electAwayAndBack(w, f, load)
+	news, release := w.holdStep(f.node, "coordinator/runtime/runtime.go:OnElected:Lock")
+	heal()
+	news.awaitGoroutine()
+	load.isReleased = true
+	time.Sleep(50 * time.Millisecond)
+	release()
+}
+
+// restartFollower lets a leader hear of a follower's next process, while it may hold a fetch of the last one.
+func restartFollower(w *world, f fault, h *heldStep) {
+	_, releaseSecond := w.holdStep(f.node, h.place) // each follower has a fetch of its own
+	defer releaseSecond()
+	third, releaseThird := w.holdStep(f.node, h.place)
+	defer releaseThird()
+	if !h.awaitGoroutine() {
+		return
+	}
+	waitUpTo(500*time.Millisecond, func() bool { return third.isReached })
+	follower := pick(w, slices.DeleteFunc(slices.Clone(w.nodes), func(n *node) bool { return n == f.node })...)
+	heal := cutOffFromControllers(w, f) // the fetch would hold up an earlier image
+	before := w.metadata.Offset
+	follower.kill(0)
+	waitUpTo(2*time.Second, func() bool {
+		broker, isRegistered := w.metadata.Cluster.Broker(follower.id)
+		return isRegistered && broker.Epoch > before
+	})
+	heal()
+	time.Sleep(500 * time.Millisecond)
 }
 
 // electAndWait leaves the nodes and their clients some time to hear of the new leader.
