@@ -134,7 +134,7 @@ var needs = map[string]string{
 	"start-from-files": "theme=mixed nodes=3 slip:freed-disk topic:ledger topic:table calm-start=6s",
 	"miss-tombstones":  "theme=outages calm-start=6s",
 	"no-lease":         "theme=gentle nodes=3",
-	"delete-early":     "theme=deleted-starts nodes=3",
+	"delete-early":     "theme=deleted-starts nodes=3 purged-b.durability=strict",
 	"answer-early":     "nodes=3 commits",
 	"two-owners":       "members",
 	"stranger-commits": "members",

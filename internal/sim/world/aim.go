@@ -79,6 +79,9 @@ const (
 
 // happen may aim a fault and a check at an event. p is nil if that concerns no single partition.
 func (w *world) happen(e event, n *node, p *partition) {
+	if p != nil && p.onEvent != nil {
+		p.onEvent(e, n)
+	}
 	if w.isCalm || p != nil && p.topic.isInternal && w.Chance(70) {
 		return
 	}
@@ -92,7 +95,7 @@ func (w *world) happen(e event, n *node, p *partition) {
 			w.checkRecovery(n, pick(w, 0, 50, 50, 100))
 		})
 	}
-	if a.drawsFaults && now >= a.strikeAt && w.faults.running <= w.faults.limit {
+	if a.drawsFaults && now >= a.strikeAt && w.faults.running <= w.faults.limit && !w.faults.isInScene {
 		a.strikeAt = now + w.UpTo(strikesEvery)
 		w.strikeAfter(e, n, p)
 	}

@@ -130,7 +130,7 @@ func (w *world) clusterSettings() []string {
 		fmt.Sprint("replica.high.watermark.checkpoint.interval.ms=", choose(w, "watermark-checkpoint-ms", 300, 5000)),
 		fmt.Sprint("replication.move.rate=", w.moveRate()),
 		fmt.Sprint("broker.replace.after.ms=", w.replaceAfterMs()),
-		fmt.Sprint("log.segment.delete.delay.ms=", choose(w, "delete-delay-ms", 300, 5000)),
+		fmt.Sprint("log.segment.delete.delay.ms=", w.deleteDelayMs()),
 	)
 }
 

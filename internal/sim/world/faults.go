@@ -15,6 +15,9 @@ import (
 type faults struct {
 	kinds []*faultKind
 	aims  map[event]*aim
+	// scenes are those that the run may still play, and isInScene is set during one.
+	scenes    []*faultKind
+	isInScene bool
 	// survivingPercents are how much of the unsynced writes a power cut may leave.
 	survivingPercents []int
 	// limit is how many faults may be running when one is drawn. An aimed fault may be one more.
@@ -49,6 +52,8 @@ type faultKind struct {
 	delays bool
 	// isOperators is set for the steps and slips of the operator. They get only brokers.
 	isOperators bool
+	// isScene is set for the rows of scenes.
+	isScene bool
 	// announcesItself is set if the fault may not come about once it has begun. It calls announce if it does.
 	announcesItself bool
 	// atLeast is added to the time for which the fault lasts.
@@ -104,7 +109,7 @@ var machineFaults = []faultKind{
 
 // chooseKinds gives each run that is not gentle at least one kind of crash.
 func (w *world) chooseKinds() {
-	kinds := slices.Clone(machineFaults)
+	kinds := slices.Concat(machineFaults, scenes)
 	for _, kind := range operatorSteps {
 		kind.isOperators = true
 		kinds = append(kinds, kind)
@@ -121,7 +126,11 @@ func (w *world) chooseKinds() {
 		kinds = append(kinds, crashes[w.draw("only-crash", len(crashes))])
 	}
 	for _, kind := range kinds {
-		if w.include(kind.name) {
+		switch {
+		case !w.include(kind.name):
+		case kind.isScene:
+			w.faults.scenes = append(w.faults.scenes, slices.Repeat([]*faultKind{&kind}, timesOfScene)...)
+		default:
 			w.faults.kinds = append(w.faults.kinds, &kind)
 		}
 	}
@@ -149,6 +158,7 @@ func (w *world) makeFaults(length time.Duration) {
 	w.isCalm = false
 	pause := choose(w, "pause-between-faults", time.Second, 2*time.Second, 4*time.Second)
 	for until := machine.Now() + length; machine.Now() < until; {
+		w.mayBeginScene()
 		time.Sleep(w.UpTo(pause))
 		mayStrike := w.faults.running < w.faults.limit
 		if w.faults.areGentle {
@@ -227,6 +237,7 @@ func (w *world) strike(f fault, delay time.Duration) {
 			w.faults.delaying--
 			w.faults.delayedAt = machine.Now()
 		}
+		w.faults.isInScene = w.faults.isInScene && !f.kind.isScene
 		w.faults.running--
 	})
 }

@@ -21,11 +21,13 @@ func (w *world) draw(name string, n int) int {
 // ingredients, and fewer other faults. A run of the theme "mixed" has each ingredient with its usual chance.
 var themes = map[string]string{
 	"diverging-logs": `isolate-and-kill full-disk no-descriptors aim:truncation aim:transaction-marker transactions
-		descriptors=32 delete-delay-ms=5000 flapping-leaders`,
+		descriptors=32 delete-delay-ms=5000 flapping-leaders diverge-and-return`,
 	"new-replicas": `topic:table topic:purged reassign-and-back slip:new-disk elect kill stop aim:new-copy
-		uneven-compaction calm-start=6s table-a.replicas=3 table-b.replicas=3`,
-	"deleted-starts": "topic:purged quiet-partitions delete-records kill isolate-and-kill full-disk aim:start aim:new-log-start",
-	"power":          "power-cut power-cut-of-all full-disk transactions aim:start aim:failed-write aim:new-segment",
+		uneven-compaction calm-start=6s table-a.replicas=3 table-b.replicas=3
+		reassign-and-elect cleaner-1=threads=0 cleaner-2=threads=1 table-a.pace=300ms`,
+	"deleted-starts": `topic:purged quiet-partitions delete-records kill isolate-and-kill full-disk aim:start aim:new-log-start
+		diverge-and-return purged-b.durability=replicated purged-b.replicas=3`,
+	"power": "power-cut power-cut-of-all full-disk transactions aim:start aim:failed-write aim:new-segment",
 	"bad-disks": `failed-fsync failed-read failed-directory-fsync flipped-bits flipped-index-bits flipped-metadata-bit
 		topic:ledger calm-start=6s`,
 	"old-leaders": "old-leader old-controller old-broker slow-steps races stop transactions aim:election aim:isr-join",

@@ -29,6 +29,9 @@ type partition struct {
 	deletedBelow int64
 	// awaitsMarker is set from the request that ends a transaction in this partition until the next append.
 	awaitsMarker bool
+	// isQuiet is set while a scene wants the workloads to leave it alone. onEvent, unless it is nil, belongs to a scene.
+	isQuiet bool
+	onEvent func(event, *node)
 
 	// The observer keeps these.
 	state          *image.Partition // in the newest metadata, or nil

@@ -83,7 +83,7 @@ func (w *world) runTransaction(client *kgo.Client, t *transaction, pace time.Dur
 	var refused error
 	var written []*partition
 	for range 1 + w.Random.IntN(4) {
-		wr := w.newWrite(pick(w, pick(w, w.topics...).partitions...), t)
+		wr := w.newWrite(w.busyPartition(), t)
 		written = append(written, wr.partition)
 		w.send(client, wr, func(err error) { refused = errors.Join(refused, err) })
 		time.Sleep(w.UpTo(pace))

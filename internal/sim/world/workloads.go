@@ -138,7 +138,7 @@ func (w *world) produce(t *topic, partitions ...*partition) {
 		go func() {
 			unanswered := 0
 			for ; !w.isOver; time.Sleep(w.UpTo(pace * w.slowdown())) {
-				if waitsForAnswers && unanswered > 0 || w.awaitsSlowCopy() {
+				if waitsForAnswers && unanswered > 0 || p.isQuiet || w.awaitsSlowCopy() {
 					continue
 				}
 				for range min(1+w.Random.IntN(5), maxUnanswered-unanswered) {
@@ -159,7 +159,7 @@ func (w *world) produceWithoutIdempotence(acks kgo.Acks) {
 	client := w.client(kgo.DisableIdempotentWrite(), kgo.RequiredAcks(acks), kgo.ProduceRequestTimeout(30*time.Second))
 	for ; !w.isOver; time.Sleep(w.UpTo(60 * time.Millisecond)) {
 		w.endRisk()
-		p := pick(w, pick(w, w.topics...).partitions...)
+		p := w.busyPartition()
 		if p.topic.isCompacted || client.BufferedProduceRecords() > 4*maxUnanswered || w.awaitsSlowCopy() {
 			continue
 		}
