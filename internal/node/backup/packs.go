@@ -1,11 +1,9 @@
 package backup
 
 import (
-	"bytes"
 	"context"
-	"crypto/md5" //nolint:gosec // S3 checks an upload by its MD5
 	"fmt"
-	"io"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 
@@ -48,6 +46,9 @@ func newPackWriter(ctx context.Context, s *Service, upload *tier.Upload) *packWr
 // fill lets read append to the pack, and returns what it has appended. That becomes part of the pack only by add.
 func (w *packWriter) fill(read func(pack []byte) ([]byte, error)) ([]byte, error) {
 	at := len(w.data)
+	if at >= pieceBytes { // growing in steps would leave as much garbage again
+		w.data = slices.Grow(w.data, w.limitBytes+pieceBytes-at)
+	}
 	grown, err := read(w.data)
 	w.data = grown[:at]
 	return grown[at:], err
@@ -80,19 +81,14 @@ func (w *packWriter) send() {
 }
 
 func (w *packWriter) put(name string, head, data []byte) error {
-	sum := md5.New() //nolint:gosec // see the import
-	sum.Write(head)
-	sum.Write(data)
-	content := objstore.Content{SizeBytes: int64(len(head) + len(data)), MD5: [md5.Size]byte(sum.Sum(nil))}
 	bucket := w.s.opts.Bucket
 	err := points.Retry(w.ctx, func() error {
-		content.Reader = io.MultiReader(bytes.NewReader(head), bytes.NewReader(data))
-		return bucket.Store.Put(w.ctx, tier.PackFolder(bucket.ClusterID)+name, content)
+		return bucket.Store.Put(w.ctx, tier.PackFolder(bucket.ClusterID)+name, objstore.InMemory(head, data))
 	})
 	if err != nil {
 		return fmt.Errorf("upload a pack: %w", err)
 	}
-	w.s.uploadedBytes.Add(content.SizeBytes)
+	w.s.uploadedBytes.Add(int64(len(head) + len(data)))
 	return nil
 }
 

@@ -71,7 +71,7 @@ func (b *Bucket) Put(ctx context.Context, key string, content objstore.Content) 
 	if err != nil {
 		return err
 	}
-	if objstore.Bytes(data).MD5 != content.MD5 {
+	if objstore.Bytes(data).MD5 != content.Sum() {
 		return errors.New("the content has changed while it was sent")
 	}
 	return b.request(ctx, func() error {

@@ -49,6 +49,10 @@ func writeFailed(key string, err error) error {
 
 func (d *directory) Put(ctx context.Context, key string, content Content) error {
 	return d.write(ctx, key, func(w io.Writer) error {
+		if content.parts != nil {
+			_, err := io.Copy(w, content.Reader)
+			return err
+		}
 		sum := md5.New()
 		n, err := io.Copy(io.MultiWriter(w, sum), content.Reader)
 		if err == nil && (n != content.SizeBytes || [md5.Size]byte(sum.Sum(nil)) != content.MD5) {

@@ -113,7 +113,8 @@ var errNoETag = errors.New("the store has not confirmed the object with an ETag"
 func (s *s3) Put(ctx context.Context, key string, content Content) error {
 	err := s.do(ctx, "write "+key, checkKey(key), func() error {
 		lent := &lentReader{reader: content.Reader, leftBytes: content.SizeBytes}
-		sum := base64.StdEncoding.EncodeToString(content.MD5[:])
+		digest := content.Sum()
+		sum := base64.StdEncoding.EncodeToString(digest[:])
 		opts := minio.PutObjectOptions{DisableContentSha256: true, ServerSideEncryption: s.serverSide()}
 		written, err := s.core.PutObject(ctx, s.bucket, s.prefix+key, lent, content.SizeBytes, sum, "", opts)
 		if err == nil && written.ETag == "" {

@@ -67,7 +67,35 @@ const ToEnd int64 = -1
 type Content struct {
 	Reader    io.Reader
 	SizeBytes int64
-	MD5       [md5.Size]byte
+	// MD5 is unset in the result of InMemory. Stores ask Sum.
+	MD5 [md5.Size]byte
+
+	parts [][]byte
+}
+
+// InMemory returns some bytes as one Content. They cannot change while they are sent, so only a store that sends them over
+// the network spends the time for their MD5.
+func InMemory(parts ...[]byte) Content {
+	c := Content{parts: parts}
+	readers := make([]io.Reader, len(parts))
+	for i, part := range parts {
+		readers[i] = bytes.NewReader(part)
+		c.SizeBytes += int64(len(part))
+	}
+	c.Reader = io.MultiReader(readers...)
+	return c
+}
+
+// Sum returns the MD5 of the content.
+func (c Content) Sum() [md5.Size]byte {
+	if c.parts == nil {
+		return c.MD5
+	}
+	sum := md5.New()
+	for _, part := range c.parts {
+		sum.Write(part)
+	}
+	return [md5.Size]byte(sum.Sum(nil))
 }
 
 var errChanged = errors.New("the content has changed while it was sent")
