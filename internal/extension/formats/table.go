@@ -34,6 +34,7 @@ var table = []Format{
 	{Name: "BucketConflicts", Where: "the setting `remote.log.conflicts` of all brokers"},
 	{Name: "HighestSchemaIDs", Where: "the settings `schema.registry.highest.id.*` of broker -1"},
 	{Name: "BackupOwner", Where: "the setting `backup.owner.ids` of all brokers"},
+	{Name: "RestoreHold", Where: "the setting `restore.hold` of all brokers"},
 	{Name: "FirstProducerID", Where: "the setting `restore.first.producer.id` of broker -1"},
 
 	// Internal topics.

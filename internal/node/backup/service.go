@@ -108,7 +108,7 @@ func (s *Service) Start() {
 
 // Reconfigure applies the settings.
 func (s *Service) Reconfigure(cfg config.BackupConfig) {
-	if old := s.cfg.Swap(&cfg); old.Enable == cfg.Enable && old.IntervalMs == cfg.IntervalMs {
+	if old := s.cfg.Swap(&cfg); *old == cfg {
 		return
 	}
 	s.mu.Lock()

@@ -74,11 +74,10 @@ type AuthorizerConfig struct {
 
 // BackupConfig is the type of ServerConfig.Backup.
 type BackupConfig struct {
-	Enable      bool     // backup.enable
-	IntervalMs  int64    // backup.interval.ms
-	KeepMs      int64    // backup.keep.ms
-	OwnerIDs    []string // backup.owner.ids
-	RestoreHold bool     // restore.hold
+	Enable      bool  // backup.enable
+	IntervalMs  int64 // backup.interval.ms
+	KeepMs      int64 // backup.keep.ms
+	RestoreHold bool  // restore.hold
 }
 
 // ClassicGroupsConfig is the type of ServerConfig.ClassicGroups.
