@@ -62,6 +62,9 @@ func TestSeeds(t *testing.T) {
 			t.Errorf("the runs have had no %s", what)
 		}
 	}
+	if *seeds >= 50 && first.Seed == 1 && totals.Counts[run.Restores] == 0 { // few runs have one
+		t.Errorf("the fixed seeds have had no %s", run.Restores)
+	}
 }
 
 func TestTheSameSeedGivesTheSameHistory(t *testing.T) {

@@ -27,6 +27,8 @@ type Bucket struct {
 	lab     *Lab
 	objects map[string]object
 	server  *Host
+	// isDirect is set in the result of Direct.
+	isDirect bool
 }
 
 type object struct {
@@ -41,6 +43,9 @@ func (h *Host) NewBucket() *Bucket {
 
 // request applies effect at most once.
 func (b *Bucket) request(ctx context.Context, effect func() error) error {
+	if b.isDirect {
+		return effect()
+	}
 	b.lab.Current().stopIfDead()
 	time.Sleep(time.Millisecond + b.lab.UpTo(bucketLatency))
 	isTroubled := b.Troubles > 0

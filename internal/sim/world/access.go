@@ -27,7 +27,7 @@ const (
 // changeAccess leads one guest after the other through all states, and asks some node after each change.
 func (w *world) changeAccess() {
 	password := w.writeRealFile("guest.password", passwordOf("guest"))
-	for i := 0; !w.isOver; i++ {
+	for i := 1000 * w.generation; !w.isOver; i++ { // a restored cluster may have guests of its original
 		guest := fmt.Sprint("guest-", i)
 		right := []string{guest, "--operation", "Describe", "--topic", guardedTopic, "--yes"}
 		login := pick(w, scram.Auth{User: guest, Pass: passwordOf("guest")}.AsSha256Mechanism(), plain.Auth{User: guest, Pass: passwordOf("guest")}.AsMechanism())

@@ -73,7 +73,7 @@ func (w *world) addNodes() {
 
 func (w *world) addNode(isBroker, isController bool) *node {
 	id := int32(len(w.machines) + 1)
-	n := &node{w: w, id: id, host: w.NewHost(byte(id)), isBroker: isBroker, isController: isController}
+	n := &node{w: w, id: id, host: w.NewHost(byte(10*w.generation) + byte(id)), isBroker: isBroker, isController: isController}
 	w.machines = append(w.machines, n)
 	return n
 }
@@ -93,17 +93,27 @@ func (w *world) controllersServe() error {
 	return nil
 }
 
-func (w *world) startCluster() {
+const securedPercent = 25
+
+func (w *world) configureCluster() {
 	w.addNodes()
-	if w.hasInAnyTheme("secured", 25) {
+	if w.hasInAnyTheme("secured", securedPercent) {
 		w.secure()
 	}
 	for _, n := range w.machines {
-		n.prepare(slices.Concat(w.clusterSettings(), w.tinyLimits(), w.workloadSettings(n)))
+		n.prepare(slices.Concat(w.clusterSettings(), w.tinyLimits(), w.workloadSettings(n), w.backupSettings(n)))
 	}
+}
+
+func (w *world) startCluster() {
+	w.configureCluster()
 	for _, n := range w.machines {
 		n.start()
 	}
+	w.connectOperator()
+}
+
+func (w *world) connectOperator() {
 	w.operator = w.client()
 	w.admin = kadm.NewClient(w.operator)
 }

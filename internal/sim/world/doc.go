@@ -14,6 +14,9 @@
 //   - Copies of the disks, as a power cut would leave them, go through the real recovery and are compared with the model
 //     (recovery.go). That finds a missing fsync without the rare crash of all replicas that would show it to a client.
 //
+// Some runs take restore points, each of which is compared with the model (backups.go). Most of those then restore one, and
+// go on with the restored cluster (restore.go).
+//
 // A fault may take records where the manual says so, but each such excuse has a bound and an end. A replica is excused
 // until it is in sync again (excuses.go), and after a power cut only for its newest records (powercut.go). If it leads
 // without them, the model drops them and goes on (losses.go). Repeats, acks=1 and retention have bounds of their own, in

@@ -104,7 +104,7 @@ var machineFaults = []faultKind{
 	{name: "failed-fsync", percent: 20, hitsDisk: true, announcesItself: true, begin: failNext(errfs.Sync)},
 	{name: "failed-read", percent: 10, hitsDisk: true, announcesItself: true, begin: failNext(errfs.Read)},
 	{name: "failed-directory-fsync", percent: 10, hitsDisk: true, announcesItself: true, begin: failNext(errfs.SyncDir)},
-	{name: "bucket-trouble", suits: (*world).hasTieredTopics, target: ifTiered, begin: troubleBucket},
+	{name: "bucket-trouble", suits: (*world).usesBucket, target: ifBucketIsUsed, begin: troubleBucket},
 }
 
 // chooseKinds gives each run that is not gentle at least one kind of crash.
@@ -275,7 +275,9 @@ func ifUnattended(_ *world, f fault) *node { return f.nodeIf(f.node.whileDown ==
 
 func ifNotAlone(w *world, f fault) *node { return f.nodeIf(len(w.machines) > 1) }
 
-func ifTiered(w *world, f fault) *node { return f.nodeIf(w.anyTieredTopic() != nil) }
+func ifBucketIsUsed(w *world, f fault) *node {
+	return f.nodeIf(w.anyTieredTopic() != nil || w.hasBackups())
+}
 
 func (f fault) nodeIf(isPossible bool) *node {
 	if !isPossible {

@@ -16,10 +16,7 @@ func (w *world) installProbes() {
 		w.result.Marks[mark] = 0
 	}
 	probe.Mark = func(name string) { w.result.Marks[name]++ }
-	probe.Step = func(place string) {
-		w.aimAtMend(place)
-		w.mayDelay(place)
-	}
+	probe.Step = w.takeStep
 	isReached := false
 	probe.Broken = func(name string) bool {
 		if name == w.spec.Sabotage && !isReached {
@@ -29,4 +26,9 @@ func (w *world) installProbes() {
 		}
 		return name == w.spec.Sabotage
 	}
+}
+
+func (w *world) takeStep(place string) {
+	w.aimAtMend(place)
+	w.mayDelay(place)
 }

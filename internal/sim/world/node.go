@@ -141,7 +141,7 @@ func (n *node) run(ctx context.Context, o server.Options) error {
 		return nil
 	}
 	if n.needsFormat {
-		if _, err := server.Format(n.config, config.Format{ClusterID: clusterID}); err != nil {
+		if _, err := server.Format(n.config, config.Format{ClusterID: n.w.clusterID()}); err != nil {
 			return err
 		}
 		n.needsFormat = false

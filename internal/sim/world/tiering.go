@@ -48,7 +48,7 @@ func (w *world) restoreFromBucket() {
 	if !isTiered {
 		return // a request to turn it off has arrived late
 	}
-	prefix := clusterID + "/" + id
+	prefix := w.clusterID() + "/" + id
 	producer := w.client()
 	defer producer.Close()
 	var lasts []*write

@@ -118,7 +118,7 @@ func throttleClients(w *world, f fault) {
 	}
 	w.isThrottling = true
 	w.insist("quota", "set", "--client-id", "kgo", "producer_byte_rate=1000", "consumer_byte_rate=4000", "--yes")
-	w.awaitEverywhere(func(im *image.Image) bool { return len(slices.Collect(im.ClientQuotas.All())) == 1 })
+	w.awaitEverywhere(throttlesClients)
 	time.Sleep(f.lasts)
 	w.insist("quota", "unset", "--client-id", "kgo", "producer_byte_rate", "consumer_byte_rate", "--yes")
 	w.isThrottling = false

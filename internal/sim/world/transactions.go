@@ -24,10 +24,9 @@ const (
 // transact runs one transactional producer after the other. Each ends at its first error, or is killed, and the next
 // one aborts what it has left open.
 func transact(w *world) {
-	var all []*transaction
-	withOffsets := w.has("offsets-in-transactions", 60)
+	withOffsets := w.hasOffsetsInTransactions()
 	if withOffsets {
-		w.checkInTheEnd(promise.Atomic, func(ctx context.Context) error { return w.checkPosition(ctx, all) })
+		w.checkInTheEnd(promise.Atomic, func(ctx context.Context) error { return w.checkPosition(ctx, w.transactions) })
 	}
 	pace := choose(w, "transaction-pace", 50*time.Millisecond, 400*time.Millisecond)
 	for !w.isOver {
@@ -36,8 +35,8 @@ func transact(w *world) {
 			defer close(failed)
 			client := w.transactionalClient()
 			for !w.isOver && !w.Current().IsDead() {
-				t := &transaction{id: len(all)}
-				all = append(all, t)
+				t := &transaction{id: len(w.transactions)}
+				w.transactions = append(w.transactions, t)
 				if err := w.runTransaction(client, t, pace, withOffsets); err != nil {
 					w.tell("transaction %d has failed: %v", t.id, err)
 					return
@@ -62,6 +61,8 @@ func transact(w *world) {
 		}
 	}
 }
+
+func (w *world) hasOffsetsInTransactions() bool { return w.has("offsets-in-transactions", 60) }
 
 // hasOlderTransactions reports whether the producer speaks the protocol from before KIP-890.
 func (w *world) hasOlderTransactions() bool { return w.has("older-transactions", 45) }

@@ -34,6 +34,9 @@ type world struct {
 	result run.Result
 	report func(run.Result) // does not return
 
+	// generation counts the restores that have led to this cluster (restore.go).
+	generation int
+
 	// clientHost is the host of the clients, the operator and the observer. It never fails.
 	clientHost *machine.Host
 	bucket     *machine.Bucket
@@ -56,6 +59,8 @@ type world struct {
 	// sideTopics are read in the end like topics, but the workloads do not know them.
 	sideTopics []*topic
 	scratch    scratch
+	// transactions are those of the workload, by id.
+	transactions []*transaction
 
 	faults faults
 	// isCalm is set while there may be no faults, isOver once the workloads must end, and isJudged after their checks.
@@ -114,6 +119,7 @@ func (w *world) play() {
 	}
 	w.createTopics()
 	w.startWorkloads()
+	w.startBackups(nil)
 	time.Sleep(choose(w, "calm-start", time.Second, 6*time.Second))
 	// A later fault may heal by chance what an earlier one has left stuck. So the cluster must recover after each round.
 	rounds := choose(w, "rounds", 1, 3, 6)
