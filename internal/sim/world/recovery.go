@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
@@ -108,6 +109,9 @@ func (w *world) checkRecovered(p *partition, logs *log.Manager, o owedByCopy, wi
 	}
 	if p.topic.isInternal {
 		return nil
+	}
+	if p.topic.isTiered() && l.AwaitsPeers() { // a broker knows by then that the bucket may have the oldest records
+		l.Reconfigure(config.ToTopicConfig(w.metadata.Configs.Topic(w.nodes[0].config.Node, p.Topic)))
 	}
 	if err := l.GiveUpGaps(); err != nil { // the copy must do without the other replicas
 		return err
