@@ -222,6 +222,9 @@ func wholeBatches(read []byte, from, end int64) (batchRun, error) {
 		if b.BaseOffset() >= end {
 			break
 		}
+		if b.IsPlaceholder() { // it looks like a batch that the cleaner has emptied
+			return run, fmt.Errorf("a full disk has deleted the records from offset %d", run.end)
+		}
 		if b.NextOffset() <= run.end || b.NextOffset() > end || run.sizeBytes > 0 && b.BaseOffset() < run.end {
 			return run, fmt.Errorf("the local batch at offset %d has offsets that do not fit", run.end)
 		}

@@ -75,7 +75,8 @@ func (l *Log) ReadKept(offset, upper int64, maxBytes int) (records wire.Range, e
 		}
 		return err
 	})
-	if isDeleted {
+	// On a full disk, a deletion empties the last segment in its place. That must not pass for the work of the cleaner.
+	if isDeleted || err == nil && records.File == nil && offset < l.LogStartOffset() {
 		return records, kerrors.New(kerrors.OffsetOutOfRange, "offset %d of %s has been deleted", offset, l.tp)
 	}
 	return records, l.storage(err, "read the log")
