@@ -129,14 +129,15 @@ func (b *backups) judgePoint(c *pointContents, at *instant) {
 	b.look()
 	b.tell("the bucket has the point %v", c.Name)
 	b.hasHadFaults = b.hasHadFaults || !b.isCalm
-	if c.MetadataOffset < at.metadataOffset {
-		b.fail(promise.PointIsOneInstant, "%v has the metadata of offset %d, and a node had %d before it", c.Name, c.MetadataOffset, at.metadataOffset)
+	if c.MetadataOffset < at.sharedOffset {
+		b.fail(promise.PointIsOneInstant, "%v has the metadata of offset %d, and all controllers had %d", c.Name, c.MetadataOffset, at.sharedOffset)
 	}
 	for i := range c.Rows {
 		row := &c.Rows[i]
 		then, p := at.logs[row.Key], b.known[row.Key]
 		switch {
 		case then.state == nil || !slices.Contains(b.partitions, p) || p.mayHaveLost || p.losses > then.losses:
+		case row.LeaderEpoch < then.state.LeaderEpoch: // see sharedOffset
 		case b.mirror != nil && p == b.mirror.copy: // its records were sent to another cluster
 		case row.Stale:
 			b.judgeStaleRow(c, at, p)
@@ -150,7 +151,7 @@ func (b *backups) judgePoint(c *pointContents, at *instant) {
 	}
 	b.count("whole restore points")
 	b.wholeAt = max(b.wholeAt, at.at)
-	at.isRestorable = !b.mayHaveLostAny()
+	at.isRestorable = !b.mayHaveLostAny() && c.MetadataOffset >= at.newestOffset
 }
 
 // judgeStaleRow leaves out the topics from which retention or tiering may have begun to delete before the instant.

@@ -54,9 +54,11 @@ type instant struct {
 	confirmed     []*fact
 	transactions  []transaction
 	logs          map[types.PartitionKey]logAtInstant
-	// metadataOffset is the least that the point must have, and metadata is what it has.
-	metadataOffset int64
-	metadata       *image.Image
+	// newestOffset is the end of the newest metadata, and sharedOffset that of what every running controller has applied.
+	// The point must have the latter, because it takes the word of any controller that believes itself to be active.
+	newestOffset, sharedOffset int64
+	// metadata is that of the point.
+	metadata *image.Image
 	// isRestorable is set once its point was found whole, in a cluster that has had no loss which the model cannot follow.
 	isRestorable bool
 }
@@ -142,9 +144,8 @@ func (b *backups) noteInstant(attempt uint64) {
 	b.hasHadFaults = b.hasHadFaults || !b.isCalm
 	now := &instant{at: machine.Now(), writes: len(b.writes), facts: len(b.facts), logs: map[types.PartitionKey]logAtInstant{}}
 	now.confirmed = slices.DeleteFunc(slices.Clone(b.facts), func(f *fact) bool { return !f.isConfirmed })
-	if !b.isSlipping { // see watchMetadata
-		now.metadataOffset = b.metadata.Offset
-	}
+	now.newestOffset = b.metadata.Offset
+	now.sharedOffset = b.sharedOffset()
 	for _, t := range b.transactions {
 		now.transactions = append(now.transactions, *t)
 	}
@@ -166,6 +167,20 @@ func (b *backups) noteInstant(attempt uint64) {
 		f.cause = "a restore point"
 		b.strike(f, b.UpTo(pick(b.world, 0, 20*time.Millisecond, 200*time.Millisecond)))
 	}
+}
+
+// sharedOffset is 0 during a slip, for the reason that watchMetadata gives.
+func (w *world) sharedOffset() int64 {
+	if w.isSlipping {
+		return 0
+	}
+	offset := w.metadata.Offset
+	for _, n := range w.voters() {
+		if inside, ok := n.inside(); ok && inside.Image() != nil {
+			offset = min(offset, inside.Image().Offset)
+		}
+	}
+	return offset
 }
 
 func (p *partition) hasSoundLeader() bool {
