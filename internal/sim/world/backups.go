@@ -207,13 +207,11 @@ func (b *backups) noteMetadata(attempt uint64, im *image.Image) {
 	}
 	b.clientHost.Start(func() { deleteAllRecords(b.world, fault{}) })
 	move := slices.IndexFunc(b.faults.kinds, func(k *faultKind) bool { return k.name == "move-between-disks" })
-	if p := b.anyPartition(); move >= 0 && b.mayAim() && p.hasSoundLeader() {
+	if p := b.busyPartition(); move >= 0 && b.mayAim() && p.hasSoundLeader() {
 		b.strike(fault{kind: b.faults.kinds[move], node: b.node(p.state.Leader), partition: p, cause: "a restore point"}, 0)
 	}
 	time.Sleep(b.UpTo(longestStall))
 }
-
-func (w *world) anyPartition() *partition { return pick(w, pick(w, w.topics...).partitions...) }
 
 // writeAtInstants sends records that race with the release of the brokers.
 func (b *backups) writeAtInstants() {
@@ -222,7 +220,7 @@ func (b *backups) writeAtInstants() {
 	for <-b.nextInstant; !b.isOver; <-b.nextInstant {
 		for i := 0; i < 2 && unanswered < maxUnanswered && !b.awaitsSlowCopy(); i++ {
 			unanswered++
-			b.send(client, b.newWrite(b.anyPartition(), nil), func(error) { unanswered-- })
+			b.send(client, b.newWrite(b.busyPartition(), nil), func(error) { unanswered-- })
 		}
 	}
 }
