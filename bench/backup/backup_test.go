@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"os"
 	"os/exec"
 	"slices"
 	"testing"
@@ -16,7 +17,10 @@ import (
 	"github.com/tidemark-io/tidemark/internal/testkit/seaweed"
 )
 
-var tiny = flag.Bool("tiny", false, "make every row small, to see that it works")
+var (
+	tiny    = flag.Bool("tiny", false, "make every row small, to see that it works")
+	buckets = flag.String("buckets", "", "a directory on another disk for the buckets; empty: beside the data")
+)
 
 const (
 	topic = "events"
@@ -50,7 +54,14 @@ func start(b *testing.B, nodes int, settings ...string) cluster {
 	return c
 }
 
-func directoryBucket(b *testing.B) string { return "remote.log.storage.url=file://" + b.TempDir() }
+func directoryBucket(b *testing.B) string {
+	dir, err := os.MkdirTemp(*buckets, "bucket")
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(func() { _ = os.RemoveAll(dir) })
+	return "remote.log.storage.url=file://" + dir
+}
 
 func (c cluster) must(errs ...error) {
 	c.b.Helper()

@@ -1,11 +1,13 @@
 // Package backup measures what restore points cost. Each benchmark is one row:
 //
 //   - Pause: for how long a point holds the appends of three brokers, as the longest hold of the three, with 1,000 and
-//     30,000 partitions of one replica. A producer sends 500 records a second meanwhile, and its p99 is shown too. An attempt
-//     that fails counts as a hold of 50 ms. Each size gets 300 points, or 30 s. The p99 is to be below 10 ms.
+//     30,000 partitions of one replica. A producer sends 500 records a second meanwhile, and its p99 is shown too, beside
+//     that of 10 s without points. An attempt that fails counts as a hold of 50 ms. Each size gets 300 points, or 90 s. The
+//     p99 is to be below 10 ms.
 //   - Lasting: the rate of the load of the row "lasting" with points on, against off, on one node with a directory on the
 //     same disk as its bucket. At least 0.8. Points come every second, so that retention deletes little before they have
-//     it. If uploaded/written is well below 1, they have not kept up, and the ratio is too good.
+//     it. If uploaded/written is well below 1, they have not kept up, and the ratio is too good. -buckets puts the bucket
+//     on another disk.
 //   - Requests: the requests to SeaweedFS for one point, with new records in each of 10 and of 1,000 partitions. The two are
 //     to be equal.
 //   - Memory: by how much a node grows during its first point, and the peak of "backup restore", with a log of 256 MiB and

@@ -20,8 +20,8 @@ const (
 // BenchmarkLasting gives each measure a new node and a new bucket. Off and on take turns, and the second round begins with on.
 func BenchmarkLasting(b *testing.B) {
 	var offRate, onRate float64
-	for _, isOn := range sized([]bool{false, true, true, false}, []bool{false, true}) {
-		b.Run(map[bool]string{false: "off", true: "on"}[isOn], func(b *testing.B) {
+	for i, isOn := range sized([]bool{false, true, true, false}, []bool{false, true}) {
+		b.Run(fmt.Sprint(i+1, map[bool]string{false: "-off", true: "-on"}[isOn]), func(b *testing.B) {
 			rate := measureLasting(b, isOn)
 			if isOn {
 				onRate += rate

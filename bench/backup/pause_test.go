@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sys/unix"
 
 	"github.com/tidemark-io/tidemark/bench/internal/load"
 	"github.com/tidemark-io/tidemark/internal/cli/bench/latency"
@@ -35,13 +36,17 @@ func BenchmarkPause(b *testing.B) {
 			c.createIdle(load.Topic{Name: fmt.Sprint("idle-", topics), Partitions: each})
 		}
 		c.takePoint() // it begins the chains of the new partitions
-		holdsMs, waits := c.measureHolds(sized(300, 5), 30*time.Second)
+		unix.Sync()   // the new directories are not to be written during the measure
+		waitsWithout := c.produceDuring(func() { time.Sleep(sized(10*time.Second, time.Second)) })
+		var holdsMs []float64
+		waits := c.produceDuring(func() { holdsMs = c.measureHolds(sized(300, 5), 90*time.Second) })
 		size := fmt.Sprint("@", topics*each)
 		b.ReportMetric(float64(len(holdsMs)), "attempts"+size)
 		b.ReportMetric(quantile(holdsMs, 0.5), "hold-p50-ms"+size)
 		b.ReportMetric(quantile(holdsMs, 0.99), "hold-p99-ms"+size)
 		b.ReportMetric(slices.Max(holdsMs), "hold-max-ms"+size)
 		b.ReportMetric(waits.Quantile(0.99).Seconds()*1000, "producer-p99-ms"+size)
+		b.ReportMetric(waitsWithout.Quantile(0.99).Seconds()*1000, "without-points-p99-ms"+size)
 	}
 }
 
@@ -57,8 +62,8 @@ func (c cluster) createIdle(t load.Topic) {
 	c.must(load.AwaitServed(c.Rig.Addrs(c.Rig.BetweenBrokers()), t))
 }
 
-// measureHolds takes one point after the other, while a producer writes.
-func (c cluster) measureHolds(points int, within time.Duration) (holdsMs []float64, waits *latency.Histogram) {
+// produceDuring returns how long a producer has waited for its acknowledgements.
+func (c cluster) produceDuring(work func()) (waits *latency.Histogram) {
 	var isDone atomic.Bool
 	defer isDone.Store(true)
 	var producer errgroup.Group
@@ -69,6 +74,14 @@ func (c cluster) measureHolds(points int, within time.Duration) (holdsMs []float
 		})
 		return err
 	})
+	work()
+	isDone.Store(true)
+	c.must(producer.Wait())
+	return waits
+}
+
+// measureHolds takes one point after the other.
+func (c cluster) measureHolds(points int, within time.Duration) (holdsMs []float64) {
 	for began := time.Now(); len(holdsMs) < points && time.Since(began) < within; {
 		holdsMs = append(holdsMs, slices.Repeat([]float64{longestHoldMs}, c.takePoint())...)
 		longest := 0.0
@@ -77,9 +90,7 @@ func (c cluster) measureHolds(points int, within time.Duration) (holdsMs []float
 		}
 		holdsMs = append(holdsMs, longest*1000)
 	}
-	isDone.Store(true)
-	c.must(producer.Wait())
-	return holdsMs, waits
+	return holdsMs
 }
 
 // metric asks for one metric alone, because those of all partitions would take the cores.
