@@ -43,6 +43,8 @@ type attempt struct {
 	owner   string
 	// parent has the rows that the point continues. It is empty for the first point.
 	parent *tier.Point
+	// seenOffset is that of the newest metadata that any of the brokers has reported.
+	seenOffset int64
 }
 
 // takePoint returns nil if it has written a whole point.
@@ -93,11 +95,15 @@ func (a *attempt) prepare(ctx context.Context) (err error) {
 	return nil
 }
 
-// newestImage keeps a broker that is cut off from the controller from disturbing its successor.
+// newestImage keeps a broker that is cut off from the controller from disturbing its successor. A controller that has
+// been replaced may still answer, so what the brokers have seen counts too.
 func (a *attempt) newestImage(ctx context.Context) (*image.Image, error) {
 	ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 	defer cancel()
 	im, err := a.s.opts.NewestImage(ctx)
+	if err == nil && im.Offset < a.seenOffset {
+		im, err = a.s.opts.AwaitImage(ctx, a.seenOffset)
+	}
 	if err == nil && !a.s.takes(im) {
 		err = errNotTaking
 	}
@@ -236,22 +242,23 @@ func (a *attempt) abandon() {
 }
 
 func (a *attempt) askAll(ctx context.Context, step wire.BackupStep) error {
+	answers := make([]*wire.BackupResponse, len(a.brokers))
 	errs := make([]error, len(a.brokers))
 	var asking sync.WaitGroup
 	for i, broker := range a.brokers {
-		asking.Go(func() { _, errs[i] = a.ask(ctx, broker, step, nil) })
+		asking.Go(func() { answers[i], errs[i] = a.ask(ctx, broker, step, nil) })
 	}
 	asking.Wait()
-	for _, err := range errs {
+	for i, err := range errs {
 		if err != nil {
 			return err
 		}
+		a.seenOffset = max(a.seenOffset, answers[i].MetadataOffset)
 	}
 	return nil
 }
 
-// ask returns the share of the answer, or nil.
-func (a *attempt) ask(ctx context.Context, broker int32, step wire.BackupStep, share []byte) ([]byte, error) {
+func (a *attempt) ask(ctx context.Context, broker int32, step wire.BackupStep, share []byte) (*wire.BackupResponse, error) {
 	req := &wire.BackupRequest{Attempt: a.name.Random, Step: step, Share: share}
 	var resp *wire.BackupResponse
 	if broker == a.s.opts.NodeID {
@@ -265,7 +272,7 @@ func (a *attempt) ask(ctx context.Context, broker int32, step wire.BackupStep, s
 	}
 	switch {
 	case resp.ErrorCode == 0:
-		return resp.Share, nil
+		return resp, nil
 	case resp.ErrorMessage == nil:
 		return nil, fmt.Errorf("broker %d: %w", broker, kerrors.Code(resp.ErrorCode))
 	}
@@ -328,13 +335,13 @@ func (a *attempt) upload(ctx context.Context, shares []*tier.Share) error {
 	for i, broker := range a.brokers {
 		uploads.Go(func() error {
 			answer, err := a.ask(ctx, broker, wire.BackupUpload, shares[i].Encode())
-			for err == nil && answer == nil && ctx.Err() == nil {
+			for err == nil && answer.Share == nil && ctx.Err() == nil {
 				answer, err = a.ask(ctx, broker, wire.BackupUpload, nil)
 			}
-			if err != nil || answer == nil {
+			if err != nil || answer.Share == nil {
 				return causeOr(ctx, err)
 			}
-			shares[i], err = tier.DecodeShare(answer)
+			shares[i], err = tier.DecodeShare(answer.Share)
 			return err
 		})
 	}

@@ -38,9 +38,11 @@ type Options struct {
 	// Remote knows the marker of the bucket.
 	Remote *remote.Service
 	Config config.BackupConfig
-	// Image returns the metadata that this broker has. NewestImage waits for all that was committed before the call.
+	// Image returns the metadata that this broker has. NewestImage waits for all that was committed before the call,
+	// as far as a controller knows, and AwaitImage for an offset.
 	Image       func() *image.Image
 	NewestImage func(context.Context) (*image.Image, error)
+	AwaitImage  func(ctx context.Context, offset int64) (*image.Image, error)
 	// AddOwner appends to backup.owner.ids. When it returns nil, Image has the id.
 	AddOwner func(ctx context.Context, id string) error
 	// Send makes one attempt to get an answer from another broker, within a limited time.

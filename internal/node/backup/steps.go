@@ -41,7 +41,7 @@ type part struct {
 
 // Serve takes one step of an attempt that any broker leads.
 func (s *Service) Serve(ctx context.Context, req *wire.BackupRequest) *wire.BackupResponse {
-	resp := &wire.BackupResponse{}
+	resp := &wire.BackupResponse{MetadataOffset: s.opts.Image().Offset}
 	p, err := s.takeStep(req)
 	if err == nil && req.Step == wire.BackupUpload {
 		resp.Share, err = s.awaitUpload(ctx, p)

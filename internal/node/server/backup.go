@@ -23,6 +23,9 @@ func (b *brokerRole) openBackups() {
 	b.backups = backup.New(backup.Options{
 		NodeID: b.cfg.NodeID, Bucket: points.Bucket{Store: b.store, ClusterID: b.dirs.ClusterID}, Replicas: b.replicas, Remote: b.remote,
 		Config: b.cfg.Backup, Image: func() *image.Image { return b.loader.Image() }, NewestImage: b.newestImage, Send: brokers.Try,
+		AwaitImage: func(ctx context.Context, offset int64) (*image.Image, error) {
+			return b.loader.AwaitApplied(ctx, offset)
+		},
 		Logger: b.log,
 		AddOwner: func(ctx context.Context, id string) error {
 			return tieredMetadata{b}.alter(ctx, backupreport.OwnerSetting, kmsg.IncrementalAlterConfigOpAppend, id)

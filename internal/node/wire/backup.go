@@ -65,6 +65,8 @@ type BackupResponse struct {
 	backupAPI
 	ErrorCode    int16
 	ErrorMessage *string
+	// MetadataOffset is that of the newest metadata that the broker has applied.
+	MetadataOffset int64
 	// Share answers BackupUpload. It is nil while the broker is at work.
 	Share []byte
 }
@@ -76,6 +78,7 @@ func (*BackupResponse) RequestKind() kmsg.Request { return &BackupRequest{} }
 func (r *BackupResponse) AppendTo(dst []byte) []byte {
 	dst = kbin.AppendInt16(dst, r.ErrorCode)
 	dst = kbin.AppendNullableString(dst, r.ErrorMessage)
+	dst = kbin.AppendInt64(dst, r.MetadataOffset)
 	return kbin.AppendNullableBytes(dst, r.Share)
 }
 
@@ -84,6 +87,7 @@ func (r *BackupResponse) ReadFrom(src []byte) error {
 	b := kbin.Reader{Src: src}
 	r.ErrorCode = b.Int16()
 	r.ErrorMessage = b.NullableString()
+	r.MetadataOffset = b.Int64()
 	r.Share = b.NullableBytes()
 	return b.Complete()
 }

@@ -14,7 +14,7 @@ func TestBackupGolden(t *testing.T) {
 	header := AppendRequestHeader(nil, RequestHeader{Key: KeyBackup, CorrelationID: 7, ClientID: "r"})
 	for want, got := range map[string][]byte{
 		"4e22 0000 00000007 0001 72 0000000000000005 03 00000001 08": someStep.AppendTo(header),
-		"0000 ffff ffffffff": (&BackupResponse{}).AppendTo(nil),
+		"0000 ffff 0000000000000009 ffffffff":                        (&BackupResponse{MetadataOffset: 9}).AppendTo(nil),
 	} {
 		if hex.EncodeToString(got) != strings.ReplaceAll(want, " ", "") {
 			t.Errorf("the bytes are %x, want %s", got, want)

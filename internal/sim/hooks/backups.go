@@ -8,7 +8,7 @@ var WatchAttempts func(Attempts)
 // Attempts are told of two steps of each attempt, which they know by the random number in the name of its point.
 type Attempts struct {
 	// AllHold is called when every broker has said that it holds its appends, and before any is released.
-	AllHold func(attempt uint64)
+	AllHold func(attempt uint64, brokers []int32)
 	// HasMetadata is called with the metadata of the point, before the uploads.
 	HasMetadata func(attempt uint64, im *image.Image)
 }

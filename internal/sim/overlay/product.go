@@ -18,9 +18,9 @@ var productEdits = []edit{
 		"\nfunc (l *Log) SimIsLocked() bool { if !l.mu.TryLock() { return true }; l.mu.Unlock(); return false }\n$0"},
 	{"node/replica/partition/core.go", "\ntype Core struct {\n",
 		"\nfunc (c *Core) SimProposedISR() (isr []int32) { if c.pending != nil { for _, m := range c.pending.sent.ISR { isr = append(isr, m.ID) } }; return isr }\n$0"},
-	{"node/backup/attempt.go", "a.name.TimeMs = time.Now().UnixMilli()", "$0; SimAllHold(a.name.Random)"},
+	{"node/backup/attempt.go", "a.name.TimeMs = time.Now().UnixMilli()", "$0; SimAllHold(a.name.Random, a.brokers)"},
 	{"node/backup/attempt.go", "point, shares := a.divide(im)", "SimHasMetadata(a.name.Random, im); $0"},
-	{"node/backup/attempt.go", "\ntype attempt struct {\n", "\nvar SimAllHold, SimHasMetadata = func(uint64) {}, func(uint64, *image.Image) {}; type attempt struct {\n"},
+	{"node/backup/attempt.go", "\ntype attempt struct {\n", "\nvar SimAllHold, SimHasMetadata = func(uint64, []int32) {}, func(uint64, *image.Image) {}; type attempt struct {\n"},
 	// A real yield of the processor would only make a busy machine slow.
 	{"node/storage/cleaner/yield_linux.go", "_, _, _ = unix.Syscall(unix.SYS_SCHED_YIELD, 0, 0, 0)", "_ = unix.SYS_SCHED_YIELD"},
 }

@@ -129,15 +129,15 @@ func (b *backups) judgePoint(c *pointContents, at *instant) {
 	b.look()
 	b.tell("the bucket has the point %v", c.Name)
 	b.hasHadFaults = b.hasHadFaults || !b.isCalm
-	if c.MetadataOffset < at.sharedOffset {
-		b.fail(promise.PointIsOneInstant, "%v has the metadata of offset %d, and all controllers had %d", c.Name, c.MetadataOffset, at.sharedOffset)
+	if c.MetadataOffset < at.knownOffset {
+		b.fail(promise.PointIsOneInstant, "%v has the metadata of offset %d, and a broker or all controllers had %d", c.Name, c.MetadataOffset, at.knownOffset)
 	}
 	for i := range c.Rows {
 		row := &c.Rows[i]
 		then, p := at.logs[row.Key], b.known[row.Key]
 		switch {
 		case then.state == nil || !slices.Contains(b.partitions, p) || p.mayHaveLost || p.losses > then.losses:
-		case row.LeaderEpoch < then.state.LeaderEpoch: // see sharedOffset
+		case row.LeaderEpoch < then.state.LeaderEpoch: // see knownOffset
 		case b.mirror != nil && p == b.mirror.copy: // its records were sent to another cluster
 		case row.Stale:
 			b.judgeStaleRow(c, at, p)

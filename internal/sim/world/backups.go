@@ -54,9 +54,8 @@ type instant struct {
 	confirmed     []*fact
 	transactions  []transaction
 	logs          map[types.PartitionKey]logAtInstant
-	// newestOffset is the end of the newest metadata, and sharedOffset that of what every running controller has applied.
-	// The point must have the latter, because it takes the word of any controller that believes itself to be active.
-	newestOffset, sharedOffset int64
+	// newestOffset is the end of the newest metadata, and knownOffset that of what the point must have.
+	newestOffset, knownOffset int64
 	// metadata is that of the point.
 	metadata *image.Image
 	// isRestorable is set once its point was found whole, in a cluster that has had no loss which the model cannot follow.
@@ -123,7 +122,7 @@ func (w *world) startBackups(facts []*fact) {
 
 // ignoreAttempts keeps the brokers of a restored cluster from calling the model of the original.
 func ignoreAttempts() {
-	hooks.WatchAttempts(hooks.Attempts{AllHold: func(uint64) {}, HasMetadata: func(uint64, *image.Image) {}})
+	hooks.WatchAttempts(hooks.Attempts{AllHold: func(uint64, []int32) {}, HasMetadata: func(uint64, *image.Image) {}})
 }
 
 func (w *world) mayHaveLostAny() bool {
@@ -135,7 +134,7 @@ func (p *partition) key() types.PartitionKey {
 }
 
 // noteInstant is called by the broker that takes the point.
-func (b *backups) noteInstant(attempt uint64) {
+func (b *backups) noteInstant(attempt uint64, brokers []int32) {
 	if b.Current().IsDead() {
 		return
 	}
@@ -145,7 +144,7 @@ func (b *backups) noteInstant(attempt uint64) {
 	now := &instant{at: machine.Now(), writes: len(b.writes), facts: len(b.facts), logs: map[types.PartitionKey]logAtInstant{}}
 	now.confirmed = slices.DeleteFunc(slices.Clone(b.facts), func(f *fact) bool { return !f.isConfirmed })
 	now.newestOffset = b.metadata.Offset
-	now.sharedOffset = b.sharedOffset()
+	now.knownOffset = b.knownOffset(brokers)
 	for _, t := range b.transactions {
 		now.transactions = append(now.transactions, *t)
 	}
@@ -169,8 +168,9 @@ func (b *backups) noteInstant(attempt uint64) {
 	}
 }
 
-// sharedOffset is 0 during a slip, for the reason that watchMetadata gives.
-func (w *world) sharedOffset() int64 {
+// knownOffset is the end of the metadata that all running controllers have applied, or one of the brokers. It is 0 during a
+// slip, for the reason that watchMetadata gives.
+func (w *world) knownOffset(brokers []int32) int64 {
 	if w.isSlipping {
 		return 0
 	}
@@ -178,6 +178,11 @@ func (w *world) sharedOffset() int64 {
 	for _, n := range w.voters() {
 		if inside, ok := n.inside(); ok && inside.Image() != nil {
 			offset = min(offset, inside.Image().Offset)
+		}
+	}
+	for _, n := range w.nodes {
+		if inside, ok := n.inside(); ok && inside.Image() != nil && slices.Contains(brokers, n.id) {
+			offset = max(offset, inside.Image().Offset)
 		}
 	}
 	return offset
