@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tidemark-io/tidemark/internal/extension/backupreport"
 	"github.com/tidemark-io/tidemark/internal/extension/lineage"
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/security/tlsconf"
@@ -46,6 +47,7 @@ func settingsRead(t *testing.T) map[string]bool {
 		t.Fatal(err)
 	}
 	c.read[lineage.Setting] = slices.ContainsFunc(files, readsLineage)
+	c.read[backupreport.OwnerSetting] = slices.ContainsFunc(files, readsOwners)
 	for _, key := range tlsconf.ServerKeys {
 		c.read[key] = true
 	}
@@ -69,6 +71,16 @@ func readsLineage(f *file) (found bool) {
 		return !found
 	})
 	return found
+}
+
+// readsOwners reports whether a file looks up the owners of the restore points. They count only if the metadata has them.
+func readsOwners(f *file) (found bool) {
+	ast.Inspect(f.tree, func(n ast.Node) bool {
+		call, ok := n.(*ast.CallExpr)
+		found = found || ok && types.ExprString(call) == `im.Configs.Value(image.ResourceBroker, "", backupreport.OwnerSetting)`
+		return !found
+	})
+	return found && !f.test
 }
 
 // checker finds out which settings code reads. It knows the types of this module only:
