@@ -13,7 +13,7 @@
 //     connection's reader goroutine. Requests wait for their answers at the same time,
 //     and responses leave in request order.
 //   - Answering a request never blocks on the socket. The reader goroutine writes the
-//     answers given inside Handle; a short-lived goroutine writes the others.
+//     answers given inside Handle; another goroutine writes the others.
 //   - Request.Body is freed when Handle returns, even if the answer comes later. The
 //     memory charged for decoding the request is released when it is answered, unless
 //     the Handler gives some back earlier (Keep).

@@ -158,7 +158,7 @@ func (c *Conn) complete(r *Request, state slotState) {
 		go c.srv.shedUnread()
 	}
 	if spawn {
-		go c.writeInBackground()
+		c.srv.writers.Go(c.writeInBackground)
 	}
 }
 
@@ -205,7 +205,7 @@ func (c *Conn) endHandle(r *Request) {
 	c.mu.Unlock()
 	switch {
 	case background:
-		go c.writeInBackground()
+		c.srv.writers.Go(c.writeInBackground)
 	case run:
 		c.writeAnswered()
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/node/telemetry"
 	"github.com/tidemark-io/tidemark/internal/security/principal"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // maxSizeHint limits the initial buffer of an answer.
@@ -44,6 +45,7 @@ type Server struct {
 	acceptCtx  context.Context
 	stopAccept context.CancelFunc
 	wg         sync.WaitGroup // accept loops, reader and writer goroutines, shedUnread, shedSlow, watchPressure
+	writers    wait.Workers   // run writeInBackground
 
 	mu      sync.Mutex
 	bound   []*boundListener
@@ -168,6 +170,7 @@ func (s *Server) Close() error {
 		c.die(ReasonShutdown, nil)
 	}
 	s.wg.Wait()
+	s.writers.Close()
 	return nil
 }
 

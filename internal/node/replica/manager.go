@@ -57,7 +57,7 @@ type Manager struct {
 	checkpoints checkpoints
 	stop        chan struct{}
 	background  sync.WaitGroup
-	responding  wait.Group // fetches that are building their answers
+	responding  wait.Workers // fetches that are building their answers
 	// refusing is set once, to stop all appends. producing counts the Produce calls that
 	// are not answered yet (see FinishProduces).
 	refusing  atomic.Bool
@@ -148,7 +148,7 @@ func (m *Manager) Close() {
 	m.deletes.Close()
 	m.watches.Close()
 	m.waker.close() // it may be ending a fetch
-	m.responding.Wait()
+	m.responding.Close()
 	if m.logs != nil {
 		m.CheckpointHighWatermarks()
 	}
