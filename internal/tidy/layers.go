@@ -129,7 +129,8 @@ var siblings = map[string][]string{
 	"backup/restore":           {"storage/log", "storage/objstore", "storage/points", "storage/producerstate"},
 	"metadata/lifecycle":       {"peer"},
 	"metadata/loader":          {"metadata/quorum"},
-	"network":                  {"telemetry"},
+	"network":                  {"socket", "telemetry"},
+	"peer":                     {"socket"},
 	"metadata/quorum": {
 		"storage/checkpoint", "storage/epochcache", "storage/filecache", "storage/segment",
 		"storage/segments",

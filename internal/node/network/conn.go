@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/node/socket"
 	"github.com/tidemark-io/tidemark/internal/security/principal"
 )
 
@@ -89,7 +90,7 @@ func newConn(s *Server, nc net.Conn, b *boundListener) *Conn {
 	listener, tlsConf := b.Name, b.TLS
 	c := &Conn{
 		srv: s, id: s.nextID.Add(1), gate: b, listener: listener, local: nc.LocalAddr(),
-		remote: addrPortOf(nc.RemoteAddr()), nc: nc, sock: nc, done: make(chan struct{}), acceptedAt: time.Now(), young: true,
+		remote: addrPortOf(nc.RemoteAddr()), nc: socket.Wrap(nc), sock: nc, done: make(chan struct{}), acceptedAt: time.Now(), young: true,
 	}
 	c.maxIdle = s.opts.MaxIdle
 	c.touch(c.acceptedAt)
@@ -106,7 +107,7 @@ func newConn(s *Server, nc net.Conn, b *boundListener) *Conn {
 		}
 	}
 	if tlsConf != nil {
-		c.wrap = &tlsSocket{Conn: nc, pool: &s.pool}
+		c.wrap = &tlsSocket{Conn: c.nc, pool: &s.pool}
 		c.nc = tls.Server(c.wrap, tlsConf)
 	}
 	c.ctx, c.cancel = context.WithCancel(s.ctx)

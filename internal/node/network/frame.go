@@ -8,6 +8,8 @@ import (
 	"net"
 	"sync/atomic"
 	"syscall"
+
+	"github.com/tidemark-io/tidemark/internal/node/socket"
 )
 
 const (
@@ -267,29 +269,25 @@ func (f *frameReader) readReady(fd uintptr) bool {
 		f.scratch = f.pool.get(f.scratchSize())
 		dst = f.scratch.b[copy(f.scratch.b, f.stash[:f.stashed]):]
 	}
-	for {
-		n, err := syscall.Read(int(fd), dst)
-		switch {
-		case err == syscall.EINTR:
-			continue
-		case err == syscall.EAGAIN:
-			f.dropScratchUnused()
-			return false
-		case err != nil:
-			f.dropScratchUnused()
-			f.err = err
-		case n == 0:
-			f.dropScratchUnused()
-			f.err = io.EOF
-		default:
-			f.n = n
-			if f.scratch != nil && f.dst == nil {
-				f.lo, f.hi = 0, f.stashed+n
-				f.stashed = 0
-			}
+	n, err := socket.Read(fd, dst)
+	switch {
+	case errors.Is(err, syscall.EAGAIN):
+		f.dropScratchUnused()
+		return false
+	case err != nil:
+		f.dropScratchUnused()
+		f.err = err
+	case n == 0:
+		f.dropScratchUnused()
+		f.err = io.EOF
+	default:
+		f.n = n
+		if f.scratch != nil && f.dst == nil {
+			f.lo, f.hi = 0, f.stashed+n
+			f.stashed = 0
 		}
-		return true
 	}
+	return true
 }
 
 func (f *frameReader) dropScratchUnused() {

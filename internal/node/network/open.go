@@ -33,8 +33,8 @@ func (c *Conn) tolerateUnencrypted() error {
 	c.identity.Store(&id)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.nc, c.wrap, c.raw = c.sock, nil, raw
-	c.reader.conn, c.reader.raw = c.sock, raw
+	c.nc, c.wrap, c.raw = c.wrap.Conn, nil, raw
+	c.reader.conn, c.reader.raw = c.nc, raw
 	c.send.init(c)
 	return nil
 }

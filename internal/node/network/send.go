@@ -225,7 +225,7 @@ func (s *sender) write(more bool) error {
 		return err
 	}
 	s.vecOut = s.vec
-	_, err := s.vecOut.WriteTo(s.c.nc)
+	_, err := s.vecOut.WriteTo(s.c.sock) // only that has writev
 	s.vecOut = nil
 	return err
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/node/socket"
 	"github.com/tidemark-io/tidemark/internal/node/wire"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/security/tlsconf"
@@ -94,15 +95,15 @@ func (d *Dialer) fallBack(ctx context.Context, to Target, clientID string) (*Con
 }
 
 func (d *Dialer) dial(ctx context.Context, to Target, clientID string, secure bool) (*Conn, error) {
-	socket, err := d.connect(ctx, to.Address)
+	nc, err := d.connect(ctx, to.Address)
 	if err != nil {
 		return nil, err
 	}
-	c := &Conn{Conn: socket, socket: socket, addr: to.Address, clientID: clientID, wanted: to.NodeID, dialledAt: time.Now()}
+	c := &Conn{Conn: socket.Wrap(nc), socket: nc, addr: to.Address, clientID: clientID, wanted: to.NodeID, dialledAt: time.Now()}
 	if d.ClusterID != nil {
 		c.clusterID = d.ClusterID()
 	}
-	unwatch := context.AfterFunc(ctx, func() { _ = socket.Close() })
+	unwatch := context.AfterFunc(ctx, func() { _ = nc.Close() })
 	if secure {
 		err = d.greet(ctx, c)
 	} else {
@@ -112,7 +113,7 @@ func (d *Dialer) dial(ctx context.Context, to Target, clientID string, secure bo
 		err = ctx.Err()
 	}
 	if err != nil {
-		_ = socket.Close()
+		_ = nc.Close()
 		return nil, err
 	}
 	return c, nil

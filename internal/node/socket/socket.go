@@ -1,0 +1,103 @@
+package socket
+
+import (
+	"errors"
+	"io"
+	"net"
+	"os"
+	"sync"
+	"syscall"
+)
+
+// Wrap returns a connection whose Read and Write take the short way. It returns nc itself unless that is a TCP
+// connection.
+func Wrap(nc net.Conn) net.Conn {
+	tcp, ok := nc.(*net.TCPConn)
+	if !ok {
+		return nc
+	}
+	raw, err := tcp.SyscallConn()
+	if err != nil {
+		return nc
+	}
+	c := &conn{Conn: nc, raw: raw}
+	c.reading.attempt = c.reading.read
+	c.writing.attempt = c.writing.write
+	return c
+}
+
+type conn struct {
+	net.Conn
+	raw              syscall.RawConn
+	reading, writing transfer
+}
+
+// transfer is the Read or the Write that is under way.
+type transfer struct {
+	mu        sync.Mutex
+	bytes     []byte
+	doneBytes int
+	err       error
+	// attempt returns false to wait for the socket. It is bound once, to save an allocation in each call.
+	attempt func(fd uintptr) bool
+}
+
+// Read implements net.Conn.
+func (c *conn) Read(b []byte) (int, error) {
+	n, err := c.reading.run(b, c.raw.Read)
+	if err != nil {
+		return n, c.errorOf("read", err)
+	}
+	if n == 0 && len(b) > 0 {
+		return 0, io.EOF
+	}
+	return n, nil
+}
+
+// Write implements net.Conn.
+func (c *conn) Write(b []byte) (int, error) {
+	n, err := c.writing.run(b, c.raw.Write)
+	if err != nil {
+		return n, c.errorOf("write", err)
+	}
+	return n, nil
+}
+
+// errorOf returns err as package net does.
+func (c *conn) errorOf(op string, err error) error {
+	if ofPoller, ok := errors.AsType[*net.OpError](err); ok {
+		err = ofPoller.Err
+	} else {
+		err = os.NewSyscallError(op, err)
+	}
+	return &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: err}
+}
+
+func (t *transfer) run(b []byte, untilDone func(attempt func(fd uintptr) bool) error) (int, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.bytes, t.doneBytes, t.err = b, 0, nil
+	err := untilDone(t.attempt)
+	t.bytes = nil
+	if err == nil {
+		err = t.err
+	}
+	return t.doneBytes, err
+}
+
+func (t *transfer) read(fd uintptr) bool {
+	if len(t.bytes) > 0 {
+		t.doneBytes, t.err = Read(fd, t.bytes)
+	}
+	return !errors.Is(t.err, syscall.EAGAIN)
+}
+
+func (t *transfer) write(fd uintptr) bool {
+	t.err = nil
+	for t.err == nil && t.doneBytes < len(t.bytes) {
+		var n int
+		n, t.err = write(fd, t.bytes[t.doneBytes:])
+		t.doneBytes += n
+	}
+	return !errors.Is(t.err, syscall.EAGAIN)
+}
