@@ -4,8 +4,9 @@ import "fmt"
 
 // These name cases and metrics that both the rows and the goals know.
 const (
-	Production    = "production"
-	ProductionCPU = "CPU of all nodes"
+	Production       = "production"
+	ProductionCPU    = "CPU of all nodes"
+	ProductionMemory = "memory of all nodes"
 
 	LastingLoad = "100 B in 16 KiB, 16 p, 4 a request, with a consumer"
 	NewBlocks   = "16 files append 80 KiB and fdatasync"

@@ -94,8 +94,11 @@ func (t *table) write(r *Results) (text string, missing []string) {
 // cell returns one figure, in bold if Apache Kafka is better, or nothing.
 func (t *table) cell(r *Results, q quote, system string) string {
 	s := r.series(q.key, system)
-	if s == nil || s.varies() {
+	if s == nil {
 		return ""
+	}
+	if s.varies() {
+		return "varies"
 	}
 	kafka := r.series(q.key, peer.Kafka)
 	figure := q.value(s)

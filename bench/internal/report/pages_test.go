@@ -101,15 +101,15 @@ func fillAll(t *testing.T, r *Results) (texts []string) {
 	return texts
 }
 
-// TestPagesAndGoalsAgree: by the median of the rounds' ratios, which is 2, Kafka would win on one page only.
+// TestPagesAndGoalsAgree: by the median of the rounds' ratios, which is 1.5, Kafka would win on one page only.
 func TestPagesAndGoalsAgree(t *testing.T) {
 	r := &Results{}
-	put(r, fastLatency, peer.Kafka, 1, 8, 10)
-	put(r, fastLatency, peer.Strict, 2, 4, 20)
+	put(r, fastLatency, peer.Kafka, 4, 8, 10)
+	put(r, fastLatency, peer.Strict, 6, 7, 15)
 	texts := fillAll(t, r)
-	wantLines(t, texts[0], "| 8.00 u |  | 0.50 |")
-	wantLines(t, texts[1], "| 8.00 |  | 4.00 |")
-	wantLines(t, r.Markdown(), "| 0.50 (0.50–2.00) |", "20,000 records a second, `strict`, times Kafka | at most 1 | 0.50 | yes |")
+	wantLines(t, texts[0], "| 8.00 u |  | 0.88 |")
+	wantLines(t, texts[1], "| 8.00 |  | 7.00 |")
+	wantLines(t, r.Markdown(), "| 0.88 (0.88–1.50) |", "20,000 records a second, `strict`, times Kafka | at most 1 | 0.88 | yes |")
 }
 
 func TestPagesMarkAFigureOfTooFewRounds(t *testing.T) {
@@ -185,15 +185,12 @@ func TestATailThatVariesSeveralfoldHasNoFigure(t *testing.T) {
 	put(r, fastLatency, peer.Kafka, 10, 20, 29)
 	put(r, fastLatency, peer.Replicated, 4, 5, 6)
 	put(r, fastLatency, peer.Strict, 7, 8, 21)
-	for _, s := range r.Series {
-		s.Tail = true
-	}
 	wantLines(t, r.Markdown(), "| 5.00 | varies | 20.0 | 0.25 (0.21–0.40) |  |", "second, `strict`, times Kafka | at most 1 |  | not measured |")
 	texts := fillAll(t, r)
-	wantLines(t, texts[0], "| 20.0 u | 0.25 |  |")
-	wantLines(t, texts[1], "| 20.0 | 5.00 |  |")
+	wantLines(t, texts[0], "| 20.0 u | 0.25 | varies |")
+	wantLines(t, texts[1], "| 20.0 | 5.00 | varies |")
 
 	r.series(fastLatency, peer.Kafka).Values[2] = 30
 	wantLines(t, r.Markdown(), "| 5.00 | varies | varies |  |  |")
-	wantLines(t, fillAll(t, r)[1], "|  | 5.00 |  |")
+	wantLines(t, fillAll(t, r)[1], "| varies | 5.00 | varies |")
 }

@@ -12,6 +12,8 @@ var Pages = []Page{
 	{"README.md", []part{{name: "begin", table: &summary, text: (*Results).belowSummary}}},
 	{"docs/reference/performance.md", []part{
 		{name: "source", text: (*Results).source},
+		{name: "production-cpu", table: &productionCPUTable},
+		{name: "production-p99", table: &productionTailTable},
 		{name: "lasting", table: &lastingTable, text: func(r *Results, _ string) string { return r.diskSentences() }},
 		{name: "tail", table: &tailTable},
 		{name: "latency", table: &latencyTable},
@@ -41,13 +43,42 @@ func ofTwo(corner string, quotes ...quote) table {
 var summary = table{
 	head: "| load | Apache Kafka | `replicated` × Kafka | `strict` × Kafka |", systems: threeSystems, ratios: true,
 	quotes: []quote{
-		quoted("sustained throughput, while retention deletes and a consumer reads", lastingRate),
+		quoted("CPU of a secured cluster of three, with Java clients, lz4 and batches of 16 KiB", headline(16, ProductionCPU)),
+		quoted("the same with batches of 256 KiB", headline(256, ProductionCPU)),
+		quoted("p99 from producer to consumer on that cluster, with 16 KiB", headline(16, "p99")),
+		quoted("memory of its three nodes", headline(16, ProductionMemory)),
+		quoted("sustained throughput of one node, while retention deletes and a consumer reads", lastingRate),
 		quoted("throughput if Kafka fsyncs too, with `flush.messages=1`", promiseRate),
-		quoted("p99 from producer to consumer at 1,000 records a second", slowLatency),
-		quoted("the same at 20,000 a second", fastLatency),
+		quoted("p99 of single records on one node, at 20,000 a second", fastLatency),
 		quoted("throughput of a fetch", fetchRate),
 	},
 }
+
+// headline selects a figure of the case of production that the README shows.
+func headline(batchKiB int, metric string) key {
+	return key{Production, ProductionCase(peer.Java, "lz4", batchKiB), metric}
+}
+
+// productionQuotes returns a line for each case of production.
+func productionQuotes(metric string) (quotes []quote) {
+	for _, batchKiB := range []int{16, 256} {
+		for _, library := range []string{peer.Java, peer.Librdkafka} {
+			for _, codec := range []string{"lz4", "zstd"} {
+				name := ProductionCase(library, codec, batchKiB)
+				quotes = append(quotes, quoted(name, key{Production, name, metric}))
+			}
+		}
+	}
+	return quotes
+}
+
+var productionCPUTable = table{
+	head:    "| CPU of all three nodes, seconds a GB | Kafka | `replicated` | `strict` | the floor |",
+	systems: []string{peer.Kafka, peer.Replicated, peer.Strict, peer.Floor},
+	quotes:  productionQuotes(ProductionCPU),
+}
+
+var productionTailTable = ofThree("p99 from producer to consumer, ms", productionQuotes("p99")...)
 
 var lastingTable = ofThree("one node",
 	quoted("lasting rate, MB/s", lastingRate),

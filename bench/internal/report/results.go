@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -33,9 +34,7 @@ type Series struct {
 	Unit   string `json:"unit"`
 	System string `json:"system"`
 	// Less is set if a smaller value is better: times, memory, CPU.
-	Less bool `json:"lessIsBetter"`
-	// Tail is set for a high percentile that has a figure only if its rounds agree; see varies.
-	Tail   bool      `json:"tail,omitempty"`
+	Less   bool      `json:"lessIsBetter"`
 	Values []float64 `json:"values"`
 }
 
@@ -43,7 +42,8 @@ type Series struct {
 // then, so no page, ratio or goal has it.
 func (s *Series) varies() bool {
 	spread := SpreadOf(s.Values)
-	return s.Tail && spread.Max >= 3*spread.Min
+	isTail := strings.Contains(s.Metric, "p99") || s.Metric == LongestWait
+	return isTail && spread.Max >= 3*spread.Min
 }
 
 // Add adds a value to a series, and creates the series if necessary.

@@ -11,7 +11,7 @@ import (
 // of most only the quoted cases. Apache Kafka is warmed as in a whole run.
 
 // BriefBudget is how long a brief run may take.
-const BriefBudget = 70 * time.Minute
+const BriefBudget = 110 * time.Minute
 
 // briefRow is a row of the brief run. Its times are about those of two idle cores.
 type briefRow struct {
@@ -25,6 +25,7 @@ type briefRow struct {
 
 // briefRows has the rows in their order. Those with goals come first.
 var briefRows = []briefRow{
+	{name: "production", rounds: 3, seconds: 2700},
 	{name: "lasting", rounds: 3, seconds: 700}, // with a warm-up of Apache Kafka
 	{name: "growing", rounds: 3},               // lasting measures it
 	{name: "same-promise", rounds: 3, seconds: 40},

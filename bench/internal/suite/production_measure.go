@@ -166,10 +166,8 @@ func (m *productionMeasure) add(batches []record.Batch) {
 	s := report.Series{Row: report.Production, Case: m.cell.name(), System: m.cluster.Name()}
 	r.addLess(s, report.ProductionCPU, "s/GB", m.cpuPerGB())
 	r.addLess(s, "p50", "ms", m.delays.Percentile(50).Seconds()*1e3)
-	p99 := s
-	p99.Metric, p99.Unit, p99.Less, p99.Tail = "p99", "ms", true, true
-	r.add(p99, m.delays.Percentile(99).Seconds()*1e3)
-	r.addLess(s, "memory of all nodes", "MiB", m.after.brokerMiB)
+	r.addLess(s, "p99", "ms", m.delays.Percentile(99).Seconds()*1e3)
+	r.addLess(s, report.ProductionMemory, "MiB", m.after.brokerMiB)
 
 	storedBytes := 0
 	for _, b := range batches {
