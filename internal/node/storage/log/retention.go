@@ -258,6 +258,9 @@ func (l *Log) deleteHead(r *retained, n int) (deleted int, err error) {
 // emptyWithoutRoom deletes the active segment of a log that starts and ends at end, on a disk that has no room for the
 // next segment. The log keeps its epochs and producers.
 func (l *Log) emptyWithoutRoom(end int64) error {
+	if l.mustExplain(end) {
+		l.SaveLogStartSoon() // restartSegments waits for it
+	}
 	return l.cut(func() error {
 		if l.start.Load() != end || l.end.Load() != end {
 			return nil
@@ -292,7 +295,7 @@ func (l *Log) deleteOldest(r *retained, i int) (bool, error) {
 		err = l.keepProducersOfOldest()
 	}
 	if ok && err == nil {
-		err = l.releaseOldest(r.keepsStart)
+		ok, err = l.releaseOldest(r.keepsStart)
 	}
 	if !ok || err != nil {
 		return false, err

@@ -118,19 +118,37 @@ func (l *Log) summarizeGrowth() {
 	}
 }
 
-// releaseOldest durably says that the oldest segment may go, so that no start takes that for a loss. With keepsStart,
-// the log start stays where it is. The caller holds l.files and not l.mu, and the log has a second segment.
-func (l *Log) releaseOldest(keepsStart bool) error {
+// releaseOldest durably says that the oldest segment may go, so that no start takes that for a loss. It reports false if
+// the segment must wait for room. With keepsStart, the log start stays where it is. The caller holds l.files and not
+// l.mu, and the log has a second segment.
+func (l *Log) releaseOldest(keepsStart bool) (bool, error) {
 	s := l.summary(false)
+	first := s.Segments[0].Base
 	next := s.Segments[1].Base
 	s.LocalStart = max(l.local.Load(), next)
 	if !keepsStart {
 		s.LogStart = max(s.LogStart, next)
 	}
-	if err := l.segs.Release(s); !vfs.IsShortage(err) {
-		return err
+	err := l.segs.Release(s)
+	if vfs.IsShortage(err) && !l.mustExplain(next) {
+		return true, nil // DropOldest removes the summary, which needs no space
 	}
-	return nil // DropOldest removes the summary, which needs no space
+	if vfs.IsShortage(err) && !l.mustExplain(first) {
+		err = l.segs.ReleaseAnew(s)
+	}
+	if vfs.IsShortage(err) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// mustExplain reports whether a start needs a summary or a placeholder to accept that the segments begin at offset.
+// Any other log then raises its start. A tiered log must not do that on a guess, because its slices would be deleted. It
+// would take the offsets that the bucket never had for objects that the bucket has lost, and wait for a person.
+func (l *Log) mustExplain(offset int64) bool {
+	isTiered := l.cfg.Load().RemoteLogID != ""
+	noted := l.Tiered()
+	return isTiered && offset > max(l.SavedLogStartOffset(), noted.End())
 }
 
 // summaryIsBehind reports whether a log that has just been opened has segments that its summary does not list.

@@ -1,7 +1,10 @@
 package log
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
+	"syscall"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/producerstate"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
@@ -288,6 +291,9 @@ func (l *Log) beginRestart(c unfinishedCut) {
 
 // restartSegments replaces all segments by an empty one at offset. If that needs space, the old records go first.
 func (l *Log) restartSegments(offset int64) ([]*segment.Segment, error) {
+	if !l.cutting.forgets && l.cutting.needsRoom && l.mustExplain(offset) {
+		return nil, cmp.Or(l.makeRoomForSegment(offset), errStartUnsaved)
+	}
 	gone, err := l.segs.RestartAt(offset)
 	if !vfs.IsFull(err) || l.segs.View().Has(offset) {
 		return gone, err
@@ -356,6 +362,9 @@ func (l *Log) cutSegments(c *unfinishedCut) (err error) {
 
 // errCutting is the error of work that has to wait for an unfinished truncation.
 var errCutting = errors.New("a truncation waits for space or descriptors")
+
+// errStartUnsaved delays a truncation like any other lack of space.
+var errStartUnsaved = fmt.Errorf("the placeholder stays until the log start is saved: %w", syscall.ENOSPC)
 
 // discard removes the producer snapshots of segments that left the log, and their files after
 // delayMs. With none it removes them now. The caller holds l.mu.

@@ -111,6 +111,14 @@ func (l *List) Release(s *Summary) error {
 	return err
 }
 
+// ReleaseAnew is Release for a full disk. It removes the old file first, so that the new one can take its room.
+func (l *List) ReleaseAnew(s *Summary) error {
+	if err := l.dropSummary(); err != nil {
+		return err
+	}
+	return l.Release(s)
+}
+
 func (l *List) writeSummary(s *Summary, write func(vfs.FS, string, []byte) error, always bool) error {
 	data := s.Encode()
 	if !always && l.summary.hasCRC && l.summary.crc == crcOf(data) {
