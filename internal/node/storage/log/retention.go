@@ -261,6 +261,9 @@ func (l *Log) emptyWithoutRoom(end int64) error {
 	if l.mustExplain(end) {
 		l.SaveLogStartSoon() // restartSegments waits for it
 	}
+	if l.mustExplain(l.segs.Active().BaseOffset()) {
+		return nil // the summary would go before the placeholder is written, and only it explains the earlier segments
+	}
 	return l.cut(func() error {
 		if l.start.Load() != end || l.end.Load() != end {
 			return nil

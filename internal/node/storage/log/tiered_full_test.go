@@ -28,7 +28,14 @@ func wantNothingAskedOfTheBucket(t *testing.T, left *vfs.Mem, uploadedEnd int64,
 
 func TestNoCrashOnAFullDiskLetsDeletedRecordsLookLikeALossOfTheBucket(t *testing.T) {
 	const end = 40
-	for _, c := range []struct{ uploadedEnd, deletedEnd int64 }{{0, 26}, {0, end}, {18, 32}, {18, end}, {36, end}} {
+	cases := []struct {
+		uploadedEnd, deletedEnd int64
+		summaryFits             bool
+	}{
+		{0, 26, false}, {0, end, false}, {18, 32, false}, {18, end, false}, {36, end, false},
+		{0, end, true}, {18, end, true}, {36, end, true},
+	}
+	for _, c := range cases {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
 			var full, deleting atomic.Bool
 			mem := vfs.NewMem()
@@ -41,7 +48,11 @@ func TestNoCrashOnAFullDiskLetsDeletedRecordsLookLikeALossOfTheBucket(t *testing
 					wantNothingAskedOfTheBucket(t, left, c.uploadedEnd, fmt.Sprintf("%d percent after %s of %s", percent, op.Kind, op.Path))
 				}
 			}
-			disk := errfs.Wrap(withoutSpace(mem, func(string) bool { return full.Load() }), errfs.Hooks{After: crashAfter})
+			isFull := func(path string) bool {
+				fits := c.summaryFits && (strings.Contains(path, ".summary") || strings.Contains(path, ".snapshot"))
+				return full.Load() && !fits
+			}
+			disk := errfs.Wrap(withoutSpace(mem, isFull), errfs.Hooks{After: crashAfter})
 			d := tieredLog{lineage: committed, noted: c.uploadedEnd, end: end}.on(t, disk)
 			defer d.crash()
 			full.Store(true)
