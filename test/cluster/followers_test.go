@@ -27,6 +27,7 @@ func TestFollowers(t *testing.T) {
 		run  func(*cluster, *kgo.Client)
 	}{
 		{"a client cannot fetch as a replica", clientFetchesAsReplica},
+		{"their copies do not count as sent to consumers", copiesAreNoBytesOut},
 		{"away while records are deleted", awayWhileRecordsAreDeleted},
 		{"away for longer than tombstones stay", awayWhileTombstonesExpire},
 		{"below min ISR", belowMinISR},
@@ -175,4 +176,15 @@ func TestManyPartitions(t *testing.T) {
 	c := newCluster(t, layout{})
 	c.createTopic("many", 3000)
 	newLoad(c).suffer(2, fault{"kill", killOne})
+}
+
+func copiesAreNoBytesOut(c *cluster, producer *kgo.Client) {
+	c.createOn("unread", []int32{1, 2, 3})
+	c.send(producer, "unread", "key", []byte("value"))
+	c.awaitEqualReplicas("unread", 1)
+	sent, err := testkit.Metric(c.t.Context(), c.leader("unread").Admin, `tidemark_topic_bytes_out_total{topic="unread"}`)
+	c.must(err)
+	if sent != "0" {
+		c.t.Errorf("the leader counts %s bytes, and no consumer has read any", sent)
+	}
 }

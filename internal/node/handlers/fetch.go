@@ -256,7 +256,9 @@ func (c *fetchCall) answer(results []replica.FetchResult) {
 			continue
 		}
 		hints = hints || results[i].CurrentLeader != nil
-		if n := answers[i].RecordsBytes; n > 0 {
+		if n := answers[i].RecordsBytes; n > 0 && c.follower {
+			c.b.d.Topics.Topic(results[i].TP.Topic).Fetched(0) // as in Kafka, a copy counts as a fetch, but not as bytes out
+		} else if n > 0 {
 			c.b.d.Topics.Topic(results[i].TP.Topic).Fetched(n)
 		} else if answers[i].Code != kerrors.None {
 			c.b.d.Topics.Topic(results[i].TP.Topic).FetchRefused()
