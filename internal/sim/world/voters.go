@@ -3,6 +3,8 @@ package world
 import (
 	"context"
 	"fmt"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
@@ -35,11 +37,41 @@ func (w *world) restoreVotes() {
 // removeVoters leaves one voter or two for a while.
 func removeVoters(w *world, f fault) {
 	w.changeVoters(func() {
+		if w.Chance(40) {
+			stopDuringRemoval(w, f)
+			return
+		}
 		for _, i := range w.Random.Perm(3)[:pick(w, 1, 1, 2)] {
 			w.tryCommand("cluster", "voters", "remove", fmt.Sprint(w.voters()[i].id))
 		}
 		time.Sleep(f.lasts)
 	})
+}
+
+// stopDuringRemoval lets the active controller decide on the removal of a voter while it hands its leadership over.
+func stopDuringRemoval(w *world, f fault) {
+	f.node = w.activeController()
+	if !f.node.isUp() {
+		return
+	}
+	others := slices.DeleteFunc(w.voters(), func(n *node) bool { return n == f.node })
+	decision, decide := w.holdStep(f.node, "metadata/quorum/change.go:awaitStep:Lock")
+	var removal sync.WaitGroup
+	defer removal.Wait()
+	removal.Go(func() { w.tryCommand("cluster", "voters", "remove", fmt.Sprint(pick(w, others...).id)) })
+	if !decision.awaitGoroutine() || !f.node.isUp() {
+		decide()
+		return
+	}
+	time.Sleep(300 * time.Millisecond) // in which the voters answer, so that the removal is allowed
+	lastStep, handOver := w.holdStep(f.node, "coordinator/runtime/runtime.go:Close:Lock")
+	f.node.stop(f.lasts)
+	waitUpTo(2*time.Second, func() bool { return lastStep.isReached || !f.node.isBroker })
+	heal := cutOffFromControllers(w, f) // so that the handover lasts
+	handOver()
+	time.Sleep(w.UpTo(300 * time.Millisecond))
+	decide()
+	heal()
 }
 
 // replaceNode empties all disks of a node, which then takes its old place by "cluster join --replace".
