@@ -12,7 +12,7 @@
 // function also says how it stops (onStop) and which metrics it has (collect).
 //
 // Invariants:
-//   - Clients are accepted only after the controller has unfenced this broker.
+//   - Clients are accepted only after the controller has unfenced this broker, and with the metadata of that moment.
 //   - A clean stop writes the clean-shutdown marker last.
 //   - A start changes files that it has refused only on the word of an active controller (mend.go).
 //   - A file that is removed under a running node costs at most another start in the same process (restart.go).

@@ -15,6 +15,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/metadata/brokerlease"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/controller"
 	"github.com/tidemark-io/tidemark/internal/node/peer"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
@@ -161,8 +162,8 @@ func (b *Broker) Fenced() bool { return b.fenced.Load() }
 // Registered returns a channel that is closed when the broker has registered.
 func (b *Broker) Registered() <-chan struct{} { return b.registered }
 
-// Unfenced returns a channel that is closed when the controller unfences the broker for
-// the first time.
+// Unfenced returns a channel that is closed when the controller has unfenced the broker for the first time, and the
+// broker has applied the metadata that the controller had then.
 func (b *Broker) Unfenced() <-chan struct{} { return b.unfenced }
 
 // ReadyToUnfence tells the controller that recovery is done. The broker asks to be
@@ -503,10 +504,7 @@ func (b *Broker) note(r *kmsg.BrokerHeartbeatResponse, sent *kmsg.BrokerHeartbea
 		b.log.Warn("this broker is fenced, so it leads no partition", "askedFor", sent.WantFence)
 	}
 	if !r.IsFenced {
-		b.unfencedOnce.Do(func() {
-			b.log.Info("unfenced", "brokerEpoch", b.Epoch())
-			close(b.unfenced)
-		})
+		b.unfencedOnce.Do(func() { b.unfenceAt(apis.HeartbeatLeaseOffset.Or(&r.UnknownTags, -1)) })
 	}
 	if sent.WantShutdown && r.ShouldShutdown {
 		close(b.released)
@@ -519,4 +517,15 @@ func (b *Broker) note(r *kmsg.BrokerHeartbeatResponse, sent *kmsg.BrokerHeartbea
 		b.watch(sent.CurrentMetadataOffset+1, func() {})
 	}
 	return false
+}
+
+// unfenceAt closes the channel Unfenced once the broker has applied offset. Until then its metadata may show an earlier
+// unfencing, and lack users and ACLs that have changed since.
+func (b *Broker) unfenceAt(offset int64) {
+	b.watches.Go(func() {
+		if b.opts.AwaitMetadata(b.ctx, offset) == nil {
+			b.log.Info("unfenced", "brokerEpoch", b.Epoch())
+			close(b.unfenced)
+		}
+	})
 }

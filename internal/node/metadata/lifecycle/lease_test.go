@@ -95,3 +95,17 @@ func TestBrokerThatIsAloneReliesOnItsRoles(t *testing.T) {
 		}
 	}
 }
+
+// Its own metadata may show an earlier unfencing, and lack the ACLs that have changed since.
+func TestBrokerIsUnfencedOnlyWithTheMetadataThatTheAnswerNames(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, m := leasedBroker(t, nil, func(r *kmsg.BrokerHeartbeatResponse) { grant(r, 1500, 9) })
+		select {
+		case <-b.Unfenced():
+			t.Error("the broker would serve clients with old metadata")
+		case <-time.After(5 * time.Second):
+		}
+		m.set(9)
+		<-b.Unfenced()
+	})
+}
