@@ -33,6 +33,8 @@ type node struct {
 	isServing bool
 	// startedAtOffset is the end of the newest metadata at the start of the process.
 	startedAtOffset int64
+	// wasUnfenced is set once the controller has unfenced the present process, which may then serve at any moment.
+	wasUnfenced bool
 	// downFor is how long the node stays down after its present process. whileDown, unless it is nil, runs then.
 	downFor   time.Duration
 	whileDown func()
@@ -117,6 +119,7 @@ func (n *node) start() {
 	n.terminate = terminate
 	n.needsRestart = false
 	n.startedAtOffset = w.metadata.Offset
+	n.wasUnfenced = false
 	w.lookForFlippedBits(n)
 	n.downFor = 300 * time.Millisecond
 	n.process = n.host.Start(func() {

@@ -84,6 +84,10 @@ func (w *world) lookAtMetadata() {
 		return
 	}
 	w.checkMajority()
+	for _, n := range w.nodes {
+		broker, isRegistered := w.metadata.Cluster.Broker(n.id)
+		n.wasUnfenced = n.wasUnfenced || isRegistered && broker.Epoch > n.startedAtOffset && !broker.Fenced
+	}
 	for t := range w.metadata.Topics.All() {
 		if _, isKnown := before.Topics.ByID(t.ID); !isKnown && isInternal(t) {
 			internal := &topic{name: t.Name, id: t.ID, isStrict: true, isInternal: true, minISR: 2}
@@ -103,10 +107,12 @@ func (w *world) lookAtMetadata() {
 	}
 }
 
-// holdsEverywhere reports whether the newest metadata, and that of each node that serves, meets a condition.
+// holdsEverywhere reports whether the newest metadata, and that of each node that may serve, meets a condition.
 func (w *world) holdsEverywhere(condition func(*image.Image) bool) bool {
 	for _, n := range w.nodes {
-		if inside, ok := n.inside(); ok && n.isServing && !condition(inside.Image()) {
+		inside, ok := n.inside()
+		mayServe := ok && (n.isServing || n.wasUnfenced && inside.Image() != nil)
+		if mayServe && !condition(inside.Image()) {
 			return false
 		}
 	}
