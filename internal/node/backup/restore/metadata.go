@@ -112,6 +112,8 @@ type placer struct {
 	next    int
 }
 
+// place names a leader, which the new cluster knows as the last one. If all replicas crash before the first election, none
+// is eligible any more, and that one leads.
 func (pl *placer) place(old *recordschema.PartitionRecord) *recordschema.PartitionRecord {
 	replicas := targetReplicas(old.Replicas, old.RemovingReplicas)
 	if !pl.keeps {
@@ -122,7 +124,7 @@ func (pl *placer) place(old *recordschema.PartitionRecord) *recordschema.Partiti
 		pl.next++
 	}
 	return &recordschema.PartitionRecord{
-		PartitionID: old.PartitionID, TopicID: old.TopicID, Replicas: replicas, ISR: replicas, Leader: recordschema.NoLeader,
+		PartitionID: old.PartitionID, TopicID: old.TopicID, Replicas: replicas, ISR: replicas, Leader: replicas[0],
 		LeaderEpoch: old.LeaderEpoch, PartitionEpoch: old.PartitionEpoch, GrownTimeMs: old.GrownTimeMs,
 		Directories: slices.Repeat([]types.UUID{types.UnassignedDir}, len(replicas)),
 	}

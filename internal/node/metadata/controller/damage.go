@@ -101,10 +101,16 @@ func lastStopOf(req *kmsg.BrokerRegistrationRequest, last *image.Broker) (stop l
 	// ISR, and commits records on the strength of its fetches.
 	stop.oldCopy = last != nil && previous >= 0 && previous < last.Epoch
 	stop.oldCopy = stop.oldCopy || last != nil && recordIsOlder(req, last)
-	if intact && !stop.oldCopy {
+	if intact && !stop.oldCopy && !missedRestore(req, last) {
 		stop.intactDirs = req.LogDirs
 	}
 	return stop
+}
+
+// missedRestore reports whether a restore has registered a broker whose disks it has not filled. Such a registration has
+// no directories, so only the broker's record tells restored disks from empty ones.
+func missedRestore(req *kmsg.BrokerRegistrationRequest, last *image.Broker) bool {
+	return last != nil && len(last.LogDirs) == 0 && RecordedEpochTag.Or(&req.UnknownTags, last.Epoch) < last.Epoch
 }
 
 // recordIsOlder reports whether the broker's record shows that its disks have missed its last registration.

@@ -7,9 +7,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/node/storage/noderecord"
 	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // lastLeaderWorld has one partition that is not strict. Broker 1 leads it, and a new controller has just taken over.
@@ -102,4 +104,35 @@ func TestCrashedLeaderIsNotWaitedForWhereItDoesNotCount(t *testing.T) {
 	w = newLastLeaderWorld(t, "unclean.leader.election.enable:true")
 	w.returnAfterCrash(1, true)
 	w.wantLeader(2, "with unclean elections")
+}
+
+// A restore names the first replica as the last leader, and registers each broker without directories.
+func TestAfterARestoreOnlyARestoredReplicaLeadsAsTheLastLeader(t *testing.T) {
+	const restoredEpoch = 1
+	for recordedEpoch, want := range map[int64]int32{restoredEpoch: 1, noderecord.NoBrokerEpoch: recordschema.NoLeader} {
+		w := lastLeaderWorld{newWorld(testOptions(9), true), t}
+		replicas := []int32{1, 2}
+		err := w.append([]recordschema.MetadataRecord{
+			&recordschema.RegisterBrokerRecord{BrokerID: 1, BrokerEpoch: restoredEpoch, Fenced: true},
+			&recordschema.RegisterBrokerRecord{BrokerID: 2, BrokerEpoch: restoredEpoch, Fenced: true},
+			&recordschema.TopicRecord{Name: "foo", TopicID: id("foo")},
+			&recordschema.PartitionRecord{
+				TopicID: id("foo"), Replicas: replicas, EligibleLeaderReplicas: replicas, LastKnownElr: replicas[:1],
+				Leader: recordschema.NoLeader, Directories: []types.UUID{types.UnassignedDir, types.UnassignedDir},
+			},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.restart(w.opts)
+		for broker, recorded := range []int64{recordedEpoch, restoredEpoch} {
+			w.mustRegister(t, int32(broker+1), "first", onItsMachine, func(r *kmsg.BrokerRegistrationRequest) {
+				apis.FlagLogsIntact.Set(&r.UnknownTags)
+				RecordedEpochTag.Set(&r.UnknownTags, recorded)
+			})
+			w.beat(t, int32(broker+1))
+		}
+		w.sweepAll()
+		w.wantLeader(want, fmt.Sprint("if the disks of broker 1 have the broker epoch ", recordedEpoch))
+	}
 }
