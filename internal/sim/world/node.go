@@ -31,6 +31,8 @@ type node struct {
 	process   *machine.Process
 	terminate context.CancelFunc // is SIGTERM
 	isServing bool
+	// isStopping is set once the present process has got SIGTERM.
+	isStopping bool
 	// startedAtOffset is the end of the newest metadata at the start of the process.
 	startedAtOffset int64
 	// wasUnfenced is set once the controller has unfenced the present process, which may then serve at any moment.
@@ -120,6 +122,7 @@ func (n *node) start() {
 	n.needsRestart = false
 	n.startedAtOffset = w.metadata.Offset
 	n.wasUnfenced = false
+	n.isStopping = false
 	w.lookForFlippedBits(n)
 	n.downFor = 300 * time.Millisecond
 	n.process = n.host.Start(func() {
@@ -174,6 +177,7 @@ func (n *node) ended(err error) {
 func (n *node) stop(downFor time.Duration) {
 	n.w.tell("node %d gets SIGTERM, and stays down for %v", n.id, downFor)
 	n.downFor = downFor
+	n.isStopping = true
 	n.terminate()
 }
 

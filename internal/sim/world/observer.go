@@ -84,6 +84,9 @@ func (w *world) lookAtMetadata() {
 		return
 	}
 	w.checkMajority()
+	if !slices.Equal(aclsOf(before), aclsOf(w.metadata)) {
+		w.aclsChangedAtOffset = w.metadata.Offset
+	}
 	for _, n := range w.nodes {
 		broker, isRegistered := w.metadata.Cluster.Broker(n.id)
 		n.wasUnfenced = n.wasUnfenced || isRegistered && broker.Epoch > n.startedAtOffset && !broker.Fenced

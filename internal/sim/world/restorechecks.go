@@ -26,9 +26,7 @@ func (r *restoration) checkRestored() []*fact {
 	var surviving sync.WaitGroup
 	surviving.Go(func() { r.actAsOldProducer(c) })
 	if r.hasInAnyTheme("crash-after-restore", 30) {
-		time.Sleep(r.UpTo(2 * time.Second))
-		n := pick(r.world, r.machines...)
-		pick(r.world, n.kill, n.cutPower)(r.UpTo(time.Second))
+		r.crashEarly()
 	}
 	r.awaitRecovery()
 	surviving.Wait()
@@ -44,6 +42,18 @@ func (r *restoration) checkRestored() []*fact {
 	}
 	r.endHold()
 	return facts
+}
+
+// crashEarly ends one node or all, often before the first elections. An empty broker leaves room for only one crash.
+func (r *restoration) crashEarly() {
+	time.Sleep(r.UpTo(pick(r.world, 300*time.Millisecond, 2*time.Second)))
+	victims := r.machines
+	if slices.Contains(r.result.Ingredients, "broker-joins-empty") || r.Chance(50) {
+		victims = []*node{pick(r.world, r.machines...)}
+	}
+	for _, n := range victims {
+		pick(r.world, n.kill, n.cutPower)(r.UpTo(time.Second))
+	}
 }
 
 // actAsOldProducer asks as early as it can, while a transaction of that producer may still be open. A commit that

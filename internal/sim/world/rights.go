@@ -263,8 +263,8 @@ func (w *world) newestACLsOf(n *node) (entries []image.ACL, isNewest bool) {
 		return nil, false
 	}
 	w.lookAtMetadata()
-	entries = aclsOf(inside.Image())
-	return entries, slices.Equal(entries, aclsOf(w.metadata))
+	// Equal entries are not enough: the node may be about to apply ACLs that the newest metadata has lost again.
+	return aclsOf(inside.Image()), inside.Image().Offset >= w.aclsChangedAtOffset
 }
 
 func aclsOf(im *image.Image) (entries []image.ACL) {

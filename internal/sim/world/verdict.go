@@ -67,7 +67,7 @@ func (w *world) judge() {
 func (w *world) allServe() error {
 	for _, n := range w.nodes {
 		broker, ok := w.metadata.Cluster.Broker(n.id)
-		if !n.isServing || !ok || broker.Fenced || broker.InControlledShutdown {
+		if !n.isServing || n.isStopping || !ok || broker.Fenced || broker.InControlledShutdown {
 			return fmt.Errorf("node %d does not serve", n.id)
 		}
 	}
@@ -117,7 +117,7 @@ func (w *world) electWhereTheManualSaysSo(ctx context.Context) {
 		time.Sleep(2 * time.Second) // in which restarted replicas compare their logs
 	}
 	for _, p := range waiting {
-		if !p.waitsForElection() {
+		if !p.waitsForElection() || w.allServe() != nil {
 			continue
 		}
 		w.count("unclean elections")

@@ -51,6 +51,8 @@ type world struct {
 	operator *kgo.Client
 	admin    *kadm.Client
 
+	// aclsChangedAtOffset is that of the first metadata in which the observer has seen the newest ACLs.
+	aclsChangedAtOffset int64
 	// metadata is the newest that any node has applied.
 	metadata   *image.Image
 	topics     []*topic
