@@ -239,18 +239,19 @@ func (d *dataDir) create(tp types.TopicPartition, name string, topicID types.UUI
 	if err := d.setAsideLeftover(tp, d.dir.Join(tp.String())); err != nil {
 		return nil, err
 	}
-	if err := d.makeDirectory(tp, path, superseded); err != nil {
+	if err := d.makeDirectory(tp, path, topicID, superseded); err != nil {
 		return nil, err
 	}
-	l, err := d.openNew(tp, name, topicID, cfg)
+	l, err := d.openNew(tp, name, topicID, cfg, len(superseded) > 0)
 	if err != nil {
 		d.undoCreate(tp, path)
 	}
 	return l, err
 }
 
-// openNew is the part of create that follows when the directory exists.
-func (d *dataDir) openNew(tp types.TopicPartition, name string, topicID types.UUID, cfg config.TopicConfig) (*Log, error) {
+// openNew is the part of create that follows when the directory exists. That of a log which supersedes others has the
+// topic id already.
+func (d *dataDir) openNew(tp types.TopicPartition, name string, topicID types.UUID, cfg config.TopicConfig, supersedes bool) (*Log, error) {
 	path := d.dir.Join(name)
 	made := d.made.Add(1)
 	l, err := open(d, source{tp: tp, path: path, cfg: cfg, clean: true, isNew: true})
@@ -260,6 +261,10 @@ func (d *dataDir) openNew(tp types.TopicPartition, name string, topicID types.UU
 	l.made = made
 	if name != tp.String() || d.hasRetired(tp) {
 		l.segs.NamesChanged() // keeps it out of the journal; see restoreDirectories
+	}
+	if supersedes {
+		l.topicID.Store(&topicID)
+		return l, nil
 	}
 	// Do not wait for the disk here. The first Sync makes the names and the topic id
 	// durable, and until then the journal can restore them. The id is written before any

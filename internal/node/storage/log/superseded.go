@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/inventory"
+	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
@@ -29,8 +30,8 @@ func (m *Manager) supersededBy(home *dataDir, tp types.TopicPartition, topicID t
 }
 
 // makeDirectory creates the directory of a new log. A link of that name that leads nowhere becomes a stray.
-func (d *dataDir) makeDirectory(tp types.TopicPartition, path string, superseded inventory.Superseded) error {
-	err := d.makeDirectoryAt(tp, path, superseded)
+func (d *dataDir) makeDirectory(tp types.TopicPartition, path string, topicID types.UUID, superseded inventory.Superseded) error {
+	err := d.makeDirectoryAt(tp, path, topicID, superseded)
 	if err == nil || !d.isDanglingLink(path) {
 		return err
 	}
@@ -39,17 +40,24 @@ func (d *dataDir) makeDirectory(tp types.TopicPartition, path string, superseded
 		return err
 	}
 	d.logger.Warn("a link that leads nowhere had the name of a partition, and is renamed", "partition", tp.String(), "link", to)
-	return d.makeDirectoryAt(tp, path, superseded)
+	return d.makeDirectoryAt(tp, path, topicID, superseded)
 }
 
-// makeDirectoryAt leaves no directory without the rows of superseded, whenever a crash comes.
-func (d *dataDir) makeDirectoryAt(tp types.TopicPartition, path string, superseded inventory.Superseded) error {
+// makeDirectoryAt leaves no directory without the rows of superseded, whenever a crash comes. Nor is it then without the
+// topic id, which those rows compare.
+func (d *dataDir) makeDirectoryAt(tp types.TopicPartition, path string, topicID types.UUID, superseded inventory.Superseded) error {
 	fsys := d.m.o.FS
 	if len(superseded) == 0 {
 		return fsys.MkdirAll(path)
 	}
 	draft := d.dir.Join(retiredName(tp, deleteSuffix)) // a start removes it
 	err := fsys.MkdirAll(draft)
+	if err == nil && !topicID.IsZero() {
+		err = logdir.WritePartitionMetadata(fsys, draft, topicID)
+	}
+	if err == nil {
+		err = logdir.SyncPartitionMetadata(fsys, draft)
+	}
 	if err == nil {
 		err = superseded.Write(fsys, draft)
 	}

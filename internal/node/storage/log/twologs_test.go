@@ -203,3 +203,33 @@ func TestGoldenSupersedes(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestNoCrashLeavesANewTopicsLogUndecidedAgainstTheOfflineOne(t *testing.T) {
+	var mu sync.Mutex
+	var cuts []*vfs.Mem
+	var creating atomic.Bool
+	mem := vfs.NewMem()
+	cutAfter := func(op errfs.Op, _ error) {
+		mu.Lock()
+		defer mu.Unlock()
+		if !creating.Load() || !op.Kind.Changes() {
+			return
+		}
+		for _, percent := range []int{0, 50, 100} {
+			cuts = append(cuts, mem.CrashClone(vfs.CrashOptions{UnsyncedPercent: percent, Seed: uint64(len(cuts))}))
+		}
+	}
+	b := failA(t, errfs.Wrap(mem, errfs.Hooks{After: cutAfter}))
+	creating.Store(true)
+	l, err := b.m.Create(partitionN(0), types.UUID{9}, testConfig())
+	need(t, err)
+	_, err = appendValues(l, day0, "new")
+	need(t, err, l.home.runRound())
+	b.m.SyncNames()
+	need(t, l.Flush())
+	creating.Store(false)
+	b.kill()
+	for _, left := range cuts {
+		mustOpenTwoDisks(t, left, false).kill()
+	}
+}
