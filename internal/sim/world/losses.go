@@ -178,7 +178,9 @@ func (w *world) followLoss(p *partition, leader *node, l loss) {
 	}
 	p.committed = l.from
 	p.highestStart = min(p.highestStart, l.from)
-	p.markedBelow = min(p.markedBelow, l.from)
+	if p.markedBelow > l.from { // a leader may lose a marker that it has not acknowledged, and the one before is not known
+		p.markedBelow = 0
+	}
 	p.holds = slices.DeleteFunc(p.holds, func(h hold) bool { return h.at > l.from })
 	for i := range p.newLeaders {
 		p.newLeaders[i].committed = min(p.newLeaders[i].committed, l.from)
@@ -186,6 +188,7 @@ func (w *world) followLoss(p *partition, leader *node, l loss) {
 	for _, n := range w.nodes {
 		p.replicas[n.id].owed.lower(l.from)
 		p.replicas[n.id].isStale = n != leader
+		p.replicas[n.id].lastLog = nil // it may be that of a dead process, with a high watermark in what is lost
 	}
 	p.lost = append(p.lost, l)
 	p.losses++

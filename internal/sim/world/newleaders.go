@@ -66,7 +66,7 @@ func (c *caller) askForCommittedEnd(n *node, p *partition) {
 	epoch := p.state.LeaderEpoch
 	isJudged := func() bool {
 		c.look()
-		isNewest := p.state.Leader == n.id && p.state.LeaderEpoch == epoch && p.hasJudgedLeader()
+		isNewest := p.existsIn(c.metadata) && p.state.Leader == n.id && p.state.LeaderEpoch == epoch && p.hasJudgedLeader()
 		return isNewest && p.losses == 0 && !p.mayHaveLost && p.replicas[n.id].excuse == nil
 	}
 	request := listOffsetsRequest(p.Topic, latestOffset)
