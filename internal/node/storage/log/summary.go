@@ -76,7 +76,11 @@ func (l *Log) writeSummary(locked bool) {
 		return
 	}
 	l.summarizedBytes = l.appendedBytes.Load()
-	if err := l.segs.WriteSummary(l.summary(locked)); err != nil && !vfs.IsShortage(err) {
+	write := l.segs.WriteSummary
+	if l.mustExplain(l.segs.View()[0].BaseOffset()) {
+		write = l.segs.Release // without an fsync, a power cut could leave neither the old file nor the new one
+	}
+	if err := write(l.summary(locked)); err != nil && !vfs.IsShortage(err) {
 		l.home.logger.Warn("the summary of a log's segments was not written", "partition", l.tp.String(), "error", err)
 	}
 }
@@ -146,7 +150,7 @@ func (l *Log) releaseOldest(keepsStart bool) (bool, error) {
 // Any other log then raises its start. A tiered log must not do that on a guess, because its slices would be deleted. It
 // would take the offsets that the bucket never had for objects that the bucket has lost, and wait for a person.
 func (l *Log) mustExplain(offset int64) bool {
-	isTiered := l.cfg.Load().RemoteLogID != ""
+	isTiered := l.cfg.Load().RemoteLogID != "" || l.tiered.Load() != nil // a start has no settings of the topic yet
 	noted := l.Tiered()
 	return isTiered && offset > max(l.SavedLogStartOffset(), noted.End())
 }

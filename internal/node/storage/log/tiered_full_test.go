@@ -94,3 +94,18 @@ func TestTheRoomOfItsOldSummaryLetsATieredLogFreeAFullDisk(t *testing.T) {
 	}
 	wantNothingAskedOfTheBucket(t, mem.CrashClone(vfs.CrashOptions{}), 18, "afterwards")
 }
+
+func TestALaterSummaryKeepsExplainingWhatTheBucketNeverHad(t *testing.T) {
+	const uploadedEnd = 18
+	mem := vfs.NewMem()
+	d := tieredLog{lineage: committed, noted: uploadedEnd, end: 40}.on(t, mem)
+	defer d.crash()
+	need(t, d.l.IncrementLogStartOffset(32))
+	_, err := d.l.DeleteOldSegments(day0)
+	need(t, err)
+	d.l.files.Lock()
+	d.l.writeSummary(false)
+	d.l.files.Unlock()
+	need(t, d.l.segs.SyncNames())
+	wantNothingAskedOfTheBucket(t, mem.CrashClone(vfs.CrashOptions{}), uploadedEnd, "after a power cut")
+}
