@@ -101,6 +101,7 @@ func (w *world) judgeLeader(p *partition, n *node) {
 	isAllowed := election != nil || p.mayElectLoss || p.state.LeaderEpoch < r.View.LeaderEpoch
 	if election != nil || h.isSlip && isAllowed {
 		p.deletedBelow = 0
+		p.deletionsUndoneAt = machine.Now()
 	}
 	from := p.agreesBelow(r.Log, r.View.EpochStart)
 	if from >= p.committed || !isAllowed {

@@ -27,6 +27,8 @@ type partition struct {
 	purgedBelow int64
 	// deletedBelow is the highest offset that DeleteRecords has confirmed in strict durability.
 	deletedBelow int64
+	// deletionsUndoneAt is when a leader was last elected that may lack deletions, also those whose answer is under way.
+	deletionsUndoneAt time.Duration
 	// awaitsMarker is set from the request that ends a transaction in this partition until the next append.
 	awaitsMarker bool
 	// isQuiet is set while a scene wants the workloads to leave it alone. onEvent, unless it is nil, belongs to a scene.

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/tidemark-io/tidemark/internal/cli"
+	"github.com/tidemark-io/tidemark/internal/sim/machine"
 	"github.com/tidemark-io/tidemark/internal/sim/promise"
 )
 
@@ -207,9 +208,10 @@ func (w *world) purge(partitions []*partition, offsetOf func(*partition) int64) 
 		// A broker answers a connection in order, and this answer may take long.
 		client := w.client()
 		defer client.Close()
+		askedAt := machine.Now()
 		answers, err := kadm.NewClient(client).DeleteRecords(ctx, below)
 		for _, p := range partitions {
-			if answer, ok := answers.Lookup(p.Topic, p.Partition); ok && answer.Err == nil && p.topic.isStrict {
+			if answer, ok := answers.Lookup(p.Topic, p.Partition); ok && answer.Err == nil && p.topic.isStrict && p.deletionsUndoneAt < askedAt {
 				w.tell("the deletion of %v below %d is confirmed", p, answer.LowWatermark)
 				w.count("confirmed deletions")
 				p.deletedBelow = max(p.deletedBelow, below[p.Topic][p.Partition].At)
