@@ -245,7 +245,7 @@ func (w *world) readUpTo(topic string, last *write) *reading {
 			fetches.EachRecord(func(record *kgo.Record) { r.add(w.consumed(p, record), record.Offset) })
 		}
 		if !r.found[last] && p.highestStart <= last.offset {
-			return errors.Join(fmt.Errorf("a consumer does not get as far as %v", last), refused)
+			return errors.Join(fmt.Errorf("a consumer gets %d records, but not as far as %v: %s", len(r.found), last, p.describe()), refused)
 		}
 		return nil
 	})

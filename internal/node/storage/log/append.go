@@ -45,7 +45,7 @@ func (l *Log) AppendAsLeader(in AppendInput) (AppendInfo, error) {
 // leaderLocked stamps and writes records that passed record.Check. The check looks at
 // every record, so it ran without the lock. The caller holds l.mu.
 func (l *Log) leaderLocked(in *AppendInput, checked record.Checked, nowMs int64) (AppendInfo, error) {
-	if err := l.usable(); err != nil {
+	if err := l.knowsProducers(); err != nil {
 		return AppendInfo{}, err
 	}
 	if in.OnlyAt != nil && *in.OnlyAt != l.end.Load() {

@@ -52,18 +52,32 @@ func (l *Log) afterGaps() error {
 			seg.NoteGapClosed()
 		}
 	}
-	if len(gaps) > 0 {
+	if len(gaps) == 0 {
+		l.gapsAreLost.Store(false)
+		l.producers.partial = l.producers.partial || l.missedTxns // so that they are read again
+		l.missedTxns = false
+	}
+	if !l.producers.partial {
 		return nil
 	}
-	l.gapsAreLost.Store(false)
-	if !l.missedTxns {
-		return nil
-	}
-	l.producers.partial = true // so that they are read again
 	err := l.reloadProducers(l.end.Load())
-	l.missedTxns = err != nil
 	l.setHighWatermarkLocked(l.hw.Load())
+	if err != nil {
+		l.home.later(retryCutMs, func() error {
+			_ = l.mend("read the producers", func() error { return nil }) // it logs an error, and leads here again
+			return nil
+		})
+	}
 	return err
+}
+
+// knowsProducers is like usable, and also refuses while a log could not check an append against its producers. The
+// caller holds l.mu.
+func (l *Log) knowsProducers() error {
+	if l.producers.partial {
+		return cmp.Or(l.usable(), error(kerrors.New(kerrors.KafkaStorageError, "the producers of %s must first be read again", l.tp)))
+	}
+	return l.usable()
 }
 
 // NoteDeletedBelow raises the log start into a gap, because a leader has deleted the records below offset.

@@ -2,8 +2,11 @@ package log
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -360,5 +363,45 @@ func TestStrayGoesOnlyIfEachOfItsBatchesIsCopied(t *testing.T) {
 		if err != nil || removed != (leaderLacks == none) || removed != (gone != nil) || removed && (seen != 26 || len(l.Strays()) > 0) {
 			t.Errorf("the leader lacks %d: removed %t after %d batches: %v", leaderLacks, removed, seen, err)
 		}
+	}
+}
+
+func TestProducersThatAShortageKeptFromBeingReadAfterAFillAreReadLater(t *testing.T) {
+	s := newSlipScene(t, 600, true)
+	interrupted := 0
+	for allowed := int64(0); ; allowed++ {
+		var opensLeft atomic.Int64
+		opensLeft.Store(math.MaxInt64)
+		mem := s.copy()
+		removeSegment(t, mem, 0)
+		opens := errfs.Kinds(errfs.Open, errfs.OpenReadWrite, errfs.Create)
+		h := startWithPeers(t, errfs.Wrap(mem, errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
+			if opens(op) && opensLeft.Add(-1) < 0 {
+				return &errfs.Fault{Err: syscall.EMFILE}
+			}
+			return nil
+		}}))
+		l := h.log(t)
+		l.SetHighWatermark(36)
+		opensLeft.Store(allowed)
+		failure := fillAll(l, slipBatches())
+		opensLeft.Store(math.MaxInt64)
+		if failure != nil && !l.AwaitsPeers() {
+			interrupted++
+			if _, err := appendValues(l, day0, "unchecked"); err == nil {
+				t.Errorf("after %d files, the log takes a record without knowing its producers", allowed)
+			}
+			l.home.tick(l.home.m.o.Uptime() + retryCutMs)
+			if _, err := appendValues(l, day0, "checked"); err != nil || l.LastStableOffset() != 36 {
+				t.Errorf("after %d files, the last stable offset is %d, and an append gets %v", allowed, l.LastStableOffset(), err)
+			}
+		}
+		need(t, h.stop(false))
+		if failure == nil {
+			break
+		}
+	}
+	if interrupted == 0 {
+		t.Error("no shortage has come after the last gap was closed")
 	}
 }

@@ -56,7 +56,7 @@ func (l *Log) appendFetched(records []byte, leaderEpoch int32) (AppendInfo, erro
 }
 
 func (l *Log) followerLocked(records []byte, leaderEpoch int32) (AppendInfo, error) {
-	if err := l.usable(); err != nil {
+	if err := l.knowsProducers(); err != nil {
 		return AppendInfo{}, err
 	}
 	nowMs := l.home.m.o.Now()

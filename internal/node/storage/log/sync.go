@@ -151,7 +151,7 @@ func (l *Log) prepareCheckpoint() {
 	l.files.Lock()
 	defer l.files.Unlock()
 	l.mu.Lock()
-	if l.cutting != nil {
+	if l.cutting != nil || l.producers.partial {
 		l.mu.Unlock()
 		return
 	}
@@ -210,8 +210,10 @@ func (l *Log) close() error {
 	l.segs.Active().Unreserve()
 	// The other indexes and the snapshot are not fsynced. The next start checks them and
 	// can rebuild them, while a thousand idle partitions would need thousands of fsyncs.
-	if _, _, err := l.producers.TakeSnapshot(); err != nil && !vfs.IsShortage(err) {
-		return err
+	if !l.producers.partial {
+		if _, _, err := l.producers.TakeSnapshot(); err != nil && !vfs.IsShortage(err) {
+			return err
+		}
 	}
 	l.writeSummary(true)
 	l.durable.Store(l.end.Load())

@@ -353,6 +353,7 @@ func (l *Log) cutSegments(c *unfinishedCut) (err error) {
 		l.producers.strayOf, l.producers.atRoll = none, nil
 		err = l.producers.TruncateFullyAndStartAt(c.end)
 		l.producers.AddMissing(c.producers)
+		l.producers.partial = false // an empty log has nothing to read them from
 	} else {
 		err = l.reloadProducers(c.end)
 	}
