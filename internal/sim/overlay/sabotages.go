@@ -110,6 +110,9 @@ var Sabotages = []Sabotage{
 		{"storage/segment/paths.go", "if len(errs) == 0 {\n\t\ts.suffix, s.mixed", "if len(errs) == 0 && !BROKEN {\n\t\ts.suffix, s.mixed"},
 	}},
 
+	{"6cc124bc", Historic, "a crash on a full disk makes deleted records look like a loss of the bucket", []edit{
+		{"storage/log/summary.go", "return isTiered && offset > max(l.SavedLogStartOffset(), noted.End())", "$0 && !BROKEN"},
+	}},
 	{"fb5db70a", Untuned, "a follower joins the ISR with a transaction marker that is not fsynced", []edit{
 		{"replica/partition/follower.go", "!c.strict() && c.durable < c.markerEnd {", "!c.strict() && c.durable < c.markerEnd && !BROKEN {"},
 	}},

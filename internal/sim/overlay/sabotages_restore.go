@@ -39,6 +39,9 @@ func init() {
 		Sabotage{"old-schema-ids", Rule, "go on with the next schema id after a restore", []edit{
 			{"backup/restore/metadata.go", ")+skippedSchemaIDs))", ")+either[int32](BROKEN, 0, skippedSchemaIDs)))"},
 		}},
+		Sabotage{"no-last-leader", Rule, "restore partitions without a last leader", []edit{
+			{"backup/restore/metadata.go", "Leader: replicas[0],", "Leader: either(BROKEN, recordschema.NoLeader, replicas[0]),"},
+		}},
 		Sabotage{"no-restore-hold", Rule, "delete and compact in spite of restore.hold", []edit{
 			{"server/majority.go", "if b.restoreHold.Load() &&", "$0 !BROKEN &&"},
 		}},

@@ -249,14 +249,16 @@ func (w *world) watchReports(n *node) {
 
 // checkReport requires that a replica which has reported lost records does not lead before it has followed, unless a
 // person says so. Another replica may have those records.
-func (w *world) checkReport(p *partition, n *node) {
+func (w *world) checkReport(p *partition, n *node, before *image.Partition) {
 	r := &p.replicas[n.id]
 	s := p.state
 	if r.reportedBy != n.process || r.Log == nil || s.PartitionEpoch < r.View.PartitionEpoch {
 		return // the newest metadata may not have its registration yet
 	}
+	// The step that ends a reassignment can take a replica into the ISR, elect it, and remove the leader that it has followed.
+	endsMove := before != nil && before.Leader >= 0 && !s.HasReplica(before.Leader)
 	switch {
-	case len(s.Replicas) == 1 || s.InISR(n.id) && len(s.ISR) > 1:
+	case len(s.Replicas) == 1 || s.InISR(n.id) && (len(s.ISR) > 1 || endsMove):
 		r.reportedBy = nil
 	case p.uncleanElection != nil:
 	case s.Leader == n.id || slices.Contains(s.LastKnownELR, n.id):

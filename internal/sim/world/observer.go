@@ -166,7 +166,7 @@ func (w *world) lookAt(p *partition) {
 	}
 	w.updateExcuses(p)
 	for _, n := range w.nodes {
-		w.checkReport(p, n)
+		w.checkReport(p, n, before)
 		w.judgeLeader(p, n)
 	}
 	for _, n := range w.nodes {

@@ -180,6 +180,7 @@ func (w *world) destroy() {
 
 // goOn plays the rest of the run, and does not return.
 func (r *restoration) goOn() {
+	probe.Step = r.takeStep
 	if r.Chance(20) {
 		heal := troubleBucket(r.world, fault{})
 		time.AfterFunc(r.UpTo(5*time.Second), heal)
@@ -192,7 +193,6 @@ func (r *restoration) goOn() {
 	if len(r.nodes) > 1 {
 		r.restoreVotes()
 	}
-	probe.Step = r.takeStep
 	r.startWorkloads()
 	r.startBackups(facts)
 	time.Sleep(2 * pointsEvery)

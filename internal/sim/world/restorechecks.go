@@ -46,7 +46,14 @@ func (r *restoration) checkRestored() []*fact {
 
 // crashEarly ends one node or all, often before the first elections. An empty broker leaves room for only one crash.
 func (r *restoration) crashEarly() {
-	time.Sleep(r.UpTo(pick(r.world, 300*time.Millisecond, 2*time.Second)))
+	if r.Chance(50) {
+		for _, n := range r.nodes {
+			_, release := r.holdStep(n, "metadata/lifecycle/broker.go:ReadyToUnfence:Lock")
+			defer release()
+		}
+		time.Sleep(time.Second)
+	}
+	time.Sleep(r.UpTo(2 * time.Second))
 	victims := r.machines
 	if slices.Contains(r.result.Ingredients, "broker-joins-empty") || r.Chance(50) {
 		victims = []*node{pick(r.world, r.machines...)}
