@@ -75,6 +75,9 @@ const (
 	// HeartbeatLeaseOffset goes with HeartbeatLease on a response. The lease counts once the broker has
 	// applied the metadata up to this offset.
 	HeartbeatLeaseOffset Number = 10_021
+	// ExpectedShards is set on a ListTransactions request. It is how many partitions of __transaction_state the asker
+	// takes the broker to lead. A broker that has another number refuses, because the lists would not add up.
+	ExpectedShards Number = 10_022
 )
 
 // Set adds the field to tags.

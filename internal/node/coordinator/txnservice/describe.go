@@ -85,7 +85,11 @@ func (s *Service) List(ctx context.Context, req *kmsg.ListTransactionsRequest) *
 		}
 	}
 	slices.Sort(resp.UnknownStateFilters)
-	for _, tp := range s.runtime.Shards() {
+	shards := s.runtime.Shards()
+	if has := int64(len(shards)); apis.ExpectedShards.Or(&req.UnknownTags, has) != has {
+		return fail(kerrors.CoordinatorNotAvailable)
+	}
+	for _, tp := range shards {
 		found, err := read(ctx, s, tp, func(sh *txn.Shard) (found []listing, _ error) {
 			for id, st := range sh.All() {
 				if (len(states) == 0 || states[st.Status.String()]) && (len(producers) == 0 || producers[st.Producer.ID]) &&

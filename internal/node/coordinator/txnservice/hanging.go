@@ -2,6 +2,7 @@ package txnservice
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -99,17 +100,19 @@ func (s *Service) ownersOf(ctx context.Context, open []replica.OpenTransaction) 
 	if !ok || len(open) == 0 {
 		return owners, nil
 	}
-	list := kmsg.NewPtrListTransactionsRequest()
+	var producers []int64
 	for _, o := range open {
-		list.ProducerIDFilters = append(list.ProducerIDFilters, o.Producer.ID)
+		producers = append(producers, o.Producer.ID)
 	}
-	asked := map[int32]bool{}
+	shardsOf := map[int32]int64{}
 	for _, p := range topic.Partitions {
-		if asked[p.Leader] {
-			continue
-		}
-		asked[p.Leader] = true
-		found, err := s.describeListed(ctx, p.Leader, list)
+		shardsOf[p.Leader]++
+	}
+	for _, broker := range slices.Sorted(maps.Keys(shardsOf)) {
+		list := kmsg.NewPtrListTransactionsRequest()
+		list.ProducerIDFilters = producers
+		apis.ExpectedShards.Set(&list.UnknownTags, shardsOf[broker])
+		found, err := s.describeListed(ctx, broker, list)
 		if err != nil {
 			return nil, err
 		}

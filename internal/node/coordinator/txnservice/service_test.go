@@ -153,6 +153,16 @@ func TestLongTransactionDoesNotHang(t *testing.T) {
 	})
 }
 
+func TestAFormerCoordinatorsEmptyListProvesNoHangingTransaction(t *testing.T) {
+	onNode(t, func(n *node) {
+		p := n.init()
+		n.produce(p, n.admit(data, p, Implicit))
+		n.Leadership().OnResigned(types.TopicPartition{Topic: types.TransactionStateTopic})
+		time.Sleep(time.Minute)
+		want(n, "hanging", len(n.Stats().Hanging), 0)
+	})
+}
+
 func TestContradictingMarkerIsRefusedAndCounted(t *testing.T) {
 	onNode(t, func(n *node) {
 		p := n.init()
