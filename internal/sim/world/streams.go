@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/sim/machine"
@@ -75,7 +75,7 @@ func (a *application) runThread() {
 		err := m.Send(ctx, a.client, m.Heartbeat())
 		cancel()
 		a.tell("%s has sent a heartbeat, and has the tasks %v; its error is %v", m.ID, streamsapp.Names(m.Active), err)
-		if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) {
+		if _, isAnswer := errors.AsType[*kerr.Error](err); err != nil && !isAnswer {
 			break
 		}
 		if err == nil {
