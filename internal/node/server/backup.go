@@ -54,6 +54,6 @@ func (b *brokerRole) configureBackups(cfg config.BackupConfig) {
 }
 
 // unlessHeld returns a function like mayExpire, which is false while restore.hold is set.
-func (b *brokerRole) unlessHeld(mayExpire func() bool) func() bool {
-	return func() bool { return !b.restoreHold.Load() && mayExpire() }
+func (b *brokerRole) unlessHeld(mayExpire func(nowMs int64) bool) func(nowMs int64) bool {
+	return func(nowMs int64) bool { return !b.restoreHold.Load() && mayExpire(nowMs) }
 }

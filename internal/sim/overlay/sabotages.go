@@ -61,7 +61,7 @@ var Sabotages = []Sabotage{
 		{"replica/partition/lease.go", "return v.Solo || lease == brokerlease.Steady", "$0 || BROKEN"},
 	}},
 	{"own-word", Rule, "delete by a clock or a default that the majority does not have", []edit{
-		{"storage/log/retention.go", "return l.home.m.o.MayDelete(l.tp.Topic, c)", "$0 || BROKEN"},
+		{"storage/log/retention.go", "return l.home.m.o.MayDelete(nowMs, l.tp.Topic, c)", "$0 || BROKEN"},
 	}},
 	{"any-node", Rule, "stay with whichever node an address has led to", []edit{
 		{"peer/identity.go", "case c.wanted != AnyNode && reached != c.wanted:", "case c.wanted != AnyNode && reached != c.wanted && !BROKEN:"},

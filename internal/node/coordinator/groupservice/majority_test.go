@@ -10,7 +10,7 @@ import (
 
 func TestNoOffsetExpiresOnABrokerThatDiffersFromTheMajority(t *testing.T) {
 	var agrees atomic.Bool
-	n := startNodeWith(t, vfs.NewMem(), 0, func(o *Options) { o.MayExpire = agrees.Load })
+	n := startNodeWith(t, vfs.NewMem(), 0, func(o *Options) { o.MayExpire = func(int64) bool { return agrees.Load() } })
 	defer n.stop(true)
 	if code := n.commit("g", "u", 0, 9); code != kerrors.None {
 		t.Fatal(code)

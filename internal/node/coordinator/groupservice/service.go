@@ -48,8 +48,8 @@ type Options struct {
 	InDoubt func(tp types.TopicPartition) bool
 	// MemoryBytes is the budget of the groups, with their members and offsets. Default: no limit.
 	MemoryBytes int64
-	// MayExpire reports whether offsets may expire now, by this broker's clock and settings. Default: they may.
-	MayExpire func() bool
+	// MayExpire reports whether offsets may expire by the time nowMs and this broker's settings. Default: they may.
+	MayExpire func(nowMs int64) bool
 	// MayHaveStrays reports whether release 0.1.0 may have stored groups in this cluster. Default:
 	// it has not. Send and NodeID are needed then, to read partitions that other brokers lead.
 	MayHaveStrays func() bool
@@ -187,7 +187,7 @@ func (s *Service) onTopicsDeleted(d *image.Delta) {
 func (s *Service) Expire() {
 	s.everywhere("expire offsets", func(g *group.Shard) coordinator.Result[int] {
 		now := s.runtime.Now()
-		if s.opts.MayExpire != nil && !s.opts.MayExpire() {
+		if s.opts.MayExpire != nil && !s.opts.MayExpire(now.WallMs) {
 			return coordinator.Result[int]{}
 		}
 		return g.Expire(now, expireBatch)

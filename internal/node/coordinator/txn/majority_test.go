@@ -10,7 +10,7 @@ func TestNoIDExpiresOnABrokerThatDiffersFromTheMajority(t *testing.T) {
 	r := newRig(t)
 	r.init(record.NoProducer)
 	for _, agrees := range []bool{false, true} {
-		r.env.MayExpire = func() bool { return agrees }
+		r.env.MayExpire = func(int64) bool { return agrees }
 		r.pass(r.env.Config.IDExpirationMs)
 		_, isKnown := r.latest(id)
 		want(r, "the id is forgotten", !isKnown, agrees)

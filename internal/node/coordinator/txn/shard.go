@@ -26,8 +26,8 @@ type Env struct {
 	// Send sends markers. Pass what becomes of them to Marked, later.
 	Send    func(Dispatch)
 	Observe func(Event)
-	// MayExpire reports whether ids may expire now, by this broker's clock and settings. Nil means that they may.
-	MayExpire func() bool
+	// MayExpire reports whether ids may expire by the time nowMs and this broker's settings. Nil means that they may.
+	MayExpire func(nowMs int64) bool
 }
 
 // Event is something to count, or to tell the operator.

@@ -135,7 +135,7 @@ func (s *Shard) expireIDs(now coordinator.Now) coordinator.Output {
 	ids := s.idsWhere(func(st State) bool {
 		return st.Status != Ongoing && !st.ending() && now.WallMs-st.updatedMs >= s.env.Config.IDExpirationMs
 	})
-	if s.env.MayExpire != nil && !s.env.MayExpire() {
+	if s.env.MayExpire != nil && !s.env.MayExpire(now.WallMs) {
 		ids = nil
 	}
 	pauseMs := s.env.Config.IDCheckIntervalMs

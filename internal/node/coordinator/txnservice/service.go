@@ -48,7 +48,7 @@ type Options struct {
 	// Send makes one attempt to get an answer from another broker, within a limited time.
 	Send func(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error)
 	// MayExpire is that of txn.Env.
-	MayExpire func() bool
+	MayExpire func(nowMs int64) bool
 	// InDoubt is that of runtime.Options.
 	InDoubt func(tp types.TopicPartition) bool
 	// MemoryBytes is the budget of the transactional ids. Default: no limit.

@@ -42,19 +42,24 @@ func (a *Agreement) Configure(inForce *config.ServerConfig, clusterWide map[stri
 	a.standing.Configure(a.now(), majority.DefaultsOf(inForce), clusterWide)
 }
 
-// MayDelete is majority.Standing.MayDelete, now.
-func (a *Agreement) MayDelete(c *config.TopicConfig, ofTopic map[string]string) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.standing.MayDelete(a.now(), c, ofTopic)
+// reading returns the present, with the wall clock as the caller has read it. The clock may have been set since.
+func (a *Agreement) reading(wallMs int64) majority.Now {
+	return majority.Now{WallMs: wallMs, SteadyMs: a.now().SteadyMs}
 }
 
-// MayExpireBy returns a function that is majority.Standing.MayExpire at the time of its call.
-func (a *Agreement) MayExpireBy(setting string) func() bool {
-	return func() bool {
+// MayDelete is majority.Standing.MayDelete. nowMs is the very reading of the wall clock by which the caller deletes.
+func (a *Agreement) MayDelete(nowMs int64, c *config.TopicConfig, ofTopic map[string]string) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.standing.MayDelete(a.reading(nowMs), c, ofTopic)
+}
+
+// MayExpireBy returns a function that is majority.Standing.MayExpire, with nowMs as for MayDelete.
+func (a *Agreement) MayExpireBy(setting string) func(nowMs int64) bool {
+	return func(nowMs int64) bool {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		return a.standing.MayExpire(a.now(), setting)
+		return a.standing.MayExpire(a.reading(nowMs), setting)
 	}
 }
 

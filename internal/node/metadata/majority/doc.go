@@ -13,8 +13,8 @@
 // Invariants:
 //   - A broker deletes only by a value that it has heard from a majority, or that is set for the topic or for the whole
 //     cluster. Under a controller of a release without verdicts, a value that it has never heard counts as its own.
-//   - It compares at the moment of deleting, and with the very settings by which it deletes. It carries the majority's
-//     time forward on its monotonic clock, so a jump of the wall clock counts at once.
+//   - It compares at the moment of deleting, and with the very settings and reading of the clock by which it deletes.
+//     It carries the majority's time forward on its monotonic clock, so a jump of the wall clock counts at once.
 //   - It keeps what it has heard while voices are missing, and forgets it after a tie.
 //   - Nothing is stored. A broker that starts deletes nothing until it has heard a majority.
 package majority

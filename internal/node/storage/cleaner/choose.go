@@ -117,7 +117,7 @@ func (c *Cleaner) look(ch *choice) (best job, ok bool) {
 // plan returns the next cleaning of a log. It returns false if the log is closed or deleted, if it must not be
 // compacted now, or if its data directory is offline.
 func (ch *choice) plan(l Log) (job, bool) {
-	v, err := l.CleanView()
+	v, err := l.CleanView(ch.nowMs)
 	if err != nil {
 		return job{}, false
 	}

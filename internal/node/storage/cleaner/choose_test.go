@@ -22,7 +22,7 @@ func (l *dirtyLog) TopicPartition() types.TopicPartition {
 }
 func (l *dirtyLog) DirPath() string { return "/data" }
 
-func (l *dirtyLog) CleanView() (View, error) {
+func (l *dirtyLog) CleanView(int64) (View, error) {
 	*l.views++
 	return View{State: State{
 		Segments: []Segment{{SizeBytes: 100}, {BaseOffset: 1, SizeBytes: l.dirtyBytes}, {BaseOffset: 2}},

@@ -20,8 +20,8 @@ type Log interface {
 	TopicPartition() types.TopicPartition
 	// DirPath returns the path of the data directory.
 	DirPath() string
-	// CleanView returns what the log holds now.
-	CleanView() (View, error)
+	// CleanView returns what the log holds now, or an error if it must not be compacted by the time nowMs.
+	CleanView(nowMs int64) (View, error)
 	// LiveProducers returns the ids of the producers that the log remembers.
 	LiveProducers() []int64
 	// AbortedTxns returns the aborted transactions that overlap [from, upper).

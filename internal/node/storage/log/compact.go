@@ -60,13 +60,13 @@ func (c compacted) NewJob() *scheduler.Job {
 func (c compacted) Gone() bool { return c.l.usable() != nil }
 
 // CleanView implements cleaner.Log.
-func (c compacted) CleanView() (cleaner.View, error) {
+func (c compacted) CleanView(nowMs int64) (cleaner.View, error) {
 	l := c.l
 	if err := l.usable(); err != nil {
 		return cleaner.View{}, err
 	}
 	cfg := l.cfg.Load()
-	if !cfg.CleanupCompact || !l.MayDelete(cfg) { // the cleaner may have chosen the log a while ago
+	if !cfg.CleanupCompact || !l.MayDelete(nowMs, cfg) { // the cleaner may have chosen the log a while ago
 		return cleaner.View{}, cleaner.ErrChanged
 	}
 	v := cleaner.View{SegmentBytes: int64(cfg.SegmentBytes), DeleteRetentionMs: cfg.DeleteRetentionMs}

@@ -13,7 +13,7 @@ func TestABrokerThatDiffersFromTheMajorityCompactsNothing(t *testing.T) {
 	defer h.stop(false)
 	copyWithHole(t, h.log(t))
 	for _, agrees := range []bool{false, true} {
-		h.m.o.MayDelete = func(string, *config.TopicConfig) bool { return agrees }
+		h.m.o.MayDelete = func(int64, string, *config.TopicConfig) bool { return agrees }
 		if cleaned := h.m.cleaner.CleanNext(); cleaned != agrees {
 			t.Errorf("the broker agrees: %t, and compacts: %t", agrees, cleaned)
 		}
@@ -33,7 +33,7 @@ func TestABrokerThatDiffersFromTheMajorityForgetsNoProducer(t *testing.T) {
 	need(t, err)
 	h.now.Add(8 * 24 * 3600 * 1000)
 	for _, agrees := range []bool{false, true} {
-		h.m.o.MayExpireProducers = func() bool { return agrees }
+		h.m.o.MayExpireProducers = func(int64) bool { return agrees }
 		h.m.removeExpiredProducers()
 		if forgot := len(l.Producers().All()) == 0; forgot != agrees {
 			t.Errorf("the broker agrees: %t, and forgets: %t", agrees, forgot)

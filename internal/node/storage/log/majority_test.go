@@ -21,7 +21,7 @@ func TestALeaderThatDiffersFromTheMajorityRaisesNoLogStart(t *testing.T) {
 				slip(&cfg)
 				d.l.Reconfigure(cfg)
 				for _, wantStart := range []int64{tieredStart, 36} {
-					d.m.o.MayDelete = func(string, *config.TopicConfig) bool { return wantStart != tieredStart }
+					d.m.o.MayDelete = func(int64, string, *config.TopicConfig) bool { return wantStart != tieredStart }
 					_, err := d.l.DeleteOldSegments(day0 + 1000)
 					need(t, err)
 					if start := d.l.LogStartOffset(); start != wantStart {
@@ -30,5 +30,22 @@ func TestALeaderThatDiffersFromTheMajorityRaisesNoLogStart(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestRetentionDeletesNothingByAClockThatWasSetRightSince(t *testing.T) {
+	const wrongMs = day0 + 30*24*3600*1000
+	for _, noted := range []int64{0, 24} {
+		d := tieredLog{lineage: committed, noted: noted, end: 36}.on(t, vfs.NewMem())
+		cfg := *d.l.Config()
+		cfg.RetentionMs = 1
+		d.l.Reconfigure(cfg)
+		d.m.o.MayDelete = func(nowMs int64, _ string, _ *config.TopicConfig) bool { return nowMs != wrongMs }
+		_, err := d.l.DeleteOldSegments(wrongMs)
+		need(t, err)
+		if start := d.l.LogStartOffset(); start != tieredStart {
+			t.Errorf("with a bucket up to %d, the log starts at %d, want %d", noted, start, tieredStart)
+		}
+		d.m.Close(false)
 	}
 }

@@ -474,7 +474,7 @@ func (m *Manager) deleteOldSegments(logs []*Log) int {
 
 func (m *Manager) removeExpiredProducers() {
 	now := m.o.Now()
-	if !m.o.MayExpireProducers() {
+	if !m.o.MayExpireProducers(now) {
 		return
 	}
 	for _, l := range m.All() {

@@ -71,10 +71,10 @@ type ManagerOptions struct {
 	DecidesRetention func(l *Log) bool
 	// MayCompact reports whether the cleaner may work on l, whose settings ask for that. The default is true.
 	MayCompact func(l *Log) bool
-	// MayDelete reports whether retention and the cleaner may remove records of a topic now, by this broker's clock and
+	// MayDelete reports whether retention and the cleaner may remove records of a topic by the time nowMs and
 	// the settings c. MayExpireProducers is the same for producers that are idle. The defaults are true.
-	MayDelete          func(topic string, c *config.TopicConfig) bool
-	MayExpireProducers func() bool
+	MayDelete          func(nowMs int64, topic string, c *config.TopicConfig) bool
+	MayExpireProducers func(nowMs int64) bool
 
 	// OnDurable is called after an fsync made more of l durable. DurableEndOffset tells
 	// how much; a truncation may have lowered it again. The call comes from a goroutine
@@ -122,10 +122,10 @@ func (o ManagerOptions) withDefaults() ManagerOptions {
 		o.MayCompact = func(*Log) bool { return true }
 	}
 	if o.MayDelete == nil {
-		o.MayDelete = func(string, *config.TopicConfig) bool { return true }
+		o.MayDelete = func(int64, string, *config.TopicConfig) bool { return true }
 	}
 	if o.MayExpireProducers == nil {
-		o.MayExpireProducers = func() bool { return true }
+		o.MayExpireProducers = func(int64) bool { return true }
 	}
 	if o.OnDurable == nil {
 		o.OnDurable = func(*Log) {}

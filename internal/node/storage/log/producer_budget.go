@@ -74,8 +74,8 @@ func (m *Manager) countProducers(uptimeMs int64) (dueMs int64) {
 func (m *Manager) fitProducers(b *producerBudget) {
 	before, counted := b.known.Load(), int64(0)
 	isShort := before > b.limit/4*3
-	forgets := isShort && m.o.MayExpireProducers()
 	nowMs := m.o.Now()
+	forgets := isShort && m.o.MayExpireProducers(nowMs)
 	for _, l := range m.All() {
 		l.mu.Lock()
 		if forgets {

@@ -113,9 +113,10 @@ func (l *Log) DeleteOldSegments(nowMs int64) (int, error) {
 	return n, nil
 }
 
-// MayDelete reports whether records may be removed now, by this broker's clock and the settings c. Read the clock
-// first, and then use only that reading and c.
-func (l *Log) MayDelete(c *config.TopicConfig) bool { return l.home.m.o.MayDelete(l.tp.Topic, c) }
+// MayDelete reports whether records may be removed by the time nowMs and the settings c. Use only those two.
+func (l *Log) MayDelete(nowMs int64, c *config.TopicConfig) bool {
+	return l.home.m.o.MayDelete(nowMs, l.tp.Topic, c)
+}
 
 // retained is a copy of the state that a retention rule decides on. generation and cfg
 // show later whether the log was truncated or its settings were replaced.
@@ -209,7 +210,7 @@ func (l *Log) deleteWhile(rule rule, nowMs int64) (int, error) {
 	r := l.retainedAt(nowMs)
 	r.keepsStart = rule.keepsStart
 	n, err := l.countDue(r, rule.begin(r))
-	if err != nil || n == 0 || !rule.keepsStart && !l.MayDelete(r.cfg) {
+	if err != nil || n == 0 || !rule.keepsStart && !l.MayDelete(r.nowMs, r.cfg) {
 		return 0, err
 	}
 	deleted, err := l.deleteHead(r, n)

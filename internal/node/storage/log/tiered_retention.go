@@ -82,7 +82,7 @@ func (l *Log) ApplyRetention() { l.home.m.deleteOldSegments([]*Log{l}) }
 // needs no store, so retention still limits the disk while the store is down.
 func (l *Log) expireTiered(nowMs int64) error {
 	cfg := l.cfg.Load()
-	if l.tiered.Load() == nil || !cfg.CleanupDelete || !l.MayDelete(cfg) {
+	if l.tiered.Load() == nil || !cfg.CleanupDelete || !l.MayDelete(nowMs, cfg) {
 		return nil
 	}
 	l.mu.Lock()

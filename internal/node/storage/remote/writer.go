@@ -283,7 +283,7 @@ func (w *writer) settle(ctx context.Context) error {
 	}
 	l := r.Log
 	start := w.base.LogStart
-	if nowMs := time.Now().UnixMilli(); r.Config.CleanupDelete && l.MayDelete(r.Config) {
+	if nowMs := time.Now().UnixMilli(); r.Config.CleanupDelete && l.MayDelete(nowMs, r.Config) {
 		waitingBytes, err := l.BytesFrom(max(w.base.End(), l.LogStartOffset()))
 		if err != nil {
 			return local(err)

@@ -185,7 +185,7 @@ func (n *simNode) start(disk *vfs.Mem) {
 	logs.JournalBytes = 0
 	n.manager, err = log.OpenManager(log.ManagerOptions{
 		FS: disk, Dirs: []*logdir.Dir{n.dir}, Config: logs, Cleaner: cleaner, Defaults: c.topic,
-		MayDelete: func(string, *config.TopicConfig) bool { return !c.isOutvoted },
+		MayDelete: func(int64, string, *config.TopicConfig) bool { return !c.isOutvoted },
 	})
 	c.must(err)
 	tp := types.TopicPartition{Topic: "clicks"}
