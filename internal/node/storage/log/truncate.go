@@ -244,8 +244,9 @@ func (l *Log) changeFiles(change func() error) error {
 // beginCut lets the log end at c.end in memory. The caller holds l.files and l.mu.
 func (l *Log) beginCut(c unfinishedCut) {
 	l.noteCut(c)
-	if !c.all {
-		l.unstable.Store(l.start.Load()) // the marker of any transaction may go; cutSegments finds out which are open
+	if !c.all { // the marker of any transaction may go; cutSegments finds out which are open
+		l.producers.partial = true
+		l.updateUnstable()
 	}
 	l.end.Store(c.end)
 	l.start.Store(min(l.start.Load(), c.end))
@@ -343,10 +344,6 @@ func (l *Log) cutSegments(c *unfinishedCut) (err error) {
 		err = l.prepareAppends()
 	}
 	if err != nil {
-		if !c.all { // the marker of any transaction may be among what goes
-			l.producers.partial = true
-			l.updateUnstable()
-		}
 		return err
 	}
 	if c.all {

@@ -3,6 +3,7 @@ package log
 import (
 	"errors"
 	"fmt"
+	"math"
 	"runtime"
 	"strings"
 	"sync"
@@ -252,6 +253,39 @@ func TestTransactionIsOpenAgainWhileItsTruncationWaits(t *testing.T) {
 	short.Store(false)
 	if err := l.TruncateTo(2); err != nil || l.LastStableOffset() != 1 {
 		t.Errorf("afterwards the last stable offset is %d, want 1: %v", l.LastStableOffset(), err)
+	}
+}
+
+func TestTieredLogHidesAReopenedTransactionWhicheverFileItCannotOpen(t *testing.T) {
+	for allowed := int64(0); ; allowed++ {
+		var opensLeft atomic.Int64
+		opensLeft.Store(math.MaxInt64)
+		opens := errfs.Kinds(errfs.Open, errfs.OpenReadWrite, errfs.Create)
+		d := tieredLog{lineage: committed, noted: 24, end: 36}.on(t, errfs.Wrap(vfs.NewMem(), errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
+			if opens(op) && opensLeft.Add(-1) < 0 {
+				return &errfs.Fault{Err: syscall.EMFILE}
+			}
+			return nil
+		}}))
+		for _, b := range []record.Batch{keyed(36, 10, 0, true, "b=1"), marker(37, 10, true)} {
+			b.SetPartitionLeaderEpoch(9)
+			_, err := d.l.AppendAsFollower(b, 9)
+			need(t, err)
+		}
+		d.l.SetHighWatermark(38)
+		opensLeft.Store(allowed)
+		err := d.l.TruncateTo(37)
+		if d.l.SetHighWatermark(38) == 37 && d.l.LastStableOffset() > 36 {
+			t.Errorf("after %d files, the open transaction at 36 is shown: %v", allowed, err)
+		}
+		opensLeft.Store(math.MaxInt64)
+		d.m.Close(false)
+		if err == nil {
+			return
+		}
+		if !vfs.IsShortage(err) {
+			t.Fatal(err)
+		}
 	}
 }
 
