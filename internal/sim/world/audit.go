@@ -270,10 +270,15 @@ func (a *audit) abortedTransactions() map[int64][]int64 {
 	return firsts
 }
 
+// ageOf returns the true age of a record, also in a goroutine of a node whose clock is wrong.
+func (w *world) ageOf(wr *write) time.Duration {
+	return time.Since(wr.time) - w.Current().Host.Skew()
+}
+
 // isYoungerThan reports whether no broker's clock can have made the record that old.
 func (w *world) isYoungerThan(wr *write, age time.Duration) bool {
 	_, ahead := w.clockRange()
-	return time.Since(wr.time)+ahead < age
+	return w.ageOf(wr)+ahead < age
 }
 
 func (w *world) checkCompactionLag(p *partition, r *reading, witness string) {
@@ -282,7 +287,7 @@ func (w *world) checkCompactionLag(p *partition, r *reading, witness string) {
 	}
 	for _, wr := range p.writes {
 		if wr.isKept() && !r.found[wr] && r.start <= wr.offset && wr.offset < r.end && w.isYoungerThan(wr, p.topic.compactionLag) {
-			w.fail(promise.CompactionWaits, "%s lacks %v, which is %v old and must stay for %v", witness, wr, time.Since(wr.time), p.topic.compactionLag)
+			w.fail(promise.CompactionWaits, "%s lacks %v, which is %v old and must stay for %v", witness, wr, w.ageOf(wr), p.topic.compactionLag)
 		}
 	}
 }

@@ -1,8 +1,6 @@
 package world
 
 import (
-	"time"
-
 	core "github.com/tidemark-io/tidemark/internal/node/replica/partition"
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
 	"github.com/tidemark-io/tidemark/internal/sim/promise"
@@ -64,7 +62,7 @@ func (w *world) checkExpired(p *partition) {
 	behind, _ := w.clockRange() // of the broker that has uploaded it
 	for ; p.expiredBelow < p.highestStart; p.expiredBelow++ {
 		if wr := p.at[p.expiredBelow]; wr != nil && w.isYoungerThan(wr, p.topic.retention-behind) {
-			w.fail(promise.YoungRecordStays, "%v is deleted after %v, and must stay for %v", wr, time.Since(wr.time), p.topic.retention)
+			w.fail(promise.YoungRecordStays, "%v is deleted after %v, and must stay for %v", wr, w.ageOf(wr), p.topic.retention)
 		}
 	}
 }
