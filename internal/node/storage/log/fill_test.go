@@ -295,6 +295,26 @@ func TestATieredLogWithoutItsNoteDoubtsAHoleAgainAfterARestart(t *testing.T) {
 	}
 }
 
+// The other replicas are gone by the second start. Consumers would skip records that the bucket has.
+func TestAHoleThatWasLeftToTheBucketIsNotGivenUpAfterARestart(t *testing.T) {
+	const gone, next = 12, 18
+	fs := vfs.NewMem()
+	tieredLog{lineage: committed, noted: 6, end: 40, keepBytes: 1 << 20}.on(t, fs).crash()
+	removeMatching(t, fs, "/a/"+testTP.String()+"/", func(name string) bool { return strings.HasPrefix(name, segment.FileName(gone, ".")) })
+	d, err := startDisksWith(fs, func(*Log) {}, "/a", "/b")
+	need(t, err)
+	need(t, d.l.NoteInBucketBelow(next))
+	d.crash()
+
+	d, err = startDisksWith(fs, func(*Log) {}, "/a", "/b")
+	need(t, err)
+	defer d.crash()
+	need(t, d.l.GiveUpGaps())
+	if local := d.l.LocalStartOffset(); local != next || d.l.LogStartOffset() != tieredStart {
+		t.Errorf("the log starts at %d, and its segments serve from %d on", d.l.LogStartOffset(), local)
+	}
+}
+
 func TestSegmentThatGoesOrBreaksUnderARunningLogBecomesAGap(t *testing.T) {
 	s := newSlipScene(t, 600, true)
 	active := s.bases[len(s.bases)-1]

@@ -22,6 +22,8 @@ type Gap struct {
 	Unlisted bool
 	// Doubted goes with Unlisted. Retention or a compaction may have removed the records, and only other replicas can tell.
 	Doubted bool
+	// LeftToBucket goes with Doubted. The summary says that the local start had risen above the gap.
+	LeftToBucket bool
 }
 
 // GapRemedy ends the messages about missing and damaged records.
@@ -67,6 +69,7 @@ func (l *List) FindGaps(want Expected) error {
 			gap, err = l.gapAtOrphan(seg, end, holesFrom)
 			if err == nil && gap.Start >= gap.End && !s.vouchesBelow(end) && want.DoubtsHoles && end > holesFrom {
 				gap, err = holeAfter(seg, end)
+				gap.LeftToBucket = gap.Doubted && s != nil
 			}
 		}
 		if err != nil {
