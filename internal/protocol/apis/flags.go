@@ -78,6 +78,8 @@ const (
 	// ExpectedShards is set on a ListTransactions request. It is how many partitions of __transaction_state the asker
 	// takes the broker to lead. A broker that has another number refuses, because the lists would not add up.
 	ExpectedShards Number = 10_022
+	// DeletedStateEpoch is set on a partition of a DeleteShareGroupState request. A state of another epoch stays.
+	DeletedStateEpoch Number = 10_023
 )
 
 // Set adds the field to tags.

@@ -28,7 +28,7 @@ const (
 // QueueStates is the client of the share coordinator. shareservice.Service implements it.
 type QueueStates interface {
 	Initialize(ctx context.Context, k types.QueueKey, stateEpoch int32, start int64) error
-	Delete(ctx context.Context, k types.QueueKey) error
+	Delete(ctx context.Context, k types.QueueKey, stateEpoch int32) error
 	Summary(ctx context.Context, k types.QueueKey) (sharestate.State, error)
 }
 
@@ -102,10 +102,10 @@ func (s *Service) doWork(ctx context.Context, id string) error {
 	if err != nil || len(w.Initialize)+len(w.Delete) == 0 {
 		return err
 	}
-	states := s.opts.QueueStates()
-	if err := eachQueue(ctx, id, w.Delete, func(k types.QueueKey) error { return states.Delete(ctx, k) }); err != nil {
+	if err := s.deleteStates(ctx, id, w); err != nil {
 		return err
 	}
+	states := s.opts.QueueStates()
 	err = eachQueue(ctx, id, w.Initialize, func(k types.QueueKey) error {
 		stored, err := states.Summary(ctx, k)
 		if err != nil || stored.StateEpoch > 0 || stored.StartOffset != sharestate.NotBegun {
@@ -122,8 +122,43 @@ func (s *Service) doWork(ctx context.Context, id string) error {
 	return s.noteDone(ctx, id, w)
 }
 
+// deleteStates deletes only the states that were there while this broker was still the coordinator. A request of a
+// former one may arrive when the group has a new state.
+func (s *Service) deleteStates(ctx context.Context, id string, w share.Work) error {
+	if len(w.Delete) == 0 {
+		return nil
+	}
+	states := s.opts.QueueStates()
+	var epochs sync.Map
+	err := eachQueue(ctx, id, w.Delete, func(k types.QueueKey) error {
+		stored, err := states.Summary(ctx, k)
+		epochs.Store(k, stored.StateEpoch)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	_, err = read(ctx, s, id, func(g *group.Shard, _ int64) (struct{}, error) {
+		shares, err := g.Shares(id)
+		if err != nil {
+			return struct{}{}, err
+		}
+		return struct{}{}, shares.CheckOwn(w)
+	})
+	if err != nil {
+		return err
+	}
+	return eachQueue(ctx, id, w.Delete, func(k types.QueueKey) error {
+		epoch, _ := epochs.Load(k)
+		return states.Delete(ctx, k, epoch.(int32))
+	})
+}
+
 func (s *Service) noteDone(ctx context.Context, id string, w share.Work) error {
 	_, err := writeShares(ctx, s, id, func(gs *share.Groups) (coordinator.Result[struct{}], error) {
+		if err := gs.CheckOwn(w); err != nil {
+			return coordinator.Result[struct{}]{}, err
+		}
 		return coordinator.Result[struct{}]{Records: gs.Done(id, w)}, nil
 	})
 	return err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/runtime"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/sharestate"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
@@ -75,12 +76,14 @@ func (s *Service) Initialize(ctx context.Context, k types.QueueKey, stateEpoch i
 	return err
 }
 
-// Delete removes the state of a queue.
-func (s *Service) Delete(ctx context.Context, k types.QueueKey) error {
-	_, err := s.call(ctx, k, remove(k), func(broker int32) (st sharestate.State, err error) {
+// Delete removes the state of a queue, if that is of stateEpoch.
+func (s *Service) Delete(ctx context.Context, k types.QueueKey, stateEpoch int32) error {
+	_, err := s.call(ctx, k, remove(stateEpoch)(k), func(broker int32) (st sharestate.State, err error) {
+		p := kmsg.DeleteShareGroupStateRequestTopicPartition{Partition: k.Partition}
+		apis.DeletedStateEpoch.Set(&p.UnknownTags, int64(stateEpoch))
 		resp, err := send[*kmsg.DeleteShareGroupStateResponse](ctx, s, broker, &kmsg.DeleteShareGroupStateRequest{
 			GroupID: k.Group, Topics: []kmsg.DeleteShareGroupStateRequestTopic{{
-				TopicID: k.TopicID, Partitions: []kmsg.DeleteShareGroupStateRequestTopicPartition{{Partition: k.Partition}},
+				TopicID: k.TopicID, Partitions: []kmsg.DeleteShareGroupStateRequestTopicPartition{p},
 			}},
 		})
 		if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {

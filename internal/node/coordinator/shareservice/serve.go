@@ -82,8 +82,12 @@ func write(c sharestate.Change) func(types.QueueKey) operation {
 	}
 }
 
-func remove(k types.QueueKey) operation {
-	return func(sh *sharestate.Shard, _ coordinator.Now) (sharestate.Outcome, error) { return sh.Delete(k) }
+func remove(stateEpoch int32) func(types.QueueKey) operation {
+	return func(k types.QueueKey) operation {
+		return func(sh *sharestate.Shard, _ coordinator.Now) (sharestate.Outcome, error) {
+			return sh.Delete(k, stateEpoch)
+		}
+	}
 }
 
 func summarize(k types.QueueKey) operation {
@@ -165,7 +169,8 @@ func (s *Service) ServeDelete(req *kmsg.DeleteShareGroupStateRequest, done func(
 		resp.Topics[i].TopicID, resp.Topics[i].Partitions = t.TopicID, out
 		for j, p := range t.Partitions {
 			out[j].Partition = p.Partition
-			f.run(t.TopicID, p.Partition, remove, &out[j].ErrorCode, &out[j].ErrorMessage, nil)
+			stateEpoch := int32(apis.DeletedStateEpoch.Or(&p.UnknownTags, int64(sharestate.AnyEpoch)))
+			f.run(t.TopicID, p.Partition, remove(stateEpoch), &out[j].ErrorCode, &out[j].ErrorMessage, nil)
 		}
 	}
 }

@@ -154,10 +154,17 @@ func (s *Shard) update(now coordinator.Now, k types.QueueKey, st State, u record
 	}}
 }
 
-// Delete removes the state of a queue.
-func (s *Shard) Delete(k types.QueueKey) (Outcome, error) {
-	if _, known := s.latest(k); !known {
+// AnyEpoch lets Delete remove whichever state a queue has.
+const AnyEpoch int32 = -1
+
+// Delete removes the state of a queue, if that is of stateEpoch.
+func (s *Shard) Delete(k types.QueueKey, stateEpoch int32) (Outcome, error) {
+	st, known := s.latest(k)
+	if !known {
 		return Outcome{}, s.checkKey(k)
+	}
+	if stateEpoch != AnyEpoch && stateEpoch != st.StateEpoch {
+		return Outcome{}, kerrors.FencedStateEpoch
 	}
 	return Outcome{Records: []coordinator.Record{tombstone(k)}}, nil
 }

@@ -89,7 +89,7 @@ func TestQueueTrap05_ReplayFromWhatIsNeededEqualsTheState(t *testing.T) {
 		t.Repeat(map[string]func(*rapid.T){
 			"initialize": func(t *rapid.T) { epoch++; l.do(l.Initialize(now, key.Draw(t, "key"), epoch, 0)) },
 			"read":       func(t *rapid.T) { epoch++; l.do(l.Read(now, key.Draw(t, "key"), epoch)) },
-			"delete":     func(t *rapid.T) { l.do(l.Delete(key.Draw(t, "key"))) },
+			"delete":     func(t *rapid.T) { l.do(l.Delete(key.Draw(t, "key"), AnyEpoch)) },
 			"write": func(t *rapid.T) {
 				k := key.Draw(t, "key")
 				st, _ := l.latest(k)
@@ -141,6 +141,8 @@ func TestQueueTrap01_EpochsFenceAndCopiesChangeNothing(t *testing.T) {
 		{"a rewind", write(rewind), kerrors.None, 4},
 		{"a write after it", write(Change{StateEpoch: 2, LeaderEpoch: 5, Start: 6}), kerrors.None, 6},
 		{"the rewind comes again", write(rewind), kerrors.None, 6},
+		{"the deletion of an earlier state", func() kerrors.Code { return l.do(l.Delete(k, 1)) }, kerrors.FencedStateEpoch, 6},
+		{"a deletion", func() kerrors.Code { return l.do(l.Delete(k, 2)) }, kerrors.None, NotBegun},
 	} {
 		code := step.do()
 		if out, _ := l.Summary(k); code != step.code || out.Response.StartOffset != step.start {

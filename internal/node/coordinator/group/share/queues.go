@@ -130,13 +130,24 @@ type Work struct {
 	// FromZero are those to initialize that begin at offset 0: new partitions of a topic that the group has, as
 	// in Apache Kafka 4.4, and those of a topic that has replaced one. The others begin where the group's settings say.
 	FromZero map[types.PartitionKey]bool
+
+	givenBy *Groups
+}
+
+// CheckOwn refuses work from before this shard was loaded. Another coordinator has found its intent since, and has done
+// it in its own way: it knows neither the position of a reset, nor when the first one is done.
+func (gs *Groups) CheckOwn(w Work) error {
+	if w.givenBy != gs {
+		return kerrors.New(kerrors.NotCoordinator, "the group has had another coordinator meanwhile")
+	}
+	return nil
 }
 
 // Work returns the work of a group, which is empty if it has none.
 func (gs *Groups) Work(id string) Work {
 	g := gs.orNew(id)
 	q, former := gs.queuesOf(g, latest)
-	w := Work{Epoch: valueOf(g.meta, "", latest).Epoch, Initialize: q.Initializing, FromZero: map[types.PartitionKey]bool{}}
+	w := Work{Epoch: valueOf(g.meta, "", latest).Epoch, Initialize: q.Initializing, FromZero: map[types.PartitionKey]bool{}, givenBy: gs}
 	for _, t := range q.Initializing {
 		_, read := partitionsOf(q.Initialized, t.TopicID)
 		recreated := gs.cfg.NewPartitionsEarliest && hasName(former, t.Name)
@@ -189,7 +200,7 @@ func (gs *Groups) BeginReset(id string, topics []rs.QueueTopic) (out coordinator
 		q.Initializing, q.Initialized = with(q.Initializing, t), without(q.Initialized, t)
 	}
 	out.Records = []coordinator.Record{g.nextEpoch(), g.record(rs.ShareGroupQueuesType, "", stored(q, former))}
-	out.Response = Work{Epoch: valueOf(g.meta, "", latest).Epoch + 1, Initialize: topics}
+	out.Response = Work{Epoch: valueOf(g.meta, "", latest).Epoch + 1, Initialize: topics, givenBy: gs}
 	return out, g.checkEmpty()
 }
 
