@@ -82,6 +82,8 @@ func init() {
 		edit{"share/sharepartition/acknowledge.go", "recordschema.Available, deliveries: r.deliveries,", "recordschema.Available, deliveries: either(BROKEN, 0, r.deliveries),"})
 	rule("no-letter", "give a record up without its dead letter",
 		edit{"share/sharepartition/losses.go", "if q.Config.DeadLetters {", "if q.Config.DeadLetters && !BROKEN {"})
+	rule("former-resetter", "confirm a reset of a share group whose intent another coordinator has found",
+		edit{"coordinator/group/share/queues.go", "if w.givenBy != gs {", "if w.givenBy != gs && !BROKEN {"})
 	rule("reset-to-zero", "reset a share group to the first offset, whichever is asked for",
 		edit{"coordinator/sharestate/requests.go", "stateEpoch, old.LeaderEpoch, start,", "stateEpoch, old.LeaderEpoch, either(BROKEN, min(start, 0), start),"})
 

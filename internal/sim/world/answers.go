@@ -93,6 +93,8 @@ func summaryOf(answer kmsg.Response) (code int16, result string) {
 		return cmp.Or(a.ErrorCode, first(first(a.Topics).Partitions).ErrorCode), ""
 	case *kmsg.InitializeShareGroupStateResponse:
 		return first(first(a.Topics).Partitions).ErrorCode, ""
+	case *kmsg.DeleteShareGroupStateResponse:
+		return first(first(a.Topics).Partitions).ErrorCode, ""
 	case *kmsg.ReadShareGroupStateResponse:
 		return first(first(a.Topics).Partitions).ErrorCode, ""
 	case *kmsg.WriteShareGroupStateResponse:

@@ -44,6 +44,21 @@ func (w *world) handOverAtMarker(topic string, marked *partition) (ended <-chan 
 	return w.beginHandover(topic, kind)
 }
 
+// resetStep comes after a group's coordinator has stored the intent of a reset, and before the queue gets its position.
+const resetStep = "coordinator/groupservice/queues.go:ResetQueues:Initialize"
+
+// handOverAndBackAtReset lets another coordinator find the intent of the next reset of a share group.
+func (w *world) handOverAndBackAtReset() {
+	var held *heldStep
+	kind := &faultKind{name: handoverFault, delays: true}
+	kind.begin = func(w *world, f fault) (release func()) {
+		held, release = w.holdStep(f.node, resetStep)
+		return release
+	}
+	kind.work = func(w *world, f fault) { electAwayAndBack(w, f, held) }
+	w.beginHandover(offsetsLog, kind)
+}
+
 func (w *world) beginHandover(topic string, kind *faultKind) <-chan struct{} {
 	ended := make(chan struct{})
 	p := w.onlyPartitionOf(topic)

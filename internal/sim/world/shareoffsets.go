@@ -92,6 +92,9 @@ func (js *jobs) reset() {
 		group := fmt.Sprint("reset-", i)
 		for start := int64(-1); !js.isOver; {
 			js.pause(3 * time.Second)
+			if start < 0 && js.Chance(15) {
+				js.handOverAndBackAtReset()
+			}
 			var err error
 			if start, err = c.resetStart(group, start); err != nil {
 				break

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/sim/promise"
 )
 
@@ -35,13 +36,15 @@ func (js *jobs) keepState() {
 // askInOldEpoch is called when both the state epoch and the leader epoch are confirmed. Any error is right.
 func (s *stateKeeper) askInOldEpoch(epoch int32) {
 	old := epoch - 1
-	switch s.Random.IntN(4) {
+	switch s.Random.IntN(5) {
 	case 0:
 		_ = s.requireRefused(promise.ResetStays, shareStateLog, s.initializeRequest(old), "in an old state epoch")
 	case 1:
 		_ = s.requireRefused(promise.ResetStays, shareStateLog, s.writeRequest(old, epoch), "in an old state epoch")
 	case 2:
 		_ = s.requireRefused(promise.AcceptStays, shareStateLog, s.writeRequest(epoch, old), "in an old leader epoch")
+	case 3:
+		_ = s.requireRefused(promise.ResetStays, shareStateLog, s.deleteRequest(old), "in an old state epoch")
 	default:
 		_ = s.requireRefused(promise.AcceptStays, shareStateLog, s.readRequest(old), "in an old leader epoch")
 	}
@@ -50,6 +53,14 @@ func (s *stateKeeper) askInOldEpoch(epoch int32) {
 func (s *stateKeeper) initializeRequest(stateEpoch int32) *kmsg.InitializeShareGroupStateRequest {
 	return &kmsg.InitializeShareGroupStateRequest{GroupID: stateGroup, Topics: []kmsg.InitializeShareGroupStateRequestTopic{{
 		TopicID: s.topic.id, Partitions: []kmsg.InitializeShareGroupStateRequestTopicPartition{{StateEpoch: stateEpoch}},
+	}}}
+}
+
+func (s *stateKeeper) deleteRequest(stateEpoch int32) *kmsg.DeleteShareGroupStateRequest {
+	partitions := make([]kmsg.DeleteShareGroupStateRequestTopicPartition, 1)
+	apis.DeletedStateEpoch.Set(&partitions[0].UnknownTags, int64(stateEpoch))
+	return &kmsg.DeleteShareGroupStateRequest{GroupID: stateGroup, Topics: []kmsg.DeleteShareGroupStateRequestTopic{{
+		TopicID: s.topic.id, Partitions: partitions,
 	}}}
 }
 
