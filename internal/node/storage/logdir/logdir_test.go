@@ -438,6 +438,18 @@ func TestD19_StartAndCloseSurviveCrashes(t *testing.T) {
 	}
 }
 
+// A format that was killed, or a person, has made the directory without an fsync.
+func TestAFormattedDirectoryOutlivesAPowerCutWhoeverHasMadeIt(t *testing.T) {
+	mem := vfs.NewMem()
+	must(t, mem.MkdirAll("/var/data"))
+	d, err := logdir.Open(options(mem, "/var/data"))
+	must(t, err)
+	must(t, d.Close())
+	if _, err := logdir.ReadMetaProperties(mem.CrashClone(vfs.CrashOptions{}), "/var/data"); err != nil {
+		t.Error(err)
+	}
+}
+
 func FuzzDecodeMetaProperties(f *testing.F) {
 	b, err := os.ReadFile(filepath.Join(golden, logdir.MetaPropertiesFile))
 	if err != nil {

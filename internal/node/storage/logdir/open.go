@@ -9,6 +9,7 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
@@ -291,8 +292,7 @@ func fatalIfContent(err error) error {
 	return err
 }
 
-// ensureDirectory creates a missing directory if formatting is allowed, and fsyncs its name
-// and those of its new parents.
+// ensureDirectory creates a missing directory if formatting is allowed.
 func (op *opener) ensureDirectory(path string) error {
 	info, err := op.o.FS.Stat(path)
 	switch {
@@ -305,18 +305,18 @@ func (op *opener) ensureDirectory(path string) error {
 	case !op.o.Format:
 		return fatalError{fmt.Errorf("%s: %w", path, ErrNotFormatted)}
 	}
-	missing := []string{path}
-	for p := filepath.Dir(path); p != missing[len(missing)-1]; p = filepath.Dir(p) {
-		if _, err := op.o.FS.Stat(p); err == nil || !errors.Is(err, fs.ErrNotExist) {
-			break
-		}
-		missing = append(missing, p)
-	}
 	if err := op.o.FS.MkdirAll(path); err != nil {
 		return fmt.Errorf("make data directory: %w", err)
 	}
-	for _, p := range slices.Backward(missing) {
-		if err := op.o.FS.SyncDir(filepath.Dir(p)); err != nil {
+	return nil
+}
+
+// syncPath fsyncs the name of a directory and those of its parents, whoever has made them. It passes over a parent that
+// the node may not read, or whose file system has no fsync.
+func (op *opener) syncPath(path string) error {
+	for name := filepath.Clean(path); name != filepath.Dir(name); name = filepath.Dir(name) {
+		err := op.o.FS.SyncDir(filepath.Dir(name))
+		if errors.Is(err, syscall.EIO) || vfs.IsShortage(err) {
 			return fmt.Errorf("make data directory: %w", err)
 		}
 	}
@@ -383,6 +383,9 @@ func (op *opener) identify(d *Dir) error {
 	}
 	d.ID, d.ClusterID, d.NodeID = cmp.Or(op.o.IDs[filepath.Clean(d.Path)], id), op.set.ClusterID, op.set.NodeID
 	meta := MetaProperties{ClusterID: d.ClusterID, NodeID: d.NodeID, DirectoryID: d.ID}
+	if err := op.syncPath(d.Path); err != nil {
+		return err
+	}
 	if err := writeMetaProperties(op.o.FS, d.Path, meta, op.o.Now); err != nil {
 		return err
 	}
