@@ -49,13 +49,28 @@ const resetStep = "coordinator/groupservice/queues.go:ResetQueues:Initialize"
 
 // handOverAndBackAtReset lets another coordinator find the intent of the next reset of a share group.
 func (w *world) handOverAndBackAtReset() {
+	if len(w.nodes) == 1 {
+		return
+	}
 	var held *heldStep
 	kind := &faultKind{name: handoverFault, delays: true}
 	kind.begin = func(w *world, f fault) (release func()) {
 		held, release = w.holdStep(f.node, resetStep)
 		return release
 	}
-	kind.work = func(w *world, f fault) { electAwayAndBack(w, f, held) }
+	kind.work = func(w *world, f fault) {
+		if !held.awaitGoroutine() {
+			return
+		}
+		replaceLeader(w, f)
+		time.Sleep(150 * time.Millisecond) // all this must end before the client gives up
+		if f.partition.state == nil || !f.partition.state.HasReplica(f.node.id) {
+			return
+		}
+		w.noteReassignment(f.partition)
+		w.try(func(ctx context.Context) error { return w.elect(ctx, f.partition, f.node.id, kadm.ElectPreferredReplica) })
+		time.Sleep(150 * time.Millisecond)
+	}
 	w.beginHandover(offsetsLog, kind)
 }
 

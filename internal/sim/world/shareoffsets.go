@@ -92,7 +92,7 @@ func (js *jobs) reset() {
 		group := fmt.Sprint("reset-", i)
 		for start := int64(-1); !js.isOver; {
 			js.pause(3 * time.Second)
-			if start < 0 && js.Chance(15) {
+			if start < 0 && js.Chance(30) {
 				js.handOverAndBackAtReset()
 			}
 			var err error
