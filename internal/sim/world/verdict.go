@@ -182,6 +182,9 @@ func (w *world) readPartitions(isChosen func(*partition) bool) {
 			}
 			running++
 			go func() {
+				if t == w.scratch.topic { // franz-go keeps the first id that it hears for a name
+					w.awaitEverywhere(p.existsIn)
+				}
 				w.readToTheEnd(p, w.writeLast(producer, p))
 				done <- struct{}{}
 			}()
