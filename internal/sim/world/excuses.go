@@ -23,6 +23,8 @@ type harm struct {
 	isSlip bool
 	// mayLackAny is set if records before the end of the log may be gone too.
 	mayLackAny bool
+	// isOldCopy is set if the log is an earlier one. It may end where the others do, and still lack a deletion.
+	isOldCopy bool
 }
 
 // excuse lets an electable replica lack committed records. It ends with the harm, or when the replica's broker has

@@ -99,7 +99,7 @@ func (w *world) judgeLeader(p *partition, n *node) {
 	}
 	// The leader may know of its election before any node has published that.
 	isAllowed := election != nil || p.mayElectLoss || p.state.LeaderEpoch < r.View.LeaderEpoch
-	if election != nil || h.isSlip && isAllowed {
+	if election != nil || h.isSlip && isAllowed || h.isOldCopy {
 		p.deletedBelow = 0
 		p.deletionsUndoneAt = machine.Now()
 	}

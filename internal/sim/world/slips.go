@@ -217,6 +217,7 @@ func restoreOldCopy(w *world, f fault) {
 		for _, p := range w.partitions {
 			isGuarded := p.topic.isStrict && p.topic.minISR >= 2 && !slices.Contains(unsafe, p)
 			if excuse := p.replicas[n.id].excuse; excuse != nil {
+				w.harmTo(p, n).isOldCopy = true
 				excuse.mayLead = w.oldCopy != nil && (!isGuarded || p.isMoving())
 			}
 		}
