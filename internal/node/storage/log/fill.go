@@ -60,6 +60,7 @@ func (l *Log) afterGaps() error {
 	if !l.producers.partial {
 		return nil
 	}
+	l.updateUnstable() // the last stable offset is read without the lock
 	err := l.reloadProducers(l.end.Load())
 	l.setHighWatermarkLocked(l.hw.Load())
 	if err != nil {

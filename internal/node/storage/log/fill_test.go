@@ -386,6 +386,28 @@ func TestStrayGoesOnlyIfEachOfItsBatchesIsCopied(t *testing.T) {
 	}
 }
 
+func TestNothingIsStableWhileTheProducersAreReadAfterAFill(t *testing.T) {
+	mem := newSlipScene(t, 600, true).copy()
+	removeSegment(t, mem, 0)
+	var watched atomic.Pointer[Log]
+	var lowest atomic.Int64
+	lowest.Store(math.MaxInt64)
+	h := startWithPeers(t, errfs.Wrap(mem, errfs.Hooks{Before: func(errfs.Op) *errfs.Fault {
+		if l := watched.Load(); l != nil && !l.AwaitsPeers() {
+			lowest.Store(min(lowest.Load(), l.LastStableOffset()))
+		}
+		return nil
+	}}))
+	l := h.log(t)
+	l.SetHighWatermark(36)
+	watched.Store(l)
+	need(t, fillAll(l, slipBatches()))
+	if lowest.Load() != 0 || l.LastStableOffset() != 36 {
+		t.Errorf("the last stable offset has been down to %d, and is %d now", lowest.Load(), l.LastStableOffset())
+	}
+	need(t, h.stop(false))
+}
+
 func TestProducersThatAShortageKeptFromBeingReadAfterAFillAreReadLater(t *testing.T) {
 	s := newSlipScene(t, 600, true)
 	interrupted := 0
