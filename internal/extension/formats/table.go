@@ -107,6 +107,8 @@ var table = []Format{
 	{Name: "MarkerLeaderEpoch", Where: "tag 10001 of WriteTxnMarkers", Constant: "apis.MarkerLeaderEpoch"},
 	{Name: "QueueNotesOnTheWire", Where: "tag 10000 of WriteShareGroupState and ReadShareGroupState", Constant: "shareservice.notesTag"},
 	{Name: "QueueReplace", Where: "tag 10001 of WriteShareGroupState", Constant: "shareservice.replaceTag"},
+	{Name: "DeletedStateEpoch", Where: "tag 10023 of DeleteShareGroupState", Constant: "apis.DeletedStateEpoch"},
+	{Name: "ExpectedShards", Where: "tag 10022 of ListTransactions", Constant: "apis.ExpectedShards"},
 
 	// Requests of clients.
 	{Name: "QueueReport", Where: "tag 10050 of ListOffsets and DescribeShareGroupOffsets", Constant: "sharereport.Tag"},

@@ -68,7 +68,9 @@ func (w *world) handOverAndBackAtReset() {
 			return
 		}
 		w.noteReassignment(f.partition)
-		w.try(func(ctx context.Context) error { return w.elect(ctx, f.partition, f.node.id, kadm.ElectPreferredReplica) })
+		w.try(func(ctx context.Context) error {
+			return w.elect(ctx, f.partition, f.node.id, kadm.ElectPreferredReplica)
+		})
 		time.Sleep(150 * time.Millisecond)
 	}
 	w.beginHandover(offsetsLog, kind)
