@@ -238,7 +238,7 @@ func (w *world) readOffsets(p *partition, n *node) {
 	now := hold{stable: r.Log.LastStableOffset(), at: r.Log.HighWatermark()}
 	p.noteMarker(r, now)
 	isNew := len(p.holds) == 0 || p.holds[len(p.holds)-1].at < now.at
-	if now.stable < now.at && isNew {
+	if now.stable < now.at && isNew && !r.hasGap { // a leader may lack the marker of a transaction that has ended
 		p.holds = append(p.holds, now)
 	}
 }
