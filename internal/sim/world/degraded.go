@@ -16,6 +16,7 @@ import (
 func (w *world) awaitVerdict(want int) {
 	w.await(promise.VerdictIsRight, func(context.Context) error {
 		if exitCode, output := w.command(context.Background(), "cluster", "describe", "--check"); exitCode != want {
+			w.leaveOtherHistories()
 			return fmt.Errorf("it has the exit code %d, and not %d: %s", exitCode, want, output)
 		}
 		return nil

@@ -118,6 +118,7 @@ func (w *world) judgeLeader(p *partition, n *node) {
 	case (election != nil || h.isSlip) && p.mayHaveOpenTransaction(r.Log):
 		w.stopChecking(p, "the marker of a transaction may be lost")
 	default:
+		p.topic.wentBack = p.topic.wentBack || h.isOldCopy
 		w.followLoss(p, n, loss{from: from, end: p.committed, epoch: r.View.LeaderEpoch})
 	}
 }

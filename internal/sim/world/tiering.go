@@ -5,9 +5,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/extension/tiering"
+	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/ops/remote"
 	"github.com/tidemark-io/tidemark/internal/sim/promise"
@@ -28,20 +30,35 @@ func (w *world) anyTieredTopic() *topic {
 
 // turnTieringOffAndOn follows tiered.md: the log of each replica may then start at its own first local record.
 func turnTieringOffAndOn(w *world, f fault) {
-	t := w.anyTieredTopic()
-	if t == nil {
-		return
+	if t := w.anyTieredTopic(); t != nil {
+		w.tierAnew(t, f.lasts)
 	}
+}
+
+func (w *world) tierAnew(t *topic, pause time.Duration) {
 	t.mayDropBucket = true
 	w.tryCommand("config", "set", "--topic", t.name, tiering.EnableSetting+"=false", "remote.log.delete.on.disable=true")
-	time.Sleep(f.lasts)
+	time.Sleep(pause)
 	w.insist("config", "set", "--topic", t.name, tiering.EnableSetting+"=true")
+}
+
+// leaveOtherHistories follows tiered.md for each topic that has gone back to a backup, and whose leader has found other
+// records in the bucket. A conflict in any other topic stays, and fails the run.
+func (w *world) leaveOtherHistories() {
+	conflicts, _ := w.metadata.Configs.Value(image.ResourceBroker, "", config.ConflictsSetting)
+	for _, t := range w.topics {
+		id, isTiered := w.metadata.Configs.Value(image.ResourceTopic, t.name, tiering.IDSetting)
+		if t.wentBack && isTiered && strings.Contains(conflicts, id+"/") {
+			w.count("conflicts with the bucket")
+			w.tierAnew(t, 0)
+		}
+	}
 }
 
 // restoreFromBucket makes a second topic from the objects of a tiered one, and compares that with the model.
 func (w *world) restoreFromBucket() {
 	t := w.anyTieredTopic()
-	if t == nil || slices.ContainsFunc(t.partitions, func(p *partition) bool { return p.mayHaveLost }) {
+	if t == nil || t.wentBack || slices.ContainsFunc(t.partitions, func(p *partition) bool { return p.mayHaveLost }) {
 		return
 	}
 	id, isTiered := w.metadata.Configs.Value(image.ResourceTopic, t.name, tiering.IDSetting)

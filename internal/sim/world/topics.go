@@ -65,6 +65,8 @@ type topic struct {
 	compactionLag time.Duration
 	// mayDropBucket is set once the operator has asked to turn tiered storage off, and to delete what it has.
 	mayDropBucket bool
+	// wentBack is set once an old copy has led a partition without some records. The bucket may still have those.
+	wentBack bool
 }
 
 // hasTieredTopics may be called before they are made.

@@ -27,6 +27,7 @@ func (w *world) awaitRecovery() {
 		err := w.whole()
 		if err != nil {
 			w.electWhereTheManualSaysSo(ctx)
+			w.leaveOtherHistories()
 		}
 		return err
 	})
