@@ -45,7 +45,7 @@ func consumeInGroup(w *world) {
 func (t *topic) firstUnhandled(handled map[*write]bool) *write {
 	for _, p := range t.partitions {
 		for _, wr := range p.writes {
-			if wr.isPromised() && t.keepsAll() && !handled[wr] {
+			if wr.isPromised() && t.keepsAll() && !handled[wr] && !p.hasDroppedFromBucket(wr) {
 				return wr
 			}
 		}

@@ -42,6 +42,11 @@ func (w *world) tierAnew(t *topic, pause time.Duration) {
 	w.insist("config", "set", "--topic", t.name, tiering.EnableSetting+"=true")
 }
 
+// hasDroppedFromBucket reports whether a record has gone because tiering was turned off. checkReplica judges the log start.
+func (p *partition) hasDroppedFromBucket(wr *write) bool {
+	return p.topic.mayDropBucket && wr.offset < p.highestStart
+}
+
 // leaveOtherHistories follows tiered.md for each topic that has gone back to a backup, and whose leader has found other
 // records in the bucket. A conflict in any other topic stays, and fails the run.
 func (w *world) leaveOtherHistories() {
