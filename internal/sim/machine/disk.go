@@ -59,7 +59,7 @@ func (d *Disk) AfterPowerCut(survivingPercent int) *vfs.Mem {
 func (l *Lab) FS() vfs.FS {
 	p := l.Current()
 	m := &mount{disk: p.Host.Disk, files: p.Host.Disk.Files, user: p}
-	m.FS = errfs.Wrap(m.files, errfs.Hooks{Before: m.before, After: m.after})
+	m.FS = errfs.Wrap(followRenames(m.files), errfs.Hooks{Before: m.before, After: m.after})
 	return m
 }
 
@@ -92,17 +92,21 @@ func (m *mount) opened(f vfs.File, err error) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return writableFile{f, m.disk}, nil
+	return writableFile{f, f.Name(), m.disk}, nil
 }
 
 // writableFile gets no reservation on a full disk.
 type writableFile struct {
 	vfs.File
-	disk *Disk
+	openedAs string
+	disk     *Disk
 }
 
+// Name does not follow a rename, as in package os.
+func (f writableFile) Name() string { return f.openedAs }
+
 func (f writableFile) Reserve(from, to int64) error {
-	if f.disk.isShort(errfs.Op{Kind: errfs.Write, Path: f.Name()}, syscall.ENOSPC) {
+	if f.disk.isShort(errfs.Op{Kind: errfs.Write, Path: f.File.Name()}, syscall.ENOSPC) {
 		return &fs.PathError{Op: "fallocate", Path: f.Name(), Err: syscall.ENOSPC}
 	}
 	return f.File.Reserve(from, to)
