@@ -31,7 +31,7 @@ var themes = map[string]string{
 	"bad-disks": `failed-fsync failed-read failed-directory-fsync flipped-bits flipped-index-bits flipped-metadata-bit
 		topic:ledger calm-start=6s`,
 	"old-leaders": "old-leader old-controller old-broker slow-steps races stop transactions aim:election aim:isr-join",
-	"outages":     "topic:table outage-of-replicas slip:old-copy slip:lost-ends calm-start=6s",
+	"outages":     "topic:table outage-of-replicas slip:old-copy slip:lost-ends separate-controllers calm-start=6s",
 	gentle:        "stop pause isolate elect acks-1",
 }
 

@@ -203,7 +203,7 @@ func restoreOldCopy(w *world, f fault) {
 		}
 	}
 	time.Sleep(w.UpTo(6 * time.Second))
-	w.slip(f, func(files *vfs.Mem) {
+	w.slipAfter(f, func() { w.mayLeaveAlone(n) }, func(files *vfs.Mem) {
 		if w.isChangingVoters || w.voterChanges != voterChanges {
 			return // voters.md forbids a backup from before a change of the voters
 		}
@@ -230,6 +230,29 @@ func restoreOldCopy(w *world, f fault) {
 		if n.isController && w.oldCopy != nil {
 			w.writeFile(files, metadataDisk+"/__cluster_metadata-0/log-too-short", nil)
 		}
+	})
+}
+
+// mayLeaveAlone often kills the other brokers, as far as the quorum can spare them. The node then leaves the ISR last and
+// is back first, so that no replica contradicts it.
+func (w *world) mayLeaveAlone(n *node) {
+	if n.isController || w.Chance(40) {
+		return
+	}
+	maySpareVoter := true
+	for _, id := range w.someNodes(len(w.nodes)) {
+		other := w.node(id)
+		if other == n || other.isController && !maySpareVoter {
+			continue
+		}
+		maySpareVoter = maySpareVoter && !other.isController
+		other.kill(2*time.Second + w.UpTo(time.Second))
+	}
+	waitUpTo(500*time.Millisecond, func() bool {
+		return !slices.ContainsFunc(w.nodes, func(other *node) bool {
+			broker, isRegistered := w.metadata.Cluster.Broker(other.id)
+			return !other.isUp() && isRegistered && !broker.Fenced
+		})
 	})
 }
 
