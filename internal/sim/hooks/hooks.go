@@ -21,6 +21,8 @@ var (
 	EpochAt func(l *log.Log, offset int64) (int32, bool)
 	// IsChanging reports whether somebody holds the lock of a log.
 	IsChanging func(l *log.Log) bool
+	// StableAtLogEnd returns the last stable offset that a log would have with its high watermark at its end.
+	StableAtLogEnd func(l *log.Log) int64
 	// Truncations counts those of a log.
 	Truncations func(l *log.Log) uint64
 	// Contents returns the segments and the producers of a log, or false in the middle of a change.

@@ -21,6 +21,11 @@ func init() {
 		Sabotage{"early-epoch-end", Rule, "tell a consumer the last offset of a leader epoch as its end", []edit{
 			{"replica/offsets.go", "res.LeaderEpoch, res.EndOffset = v.log.EndOffsetForEpoch(q.LeaderEpoch)", "$0\nif BROKEN { res.EndOffset-- }"},
 		}},
+		Sabotage{"unsettled-abort", Rule, "trust a transaction index that a recovery has cut and not fsynced", []edit{
+			{"storage/segment/recover.go", "\ts.txnDirty = true\n\tif err := s.txns.Recover(s.next); err != nil {\n\t\treturn err\n\t}\n", "$0if BROKEN { return nil }\n"},
+			{"storage/segment/sync.go", "\t\t_, err := s.SyncAborted()\n", "if BROKEN { return nil }\n$0"},
+			{"storage/segment/aborted.go", "s.aborted.unchecked = true", "s.aborted.unchecked = !BROKEN"},
+		}},
 		Sabotage{"local-time", Rule, "look a time up only in the local segments", []edit{
 			{"replica/tiered_read.go", "if s.tiered == nil || s.start >= s.local ||", "$0 BROKEN ||"},
 		}},

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
+	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/errfs"
 	"github.com/tidemark-io/tidemark/internal/sim/machine"
 )
@@ -33,6 +34,7 @@ const (
 	rolls        event = "new-segment"
 	dropsSegment event = "segment-removal"
 	cleans       event = "compaction"
+	notesAbort   event = "transaction-index"
 	failedWrite  event = "failed-write"
 	changesDisk  event = "disk-operation"
 )
@@ -60,6 +62,7 @@ var events = []struct {
 	{rolls, 20, true},
 	{dropsSegment, 20, true},
 	{cleans, 20, true},
+	{notesAbort, 15, true},
 	{failedWrite, 25, true},
 	{changesDisk, 15, true},
 }
@@ -90,9 +93,14 @@ func (w *world) happen(e event, n *node, p *partition) {
 	if now >= a.checkAt && n.isBroker {
 		a.checkAt = now + w.UpTo(checksEvery)
 		delay := w.UpTo(pick(w, 0, 0, 5*time.Millisecond, 100*time.Millisecond, time.Second))
+		survivingPercent := pick(w, 0, 50, 50, 100)
+		if e == notesAbort { // the marker and its entry can be torn apart only until the fsync that follows at once
+			delay = 0
+			survivingPercent = 50
+		}
 		w.clientHost.Start(func() {
 			time.Sleep(delay)
-			w.checkRecovery(n, pick(w, 0, 50, 50, 100))
+			w.checkRecovery(n, survivingPercent)
 		})
 	}
 	if a.drawsFaults && now >= a.strikeAt && w.faults.running <= w.faults.limit && !w.faults.isInScene {
@@ -136,7 +144,7 @@ func (n *node) watchDisk() {
 		if p != nil {
 			w.lookAt(p) // so that a truncation can be hit at its first operation
 		}
-		if p != nil && e != rolls && e != changesDisk {
+		if p != nil && e != rolls && e != notesAbort && e != changesDisk {
 			p.replicas[n.id].changedFilesAt = machine.Now()
 		}
 		w.happen(e, n, p)
@@ -161,6 +169,8 @@ func eventOf(op errfs.Op) event {
 		return dropsSegment
 	case strings.HasSuffix(op.Path, ".cleaned") && op.Kind == errfs.Rename:
 		return cleans
+	case strings.HasSuffix(op.Path, segment.TxnIndexSuffix) && op.Kind == errfs.Write:
+		return notesAbort
 	}
 	return changesDisk
 }

@@ -169,6 +169,10 @@ func (w *world) makeFaults(length time.Duration) {
 		}
 	}
 	w.isCalm = true
+	w.awaitEndOfFaults()
+}
+
+func (w *world) awaitEndOfFaults() {
 	for w.faults.running > 0 {
 		time.Sleep(100 * time.Millisecond)
 	}

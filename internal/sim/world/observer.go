@@ -342,8 +342,12 @@ func (w *world) checkStable(p *partition, n *node) {
 		return
 	}
 	isEmpty := l.LocalStartOffset() >= l.LogEndOffset() // and so may be in the middle of a new start
-	if !isEmpty && l.LastStableOffset() > p.holds[i].stable {
-		w.fail(promise.OpenIsHidden, "node %d shows the transaction that begins at %d: %s", n.id, p.holds[i].stable, p.describe())
+	stable := l.LastStableOffset()
+	if !hooks.IsChanging(l) { // an election could raise the high watermark at any time
+		stable = hooks.StableAtLogEnd(l)
+	}
+	if !isEmpty && stable > p.holds[i].stable {
+		w.fail(promise.OpenIsHidden, "node %d does not hold back the transaction that begins at %d: %s", n.id, p.holds[i].stable, p.describe())
 	}
 }
 

@@ -21,6 +21,8 @@ import (
 type owedByCopy struct {
 	below, committed, deletedBelow int64
 	losses                         int
+	// end is where the log of the running node has ended.
+	end int64
 }
 
 // checkRecovery copies the disk of a node as a power cut would leave it, and opens the logs as a start does. Each
@@ -42,7 +44,7 @@ func (w *world) checkRecovery(n *node, survivingPercent int) {
 			isLeaving := p.state != nil && slices.Contains(p.state.RemovingReplicas, n.id)
 			isDeleted := r.Log == nil && (r.lastLog != nil || isLeaving)
 			if !isDeleted && p.isElectable(n.id) && r.excuse == nil && !r.hasGap && !p.mayHaveLost && p.committed > 0 {
-				o := owedByCopy{below: p.committed, committed: p.committed, deletedBelow: p.deletedBelow, losses: p.losses}
+				o := owedByCopy{below: p.committed, committed: p.committed, deletedBelow: p.deletedBelow, losses: p.losses, end: r.end}
 				if !p.topic.isStrict && survivingPercent < 100 {
 					o.below = r.owed.durableBelow
 				}
@@ -73,7 +75,14 @@ func (w *world) checkRecovery(n *node, survivingPercent int) {
 			}
 		}
 	}
-	_, _ = logs.Close(false) // the copy is thrown away
+	if survivingPercent > 0 && survivingPercent < 100 {
+		w.checkSecondCut(n, disk, logs, owed, witness)
+	}
+	throwAway(logs, dirs)
+}
+
+func throwAway(logs *log.Manager, dirs []*logdir.Dir) {
+	_, _ = logs.Close(false) // nobody reads the copy again
 	for _, dir := range dirs {
 		dir.Close()
 	}

@@ -71,10 +71,17 @@ func mostReplaceable(w *world, _ fault) (leader *node) {
 func divergeAndReturn(w *world, f fault) {
 	n := f.node
 	led := w.replaceableOn(n)
+	goDown := n.kill
+	heal := w.cutOffAtAbort(n, led)
+	if heal == nil {
+		heal = w.cutOffFromBrokers(n)
+	} else if w.Chance(75) {
+		goDown = n.stop // which writes a snapshot of the producers, in which the transaction has ended
+	}
+	led = slices.DeleteFunc(led, func(p *partition) bool { return p.state.Leader != n.id })
 	for _, p := range led {
 		p.isQuiet = true
 	}
-	heal := w.cutOffFromBrokers(n)
 	ends := make([]int64, len(led))
 	deletes := make([]bool, len(led))
 	inParallel(led, func(i int, p *partition) {
@@ -85,7 +92,7 @@ func divergeAndReturn(w *world, f fault) {
 		w.writeUnpromised(p, n, count)
 		ends[i] = p.replicas[n.id].end
 	})
-	n.kill(w.UpTo(300 * time.Millisecond))
+	goDown(w.UpTo(300 * time.Millisecond))
 	inParallel(led, func(i int, p *partition) {
 		if w.refill(p, n, ends[i]) && deletes[i] {
 			go w.purge([]*partition{p}, func(*partition) int64 { return ends[i] }) // whose answer may wait for the node
@@ -143,6 +150,28 @@ func (w *world) cutOffFromBrokers(n *node) (heal func()) {
 	}
 }
 
+// cutOffAtAbort waits a while for an abort marker, and cuts the leader off before a follower has that. It returns nil if
+// none has come.
+func (w *world) cutOffAtAbort(n *node, led []*partition) (heal func()) {
+	if len(w.transactions) == 0 {
+		return nil
+	}
+	for _, p := range led {
+		p.onEvent = func(e event, at *node) {
+			if heal == nil && at == n && e == notesAbort {
+				w.tell("node %d is cut off with an abort marker in %v", n.id, p)
+				w.count("leaders cut off at an abort")
+				heal = w.cutOffFromBrokers(n)
+			}
+		}
+	}
+	waitUpTo(2*time.Second, func() bool { return heal != nil })
+	for _, p := range led {
+		p.onEvent = nil
+	}
+	return heal
+}
+
 // refill writes to the successor of a leader, and reports whether that has committed the offsets below end.
 func (w *world) refill(p *partition, old *node, end int64) bool {
 	if !waitUpTo(3*time.Second, func() bool { return p.hasJudgedLeader() && p.state.Leader != old.id }) {
@@ -153,9 +182,11 @@ func (w *world) refill(p *partition, old *node, end int64) bool {
 	return waitUpTo(time.Second, func() bool { return p.committed >= end })
 }
 
+// batchRecords is the size of the batches of writeUnpromised.
+const batchRecords = 3
+
 // writeUnpromised writes small batches with acks=0, for which no leader waits. The model owes none of their records.
 func (w *world) writeUnpromised(p *partition, leader *node, count int) {
-	const batchRecords = 3
 	end := p.replicas[leader.id].end + int64(count)
 	producer := w.clientHost.Start(func() {
 		client := w.client(kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.NoAck()))

@@ -129,6 +129,7 @@ func (w *world) play() {
 		w.makeFaults(faultsLast / time.Duration(rounds))
 		w.awaitRecovery()
 	}
+	w.mayRegrow()
 	w.judge()
 	w.finish()
 }
