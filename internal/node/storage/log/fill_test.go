@@ -196,6 +196,13 @@ func TestNoPowerCutWhileAGapIsFilledHidesWhatIsStillMissing(t *testing.T) {
 	s := newSlipScene(t, 600, true)
 	for name, slip := range map[string]func(*vfs.Mem){
 		"oldest": func(fs *vfs.Mem) { removeSummary(t, fs); removeSegment(t, fs, 0); removeSegment(t, fs, s.bases[1]) },
+		"oldest, of which the summary knows": func(fs *vfs.Mem) {
+			removeSegment(t, fs, 0)
+			removeSegment(t, fs, s.bases[1])
+			h := startWithPeers(t, fs)
+			need(t, h.log(t).SealAll()) // which writes a summary without those segments
+			h.stop(true)
+		},
 		"damaged": func(fs *vfs.Mem) {
 			replaceFile(t, fs, segmentPath(s.bases[1]), contentOf(fs, segmentPath(s.bases[1]))[:100])
 		},

@@ -209,7 +209,7 @@ func (s *Summary) lostPart(hole Gap) Gap {
 			hole.MayHaveAborts = hole.MayHaveAborts || e.Aborted.Count > 0 || !proven
 		}
 	}
-	for _, g := range s.Gaps {
+	for _, g := range s.gapsWithHead() {
 		if hole.overlaps(g) {
 			lost = true
 			hole.MayHaveAborts = hole.MayHaveAborts || g.MayHaveAborts
@@ -219,6 +219,16 @@ func (s *Summary) lostPart(hole Gap) Gap {
 		return Gap{}
 	}
 	return hole
+}
+
+// gapsWithHead adds the gap before the first segment, which the file shows only by its LocalStart. A fill may have put
+// a segment into the beginning of that gap since.
+func (s *Summary) gapsWithHead() []Gap {
+	if len(s.Segments) == 0 {
+		return s.Gaps
+	}
+	head := Gap{Start: s.LocalStart, End: s.Segments[0].Base, MayHaveAborts: true}
+	return append([]Gap{head}, s.Gaps...)
 }
 
 // Gaps returns what FindGaps has found, lowest first, without what has left the log since. It needs no lock.
