@@ -86,11 +86,15 @@ func (n *Node) validate(in FetchInput, out *FetchResult) bool {
 		return false
 	case in.FetchOffset == 0 && out.LogStartOffset == 0, epoch < 0:
 		return true
-	case in.FetchOffset == out.LogStartOffset && epoch != earliest.Epoch, epoch < earliest.Epoch:
+	}
+	end := n.endOfEpoch(epoch, earliest)
+	// Only the snapshot at the log start knows the epoch of the record before that. It need not be the earliest, because
+	// clean raises the start first. The start is read last, since the epochs below it may be gone by now.
+	isUnproven := in.FetchOffset <= n.meta.store.StartOffset() && !slices.Contains(snapshots, SnapshotID{in.FetchOffset, epoch})
+	if isUnproven || epoch < earliest.Epoch {
 		out.Snapshot = &latest
 		return false
 	}
-	end := n.endOfEpoch(epoch, earliest)
 	if end.Epoch != epoch || end.EndOffset < in.FetchOffset {
 		out.Diverging = &end
 		return false

@@ -142,6 +142,29 @@ func TestReadLogSendsTheSnapshot(t *testing.T) {
 	checkChunks(t, n, fsys, id)
 }
 
+// A former leader may have sent an observer as many records as its successor has committed in their place.
+func TestAnOlderSnapshotDoesNotVouchForTheLogStart(t *testing.T) {
+	n, l := threeEpochs(t, vfs.NewMem())
+	defer mustClose(t, n)
+	base := mustPropose(t, n, name(100))
+	l.await(t, "commit", func() bool { return l.next == base+1 })
+	id, err := n.TakeSnapshot(imageOf(t, l))
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.snaps.mu.Lock()
+	n.snaps.ids = []SnapshotID{{Offset: 8, Epoch: 2}, id} // as between the two deletions of clean
+	n.snaps.mu.Unlock()
+	r, err := n.ReadLog(FetchInput{FetchOffset: id.Offset, LastFetchedEpoch: 2, CurrentLeaderEpoch: -1})
+	if err != nil || r.Snapshot == nil || *r.Snapshot != id {
+		t.Errorf("another epoch at the log start: %v, %v", r, err)
+	}
+	r, err = n.ReadLog(FetchInput{FetchOffset: id.Offset, LastFetchedEpoch: id.Epoch, CurrentLeaderEpoch: -1})
+	if err != nil || r.Snapshot != nil || r.Diverging != nil {
+		t.Errorf("the epoch of the snapshot: %v, %v", r, err)
+	}
+}
+
 // checkChunks reads a snapshot in pieces and compares it with the file.
 func checkChunks(t *testing.T, n *Node, fsys vfs.FS, id SnapshotID) {
 	t.Helper()
