@@ -81,6 +81,7 @@ func (p *Partition) fetched(asked partition.FetchPosition, a *leaderAnswer) (par
 		found, err := l.HasRecords(a.Diverging.EndOffset, hw)
 		a.OnlyGap = !found && err == nil
 	}
+	a.GapHidesEpochs = a.Diverging != nil && l.MayHideEpochsFrom(a.Diverging.EndOffset)
 	p.mu.Lock()
 	if p.core.MayMissDeletions() && (p.mirror.Load() == nil || p.mirrorIsBehind(asked, a)) {
 		a.Compacted = lacksRecords(a.records, asked.Offset)
@@ -94,6 +95,8 @@ func (p *Partition) fetched(asked partition.FetchPosition, a *leaderAnswer) (par
 		err = kerrors.New(a.Code, "the leader cannot continue this log at offset %d after epoch %d", asked.Offset, asked.LastEpoch)
 	case partition.Keep:
 		err = p.keep(asked, a)
+	case partition.AssignEpoch:
+		err = l.AssignLeaderEpoch(asked.LeaderEpoch)
 	case partition.AppendRecords:
 		p.leaderCompacts.Store(a.leaderCompacts)
 		var info log.AppendInfo

@@ -279,8 +279,11 @@ func (r *mendRound) askForGap(ctx context.Context, s *mendSource, g log.Gap) (ch
 }
 
 // compareAt compares the logs below end. If this log has a record there, that one vouches for all before it. The epochs
-// within a gap may be unknown.
+// within a gap may be unknown. At its log end, a follower compares as its next fetch would.
 func (r *mendRound) compareAt(ctx context.Context, s *mendSource, end int64) (leaderAnswer, error) {
+	if r.view.Role == partition.RoleFollower && end == r.l.LogEndOffset() {
+		return s.compare(ctx, end, r.l.LatestEpoch())
+	}
 	end = min(end+1, r.l.LogEndOffset())
 	epoch, known := r.l.EpochForOffset(end - 1)
 	if !known {

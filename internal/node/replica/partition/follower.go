@@ -48,6 +48,9 @@ type FetchAnswer struct {
 	// OnlyGap goes with Diverging. It is true if compaction has left the follower no record between the end of that
 	// epoch and its own high watermark, which is higher.
 	OnlyGap bool
+	// GapHidesEpochs goes with Diverging. It is true if all offsets of the follower after the end of that epoch are
+	// in a gap whose epochs it may not know.
+	GapHidesEpochs bool
 }
 
 // Action says what a follower does with an answer.
@@ -71,11 +74,13 @@ const (
 	Rebuild
 	// Keep the log as it is. From Step.Offset on it has committed records that the leader lacks (committed.go).
 	Keep
+	// AssignEpoch of the leader at the log end, as a new leader does. The log has only records that the leader has.
+	AssignEpoch
 )
 
 // String returns the action in lower case.
 func (a Action) String() string {
-	return [...]string{"ignore", "append", "truncate", "restart", "back off", "recopy", "rebuild", "keep"}[a]
+	return [...]string{"ignore", "append", "truncate", "restart", "back off", "recopy", "rebuild", "keep", "assign epoch"}[a]
 }
 
 // RemovesRecords reports whether the action cuts or empties the log.
@@ -187,8 +192,14 @@ func (c *Core) MayBeElected() bool { return c.inISR || c.inELR }
 // diverged finds where to truncate. The leader names an epoch, and the logs can agree only
 // up to the lower of their two end offsets for it. If this log lacks that epoch, they may
 // differ further down too, and the next fetch finds that out with an older epoch (KIP-279).
+//
+// If a gap at the log end hides the last epochs, the follower has named an older one. That the leader goes on with
+// newer ones is then no divergence, and a cut would take the log end from a replica that may be elected.
 func (c *Core) diverged(a FetchAnswer, log Epochs) Step {
 	leader := a.Diverging
+	if a.GapHidesEpochs && leader.Epoch == log.LatestEpoch() && leader.Epoch < c.leaderEpoch {
+		return Step{Action: AssignEpoch}
+	}
 	epoch, end := log.EndOffsetForEpoch(leader.Epoch)
 	if end < 0 || leader.EndOffset < 0 {
 		return Step{Action: BackOff} // no answer to what was asked, so no reason to remove records

@@ -134,6 +134,14 @@ func (l *Log) MayHideEpoch(epoch int32) bool {
 	return slices.ContainsFunc(l.Missing(), func(g segments.Gap) bool { return g.Unlisted && !g.Corrupt && g.Start < end && end <= g.End })
 }
 
+// MayHideEpochsFrom reports whether such a gap has all offsets from offset to the log end. The latest epoch that the log
+// knows need not be that of its last offset then.
+func (l *Log) MayHideEpochsFrom(offset int64) bool {
+	end := l.end.Load()
+	reachesEnd := func(g segments.Gap) bool { return g.Unlisted && !g.Corrupt && g.Start <= offset && g.End == end }
+	return slices.ContainsFunc(l.Missing(), reachesEnd)
+}
+
 // awaitsRecordsAfterOldest reports whether such a gap lies between the first two segments.
 func (l *Log) awaitsRecordsAfterOldest() bool {
 	v := l.segs.View()

@@ -278,7 +278,8 @@ func (l *Log) updateUnstable() {
 }
 
 // AssignLeaderEpoch records that this replica became leader at epoch. The epoch begins at
-// the log end, before any record is appended in it (KIP-101).
+// the log end, before any record is appended in it (KIP-101). A follower records its leader's
+// epoch in this way if a gap hides its own last one (MayHideEpochsFrom).
 //
 // The epoch file is written later, before the recovery point passes that offset. Nothing
 // is lost if we crash first: recovery reads the log above the recovery point, and each

@@ -146,6 +146,7 @@ func (l *List) addGap(g Gap) {
 		g.Start, g.End = min(g.Start, old.Start), max(g.End, old.End)
 		g.MayHaveAborts = g.MayHaveAborts || old.MayHaveAborts
 		g.Outdated = g.Corrupt && (g.Outdated || old.Outdated)
+		g.Unlisted = g.Unlisted || old.Unlisted && !old.Corrupt // its epochs stay unknown
 	}
 	gaps = append(gaps, g)
 	slices.SortFunc(gaps, func(a, b Gap) int { return cmp.Compare(a.Start, b.Start) })
