@@ -21,7 +21,7 @@ var outOfReach = []unreachable{
 	{"only a panic of the raft library leads here", []string{
 		"metadata/quorum/announce.go:addLearnerLocked:NotLeaderOrFollower",
 	}},
-	{"the engine has checked the same under the lock that a change of the role needs", []string{
+	{"the engine has just checked the same, so a move must remove the follower within that fetch", []string{
 		"replica/partition/remote.go:ReplicaFetched:NotLeaderOrFollower",
 	}},
 	{"a transaction must name 900 KiB of partitions, and no run has so many", []string{
