@@ -125,7 +125,7 @@ func (l *Log) GiveUpGaps() error {
 			switch {
 			case g.Unlisted && isHead && l.cfg.Load().RemoteLogID != "" && l.tiered.Load() == nil:
 				l.raiseLocalOverGap(g.End)
-			case (g.Doubted && isHead || g.LeftToBucket) && l.tiered.Load() != nil: // a higher log start would delete what the bucket has
+			case g.LeftToBucket, g.Doubted && isHead && l.tiered.Load() != nil: // a higher log start would delete what the bucket has
 				l.raiseLocalOverGap(g.End)
 			case g.Doubted && isHead:
 				l.home.logger.Warn("no replica has the oldest records of a log, and nothing says why; its log start rises",

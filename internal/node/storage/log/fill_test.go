@@ -323,20 +323,24 @@ func TestATieredLogWithoutItsNoteDoubtsAHoleAgainAfterARestart(t *testing.T) {
 // The other replicas are gone by the second start. Consumers would skip records that the bucket has.
 func TestAHoleThatWasLeftToTheBucketIsNotGivenUpAfterARestart(t *testing.T) {
 	const gone, next = 12, 18
-	fs := vfs.NewMem()
-	tieredLog{lineage: committed, noted: 6, end: 40, keepBytes: 1 << 20}.on(t, fs).crash()
-	removeMatching(t, fs, "/a/"+testTP.String()+"/", func(name string) bool { return strings.HasPrefix(name, segment.FileName(gone, ".")) })
-	d, err := startDisksWith(fs, func(*Log) {}, "/a", "/b")
-	need(t, err)
-	need(t, d.l.NoteInBucketBelow(next))
-	d.crash()
+	for _, noted := range []int64{0, 6} { // with 0, the log has seen no manifest yet
+		fs := vfs.NewMem()
+		tieredLog{lineage: committed, noted: noted, end: 40, keepBytes: 1 << 20}.on(t, fs).crash()
+		removeMatching(t, fs, "/a/"+testTP.String()+"/", func(name string) bool { return strings.HasPrefix(name, segment.FileName(gone, ".")) })
+		fs = fs.CrashClone(vfs.CrashOptions{UnsyncedPercent: 100})
+		d, err := startDisksWith(fs, func(*Log) {}, "/a", "/b")
+		need(t, err)
+		need(t, d.l.NoteInBucketBelow(next))
+		afterPowerCut := fs.CrashClone(vfs.CrashOptions{})
+		d.crash()
 
-	d, err = startDisksWith(fs, func(*Log) {}, "/a", "/b")
-	need(t, err)
-	defer d.crash()
-	need(t, d.l.GiveUpGaps())
-	if local := d.l.LocalStartOffset(); local != next || d.l.LogStartOffset() != tieredStart {
-		t.Errorf("the log starts at %d, and its segments serve from %d on", d.l.LogStartOffset(), local)
+		d, err = startDisksWith(afterPowerCut, func(*Log) {}, "/a", "/b")
+		need(t, err)
+		need(t, d.l.GiveUpGaps())
+		if local := d.l.LocalStartOffset(); local != next || d.l.LogStartOffset() != tieredStart {
+			t.Errorf("noted %d: the log starts at %d, and its segments serve from %d on", noted, d.l.LogStartOffset(), local)
+		}
+		d.crash()
 	}
 }
 

@@ -77,7 +77,7 @@ func (l *Log) writeSummary(locked bool) {
 	}
 	l.summarizedBytes = l.appendedBytes.Load()
 	write := l.segs.WriteSummary
-	if l.mustExplain(l.segs.View()[0].BaseOffset()) {
+	if l.mustExplain(max(l.segs.View()[0].BaseOffset(), l.local.Load())) {
 		write = l.segs.Release // without an fsync, a power cut could leave neither the old file nor the new one
 	}
 	if err := write(l.summary(locked)); err != nil && !vfs.IsShortage(err) {
