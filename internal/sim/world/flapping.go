@@ -37,7 +37,11 @@ func flapLeaders(w *world, f fault) {
 }
 
 // writeOnce sends a few records through a producer of their own, which no earlier request holds up. It soon dies.
+// It leaves out the scratch topic, whose name may belong to the next topic by then.
 func (w *world) writeOnce(p *partition) {
+	if p.Topic == scratchTopic {
+		return
+	}
 	producer := w.clientHost.Start(func() {
 		client := w.client()
 		for range 1 + w.Random.IntN(4) {

@@ -46,6 +46,8 @@ func (p *partition) existsIn(im *image.Image) bool {
 	return exists
 }
 
+const scratchTopic = "scratch"
+
 // scratch is the topic that the operator deletes and creates again. Only a producer of its own knows it.
 type scratch struct {
 	topic    *topic
@@ -84,7 +86,7 @@ func recreateTopic(w *world, f fault) {
 func (w *world) createScratch() {
 	kind := pick(w, slices.DeleteFunc(slices.Clone(topicKinds), func(k topicKind) bool { return k.isPurged })...)
 	crashes := w.crashes()
-	t := w.createTopic(kind, "scratch", 1)
+	t := w.createTopic(kind, scratchTopic, 1)
 	p := t.partitions[0]
 	if w.crashes() > crashes || slices.ContainsFunc(w.nodes, func(n *node) bool { return !n.isServing }) {
 		p.noteMissedFaults()
