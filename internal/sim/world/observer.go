@@ -238,7 +238,9 @@ func (w *world) readOffsets(p *partition, n *node) {
 	now := hold{stable: r.Log.LastStableOffset(), at: r.Log.HighWatermark()}
 	p.noteMarker(r, now)
 	isNew := len(p.holds) == 0 || p.holds[len(p.holds)-1].at < now.at
-	if now.stable < now.at && isNew && !r.hasGap { // a leader may lack the marker of a transaction that has ended
+	// A log that begins again after its bucket still shows its old transactions until its files are gone.
+	beginsAgain := hooks.IsChanging(r.Log) && now.stable < r.Log.LocalStartOffset()
+	if now.stable < now.at && isNew && !beginsAgain && !r.hasGap { // a leader may lack the marker of a transaction that has ended
 		p.holds = append(p.holds, now)
 	}
 }
