@@ -296,8 +296,7 @@ func (w *world) checkReplica(p *partition, n *node) {
 	if !p.isElectable(n.id) {
 		return
 	}
-	// On a full disk, a leader that waits for its bucket first drops records that the bucket has. It serves nobody so far.
-	if end := r.Log.LogEndOffset(); end < p.committed && !r.View.AwaitsBucket {
+	if end := r.Log.LogEndOffset(); end < p.committed {
 		w.fail(promise.Complete, "node %d may be elected for %v, but its log ends at %d, and %d is committed", n.id, p, end, p.committed)
 	}
 	w.checkDurable(p, n)
