@@ -296,7 +296,7 @@ func (w *world) checkReplica(p *partition, n *node) {
 	if !p.isElectable(n.id) {
 		return
 	}
-	if end := r.Log.LogEndOffset(); end < p.committed {
+	if end := r.Log.LogEndOffset(); end < p.committed && !w.willContinueFromBucket(p, r) {
 		w.fail(promise.Complete, "node %d may be elected for %v, but its log ends at %d, and %d is committed", n.id, p, end, p.committed)
 	}
 	w.checkDurable(p, n)

@@ -11,6 +11,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
+	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 	"github.com/tidemark-io/tidemark/internal/ops/remote"
 	"github.com/tidemark-io/tidemark/internal/sim/promise"
 )
@@ -45,6 +47,36 @@ func (w *world) tierAnew(t *topic, pause time.Duration) {
 // hasDroppedFromBucket reports whether a record has gone because tiering was turned off. checkReplica judges the log start.
 func (p *partition) hasDroppedFromBucket(wr *write) bool {
 	return p.topic.mayDropBucket && wr.offset < p.highestStart
+}
+
+// willContinueFromBucket reports whether a leader serves nobody until it has read the bucket, and the bucket has all
+// that is committed. On a full disk, such a leader first drops records of its own.
+func (w *world) willContinueFromBucket(p *partition, r *replica) bool {
+	return r.View.AwaitsBucket && w.bucketEnd(p) >= p.committed
+}
+
+// bucketEnd returns the end of a partition's newest manifest, or 0 if it has none that can be read.
+func (w *world) bucketEnd(p *partition) int64 {
+	id, _ := w.metadata.Configs.Value(image.ResourceTopic, p.topic.name, tiering.IDSetting)
+	folder := tier.PartitionFolder(tier.TopicFolder(w.clusterID(), id), p.Partition) + tier.ManifestFolder
+	ctx := context.Background()
+	names, err := objstore.Names(ctx, w.bucket.Direct(), folder)
+	if err != nil {
+		return 0
+	}
+	newest, isFound := tier.ParseListing(names).NewestManifest()
+	if !isFound {
+		return 0
+	}
+	data, err := objstore.ReadAll(ctx, w.bucket.Direct(), folder+newest.String(), tier.MaxObjectBytes)
+	if err != nil {
+		return 0
+	}
+	manifest, err := tier.DecodeManifest(data)
+	if err != nil {
+		return 0
+	}
+	return manifest.End()
 }
 
 // leaveOtherHistories follows tiered.md for each topic that has gone back to a backup, and whose leader has found other
