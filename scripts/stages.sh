@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs make targets one after another, to the end although one fails, and says at
-# the end what each took, and which tests this machine could not run. Fails if a
-# stage did.
+# the end what each took, which data races it found, and which tests this machine
+# could not run. Fails if a stage did.
 #
 #   scripts/stages.sh needs lint unit
 set -euo pipefail
@@ -11,7 +11,19 @@ report='' failed=''
 # See internal/testkit/missing.go.
 TESTKIT_LEFT_OUT=$(mktemp)
 export TESTKIT_LEFT_OUT
-trap 'rm -f "$TESTKIT_LEFT_OUT"' EXIT
+# A data race may not show again, and the end of the output is all that some CI systems keep.
+races=$(mktemp -d)
+export GORACE="log_path=$races/report ${GORACE:-}"
+trap 'rm -rf "$TESTKIT_LEFT_OUT" "$races"' EXIT
+
+# Prints the reports of the race detector, and then the two accesses of each program's first report in short.
+data_races() {
+  cat "$races"/report.*
+  awk 'FNR == 1 { accesses = 0; frames = 0 }
+    / at 0x.* by / { frames = accesses++ < 2 ? 4 : 0; if (frames) print }
+    /^$/ { frames = 0 }
+    /^      / && frames > 0 { print "  " $1; frames-- }' "$races"/report.*
+}
 
 # Prints each thing that is missing, and below it the tests of each package that lacked it.
 left_out() {
@@ -33,6 +45,9 @@ for stage in "$@"; do
   read -r wall user system <<<"${took##*$'\n'}"
   report+=$(printf '%-12s %-7s %7.0f s %7.0f s CPU' "$stage" "$state" "$wall" "$(awk -v a="$user" -v b="$system" 'BEGIN {print a + b}')")$'\n'
 done
+if compgen -G "$races/report.*" >/dev/null; then
+  data_races
+fi
 printf '\n%s' "$report"
 passed="all tests passed"
 if [ -s "$TESTKIT_LEFT_OUT" ]; then

@@ -36,3 +36,33 @@ func TestMakeTestListsWhatItLeftOut(t *testing.T) {
 		}
 	}
 }
+
+func TestMakeTestEndsWithTheAccessesOfADataRace(t *testing.T) {
+	pretend := filepath.Join(t.TempDir(), "make")
+	if err := os.WriteFile(pretend, []byte(`#!/bin/sh
+path=${GORACE#log_path=}
+cat >"${path%% *}.7" <<'END'
+WARNING: DATA RACE
+Read at 0x01 by goroutine 8:
+  main.read()
+      read.go:3 +0x1
+
+Previous write at 0x01 by goroutine 9:
+  main.write()
+      write.go:5 +0x2
+
+Goroutine 8 (running) created at:
+  main.main()
+      main.go:7 +0x3
+END
+exit 1
+`), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.CommandContext(t.Context(), "bash", filepath.Join(testkit.Root(), "scripts", "stages.sh"), "race")
+	cmd.Env = append(os.Environ(), "MAKE="+pretend, "GORACE=log_path="+filepath.Join(t.TempDir(), "elsewhere"))
+	const end = "main.go:7 +0x3\nRead at 0x01 by goroutine 8:\n  read.go:3\nPrevious write at 0x01 by goroutine 9:\n  write.go:5\n\nrace "
+	if out, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), end) {
+		t.Errorf("%v\n%s\nwant\n%s", err, out, end)
+	}
+}
