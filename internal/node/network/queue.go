@@ -42,9 +42,9 @@ import (
 //
 // Who frees what. A frame, which Request.Body points into, goes back to the pool when
 // Handle returns (endHandle). If the request never reached the Handler, forget frees
-// it. After a panic in the Handler it is left to the garbage collector. finish frees
-// the rest. It runs once for each request, after it was answered and Handle has
-// returned. The caller is
+// it. It is left to the garbage collector after a panic in the Handler, and if the
+// decoded request points into it (wire.Cost). finish frees the rest. It runs once for
+// each request, after it was answered and Handle has returned. The caller is
 //   - the writer, after the response is written;
 //   - die or mute, if the connection ended while the answer was in the queue;
 //   - complete, if the answer came after the connection ended;

@@ -161,7 +161,11 @@ func (c *Conn) readRequest(r *Request, n int) error {
 		return err
 	}
 	c.noteClient(r.Header)
-	r.heapBytes = wire.EstimateHeapBytes(r.Header, r.Body)
+	cost := wire.Estimate(r.Header, r.Body)
+	r.heapBytes = cost.HeapBytes
+	if cost.KeepsFrame {
+		r.frame = nil // the garbage collector frees it
+	}
 	if err := c.takeDecoded(r.heapBytes); err != nil {
 		return err
 	}

@@ -55,7 +55,7 @@ type Request struct {
 	// before it answers.
 	Code int16
 
-	frame     *buffer // Body points into it; nil once Handle has returned
+	frame     *buffer // Body points into it; nil once Handle has returned, and if it never goes back to the pool
 	sizeBytes int     // of the frame, with its size field
 	heapBytes int     // what decoding may allocate; charged until r is answered
 	mem       memoryGrant

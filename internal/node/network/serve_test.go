@@ -305,6 +305,29 @@ func TestWaitingRequestsHoldNoFrame(t *testing.T) {
 	}
 }
 
+// A heartbeat is still with the controller when its handler has given up. Its tagged fields are bytes of the frame.
+func TestADecodedRequestOutlivesItsHandler(t *testing.T) {
+	queued := make(chan kmsg.Request, 1)
+	s, _ := startServer(t, Options{}, handlerFunc(func(_ context.Context, r *Request) {
+		req, err := wire.DecodeRequest(r.Header, r.Body)
+		if err != nil {
+			t.Error(err)
+		}
+		queued <- req
+		r.RespondPayload(answer(r, nil))
+	}))
+	sent := kmsg.NewPtrBrokerHeartbeatRequest()
+	sent.UnknownTags.Set(1000, []byte("a tagged field"))
+	c := dial(t, s)
+	if _, err := c.Write(kmsg.NewRequestFormatter().AppendRequest(nil, sent, 1)); err != nil {
+		t.Fatal(err)
+	}
+	c.receive()
+	if got, want := awaitValue(t, "the request", queued).AppendTo(nil), sent.AppendTo(nil); !bytes.Equal(got, want) {
+		t.Errorf("the request is %q, and was %q", got, want)
+	}
+}
+
 // awaitValue returns the next value from ch, and fails the test if none comes.
 func awaitValue[T any](t *testing.T, what string, ch <-chan T) (v T) {
 	t.Helper()

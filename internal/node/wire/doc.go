@@ -9,6 +9,6 @@
 //
 // Invariants:
 //   - No input causes a panic.
-//   - Decoding allocates at most what EstimateHeapBytes returned.
+//   - Decoding allocates at most what Estimate returned.
 //   - A Payload owns its file references until Release.
 package wire

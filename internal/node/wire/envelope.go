@@ -54,7 +54,7 @@ func Unseal(env *kmsg.EnvelopeResponse, h RequestHeader, req kmsg.Request) (kmsg
 	return resp, nil
 }
 
-// sealedHeapBytes is EstimateHeapBytes for the request inside the well-formed body of an Envelope.
+// sealedHeapBytes is Cost.HeapBytes for the request inside the well-formed body of an Envelope.
 func sealedHeapBytes(body []byte) int {
 	r := kbin.Reader{Src: body}
 	frame := r.CompactBytes()
@@ -68,5 +68,5 @@ func sealedHeapBytes(body []byte) int {
 	if err != nil {
 		return 0
 	}
-	return EstimateHeapBytes(h, inner)
+	return Estimate(h, inner).HeapBytes
 }

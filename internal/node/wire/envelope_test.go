@@ -16,7 +16,7 @@ func FuzzEnvelope(f *testing.F) {
 	f.Add(env.RequestData, env.RequestPrincipal, env.ClientHostAddress)
 	f.Fuzz(func(t *testing.T, data, name, address []byte) {
 		in := &kmsg.EnvelopeRequest{RequestData: data, RequestPrincipal: name, ClientHostAddress: address}
-		if EstimateHeapBytes(RequestHeader{Key: in.Key()}, in.AppendTo(nil)) <= 0 {
+		if Estimate(RequestHeader{Key: in.Key()}, in.AppendTo(nil)).HeapBytes <= 0 {
 			t.Fatal("an Envelope is free of charge")
 		}
 		who, err := Sender(in)
@@ -32,7 +32,7 @@ func FuzzEnvelope(f *testing.F) {
 func TestEnvelopeIsChargedForItsContents(t *testing.T) {
 	h, req := RequestHeader{Key: int16(kmsg.CreateTopics), Version: 7}, &kmsg.CreateTopicsRequest{Topics: make([]kmsg.CreateTopicsRequestTopic, 1000)}
 	env := Seal(&principal.Identity{}, h, req)
-	if outer, inner := EstimateHeapBytes(RequestHeader{Key: env.Key()}, env.AppendTo(nil)), EstimateHeapBytes(h, req.AppendTo(nil)); outer <= inner {
+	if outer, inner := Estimate(RequestHeader{Key: env.Key()}, env.AppendTo(nil)).HeapBytes, Estimate(h, req.AppendTo(nil)).HeapBytes; outer <= inner {
 		t.Errorf("%d bytes are charged for a request that takes %d", outer, inner)
 	}
 }

@@ -51,7 +51,7 @@ func FuzzDecodeRequest(f *testing.F) {
 
 func checkDecoding(t *testing.T, key, version int16, body []byte) {
 	h := RequestHeader{Key: key, Version: version}
-	estimate := EstimateHeapBytes(h, body)
+	estimate := Estimate(h, body).HeapBytes
 	req, err := DecodeRequest(h, body)
 	if (err == nil) != (estimate > 0) {
 		t.Fatalf("%v: estimate %d, error %v", h, estimate, err)

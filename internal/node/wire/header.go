@@ -179,22 +179,32 @@ func DecodeRequest(h RequestHeader, body []byte) (kmsg.Request, error) {
 	return req, nil
 }
 
-// EstimateHeapBytes returns an upper bound for what DecodeRequest or DecodeProduce will
-// allocate for body. Charge it to the memory budget before decoding. It reads the body
-// once and allocates nothing. It returns 0 for a request that decoding would refuse.
-func EstimateHeapBytes(h RequestHeader, body []byte) int {
+// Cost is what decoding a request takes.
+type Cost struct {
+	// HeapBytes is an upper bound for what DecodeRequest or DecodeProduce will allocate. Charge it to the memory budget
+	// before decoding.
+	HeapBytes int
+	// KeepsFrame is true if the decoded request points into its body. It may still wait for the controller or a
+	// coordinator when its handler has given up, so the frame must never be used again. It is false for Produce, whose
+	// handler is done with the records when it returns.
+	KeepsFrame bool
+}
+
+// Estimate reads the body once and allocates nothing. It returns no cost for a request that decoding would refuse.
+func Estimate(h RequestHeader, body []byte) Cost {
 	s, err := check(h)
 	if err != nil {
-		return 0
+		return Cost{}
 	}
 	k, err := skim(s, h.Version, body)
 	if err != nil {
-		return 0
+		return Cost{}
 	}
+	cost := Cost{HeapBytes: k.heap, KeepsFrame: k.hasBytes && h.Key != int16(kmsg.Produce)}
 	if h.Key == int16(kmsg.Envelope) {
-		return k.heap + sealedHeapBytes(body)
+		cost.HeapBytes += sealedHeapBytes(body)
 	}
-	return k.heap
+	return cost
 }
 
 // AppendResponse appends the header and body of resp, the response to h, to p. It sets

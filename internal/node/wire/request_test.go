@@ -71,6 +71,28 @@ func TestRequestRoundTrip(t *testing.T) {
 	})
 }
 
+func TestEstimateTellsWhichRequestsPointIntoTheirFrame(t *testing.T) {
+	forEachVersion(t, func(t *testing.T, a apis.API, version int16) {
+		h := RequestHeader{Key: a.Key, Version: version}
+		for elements := range 3 {
+			sent := filledRequest(a.Key, version, 1, elements).AppendTo(nil)
+			frame := bytes.Clone(sent)
+			cost := Estimate(h, frame)
+			req, err := DecodeRequest(h, frame)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for i := range frame {
+				frame[i]++
+			}
+			hasChanged := !bytes.Equal(req.AppendTo(nil), sent)
+			if cost.KeepsFrame != (hasChanged && a.Key != int16(kmsg.Produce)) {
+				t.Errorf("the cost is %+v; the request has changed with its frame: %v", cost, hasChanged)
+			}
+		}
+	})
+}
+
 // trailing is added after the last field in some tests.
 var trailing = []byte{0xff, 1, 0}
 
@@ -94,7 +116,7 @@ func TestLibrdkafkaMetadataRequest(t *testing.T) {
 	if got := hex.EncodeToString(req.AppendTo(nil)); got != "00000000" || req.GetVersion() != 13 {
 		t.Errorf("it reads as %s in version %d", got, req.GetVersion())
 	}
-	if EstimateHeapBytes(h, body) == 0 {
+	if Estimate(h, body).HeapBytes == 0 {
 		t.Error("decoding it is charged nothing")
 	}
 }
@@ -134,7 +156,7 @@ func TestVersionIsCheckedFirst(t *testing.T) {
 		if _, err := DecodeRequest(h, []byte{0, 0, 0, 0}); !errors.Is(err, c.want) {
 			t.Errorf("%v: %v, want %v", h, err, c.want)
 		}
-		if n := EstimateHeapBytes(h, make([]byte, 100)); n != 0 {
+		if n := Estimate(h, make([]byte, 100)).HeapBytes; n != 0 {
 			t.Errorf("%v: charged %d bytes for nothing", h, n)
 		}
 	}
@@ -180,7 +202,7 @@ func TestBounds(t *testing.T) {
 	}
 }
 
-// TestEstimateCoversDecode: decoding never allocates more than EstimateHeapBytes
+// TestEstimateCoversDecode: decoding never allocates more than Estimate
 // returned. The requests are ordinary ones and ones full of empty elements, which use
 // the most memory per byte.
 func TestEstimateCoversDecode(t *testing.T) {
@@ -193,7 +215,7 @@ func TestEstimateCoversDecode(t *testing.T) {
 			wideRequest(a.Key, version),
 		} {
 			var estimate int
-			if got := allocs.Bytes(0, func() { estimate = EstimateHeapBytes(h, body) }); got > 0 {
+			if got := allocs.Bytes(0, func() { estimate = Estimate(h, body).HeapBytes }); got > 0 {
 				t.Errorf("the estimate itself allocates %d bytes", got)
 			}
 			decode := func() {

@@ -31,6 +31,8 @@ type skimmer struct {
 	elements int
 	tags     int
 	heap     int
+	// hasBytes is set by a byte field or an unknown tagged field that is not empty. kmsg copies neither.
+	hasBytes bool
 }
 
 // skim steps over the request body b. Bytes after the last field remain in the
@@ -112,6 +114,8 @@ func (k *skimmer) span(f *field, nullable bool) error {
 	}
 	if f.kind == kindString {
 		k.heap += int(n) + int(n)/4 + allocHeapBytes
+	} else if n > 0 {
+		k.hasBytes = true
 	}
 	k.b = k.b[n:]
 	return nil
@@ -212,6 +216,7 @@ func (k *skimmer) tagSection(fields []*field) error {
 			}
 		} else {
 			k.heap += tagHeapBytes
+			k.hasBytes = k.hasBytes || size > 0
 		}
 		k.b = rest
 	}

@@ -47,8 +47,7 @@ func (w *syncWaiter) AnswerSync(r *kmsg.SyncGroupResponse) { w.answer(r) }
 // JoinGroup handles a JoinGroup request. It calls done exactly once, from any goroutine:
 // before it returns, or minutes later, when all members have joined.
 //
-// JoinGroup keeps req but copies its byte fields. They point into the frame of the
-// request, which the caller may reuse after JoinGroup has returned.
+// JoinGroup keeps req but copies its byte fields. Otherwise a member would keep the whole frame of its request.
 func (s *Service) JoinGroup(req *kmsg.JoinGroupRequest, clientID, clientHost string, done func(*kmsg.JoinGroupResponse)) {
 	fail := func(err error) {
 		resp := kmsg.NewPtrJoinGroupResponse()
