@@ -47,7 +47,7 @@ type mendRound struct {
 	l    *log.Log
 	// deletedBelow is the highest log start of a source, as far as that keeps it from filling a gap.
 	deletedBelow int64
-	// hasParts is set if a source has records of a compacted log, but has gaps itself. With takesParts that will do.
+	// hasParts is set if a source of a compacted log has gaps itself, or can never catch up. With takesParts that will do.
 	hasParts, takesParts bool
 }
 
@@ -365,7 +365,7 @@ func (r *mendRound) copyAll(ctx context.Context, s *mendSource) (changed bool, e
 	case err != nil:
 		return false, err
 	case !a.agrees():
-		return false, errUnproven
+		return false, r.noteUnlike(ctx, s)
 	case a.Code != kerrors.None:
 		r.hasParts = true
 		return false, nil
@@ -378,6 +378,27 @@ func (r *mendRound) copyAll(ctx context.Context, s *mendSource) (changed bool, e
 		r.logger().Info("a compacted log is copied as a whole, because its parts may not fit those of another replica", "broker", r.copiesFrom)
 	}
 	return changed, err
+}
+
+// noteUnlike is for a source of a compacted log that is behind or differs. A leader waits until it has caught up, unless
+// the source would first need records that the leader lacks.
+func (r *mendRound) noteUnlike(ctx context.Context, s *mendSource) error {
+	if r.view.Role != partition.RoleLeader {
+		return errUnproven
+	}
+	end, err := r.l.LacksBelow()
+	if err != nil {
+		return err
+	}
+	a, err := s.compare(ctx, end, -1)
+	if err != nil {
+		return err
+	}
+	if endsBefore := a.Code == kerrors.OffsetOutOfRange && a.LogStart < end; !endsBefore {
+		return errUnproven
+	}
+	r.hasParts = true
+	return nil
 }
 
 // dropStrays removes the strays of which the leader has committed every batch, byte for byte. The others stay for a

@@ -165,3 +165,31 @@ func TestFollowerDropsAStrayOnlyIfTheLeaderHasAllOfIt(t *testing.T) {
 		t.Errorf("it keeps %v", left)
 	}
 }
+
+// Such a follower can never catch up, so it never becomes the whole copy that a compacted log would rather have.
+func TestCompactedLeaderDoesNotWaitForAFollowerThatEndsInItsGap(t *testing.T) {
+	t.Parallel()
+	s := startWithBucket(t, "gaps", 3)
+	compacted := map[string]string{"internal.segment.bytes": "3000", "cleanup.policy": "compact", "min.compaction.lag.ms": "3600000"}
+	batchesOfFollower := map[string]int{"at-the-gap": 4, "in-the-gap": 5} // the third segment has the batches 4 and 5
+	for topic, batches := range batchesOfFollower {
+		s.create(topic, []int32{1, 2}, compacted)
+		s.fill(topic, batches)
+	}
+	s.stop(2)
+	for topic, batches := range batchesOfFollower {
+		s.fill(topic, 12-batches)
+	}
+	s.stop(1)
+	for topic := range batchesOfFollower {
+		s.freeLog(1, topic, 2, 2)
+	}
+	s.start(1)
+	s.start(2)
+	for topic, batches := range batchesOfFollower {
+		s.awaitISR(topic, 2)
+		if got := s.logOf(1, topic); len(got.batches) != batches+6 {
+			t.Errorf("%s has %d batches, want the %d of the follower and the last 6", topic, len(got.batches), batches)
+		}
+	}
+}

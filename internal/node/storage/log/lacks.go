@@ -35,6 +35,22 @@ func (l *Log) Lacks() ([]lossreport.Range, error) {
 	return all, nil
 }
 
+// LacksBelow returns the offset from which on the log can serve every record, or 0. While the log AwaitsPeers, it reads
+// the damaged segments to be exact. After that it counts them as a whole.
+func (l *Log) LacksBelow() (end int64, err error) {
+	if !l.AwaitsPeers() {
+		for _, g := range l.Missing() {
+			end = max(end, g.End)
+		}
+		return end, nil
+	}
+	lacks, err := l.Lacks()
+	for _, r := range lacks {
+		end = max(end, r.End)
+	}
+	return end, err
+}
+
 func isCovered(r lossreport.Range, by []lossreport.Range) bool {
 	return slices.ContainsFunc(by, func(wide lossreport.Range) bool { return wide.Covers(r) })
 }
