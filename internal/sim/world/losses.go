@@ -260,8 +260,10 @@ func (w *world) checkReport(p *partition, n *node, before *image.Partition) {
 	endsMove := before != nil && before.Leader >= 0 && !s.HasReplica(before.Leader)
 	// An old copy hands over to a follower that has all its committed records, and more.
 	relievesOldCopy := before != nil && w.oldCopy != nil && before.Leader == w.oldCopy.id && w.oldCopy != n && w.oldCopy.isUp()
+	// One image may have both its return to the ISR and its election.
+	hasCaughtUp := s.Leader != n.id && p.isProposed(n.id)
 	switch {
-	case len(s.Replicas) == 1 || s.InISR(n.id) && (len(s.ISR) > 1 || endsMove || relievesOldCopy):
+	case len(s.Replicas) == 1 || hasCaughtUp || s.InISR(n.id) && (len(s.ISR) > 1 || endsMove || relievesOldCopy):
 		r.reportedBy = nil
 	case p.uncleanElection != nil:
 	case s.Leader == n.id || slices.Contains(s.LastKnownELR, n.id):
