@@ -276,7 +276,7 @@ func (l *Log) restartFrom(t *tier.Local) error {
 }
 
 // KeepTiered is told the topic's remote.log.id, which is "" if it has none. If the log's tiered part belongs to another
-// id, tiering has been turned off, and the log start rises to the local start. Call it only with current metadata.
+// id, tiering has been turned off, and the log start rises to startWithoutBucket. Call it only with current metadata.
 func (l *Log) KeepTiered(id string) error {
 	isOld := func() bool {
 		t := l.tiered.Load()
@@ -295,7 +295,7 @@ func (l *Log) KeepTiered(id string) error {
 		})
 	}
 	err := whileOld(func() error {
-		_, err := l.raiseStart(l.local.Load())
+		_, err := l.raiseStart(l.startWithoutBucket())
 		return err
 	})
 	if err == nil {
@@ -307,7 +307,19 @@ func (l *Log) KeepTiered(id string) error {
 	return l.storage(whileOld(l.forgetTiered), "turn off the tiering")
 }
 
-// forgetTiered removes the file of a log whose two starts are the same. After an error it may be called again. The
+// startWithoutBucket returns the first offset that the log has not left to the bucket. That is the local start, unless
+// the oldest segments are missing. The local start then lies behind their gap.
+func (l *Log) startWithoutBucket() int64 {
+	start, first := l.local.Load(), l.segs.View()[0].BaseOffset()
+	for _, g := range l.Missing() {
+		if g.End <= first && !g.LeftToBucket {
+			start = min(start, g.Start)
+		}
+	}
+	return max(start, l.start.Load())
+}
+
+// forgetTiered removes the file of a log that starts at startWithoutBucket. After an error it may be called again. The
 // caller holds l.files.
 func (l *Log) forgetTiered() error {
 	if l.tiered.Load() == nil {
@@ -319,6 +331,7 @@ func (l *Log) forgetTiered() error {
 	if err := l.segs.SyncNames(); err != nil {
 		return err
 	}
+	l.local.Store(l.startWithoutBucket())
 	l.tiered.Store(nil)
 	return nil
 }

@@ -233,6 +233,24 @@ func TestTurningTieringOffSparesTheNoteOfTheNextID(t *testing.T) {
 	}
 }
 
+// The other replicas may have what the bucket never had. They would follow a log start that has passed it.
+func TestTurningTieringOffKeepsAGapThatTheBucketNeverHad(t *testing.T) {
+	mem := vfs.NewMem()
+	d := tieredLog{lineage: committed, noted: 20, end: 40}.on(t, mem)
+	need(t, d.l.Flush(), d.m.Checkpoint())
+	d.crash()
+	need(t, mem.Remove("/a/t-0/00000000000000000018.log"))
+	for range 2 {
+		d = restarted(t, mem)
+		need(t, turnOff(d))
+		missing, isMissing := d.l.FirstMissing()
+		if start, local := d.l.LogStartOffset(), d.l.LocalStartOffset(); start != 20 || local != 20 || !isMissing || missing != 20 {
+			t.Errorf("it starts at %d, locally at %d, and lacks %+v", start, local, d.l.Missing())
+		}
+		d.crash()
+	}
+}
+
 var tieredChanges = map[string]tieredChange{
 	"first local deletion": {
 		before: tieredLog{lineage: committed, end: 22}, do: func(d *disks) error { return d.noteAndDelete(16) },
