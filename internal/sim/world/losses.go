@@ -183,7 +183,8 @@ func (w *world) followLoss(p *partition, leader *node, l loss) {
 	if p.markedBelow > l.from { // a leader may lose a marker that it has not acknowledged, and the one before is not known
 		p.markedBelow = 0
 	}
-	p.holds = slices.DeleteFunc(p.holds, func(h hold) bool { return h.at > l.from })
+	// The leader may have a part of a compacted copy, which lacks the records of a transaction and ends before its marker.
+	p.holds = slices.DeleteFunc(p.holds, func(h hold) bool { return h.at > l.from || p.topic.isCompacted })
 	for i := range p.newLeaders {
 		p.newLeaders[i].committed = min(p.newLeaders[i].committed, l.from)
 	}
