@@ -169,6 +169,9 @@ func (n *node) ended(err error) {
 		w.fail(promise.EndsForAReason, "node %d has a sound disk, and has ended with: %v", n.id, err)
 	}
 	w.look()
+	if !n.isUp() {
+		return // the look has set off a fault, which has killed the process and starts the next
+	}
 	n.process.Kill()
 	n.restartLater()
 }
