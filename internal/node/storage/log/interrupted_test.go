@@ -78,6 +78,46 @@ func TestATruncationThatAKillHasInterruptedIsFsyncedBeforeLaterRecords(t *testin
 	}
 }
 
+// As above, and the next records go into the segment that was cut. The disk may write them and not the truncation, and
+// then the old end would continue them.
+func TestRecordsThatAKilledTruncationHasRemovedNeverFollowNewOnes(t *testing.T) {
+	for name, stopsCleanly := range map[string]bool{"at once": false, "after a clean stop": true} {
+		t.Run(name, func(t *testing.T) {
+			mem := vfs.NewMem()
+			var killed atomic.Bool
+			h := mustStart(t, failing(mem, &killed, syscall.EIO, errfs.Kinds(errfs.Sync)), testConfig())
+			h.quiet()
+			l := h.log(t)
+			follow(t, l, inEpoch(0, 1, 10))
+			need(t, l.Sync(), h.m.Checkpoint())
+			follow(t, l, inEpoch(1, 3, 10), inEpoch(2, 3, 10))
+			need(t, l.syncJournaled())
+			killed.Store(true)
+			if err := l.TruncateTo(1); err == nil {
+				t.Fatal("the truncation has not been interrupted")
+			}
+			_ = h.stop(false)
+			if stopsCleanly {
+				need(t, mustStart(t, mem, testConfig()).stop(true))
+			}
+
+			h = mustStart(t, mem, testConfig())
+			defer h.stop(false)
+			h.quiet()
+			follow(t, h.log(t), inEpoch(1, 2, 10))
+			for seed := range uint64(32) {
+				after := mustStart(t, mem.CrashClone(vfs.CrashOptions{UnsyncedPercent: 50, Seed: seed}), testConfig())
+				epoch, _ := after.log(t).EpochForOffset(1)
+				end := after.log(t).LogEndOffset()
+				_ = after.stop(false)
+				if end > 2 {
+					t.Fatalf("seed %d: the log ends at %d after a power cut, and has offset 1 from epoch %d", seed, end, epoch)
+				}
+			}
+		})
+	}
+}
+
 // Recovery finds the newest epoch in the batches, unless they are all deleted. With an older epoch, the leader would have
 // this follower truncate below committed offsets.
 func TestALogWithoutRecordsClaimsNoOldEpochAfterAKill(t *testing.T) {

@@ -72,16 +72,16 @@ func (s *Segment) syncLog(h *filecache.Handle) error {
 	return err
 }
 
-// MarkUnsynced lets the next Sync fsync the .log, although this process has not changed it.
-func (s *Segment) MarkUnsynced() error {
+// SyncInherited fsyncs the .log, although this process has not changed it.
+func (s *Segment) SyncInherited() error {
 	h, err := s.log.Acquire(false)
 	if err != nil {
 		return err
 	}
 	defer h.Release()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.keepOpen(h)
+	if err := s.syncLog(h); err != nil {
+		return vfs.Final(fmt.Errorf("sync %s: %w", s.FilePath(kindLog), err))
+	}
 	return nil
 }
 

@@ -60,11 +60,8 @@ func (l *List) Roll(base int64) (bool, error) {
 			return false, err
 		}
 	}
-	if old == l.inherited {
-		if err := old.MarkUnsynced(); err != nil {
-			return false, err
-		}
-		l.inherited = nil
+	if err := l.syncInherited(); err != nil {
+		return false, err
 	}
 	// A kill must not leave a hole before the next segment.
 	if err := old.Spill(); err != nil {
@@ -86,6 +83,9 @@ func (l *List) Roll(base int64) (bool, error) {
 // Append writes s to the active segment. After an error nothing of it is visible. The
 // caller holds the owner's lock.
 func (l *List) Append(s *Set) error {
+	if err := l.syncInherited(); err != nil {
+		return err
+	}
 	if s.Hold {
 		return l.Active().Hold(s.Bytes)
 	}

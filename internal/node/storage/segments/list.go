@@ -49,8 +49,7 @@ type List struct {
 	// cutUnsynced is set while a power cut may bring back a segment that TruncateTo removed.
 	cutUnsynced bool
 
-	// inherited is the segment that was active at the start. An earlier process may have cut it, and ended before the
-	// fsync. An fsync of every log would slow the start down, so Roll makes up for it.
+	// inherited is the active segment if a recovery has found nothing to settle, until syncInherited has run.
 	inherited *segment.Segment
 
 	// swapped is a segment that Replace has published under the suffix .swap, and replaced

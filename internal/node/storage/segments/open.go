@@ -136,7 +136,6 @@ func Open(options func() segment.Options, from Start) (*List, Opened, error) {
 		l.Close()
 		return nil, Opened{}, err
 	}
-	l.inherited = l.Active()
 	opened.First = max(l.View()[0].BaseOffset(), deleted.end)
 	return l, opened, nil
 }
@@ -286,6 +285,7 @@ func (l *List) recover(from Start) (Opened, error) {
 	}
 	if out.End == point {
 		l.newNames = true // nothing to settle; the next Sync fsyncs the names
+		l.inherited = l.Active()
 	} else {
 		l.unsettledNames = true
 	}
@@ -317,6 +317,7 @@ func (l *List) restore(out *Opened, from Start) error {
 	if out.RestoredBytes = active.Size() - size; out.RestoredBytes > 0 {
 		l.unsettled = append(l.unsettled, unsettled{active, size})
 		l.unsettledNames = true // see firstNames
+		l.inherited = nil
 	}
 	return nil
 }

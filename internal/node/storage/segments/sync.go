@@ -97,10 +97,31 @@ func (l *List) NamesUnsynced() bool {
 // Sync makes its name durable. The caller holds the owner's lock.
 func (l *List) NamesChanged() { l.newNames = true }
 
+// syncInherited comes before the first append, roll or clean stop of a log that a recovery has found at its recovery
+// point. The last process may have truncated the log to there, and ended before the fsync. A power cut could then bring
+// the old records back behind new ones. An fsync of every idle log would slow the start down, so it waits until here.
+// The caller holds the owner's lock.
+func (l *List) syncInherited() error {
+	if l.inherited != l.Active() { // or a truncation has replaced it, with fsyncs of its own
+		return nil
+	}
+	if err := l.SyncNames(); err != nil {
+		return err
+	}
+	if err := l.inherited.SyncInherited(); err != nil {
+		return err
+	}
+	l.inherited = nil
+	return nil
+}
+
 // Finish prepares the active segment for a clean stop: it cuts off what a failed write
 // has left and writes the indexes. Sync and Close follow. The caller holds the owner's
 // lock.
 func (l *List) Finish() error {
+	if err := l.syncInherited(); err != nil {
+		return err
+	}
 	active := l.Active()
 	if active.Torn() {
 		if err := active.Repair(); err != nil {
