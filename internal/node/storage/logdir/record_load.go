@@ -25,7 +25,12 @@ type evidence struct {
 	marker        marker
 }
 
+// readEvidence fsyncs the directory first, because the last process may have ended between a rename and its fsync. If the
+// other copies of the record repeated what a power cut then takes back, this directory would look like an old copy.
 func (op *opener) readEvidence(d *Dir) (e evidence, err error) {
+	if err := d.fs.SyncDir(d.Path); err != nil && !vfs.IsFull(err) { // a full disk must not stop a start
+		return e, fmt.Errorf("data directory: %w", err)
+	}
 	if e.copy, err = op.readCopy(d); err != nil {
 		return e, err
 	}
