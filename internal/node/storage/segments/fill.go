@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"slices"
 
-	"github.com/tidemark-io/tidemark/internal/node/storage/index"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 )
 
@@ -19,8 +18,7 @@ const fetchedSuffix = ".fetched" + segment.DeletedSuffix
 func (l *List) CreateFetched(base, sizeBytes int64) (*segment.Segment, error) {
 	o := l.options()
 	o.Suffix = fetchedSuffix
-	entries := int(sizeBytes/int64(max(o.IndexIntervalBytes, 1))) + 2
-	o.IndexBytes = max(o.IndexBytes, entries*index.TimeEntrySize)
+	o.IndexBytes = indexBytesFor(sizeBytes, &o)
 	return segment.Create(base, o)
 }
 

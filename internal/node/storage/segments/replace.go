@@ -7,6 +7,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/index"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+	"github.com/tidemark-io/tidemark/internal/protocol/record"
 )
 
 // Holds reports whether the segments of part still follow each other in the list.
@@ -40,11 +41,17 @@ func (l *List) createReplacement(old []*segment.Segment) (*segment.Segment, erro
 	}
 	o := l.options()
 	o.Suffix = segment.CleanedSuffix
-	// The indexes get an entry for each index.interval.bytes. If the topic's settings were
-	// lowered since the old segments were written, segment.index.bytes may be too small.
-	entries := int(View(old).SizeBytes()/int64(max(o.IndexIntervalBytes, 1))) + 2
-	o.IndexBytes = max(o.IndexBytes, entries*index.TimeEntrySize)
+	o.IndexBytes = indexBytesFor(View(old).SizeBytes(), &o)
 	return segment.Create(old[0].BaseOffset(), o)
+}
+
+// indexBytesFor returns the size of the indexes for a segment that must take sizeBytes of records. They get an entry for
+// each index.interval.bytes, and at most one for a batch. segment.index.bytes may be too small, if the topic's settings
+// were lowered since the records were written.
+func indexBytesFor(sizeBytes int64, o *segment.Options) int {
+	bytesPerEntry := max(o.IndexIntervalBytes, record.HeaderSize)
+	entries := int(sizeBytes/int64(bytesPerEntry)) + 2
+	return max(o.IndexBytes, entries*index.TimeEntrySize)
 }
 
 // Replace puts fresh in the place of old, which are segments that follow each other, none
