@@ -214,8 +214,10 @@ func (w *world) readOffsets(p *partition, n *node) {
 	r := &p.replicas[n.id]
 	r.isStale = r.isStale && !(p.hasJudgedLeader() && p.isElectable(n.id))
 	isLeader := r.Log != nil && r.View.Role == core.RoleLeader
-	// After a loss, a follower may have an empty log whose start, and so its high watermark, nobody has reached again.
-	counts := !r.isStale && (p.losses == 0 || isLeader || r.wasLeader)
+	// After a loss, a leader that waits for its bucket may have other records than the bucket, and gives them up unread.
+	mayGiveUp := p.losses > 0 && isLeader && r.View.AwaitsBucket
+	// And a follower may have an empty log whose start, and so its high watermark, nobody has reached again.
+	counts := !r.isStale && !mayGiveUp && (p.losses == 0 || isLeader || r.wasLeader)
 	for _, l := range []*log.Log{r.lastLog, r.Log} {
 		if l != nil && counts {
 			p.committed = max(p.committed, l.HighWatermark())
@@ -232,7 +234,7 @@ func (w *world) readOffsets(p *partition, n *node) {
 		return
 	}
 	p.highestStart = max(p.highestStart, r.Log.LogStartOffset())
-	if !isLeader {
+	if !isLeader || mayGiveUp {
 		return
 	}
 	now := hold{stable: r.Log.LastStableOffset(), at: r.Log.HighWatermark()}
