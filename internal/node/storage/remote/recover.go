@@ -61,7 +61,7 @@ func (w *writer) checkBeforeClaim(ctx context.Context, l *log.Log) error {
 		return err
 	}
 	state, err := compare(l, seen.Manifest)
-	if err != nil || seen.Agrees(state) {
+	if err != nil || seen.Agrees(state) || seen.HasDeletedAllOf(state) {
 		return err
 	}
 	if err := w.notAgreed(l, state, seen.Manifest); isDamage(err) || wentOnApart(l, state, seen.Manifest) {

@@ -128,6 +128,27 @@ func TestALogStartFromAfterABackupDeletesNoNewRecords(t *testing.T) {
 	}
 }
 
+// A crash while a log begins again at the manifest's log start leaves the new segment, and the old log start.
+func TestAnEmptyLeaderDoesNotMissWhatTheManifestHasDeleted(t *testing.T) {
+	for _, emptyAt := range []int64{15, 20} {
+		c := newSimCluster(t, 1, simTopic)
+		n := c.leader
+		c.tierAll(10)
+		comeBack := c.backUp()
+		c.write(10)
+		c.must(n.log.IncrementLogStartOffset(20))
+		c.must(n.rest())
+		comeBack()
+		c.must(n.log.ContinueFromBucket(tier.Local{ID: n.p.id, Last: tier.Mark{End: emptyAt}}))
+		c.elect(n)
+		n.awaitsBucket = true
+		err := n.rest()
+		if start := n.log.LogStartOffset(); err != nil || !n.serves() || start != 20 {
+			t.Errorf("a log that was empty at %d starts at %d, and its leader serves: %t, %v", emptyAt, start, n.serves(), err)
+		}
+	}
+}
+
 func TestANewLeaderWithoutNewRecordsFencesTheOldOneAndSweeps(t *testing.T) {
 	c := newSimCluster(t, 2, simTopic)
 	old := c.leader

@@ -20,7 +20,13 @@ func (m *Manifest) Agrees(l Log) bool {
 // Wins reports whether a leader that may lack committed records has to begin its log again at Next. A bucket that ends
 // below the local start has nothing to give in return for the local records.
 func (m *Manifest) Wins(l Log) bool {
-	return l.End < m.LogStart || !m.Agrees(l) && m.End() >= l.LocalStart
+	return l.End < m.LogStart || !m.Agrees(l) && (m.End() >= l.LocalStart || m.HasDeletedAllOf(l))
+}
+
+// HasDeletedAllOf reports whether a log has no local records, and the manifest has deleted all offsets below its end. The
+// bucket owes such a log nothing, wherever its last slice has ended.
+func (m *Manifest) HasDeletedAllOf(l Log) bool {
+	return l.LocalStart == l.End && l.End <= m.LogStart
 }
 
 // Boundary returns the first slice that ends at or above from, if it ends at or below upTo. A follower that lacks the

@@ -119,7 +119,7 @@ func TestALeaderThatHasReadTheBucketReusesNoOffsetOfIt(t *testing.T) {
 		}
 		switch {
 		case m.Wins(l):
-			if m.Next() < l.LocalStart || l.HasLast && l.End >= m.LogStart {
+			if m.Next() < l.LocalStart || l.HasLast && l.End >= m.LogStart && (l.LocalStart < l.End || l.End > m.LogStart) {
 				t.Fatalf("%+v gives up its records for %+v", l, m)
 			}
 			if !m.Agrees(Log{Start: m.LogStart, LocalStart: m.Next(), End: m.Next(), HasLast: m.LogStart < m.End()}) {
