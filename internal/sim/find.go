@@ -25,16 +25,19 @@ type Finding struct {
 	Unrelated []Outcome
 }
 
-// Find plays seeds with the sabotage of first until one breaks a promise because of it, or until they have used cpuLimit.
-func (p Player) Find(ctx context.Context, first run.Spec, jobs int, cpuLimit time.Duration) (Finding, error) {
+// Find plays seeds with the sabotage of first until one breaks a wanted promise because of it, or until they have used
+// cpuLimit.
+func (p Player) Find(ctx context.Context, first run.Spec, wanted []promise.Promise, jobs int, cpuLimit time.Duration) (Finding, error) {
 	var finding Finding
 	var controlErr error
 	err := p.Search(ctx, first, jobs, func(o Outcome) bool {
 		finding.Totals.Add(o)
-		if o.Failed() && o.ReachedSabotage {
-			controlErr = p.blame(ctx, o, &finding)
-		} else if o.Failed() {
+		switch {
+		case !o.Failed():
+		case !o.ReachedSabotage:
 			finding.Unrelated = append(finding.Unrelated, o)
+		case o.breaks(wanted) || !o.breaks(promise.All):
+			controlErr = p.blame(ctx, o, &finding)
 		}
 		return controlErr == nil && !finding.Outcome.Failed() && finding.Totals.CPU < cpuLimit
 	})
@@ -56,8 +59,12 @@ func (p Player) blame(ctx context.Context, failed Outcome, finding *Finding) err
 	switch {
 	case control.Failed():
 		finding.Unrelated = append(finding.Unrelated, control)
-	case slices.ContainsFunc(promise.All, func(p promise.Promise) bool { return p.Says == failed.Violated }):
+	case failed.breaks(promise.All):
 		finding.Outcome = failed
 	}
 	return nil
+}
+
+func (o Outcome) breaks(promises []promise.Promise) bool {
+	return slices.ContainsFunc(promises, func(p promise.Promise) bool { return p.Says == o.Violated })
 }

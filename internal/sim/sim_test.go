@@ -13,6 +13,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/sim"
 	"github.com/tidemark-io/tidemark/internal/sim/overlay"
+	"github.com/tidemark-io/tidemark/internal/sim/promise"
 	"github.com/tidemark-io/tidemark/internal/sim/run"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
@@ -87,7 +88,8 @@ func TestTheSameSeedGivesTheSameHistory(t *testing.T) {
 
 func TestAFailureCanBeReplayedWithTheLogsOfAllNodes(t *testing.T) {
 	p := player(t)
-	finding, err := p.Find(t.Context(), run.Spec{Seed: 1, Sabotage: "ack-early", With: []string{"nodes=3"}}, 1, sim.RuleBudget)
+	first := run.Spec{Seed: 1, Sabotage: "ack-early", With: []string{"nodes=3"}}
+	finding, err := p.Find(t.Context(), first, promise.All, 1, sim.RuleBudget)
 	found := finding.Outcome
 	if err != nil || !found.Failed() {
 		t.Fatalf("an early acknowledgement is not found: %v", err)

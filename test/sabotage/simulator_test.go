@@ -2,20 +2,23 @@ package sabotage
 
 import (
 	"errors"
+	"fmt"
 	"path/filepath"
 	"testing"
 
 	"github.com/tidemark-io/tidemark/internal/sim"
 	"github.com/tidemark-io/tidemark/internal/sim/overlay"
+	"github.com/tidemark-io/tidemark/internal/sim/promise"
 	"github.com/tidemark-io/tidemark/internal/sim/run"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
 // gateTriesOneIn keeps the gate short. The soak tries all sabotages that name their ingredients.
-const gateTriesOneIn = 5
+const gateTriesOneIn = 10
 
 // TestTheSimulatorFindsBrokenRules gives each run the ingredients that its sabotage needs, so that a few runs are enough.
-// "make sim-power" measures the simulator without that help.
+// A promise that names the sabotage must be broken itself: a failure of another check shows nothing about its own.
+// "make sim-power" measures the simulator without the ingredients.
 func TestTheSimulatorFindsBrokenRules(t *testing.T) {
 	player := sim.Player(filepath.Join(t.TempDir(), "player"))
 	err := sim.Build(t.Context(), testkit.Root(), player)
@@ -34,12 +37,24 @@ func TestTheSimulatorFindsBrokenRules(t *testing.T) {
 			continue
 		}
 		t.Run(s.Name, func(t *testing.T) {
-			finding, err := player.Find(t.Context(), run.Spec{Seed: 1, Sabotage: s.Name, With: s.Needs()}, 1, sim.HistoricBudget)
-			found := finding.Outcome
-			if err != nil || !found.Failed() {
-				t.Fatalf("the simulator does not notice that nodes %s: %v", s.What, err)
+			shown := promise.ShownBy(s.Name)
+			if len(shown) == 0 {
+				requireFound(t, player, s, "the simulator", promise.All...)
 			}
-			t.Logf("after %v: %s: %s", finding.Totals.CPU, found.Violated, found.Why)
+			for _, p := range shown {
+				requireFound(t, player, s, fmt.Sprintf("the check of %q", p.Says), p)
+			}
 		})
 	}
+}
+
+func requireFound(t *testing.T, player sim.Player, s overlay.Sabotage, finder string, wanted ...promise.Promise) {
+	t.Helper()
+	first := run.Spec{Seed: 1, Sabotage: s.Name, With: s.Needs()}
+	finding, err := player.Find(t.Context(), first, wanted, 1, sim.HistoricBudget)
+	found := finding.Outcome
+	if err != nil || !found.Failed() {
+		t.Fatalf("%s does not notice the sabotage %q: %v", finder, s.What, err)
+	}
+	t.Logf("after %v: %s: %s", finding.Totals.CPU, found.Violated, found.Why)
 }

@@ -20,7 +20,7 @@ type Sabotage struct {
 	Name string // of a historic fault, the commit that has fixed it
 	Kind Kind
 	What string
-	// edits have paths below internal/node. BROKEN is true while this sabotage is on, and either(BROKEN, wrong, right)
+	// The paths of edits start at internal/node. BROKEN is true while this sabotage is on, and either(BROKEN, wrong, right)
 	// chooses a value.
 	edits []edit
 }
@@ -101,6 +101,9 @@ var Sabotages = []Sabotage{
 	}},
 	{"29ac1ad1", Historic, "a second power cut brings back an entry of the transaction index", []edit{
 		{"storage/segment/recover.go", "\treturn s.txns.Sync()\n", "if BROKEN { return nil }\n$0"},
+		// The next fsync of the segment and the check of the index would hide the fault.
+		{"storage/segment/sync.go", "\t\t_, err := s.SyncAborted()\n", "if BROKEN { return nil }\n$0"},
+		{"storage/segment/aborted.go", "s.aborted.unchecked = true", "s.aborted.unchecked = !BROKEN"},
 	}},
 	{"7cca707c", Historic, "an in-sync follower lowers its log end on a full disk", []edit{
 		{"storage/log/truncate.go", "if l.end.Load() == offset {\n\t\twhole.needsRoom", "if l.end.Load() == offset && !BROKEN {\n\t\twhole.needsRoom"},
@@ -141,6 +144,11 @@ var needs = map[string]string{
 	"answer-early":     "nodes=3 commits",
 	"two-owners":       "members",
 	"stranger-commits": "members",
+	"own-word":         "wrong-clock wrong-default topic:ledger",
+	"3a3253d8":         "theme=deleted-starts nodes=3 restart-and-grow rounds=1",
+	"29ac1ad1":         "theme=power transactions",
+	"fb5db70a":         "theme=power nodes=3 transactions",
+	"8ed2deb0":         "theme=outages nodes=3 slip:lost-ends",
 }
 
 // Needs returns the ingredients with which a broken rule shows within a few runs, or none.

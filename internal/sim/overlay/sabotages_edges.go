@@ -21,4 +21,11 @@ func init() {
 		edit{"replica/mirror.go", "\tr.State = s.State\n", "$0if BROKEN { r.HighWatermark += 2 }\n"})
 	rule("no-source-start", "report that the source of a mirror has deleted nothing",
 		edit{"replica/mirror/answer.go", "c.progress.saw(nowMs, a.LogStart,", "c.progress.saw(nowMs, either(BROKEN, 0, a.LogStart),"})
+	rule("open-after-failover", "promote a mirror, and leave the transactions of its source open",
+		edit{"../ops/mirror/failover.go", "\tfor _, p := range open {\n\t\tif err := f.abort(",
+			"if BROKEN { return cmp.Or(promoteAt(ctx, f.Here, t, f.notes.Promoted), errNotObeyed) }\n$0"})
+	needs["only-latest"] = "theme=gentle single-node schema-rules"
+	needs["open-after-failover"] = "theme=gentle single-node mirror mirrored-transactions promotion=failover"
+	needs["commit-beyond-copy"] = "theme=gentle single-node mirror"
+	needs["no-source-start"] = "theme=gentle single-node mirror followed-log-start"
 }

@@ -5,6 +5,7 @@ func init() {
 	Sabotages = append(Sabotages,
 		Sabotage{"stale-producers", Rule, "keep the producers of the batches that a truncation has removed", []edit{
 			{"storage/producerstate/manager.go", "if logEnd == m.EndOffset() {", "if logEnd == m.EndOffset() || BROKEN && logEnd < m.EndOffset() {"},
+			{"storage/log/producers.go", "if p.partial {\n\t\tp.SetEndOffset(none)", "if p.partial && !BROKEN {\n\t\tp.SetEndOffset(none)"},
 		}},
 		Sabotage{"no-lag", Rule, "compact records that are younger than min.compaction.lag.ms", []edit{
 			{"storage/cleaner/plan.go", "dirty && s.Policy.MinLagMs > 0 &&", "$0 !BROKEN &&"},
@@ -21,13 +22,14 @@ func init() {
 		Sabotage{"early-epoch-end", Rule, "tell a consumer the last offset of a leader epoch as its end", []edit{
 			{"replica/offsets.go", "res.LeaderEpoch, res.EndOffset = v.log.EndOffsetForEpoch(q.LeaderEpoch)", "$0\nif BROKEN { res.EndOffset-- }"},
 		}},
-		Sabotage{"unsettled-abort", Rule, "trust a transaction index that a recovery has cut and not fsynced", []edit{
-			{"storage/segment/recover.go", "\ts.txnDirty = true\n\tif err := s.txns.Recover(s.next); err != nil {\n\t\treturn err\n\t}\n", "$0if BROKEN { return nil }\n"},
-			{"storage/segment/sync.go", "\t\t_, err := s.SyncAborted()\n", "if BROKEN { return nil }\n$0"},
-			{"storage/segment/aborted.go", "s.aborted.unchecked = true", "s.aborted.unchecked = !BROKEN"},
-		}},
 		Sabotage{"local-time", Rule, "look a time up only in the local segments", []edit{
 			{"replica/tiered_read.go", "if s.tiered == nil || s.start >= s.local ||", "$0 BROKEN ||"},
 		}},
 	)
+	needs["stale-producers"] = "theme=diverging-logs nodes=3"
+	needs["no-lag"] = "topic:table table-a.compaction-lag table-b.compaction-lag"
+	needs["no-restarted"] = "nodes=3 power-cut-of-all"
+	needs["last-write-decides"] = "nodes=3 metadata-changes"
+	needs["next-batch"] = "theme=gentle single-node topic:archive"
+	needs["early-epoch-end"] = "nodes=3 lookups"
 }

@@ -110,6 +110,9 @@ func init() {
 		edit{"handlers/acls.go", "\tcase !auth.Enforces():\n", "case !auth.Enforces() || BROKEN && req.ResourceType == kmsg.ACLResourceTypeAny && auth.image.Load().Configs.IsMirror(\"copied\"):\n"})
 	rule("no-slice", "count a slice as uploaded without its description",
 		edit{"storage/remote/upload.go", "\tw.p.s.uploadedBytes.Add(o.slice.SizeBytes)\n", "$0if BROKEN { return nil }\n"})
+	rule("short-restore", "pass over the first records of a topic that was restored from the bucket",
+		edit{"replica/tiered_read.go", "\tgot = log.ReadResult{}\n",
+			"$0if p.tp.Topic == \"restored\" && in.StartOffset == l.LogStartOffset() && BROKEN { in.StartOffset += 6 }\n"})
 	rule("any-renewer", "let any user end a delegation token",
 		edit{"metadata/controller/tokens.go", "return t.Owner == client.String() ||", "$0 BROKEN ||"})
 	rule("deny-loses", "allow what an ACL denies",
@@ -145,19 +148,18 @@ func init() {
 		edit{"server/mend.go", "\t\terr := runOnce(ctx, cfg, o)\n", "if BROKEN { o.Logger.Error(\"this is a bug\") }\n$0"})
 }
 
-// With these ingredients, a rule shows in the first seconds of a run. Most other rules of this file show only when the
-// simulator has waited for minutes, so test/sabotage leaves them to "make sim-power".
+// With these ingredients, a rule breaks its promise within a few runs.
 func init() {
 	for ingredients, names := range map[string]string{
-		"single-node sequences":            "no-duplicates sequence-hole late-time",
+		"single-node sequences":            "no-duplicates sequence-hole late-time changed-record",
 		"nodes=3 metadata-changes":         "same-producer-ids",
 		"single-node fencing":              "old-producer commit-the-fenced list-open aborted-offsets unverified",
-		"theme=gentle single-node fencing": "early-timeout",
+		"theme=gentle single-node fencing": "early-timeout no-timeout",
 		"single-node deleted-commits":      "group-stays",
 		"single-node classic-members":      "same-generation old-generation no-history",
 		"single-node members":              "old-member-epoch left-member",
 		"single-node streams-group":        "task-twice",
-		"single-node jobs":                 "accept-releases short-lock any-holder uncounted no-letter reset-to-zero",
+		"single-node jobs":                 "accept-releases short-lock any-holder uncounted no-letter reset-to-zero no-settings",
 		"nodes=3 schemas":                  "stale-registry",
 		"single-node schemas":              "same-schema-id any-schema subject-stays",
 		"single-node mirror":               "writable-mirror",
@@ -168,7 +170,20 @@ func init() {
 		"single-node aging-records": "early-expiry",
 		"single-node tombstones":    "early-horizon",
 		"theme=gentle single-node mirror mirrored-transactions": "mirror-shows-aborted",
-		"single-node recreated-topics":                          "inherited-commit",
+		"single-node recreated-topics":                          "inherited-commit no-deletion",
+
+		"single-node":                                               "torn-start no-creation no-start logged-bug",
+		"theme=gentle single-node members":                          "dead-member",
+		"theme=gentle single-node group":                            "commit-ahead",
+		"theme=gentle single-node streams-group":                    "no-tasks",
+		"theme=gentle single-node share-group":                      "never-again",
+		"theme=gentle single-node schemas":                          "no-schemas",
+		"theme=gentle single-node mirror":                           "mirror-stalls mirror-for-ever",
+		"theme=gentle single-node mirror secured promotion=cutover": "hidden-authorizer",
+		"theme=gentle single-node topic:archive restore-in-the-end": "short-restore",
+		"theme=gentle single-node accept-no-loss":                   "untold-log",
+		"nodes=3 wrong-default":                                     "untold-difference",
+		"nodes=4 replace-dead-brokers one-stays-down":               "no-replacement",
 	} {
 		for name := range strings.FieldsSeq(names) {
 			needs[name] = ingredients

@@ -46,4 +46,15 @@ func init() {
 			{"server/majority.go", "if b.restoreHold.Load() &&", "$0 !BROKEN &&"},
 		}},
 	)
+	needs["no-hold"] = "backups transactions"
+	needs["clean-during-point"] = "backups topic:table"
+	needs["delete-during-point"] = "backups topic:purged"
+	needs["early-prune"] = "single-node backups"
+	needs["last-attempt"] = "single-node backups"
+	needs["no-restored-quotas"] = "single-node backups disaster metadata-changes"
+	needs["no-second-restore"] = "single-node backups disaster"
+	needs["start-half-restored"] = "nodes=3 backups disaster"
+	needs["old-transactions"] = "single-node backups disaster transactions"
+	needs["old-schema-ids"] = "single-node backups disaster schemas"
+	needs["no-restore-hold"] = "single-node backups disaster topic:table"
 }

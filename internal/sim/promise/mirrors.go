@@ -10,7 +10,7 @@ var MirrorStops = list("a mirror stops at a source that has diverged",
 
 // FailoverAborts holds also for a mirror that is on hold.
 var FailoverAborts = list("a failover aborts the transactions that the source has left open",
-	"the last stable offset and a consumer, after each failover", "no-abort-in-mirror")
+	"the last stable offset and a consumer, after each failover", "open-after-failover")
 
 // MirrorHasCommits is a promise of "mirror run".
 var MirrorHasCommits = list("a copied commit moves only forward, and never beyond the copy",

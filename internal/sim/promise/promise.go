@@ -18,6 +18,17 @@ func list(says, check, sabotage string) Promise {
 	return p
 }
 
+// ShownBy returns the promises whose checks must find a sabotage.
+func ShownBy(sabotage string) []Promise {
+	var shown []Promise
+	for _, p := range All {
+		if p.Sabotage == sabotage {
+			shown = append(shown, p)
+		}
+	}
+	return shown
+}
+
 // Producers, and the search in a log.
 var (
 	RetryIsKnown        = list("a retried batch gets its first answer", "each answer to one of a producer's last five batches", "no-duplicates")
@@ -75,7 +86,7 @@ var (
 	MirrorTakesNoRecords = list("a mirror takes no records until it is promoted", "each answer to a producer that tries", "writable-mirror")
 	MirrorIsPromoted     = list("a mirror can be promoted", "a failover or a cut-over after the faults", "mirror-for-ever")
 	MoveKeepsRights      = list("a move stops if its clients would lose a right", "the cut-over of a secured cluster", "hidden-authorizer")
-	BucketIsEnough       = list("the bucket alone has a tiered topic", "remote check, and a consumer of a restored topic", "no-slice")
+	BucketIsEnough       = list("the bucket alone has a tiered topic", "remote check, and a consumer of a restored topic", "short-restore")
 	AccessHolds          = list("a node obeys the users and ACLs", "each login of a new user or with a token", "any-renewer")
 	DenyWins             = list("a request needs an ALLOW, and a DENY wins", "each answer to a user with random ACLs", "deny-loses")
 )

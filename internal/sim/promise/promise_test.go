@@ -42,3 +42,12 @@ func TestEachCheckHasASabotageThatExists(t *testing.T) {
 		}
 	}
 }
+
+// test/sabotage tries only the sabotages that name their ingredients. Any other may have no effect, and so show nothing.
+func TestTheSabotageOfEachCheckIsTried(t *testing.T) {
+	for _, s := range overlay.Sabotages {
+		if len(ShownBy(s.Name)) > 0 && len(s.Needs()) == 0 {
+			t.Errorf("the sabotage %q names no ingredients, so no test tries it", s.Name)
+		}
+	}
+}

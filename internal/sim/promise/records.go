@@ -2,12 +2,12 @@ package promise
 
 // Records and replicas.
 var (
-	NoLoss          = list("an acknowledged record is never lost", "a consumer reads each partition after the faults", "cut-to-watermark")
+	NoLoss          = list("an acknowledged record is never lost", "a consumer reads each partition after the faults", "next-batch")
 	RecordUnchanged = list("a record stays as it is", "each record that a consumer or a recovery reads", "changed-record")
 	OneRecord       = list("an offset has one record", "each answer to a producer, and each record that is read", "no-lease")
 	OneOffset       = list("a record has one offset", "the same, for idempotent producers", "no-duplicates")
 	OnlyCommitted   = list("only committed records count", "each answer with acks=all and each fetched record, against the high watermarks", "ack-early")
-	OneEpoch        = list("an offset has one leader epoch", "each record that is read, and each electable replica", "50c8d90b")
+	OneEpoch        = list("an offset has one leader epoch", "each record that is read, and each electable replica", "same-offsets")
 	OneLeader       = list("a leader epoch has one leader", "the observer", "old-epoch")
 	Complete        = list("an electable replica is complete", "the observer, and the recovery of copied disks", "page-cache")
 	StartsAfterCut  = list("a node starts after a power cut", "the recovery of copied disks", "torn-start")

@@ -36,7 +36,7 @@ func power(ctx context.Context, o options) error {
 		if sabotage.Kind == overlay.Rule {
 			budget = sim.RuleBudget
 		}
-		finding, err := o.player.Find(ctx, spec, o.jobs, cmp.Or(o.lasts, budget))
+		finding, err := o.player.Find(ctx, spec, promise.All, o.jobs, cmp.Or(o.lasts, budget))
 		if err != nil {
 			return err
 		}
@@ -60,10 +60,8 @@ func power(ctx context.Context, o options) error {
 // promisesNaming returns the promises whose checks a sabotage is meant to prove.
 func promisesNaming(sabotage string) string {
 	var all []string
-	for _, p := range promise.All {
-		if p.Sabotage == sabotage {
-			all = append(all, p.Says)
-		}
+	for _, p := range promise.ShownBy(sabotage) {
+		all = append(all, p.Says)
 	}
 	return strings.Join(all, "; ")
 }
