@@ -6,5 +6,6 @@
 //
 //	go test ./test/releases -run TestUpdate -update VERSION
 //
-// Releases are built from the git history, once, into the user's cache directory.
+// Releases are built from the git history, once, into the user's cache directory. The gate builds only the last one.
+// The tests that run an older binary belong to the soak.
 package releases

@@ -58,7 +58,7 @@ func TestASingleNodeOfEachReleaseGrows(t *testing.T) {
 				offsets[group] = int64(60 + i)
 			}
 			s.checkGroups(offsets)
-			if r == releases[1] || r == releases[len(releases)-1] { // the oldest with all that it checks, and the newest
+			if r == releases[1] || r.isLast() { // the oldest with all that it checks, and the newest
 				s.shrinkAndRecover(c)
 			}
 		})

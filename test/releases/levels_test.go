@@ -11,6 +11,7 @@ import (
 // TestANewClusterGoesToTheSecondRelease needs the levels of Kafka 4.3, as docs/reference/upgrade.md says.
 // "cluster downgrade" tells the operator of any other.
 func TestANewClusterGoesToTheSecondRelease(t *testing.T) {
+	testkit.NeedSoak(t)
 	t.Parallel()
 	cluster := func(s *testkit.Server, code int, text string, args ...string) {
 		t.Helper()

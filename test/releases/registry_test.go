@@ -18,6 +18,7 @@ import (
 // TestTheRegistryWaitsWhileTheThirdReleaseLeadsItsTopic: that release does not know the registry's API, but keeps its
 // records like any others.
 func TestTheRegistryWaitsWhileTheThirdReleaseLeadsItsTopic(t *testing.T) {
+	testkit.NeedSoak(t)
 	t.Parallel()
 	c := testkit.Start(t, rig.Spec{
 		Nodes: rig.WithRoles(rig.Both, rig.Broker), Registry: true, Settings: []string{"offsets.topic.replication.factor=1"},

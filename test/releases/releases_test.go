@@ -31,7 +31,10 @@ var releases = []release{
 	{"0.3.0", "a3d2867c0d7c06b840f86bdccb5edddb91860b48"},
 	{"0.4.0", "4d972c589850f4f8f25da409cfc84b41954b3554"},
 	{"0.5.0", "372a94481f378e587d59357d14b8420eca966d22"},
+	{"0.6.0", "268f7d0e0e01f846fd76f5732788de7e21dd1b24"},
 }
+
+func (r release) isLast() bool { return r == releases[len(releases)-1] }
 
 // patience is how long a condition may take. It is generous, for overloaded machines.
 const patience = 3 * time.Minute
@@ -56,6 +59,9 @@ func TestUpdate(t *testing.T) {
 		}
 		if r.hasLevel2() {
 			r.storeLevel2(t)
+		}
+		if r.hasRestorePoints() {
+			r.storeRestorePoints(t)
 		}
 		offered := offeredBy(t, r.source(t), r.binary(t))
 		offered = append(offered, observe(t, r.binary(t), r)...)

@@ -55,28 +55,60 @@ func (c *rolling) finish() {
 	}
 }
 
-// TestRollingUpgradeFromTheLastReleaseAndBack has a tiered topic, a mirror and schemas, which grow after each restart.
+// TestRollingUpgradeFromTheLastReleaseAndBack takes a restore point after each restart. So both binaries have written
+// parts of the last point, and each must restore it.
 func TestRollingUpgradeFromTheLastReleaseAndBack(t *testing.T) {
 	t.Parallel()
-	last := releases[len(releases)-1].binary(t)
-	l := newLevel2(t, last, t.TempDir())
-	c := startRolling(t, last, l.settings()...)
+	last := releases[len(releases)-1]
+	l := last.rollForwardAndBack(t)
+	cluster := l.onlyCluster()
+	for _, program := range []string{testkit.Binary(t), last.binary(t)} {
+		l.restore(program, cluster)
+		s := l.startNode(program)
+		l.check()
+		s.server.Kill()
+	}
+}
+
+func TestRollingUpgradeFromTheFifthReleaseAndBack(t *testing.T) {
+	testkit.NeedSoak(t)
+	t.Parallel()
+	releases[4].rollForwardAndBack(t)
+}
+
+// rollForwardAndBack has a tiered topic, a mirror and schemas, which grow after each restart. It leaves the nodes down.
+func (r release) rollForwardAndBack(t *testing.T) *level2 {
+	older := r.binary(t)
+	l := newLevel2(t, older, t.TempDir())
+	settings := l.settings()
+	if r.hasRestorePoints() {
+		settings = append(settings, "backup.enable=true")
+	}
+	c := startRolling(t, older, settings...)
 	c.nodes[0].Args = append(c.nodes[0].Args, "--set", l.registrySetting())
-	c.replace(c.nodes[0], last)
+	c.replace(c.nodes[0], older)
 	l.bootstrap = c.nodes.Bootstrap()
 	l.createTopics(3)
 	l.addRound()
-	for _, program := range []string{testkit.Binary(t), last} {
+	for _, program := range []string{testkit.Binary(t), older} {
 		for _, n := range c.nodes {
 			c.replace(n, program)
 			l.addRound()
+			if r.hasRestorePoints() {
+				l.takePoint(program)
+			}
 		}
 	}
 	c.finish()
+	for _, n := range c.nodes {
+		n.Kill()
+	}
+	return l
 }
 
 // TestRollingUpgradeFromLevel1AndBack goes to the level of mirrors, which the third release lacks.
 func TestRollingUpgradeFromLevel1AndBack(t *testing.T) {
+	testkit.NeedSoak(t)
 	t.Parallel()
 	older := releases[2].binary(t)
 	c := startRolling(t, older)
@@ -101,6 +133,7 @@ func TestRollingUpgradeFromLevel1AndBack(t *testing.T) {
 // TestRollingUpgradeFromLevel0AndBack replaces one node after the other, as docs/operations/upgrade.md says. It goes
 // back twice: before "cluster upgrade", and after it.
 func TestRollingUpgradeFromLevel0AndBack(t *testing.T) {
+	testkit.NeedSoak(t)
 	t.Parallel()
 	older := releases[1].binary(t)
 	c := startRolling(t, older)

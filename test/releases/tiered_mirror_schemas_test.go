@@ -68,8 +68,8 @@ func (l *level2) settings() []string {
 func (l *level2) registrySetting() string { return "schema.registry.listener=" + l.address }
 
 // startNode starts a single node on the directory.
-func (l *level2) startNode(program string) *site {
-	s := openSite(l.t, program, l.dir, append(l.settings(), l.registrySetting())...)
+func (l *level2) startNode(program string, more ...string) *site {
+	s := openSite(l.t, program, l.dir, slices.Concat(l.settings(), []string{l.registrySetting()}, more)...)
 	l.bootstrap = s.server.Bootstrap()
 	return s
 }
@@ -169,7 +169,11 @@ func TestStoredTieredTopicsMirrorsAndSchemasOpenWhole(t *testing.T) {
 			today := testkit.Binary(t)
 			l := newLevel2(t, today, unpack(t, r.level2Archive()))
 			l.rounds = 1
-			for i, program := range []string{today, r.binary(t), today, r.binary(t), today} {
+			programs := []string{today}
+			if r.isLast() || testkit.Soak() {
+				programs = append(programs, r.binary(t), today, r.binary(t), today)
+			}
+			for i, program := range programs {
 				s := l.startNode(program)
 				l.check()
 				l.addRound()

@@ -15,6 +15,7 @@ import (
 // TestATopicThatWasTieredGoesBackToTheThirdRelease begins with a single node, which the URL puts at the level that
 // tiering needs.
 func TestATopicThatWasTieredGoesBackToTheThirdRelease(t *testing.T) {
+	testkit.NeedSoak(t)
 	t.Parallel()
 	const topic, records = "clicks", 40
 	dir := t.TempDir()

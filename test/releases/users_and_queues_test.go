@@ -32,6 +32,10 @@ var withAuthorizer = []string{
 	"offsets.topic.num.partitions=2", "share.coordinator.state.topic.num.partitions=2",
 }
 
+var withLogins = []string{
+	"listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT", "sasl.enabled.mechanisms=SCRAM-SHA-512",
+}
+
 const annsPassword = "only for this fixture"
 
 // answers has what the first worker says about each record of the topic "jobs". It still holds the others.
@@ -100,7 +104,6 @@ func TestStoredUsersAndQueuesOpenWhole(t *testing.T) {
 			s.checkQueue()
 			s.checkStreamsGroup()
 			s.server.Stop()
-			withLogins := []string{"listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT", "sasl.enabled.mechanisms=SCRAM-SHA-512"}
 			openSite(t, testkit.Binary(t), dir, slices.Concat(withAuthorizer, withLogins)...).checkUser()
 		})
 	}
