@@ -98,6 +98,7 @@ var sabotages = []sabotage{
 }
 
 func TestSabotageIsCaught(t *testing.T) {
+	testkit.NeedSoak(t)
 	for _, s := range sabotages {
 		t.Run(s.name, func(t *testing.T) {
 			cmd := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-count=1",

@@ -13,13 +13,11 @@ import (
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
-// gateTriesOneIn keeps the gate short. The soak tries all sabotages that name their ingredients.
-const gateTriesOneIn = 10
-
 // TestTheSimulatorFindsBrokenRules gives each run the ingredients that its sabotage needs, so that a few runs are enough.
 // A promise that names the sabotage must be broken itself: a failure of another check shows nothing about its own.
 // "make sim-power" measures the simulator without the ingredients.
 func TestTheSimulatorFindsBrokenRules(t *testing.T) {
+	testkit.NeedSoak(t)
 	player := sim.Player(filepath.Join(t.TempDir(), "player"))
 	err := sim.Build(t.Context(), testkit.Root(), player)
 	if errors.Is(err, overlay.ErrOtherGo) {
@@ -28,12 +26,8 @@ func TestTheSimulatorFindsBrokenRules(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	turn := testkit.Seed(t)
 	for _, s := range overlay.Sabotages {
 		if len(s.Needs()) == 0 {
-			continue
-		}
-		if turn++; turn%gateTriesOneIn != 0 && !testkit.Soak() {
 			continue
 		}
 		t.Run(s.Name, func(t *testing.T) {

@@ -84,6 +84,7 @@ var tieringSabotages = []sabotage{
 }
 
 func TestSabotageOfTieringIsCaught(t *testing.T) {
+	testkit.NeedSoak(t)
 	dir := filepath.Join(testkit.Root(), "internal", remotePackage)
 	binary := filepath.Join(t.TempDir(), "remote.test")
 	build := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-ldflags=-w", "-overlay", switchedOverlay(t, dir), "-o", binary)
