@@ -2,10 +2,10 @@ package sim
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 
 	"github.com/tidemark-io/tidemark/internal/sim/overlay"
 )
@@ -14,17 +14,11 @@ import (
 type Player string
 
 // Build compiles the player from the sources in repository. The first build takes some minutes, because every package
-// depends on the changed runtime. If the changes do not fit this Go, the error is overlay.ErrOtherGo.
+// depends on the changed runtime. If no Go can be had that the changes fit, the error is overlay.ErrOtherGo.
 func Build(ctx context.Context, repository string, player Player) error {
-	env := exec.CommandContext(ctx, "go", "env", "-json", "GOROOT", "GOVERSION", "GOMODCACHE")
-	env.Dir = repository
-	out, err := env.Output()
+	toolchain, err := fittingToolchain(ctx, repository)
 	if err != nil {
-		return fmt.Errorf("go env: %w", err)
-	}
-	var toolchain overlay.Toolchain
-	if err := json.Unmarshal(out, &toolchain); err != nil {
-		return fmt.Errorf("go env: %w", err)
+		return err
 	}
 	dir, err := os.MkdirTemp("", "sim-overlay")
 	if err != nil {
@@ -35,10 +29,11 @@ func Build(ctx context.Context, repository string, player Player) error {
 	if err != nil {
 		return err
 	}
-	build := exec.CommandContext(ctx, "go", "build", "-overlay", index, "-trimpath", "-buildvcs=false",
+	goCommand := filepath.Join(toolchain.GOROOT, "bin", "go")
+	build := exec.CommandContext(ctx, goCommand, "build", "-overlay", index, "-trimpath", "-buildvcs=false",
 		"-gcflags=all=-dwarf=false", "-ldflags=-w", "-o", string(player), "./internal/sim/cmd/player")
 	build.Dir = repository
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
+	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOROOT="+toolchain.GOROOT, "GOTOOLCHAIN=local")
 	if out, err := build.CombinedOutput(); err != nil {
 		return fmt.Errorf("build the simulator: %w\n%s", err, out)
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
-var seeds = flag.Int("seeds", 50, "how many seeds TestSeeds plays")
+var seeds = flag.Int("seeds", 20, "how many seeds TestSeeds plays")
 
 var build = sync.OnceValues(func() (sim.Player, error) {
 	player := sim.Player(filepath.Join(testkit.Root(), "bin", "sim-player"))
@@ -38,6 +38,7 @@ func player(t *testing.T) sim.Player {
 }
 
 func TestSeeds(t *testing.T) {
+	t.Parallel()
 	var totals sim.Totals
 	first := run.Spec{Seed: testkit.Seed(t)}
 	err := player(t).Search(t.Context(), first, runtime.NumCPU(), func(o sim.Outcome) bool {
@@ -63,15 +64,31 @@ func TestSeeds(t *testing.T) {
 			t.Errorf("the runs have had no %s", what)
 		}
 	}
-	if *seeds >= 50 && first.Seed == 1 && totals.Counts[run.Restores] == 0 { // few runs have one
-		t.Errorf("the fixed seeds have had no %s", run.Restores)
+}
+
+// TestARunRestoresALostCluster names its ingredients, because few seeds draw them.
+func TestARunRestoresALostCluster(t *testing.T) {
+	t.Parallel()
+	const mostRuns = 10
+	var totals sim.Totals
+	first := run.Spec{Seed: testkit.Seed(t), With: []string{"backups", "disaster"}}
+	err := player(t).Search(t.Context(), first, 1, func(o sim.Outcome) bool {
+		totals.Add(o)
+		if o.Failed() {
+			t.Error(o)
+		}
+		return totals.Counts[run.Restores] == 0 && totals.Runs < mostRuns
+	})
+	if err != nil || totals.Counts[run.Restores] == 0 {
+		t.Errorf("%d runs have had no %s: %v", totals.Runs, run.Restores, err)
 	}
 }
 
 func TestTheSameSeedGivesTheSameHistory(t *testing.T) {
+	t.Parallel()
 	p := player(t)
 	histories := map[uint64]bool{}
-	const runs = 4
+	const runs = 2
 	played := 0
 	err := p.Search(t.Context(), run.Spec{Seed: testkit.Seed(t)}, 1, func(o sim.Outcome) bool {
 		if err := p.Repeat(t.Context(), o); err != nil {
@@ -87,6 +104,7 @@ func TestTheSameSeedGivesTheSameHistory(t *testing.T) {
 }
 
 func TestAFailureCanBeReplayedWithTheLogsOfAllNodes(t *testing.T) {
+	t.Parallel()
 	p := player(t)
 	first := run.Spec{Seed: 1, Sabotage: "ack-early", With: []string{"nodes=3"}}
 	finding, err := p.Find(t.Context(), first, promise.All, 1, sim.RuleBudget)

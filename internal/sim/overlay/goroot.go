@@ -3,6 +3,9 @@ package overlay
 // goRelease is the minor release of Go that gorootEdits were written for.
 const goRelease = "go1.26"
 
+// PinnedGo builds the simulator where gorootEdits do not fit the installed Go.
+const PinnedGo = goRelease + ".8"
+
 // gorootEdits have paths below GOROOT/src.
 var gorootEdits = []edit{
 	// One goroutine has the turn.

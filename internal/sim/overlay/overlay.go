@@ -14,13 +14,21 @@ import (
 var added embed.FS
 
 // ErrOtherGo means that the changes to the standard library do not fit this installation of Go.
-var ErrOtherGo = errors.New("the simulator needs an installed " + goRelease)
+var ErrOtherGo = errors.New("the simulator needs " + PinnedGo)
 
 // edit replaces text that a file has exactly once. In the replacement, $0 stands for that text.
 type edit struct{ file, text, replacement string }
 
 // Toolchain is what "go env" says about the Go that will build the binary.
 type Toolchain struct{ GOROOT, GOVERSION, GOMODCACHE string }
+
+// Check returns why the changes to the standard library do not fit this Go, or nil.
+func (t Toolchain) Check() error { return sources{}.changeGoroot(t) }
+
+// IsDownloaded reports whether this Go lies in the module cache, where -overlay may change nothing.
+func (t Toolchain) IsDownloaded() bool {
+	return t.GOMODCACHE != "" && strings.HasPrefix(t.GOROOT, t.GOMODCACHE)
+}
 
 // sources has the new content of each file, by its absolute path. An empty content removes the file.
 type sources map[string]string
@@ -57,7 +65,7 @@ func (s sources) changeGoroot(toolchain Toolchain) error {
 	if !strings.HasPrefix(toolchain.GOVERSION+".", goRelease+".") {
 		return fmt.Errorf("this is %s", toolchain.GOVERSION)
 	}
-	if toolchain.GOMODCACHE != "" && strings.HasPrefix(toolchain.GOROOT, toolchain.GOMODCACHE) {
+	if toolchain.IsDownloaded() {
 		return errors.New("go has downloaded this toolchain into its module cache, where -overlay may change nothing")
 	}
 	src := filepath.Join(toolchain.GOROOT, "src")

@@ -25,7 +25,7 @@ type Sabotage struct {
 	edits []edit
 }
 
-// Sabotages gets a row for each fix of a loss.
+// Sabotages has all sabotages. A new one goes into sabotageTable.
 var Sabotages = []Sabotage{
 	{"ack-early", Rule, "acknowledge before the ISR has the record", []edit{
 		{"replica/partition/view.go", "case log.HighWatermark < a.NextOffset:", "case either(BROKEN, log.Durable, log.HighWatermark) < a.NextOffset:"},

@@ -1,0 +1,30 @@
+package overlay
+
+// sabotageTable takes each new sabotage. needs has the ingredients with which it shows within a few runs.
+var sabotageTable = []struct {
+	name, what, needs string
+	kind              Kind
+	edits             []edit
+}{
+	{
+		name: "late-fsync", kind: Rule, what: "fsync a replicated log only at the checkpoint",
+		needs: "theme=gentle topic:ledger ledger-a.durability=replicated disk-latency=200µs",
+		edits: []edit{{"storage/log/scheduled.go", "case cfg.Durability == config.Replicated,", "case cfg.Durability == config.Replicated && !BROKEN,"}},
+	},
+	{
+		name: "keep-less", kind: Rule, what: "delete a segment that retention.bytes still needs",
+		needs: "topic:recent",
+		edits: []edit{{"storage/log/retention.go", "return excess >= 0, nil", "return excess >= 0 || excess+seg.Size() > 0 && BROKEN, nil"}},
+	},
+	{
+		name: "hasty-handover", kind: Rule, what: "lead without fetching what the last leader has acknowledged with acks=1",
+		edits: []edit{{"replica/succession.go", "if m.stillServed(lp) {", "if m.stillServed(lp) && !BROKEN {"}},
+	},
+}
+
+func init() {
+	for _, row := range sabotageTable {
+		Sabotages = append(Sabotages, Sabotage{row.name, row.kind, row.what, row.edits})
+		needs[row.name] = row.needs
+	}
+}
