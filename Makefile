@@ -32,9 +32,10 @@ RACE = $(shell scripts/race.sh)
 # Name no package here that instantiates generic code: the linker might take its copy for all, and hide atomics.
 UNWATCHED := '-gcflags=modernc.org/sqlite/lib=-dwarf=false -l -race=false'
 
-# All packages with unit tests; tidy reads source only.
-UNIT = $(shell $(GO) list ./... | grep -v -e '/test/' -e '/examples/' -e '/internal/tidy$$' -e '/internal/sim')
-# The tests of the examples build programs, and kill them for minutes. They run in the stage race only.
+# All packages with unit tests; tidy reads source only, and the tests of sim build the simulator.
+UNIT = $(shell $(GO) list ./... | grep -v -e '/test/' -e '/examples/' -e '/internal/tidy$$' -e '/internal/sim$$')
+# Only the soak runs the tests of these with the race detector. Those of the examples kill programs for minutes.
+TOOLS := $(addprefix ./,internal/cli/... internal/console/... internal/ops/... cmd/... bench/...)
 EXAMPLES := ./examples/...
 # The packages in which nothing can race. The race detector would make their property tests several times slower.
 CORES = $(shell $(QUICK) $(GO) run ./internal/tidy/cores)
@@ -42,6 +43,9 @@ CORES = $(shell $(QUICK) $(GO) run ./internal/tidy/cores)
 SERVER := ./internal/node/server
 SLOW := $(SERVER) $(addprefix ./,consumer internal/cli internal/console internal/ops/drill \
 	consumer/outbox internal/node/metadata/quorum internal/node/storage/log)
+SLOW_SUITES := cluster incidents mirror faults frameworks releases
+# $(call unit_without,PATTERNS) has the slow packages first.
+unit_without = $(filter-out $(shell $(GO) list $(1)),$(shell $(GO) list $(SLOW) $(UNIT)))
 # Suites that start servers and peers as processes: every package right below test/.
 SUITES := $(notdir $(patsubst %/,%,$(dir $(wildcard test/*/doc.go))))
 # How many packages are tested side by side: many tests wait for sessions, restarts
@@ -53,10 +57,10 @@ UNIT_FLAGS := -p $(UNIT_JOBS) -parallel 8 -timeout 30m
 NESTED := bench/natsclient bench/rabbitclient test/conformance/clients
 # What "make test" runs, and what "make test-all" adds, in this order.
 test: STAGES := tidy unit kills
-test-all: STAGES := needs lint nested platforms race simulator fuzz suites
+test-all: STAGES := needs lint nested platforms race programs simulator suites
 # A test says itself which of the two runs it; see internal/testkit/target.go.
 unit kills: export TESTKIT_TARGET := test
-race suites: export TESTKIT_TARGET := test-all
+race race-all programs suites: export TESTKIT_TARGET := test-all
 
 .PHONY: run
 run: build-quick ## build and start a node of its own in ./data (DATA=, LISTEN=, ADMIN=, REGISTRY=)
@@ -71,7 +75,7 @@ run: build-quick ## build and start a node of its own in ./data (DATA=, LISTEN=,
 
 .PHONY: test test-all
 test: ## the unit tests, and a real cluster under kills; needs only Go (STAGES="unit" for some)
-test-all: ## the rest of CI: linter, race detector, simulator, fuzzing, and the suites with other programs
+test-all: ## the rest of CI: linter, race detector, simulator, and the suites with other programs
 test test-all:
 	@MAKE="$(MAKE)" scripts/stages.sh $(STAGES)
 
@@ -139,7 +143,7 @@ tidy: ## house rules: layers, pure cores, sizes, wrapped pages and their links
 
 .PHONY: unit
 unit: build-quick ## unit, property and crash tests
-	@$(GO_TEST) $(UNIT_FLAGS) $(SLOW) $(filter-out $(shell $(GO) list $(SLOW)),$(UNIT))
+	@$(GO_TEST) $(UNIT_FLAGS) $(SLOW) $(UNIT)
 
 .PHONY: kills
 kills: build-quick ## three real nodes and a real client, while the nodes are killed
@@ -147,13 +151,21 @@ kills: build-quick ## three real nodes and a real client, while the nodes are ki
 
 # The server's tests run whole clusters in one process, with heartbeats in real time. Under the detector they need both
 # cores, so they run alone.
-# Of the cores, Go's test cache leaves only those to run again that have a test which needs another program.
-.PHONY: race
-race: RACE_TEST = TESTKIT_BIN=$(CURDIR)/bin/tidemark $(QUICK) env CGO_ENABLED=$(if $(RACE),1,0) $(GO) test -vet=off $(RACE) $(UNWATCHED)
-race: build-quick ## the unit tests with the race detector, those that need other programs, and those of the examples
+.PHONY: race race-all
+race race-all: RACE_TEST = TESTKIT_BIN=$(CURDIR)/bin/tidemark $(QUICK) env CGO_ENABLED=$(if $(RACE),1,0) $(GO) test -vet=off $(RACE) $(UNWATCHED)
+race: export RAPID_CHECKS := 10
+race: RACED = $(call unit_without,$(SERVER) $(CORES) $(TOOLS) ./internal/sim/...)
+race-all: RACED = $(EXAMPLES) $(call unit_without,$(SERVER) $(CORES) ./internal/sim/...)
+race: ## the unit tests of the node and the libraries with the race detector, and a tenth of the property cases
+race-all: ## not in the gate: the same with the tools, the examples and all cases
+race race-all: build-quick
 	@$(RACE_TEST) $(UNIT_FLAGS) $(SERVER)
-	@$(RACE_TEST) $(UNIT_FLAGS) $(EXAMPLES) $(filter-out $(SERVER),$(SLOW)) $(filter-out $(shell $(GO) list $(CORES) $(SLOW)),$(UNIT))
-	@$(GO_TEST) $(UNIT_FLAGS) $(CORES)
+	@$(RACE_TEST) $(UNIT_FLAGS) $(RACED)
+
+# After "make unit", Go's test cache leaves only those packages to run again that have such a test.
+.PHONY: programs
+programs: build-quick ## the unit tests that need other programs, in the packages that "make race" leaves out
+	@$(GO_TEST) $(UNIT_FLAGS) $(TOOLS) $(CORES)
 
 .PHONY: simulator
 simulator: ## whole clusters of the real node under seeded faults, in virtual time
@@ -164,8 +176,12 @@ sim-power: ## how soon the simulator finds each fault that can be switched on (S
 	@$(QUICK) $(GO) run ./internal/sim/cmd/sim power $(SIM_FLAGS)
 
 .PHONY: soak
-soak: build-quick ## not in the gate: SOAK_CHECKS (20000) new cases of each property, SOAK_ROUNDS (5) of the faults suite
+soak: build-quick ## all that is too slow for the gate, with new seeds; many hours (SOAK_PARTS=)
 	SOAK_CHECKS=$(SOAK_CHECKS) SOAK_ROUNDS=$(SOAK_ROUNDS) TESTKIT_BIN=$(CURDIR)/bin/tidemark $(QUICK) scripts/soak.sh
+
+.PHONY: apache-kafka
+apache-kafka: build-quick ## Apache Kafka's own integration tests, on Tidemark (TESTS=)
+	test/apachekafka/run.sh $(TESTS)
 
 .PHONY: fuzz
 fuzz: ## every fuzz target, FUZZ_TIME (1s) each, FUZZ_JOBS (2) at once; "make soak" gives them longer
@@ -181,7 +197,7 @@ platforms: ## check the types for a platform that the tests do not run on
 
 .PHONY: suites
 suites: build-quick ## the suites with real processes, SUITE_JOBS (3) side by side
-	@$(GO_TEST) -count=1 -p $(SUITE_JOBS) -timeout 30m $(SUITES:%=./test/%)
+	@$(GO_TEST) -count=1 -p $(SUITE_JOBS) -timeout 30m $(addprefix ./test/,$(SLOW_SUITES) $(SUITES))
 
 .PHONY: $(SUITES)
 $(SUITES): build-quick # "make help" lists them

@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
-# Looks for what the gate cannot see: property tests with many new cases, minutes
-# for each fuzz target, the faults and cluster suites again and again, all of test/frameworks, and test/soak,
-# whose tests take minutes each. It is no part of the gate, which draws the same cases on every run.
+# Runs what is too slow for the gate, and looks for what the gate's fixed seeds cannot find: many new cases of each
+# property, fuzzing, sabotaged builds, older releases, Apache Kafka's own tests, and the suites again and again.
+# .github/workflows/soak.yml runs it every night.
 #
 #   scripts/soak.sh [PACKAGE...]      all of that, or the property tests of these packages
+#   scripts/soak.sh --parts           the names of the parts
 #   SOAK_CHECKS=20000 SOAK_ROUNDS=5   cases of each property, runs of the faults suite
-#   SOAK_PARTS="faults tiered"        only these parts; the end of this file lists all
+#   SOAK_PARTS="faults tiered"        only these parts
 #   SOAK_SEEDS=3                      runs of the cluster suite
 #   SOAK_FUZZ=2m                      how long each fuzz target runs
 #   SOAK_SIMULATOR=2h                 how long the simulator plays new seeds
@@ -104,8 +105,23 @@ part_cluster() {
 
 part_simulator() {
   step "the simulator" $GO run ./internal/sim/cmd/sim search -must-reach -for "${SOAK_SIMULATOR:-2h}"
-  step "the simulator's sabotages" slow -timeout 90m ./test/sabotage -run '^TestTheSimulatorFindsBrokenRules$'
   step "the simulator's replay" $GO run ./internal/sim/cmd/sim repeat -runs 200
+}
+
+part_sabotages() {
+  step "builds with one rule broken" slow -timeout 180m ./test/sabotage
+}
+
+part_releases() {
+  step "the binaries of all releases" slow -timeout 90m ./test/releases
+}
+
+part_race() {
+  step "all unit tests and the examples, with the race detector" make race-all SEED=0
+}
+
+part_apache-kafka() {
+  test/apachekafka/run.sh || failed=1
 }
 
 part_operator() {
@@ -155,11 +171,16 @@ part_clients() {
     slow -p 1 -timeout 60m ./internal/testkit ./test/{conformance,logins,access,console,cases,groups,schemas}
 }
 
+all="simulator sabotages releases race apache-kafka properties logs fuzz faults cluster operator slips late"
+all+=" frameworks long tools mirrors tiered clients"
+if [ "${1:-}" = --parts ]; then
+  echo "$all"
+  exit
+fi
 if [ $# -gt 0 ]; then
   part_properties "$@"
   exit "$failed"
 fi
-all="simulator properties logs fuzz faults cluster operator slips late frameworks long tools mirrors tiered clients"
 read -ra parts <<<"${SOAK_PARTS:-$all}"
 for part in "${parts[@]}"; do
   if ! declare -F "part_$part" >/dev/null; then
