@@ -154,8 +154,8 @@ func (b *Broker) sendCreation(ctx context.Context, by requester, req *kmsg.Creat
 	return b.sendFor(ctx, by.identity, wire.RequestHeader{Key: api.Key, Version: api.Max, ClientID: by.clientID}, req)
 }
 
-// newTopic describes a topic that is created on demand. Internal topics get their own settings
-// (DefaultAutoTopicCreationManager in Apache Kafka 4.4).
+// newTopic describes a topic that is created on demand. Internal topics get their own settings. Others get what this
+// broker's file names, and the controller's defaults for the rest (DefaultAutoTopicCreationManager in Apache Kafka 4.4).
 func (b *Broker) newTopic(name string) kmsg.CreateTopicsRequestTopic {
 	t := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1}
 	set := func(name, value string) {
@@ -186,6 +186,13 @@ func (b *Broker) newTopic(name string) kmsg.CreateTopicsRequestTopic {
 		set("retention.bytes", "-1")
 		set("segment.bytes", strconv.Itoa(c.TopicSegmentBytes))
 		set("min.insync.replicas", strconv.Itoa(c.TopicMinISR))
+	default:
+		if _, named := b.d.Config.Static.Values["num.partitions"]; named {
+			t.NumPartitions = int32(settings.Controller.NumPartitions)
+		}
+		if _, named := b.d.Config.Static.Values["default.replication.factor"]; named {
+			t.ReplicationFactor = int16(settings.Controller.ReplicationFactor)
+		}
 	}
 	if b.protects(name) {
 		t.NumPartitions = 1
