@@ -142,6 +142,9 @@ func (k Key) Documentation() string {
 
 // Warning returns a message if value is stored but has no effect, and "" otherwise.
 func (k Key) Warning(value string) string {
+	if k.Name == assignorsSetting {
+		return assignorsWarning(value)
+	}
 	noteOfTools := k.Ours && k.Internal // no person has set it, and it does its work
 	if !k.InForce && !noteOfTools && !isBuiltInClass(k.Name, value) {
 		return fmt.Sprintf("%s is set but not in force: %s", k.Name, k.NotInForce)

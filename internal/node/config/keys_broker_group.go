@@ -3,7 +3,7 @@ package config
 // brokerGroupRows are the broker settings of groups and committed offsets.
 var brokerGroupRows = []row{
 	{"group.consumer.assignment.interval.ms", TypeInt, "1000", clusterWide, byName, atLeast(0), "Shortest time between two assignments of one consumer group, in ms (KIP-1263)."},
-	{"group.consumer.assignors", TypeList, "uniform,range", readOnly, into("ConsumerGroups.Assignors"), listOf(false), "Server-side assignors for consumer groups, the first is the default."},
+	{"group.consumer.assignors", TypeList, defaultAssignors, readOnly, into("ConsumerGroups.Assignors", as(resolveAssignors)), listOf(false), "Server-side assignors for consumer groups, the first is the default. Others than uniform and range are left out; if none is left, both are used."},
 	{"group.consumer.heartbeat.interval.ms", TypeInt, "5000", readOnly, byName, atLeast(1), "Heartbeat interval given to members of consumer groups, in ms."},
 	{"group.consumer.max.assignment.interval.ms", TypeInt, "15000", readOnly, byName, atLeast(0), "Largest assignment interval that a consumer group may set, in ms."},
 	{"group.consumer.max.heartbeat.interval.ms", TypeInt, "15000", readOnly, byName, atLeast(1), "Largest heartbeat interval that a consumer group may set, in ms."},

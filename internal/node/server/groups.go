@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/group"
-	"github.com/tidemark-io/tidemark/internal/node/coordinator/group/assignor"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/group/consumer"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/group/share"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/group/streams"
@@ -26,7 +25,7 @@ func (b *brokerRole) openGroups() {
 	isAlone := func() bool { voters, _ := b.node.Voters(); return len(voters) == 1 }
 	wasAlone := isAlone()
 	b.groups = groupservice.New(groupservice.Options{
-		Log: b.replicas, Group: b.groupConfig(), Logger: b.log, MemoryBytes: b.cfg.Memory.GroupBytes,
+		Log: b.replicas, Group: group.NewConfig(b.cfg.Sections), Logger: b.log, MemoryBytes: b.cfg.Memory.GroupBytes,
 		GroupConfig:         b.configOfGroup,
 		ConsumerProtocolOff: b.consumerProtocolOff,
 		ShareConfig: func(im *image.Image, id string) share.GroupConfig {
@@ -66,29 +65,6 @@ func (b *brokerRole) consumerProtocolOff() string {
 		return "the feature group.version is 0; it takes 1 to serve this protocol"
 	}
 	return ""
-}
-
-// groupConfig returns the group coordinator's settings.
-func (b *brokerRole) groupConfig() group.Config {
-	g := group.NewConfig(b.cfg.Sections)
-	if known := b.knownAssignors(g.Consumer.Assignors); len(known) > 0 {
-		g.Consumer.Assignors = known
-	}
-	return g
-}
-
-// knownAssignors returns the assignors that this server has. The others are Java
-// classes, which cannot run here.
-func (b *brokerRole) knownAssignors(names []string) []string {
-	var out []string
-	for _, n := range names {
-		if _, ok := assignor.ByName(n); ok {
-			out = append(out, n)
-		} else {
-			b.log.Warn("group.consumer.assignors names an assignor that this server does not have; it is left out", "assignor", n)
-		}
-	}
-	return out
 }
 
 // configOfGroup returns the settings of one group on this node.
