@@ -11,7 +11,7 @@ var brokerQuorumRows = []row{
 	{"controlled.shutdown.enable", TypeBool, "true", readOnly, into("Lifecycle.ControlledShutdown"), free, "On an orderly stop, move leaderships away before the broker leaves."},
 	{"controller.listener.names", TypeList, null, readOnly, byName, listOf(false), "Names of the listeners of the KRaft controller, comma separated; brokers use the first."},
 	{"controller.quorum.append.linger.ms", TypeInt, "25", readOnly, ownPace, atLeast(0), "The metadata leader may wait this long, in ms, to write more records with one fsync. Tidemark writes at once and groups what arrives meanwhile."},
-	{"controller.quorum.auto.join.enable", TypeBool, "false", readOnly, into("Quorum.AutoJoin"), free, "A controller that was formatted without voters adds itself to the KRaft quorum, once. It replaces a voter with the same node id that does not answer."},
+	{"controller.quorum.auto.join.enable", TypeBool, "false", readOnly, into("Quorum.AutoJoin"), free, "A controller adds itself to the KRaft quorum if its metadata log shows that it has never been a voter. It replaces a voter with the same node id that does not answer."},
 	{"controller.quorum.bootstrap.servers", TypeList, "", readOnly, byName, hostPorts, "Bootstrap addresses of the KRaft controller quorum, as HOST:PORT."},
 	{"controller.quorum.election.backoff.max.ms", TypeInt, "1000", readOnly, goRuntime, atLeast(0), "Upper bound of the random pause after an election without a winner, in ms."},
 	{"controller.quorum.election.timeout.ms", TypeInt, "1000", readOnly, into("Quorum.ElectionTimeoutMs"), atLeast(1), "A KRaft voter that cannot reach the active controller for this long, in ms, calls an election."},

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum"
+	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
 	"github.com/tidemark-io/tidemark/internal/node/storage/inventory"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
@@ -44,6 +45,18 @@ func (d dirContents) lacksOwner() bool {
 
 // isEmpty reports whether the directory is missing, or holds nothing of a node.
 func (d dirContents) isEmpty() bool { return d.err == nil && !d.formatted && !d.lacksOwner() }
+
+// hasOnlyOwner reports whether a directory has meta.properties, and no trace of a start. What else Kafka's format leaves,
+// or an interrupted completeBrokerFormat, does not count.
+func (s *base) hasOnlyOwner(d dirContents) bool {
+	if d.err != nil || !d.formatted || d.metadataLog || slices.Contains(d.names, logdir.RecordFile) {
+		return false
+	}
+	harmless := []string{quorum.BootstrapFile, inventory.LostFile, inventory.LostFile + checkpoint.TempSuffix}
+	return !slices.ContainsFunc(d.names, func(name string) bool {
+		return !logdir.FromFormat(name) && !quorum.FromFormat(s.fs, d.path, name) && !slices.Contains(harmless, name)
+	})
+}
 
 // contents describes all directories of a node.
 type contents struct {

@@ -29,6 +29,9 @@ func (s *Server) openContents(found contents) error {
 	if err := s.checkContents(found); err != nil {
 		return err
 	}
+	if err := s.completeBrokerFormat(found); err != nil {
+		return err
+	}
 	clusterID, err := s.formatAtFirstStart(found)
 	if err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/metadata/controller"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum/membership"
 	"github.com/tidemark-io/tidemark/internal/node/storage/inventory"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
@@ -167,7 +168,6 @@ func (s *base) distrustNewDisk() error {
 func (s *base) formatMetadataLog(voters []quorum.Voter, f config.Format) error {
 	o := s.formatOptions(f, s.firstOwnLevel())
 	o.Voters, o.Joins = voters, f.Observes(s.cfg)
-	o.WantsVote = o.Joins && s.cfg.Quorum.AutoJoin
 	return quorum.Format(s.fs, s.metadataDir().Path, o)
 }
 
@@ -181,6 +181,24 @@ func (s *base) formatOptions(f config.Format, level int16) quorum.FormatOptions 
 
 func (s *base) voter(v config.Voter, dir types.UUID) quorum.Voter {
 	return quorum.Voter{NodeID: v.ID, DirectoryID: dir, Endpoints: []types.Endpoint{{Listener: s.cfg.ControllerListenerNames[0], Host: v.Host, Port: v.Port}}}
+}
+
+// completeBrokerFormat gives an empty metadata log to a mere broker that Kafka has formatted. Such a node founds no
+// cluster, and meta.properties shows that its disks are mounted. A broker that has lost all other files looks the same,
+// and has its old directory ids. So it tells the controller that it has none of the records that were there.
+func (s *base) completeBrokerFormat(found contents) error {
+	if s.cfg.IsController || len(found.paths(s.hasOnlyOwner)) < len(found.dirs) {
+		return nil
+	}
+	defer func() { s.dirs = nil }() // they are closed again
+	return s.lockDirectories(s.directoryOptions("", false), func() error {
+		for _, d := range s.dataDirs() {
+			if err := inventory.MarkIfUnused(s.fs, d.Path); err != nil {
+				return err
+			}
+		}
+		return s.formatToJoin(membership.JoinInfo{})
+	})
 }
 
 // ensureMetadataLog formats the metadata log of a single node, and refuses to for any other.

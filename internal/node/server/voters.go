@@ -29,14 +29,29 @@ func (c *controllerRole) openVote() error {
 		c.log.Warn("the settings name no other controller, so after the loss of its disk this node would bootstrap a second cluster; "+
 			"list all voters in controller.quorum.bootstrap.servers", "voters", ids)
 	}
-	wants, err := c.node.WantsVote()
+	wants, err := c.wantsVote()
 	if wants {
 		c.voteChannel = c.controllerChannel(1) // a change may take seconds
 	}
 	return err
 }
 
-// joinVoters adds this controller to the voters in the background, if it was formatted to do so. It comes last in the
+// wantsVote reports whether this controller is to add itself to the voters. With auto-join it is, unless an operator may
+// have removed it. The wish is stored, because the first snapshot ends the proof.
+func (c *controllerRole) wantsVote() (bool, error) {
+	wants, err := c.node.WantsVote()
+	if err != nil || wants || !c.cfg.Quorum.AutoJoin || c.node.Status().IsVoter {
+		return wants, err
+	}
+	if c.node.WasNeverVoter() {
+		return true, c.node.WantVote()
+	}
+	c.log.Warn("controller.quorum.auto.join.enable is set but not in force: this controller may have been removed from the voters; " +
+		`to give it a vote, run "tidemark cluster voters add"`)
+	return false, nil
+}
+
+// joinVoters adds this controller to the voters in the background, if it wants a vote. It comes last in the
 // start: the second voter of a quorum must not be one that fails to start.
 func (c *controllerRole) joinVoters(context.Context) error {
 	if c.voteChannel == nil {

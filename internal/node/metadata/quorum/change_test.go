@@ -527,7 +527,7 @@ func TestARemovedVoterDoesNotWantItsVoteBack(t *testing.T) {
 		n, _ := c.node(2)
 		voted := begin(func() error { return n.AwaitVote(t.Context()) })
 		c.converge(1)
-		if wants, err := n.WantsVote(); !wants || err != nil || len(voted) > 0 {
+		if wants, err := n.WantsVote(); !wants || err != nil || len(voted) > 0 || !n.WasNeverVoter() {
 			t.Fatalf("before it is added: %t, %v", wants, err)
 		}
 		c.must(c.adding(2))
@@ -537,6 +537,18 @@ func TestARemovedVoterDoesNotWantItsVoteBack(t *testing.T) {
 		c.must(c.removing(2))
 		if wants, err := c.restart(2).WantsVote(); wants || err != nil {
 			t.Errorf("after its removal: %t, %v", wants, err)
+		}
+		n, heard := c.node(2)
+		if n.WasNeverVoter() {
+			t.Error("its log does not show that it was a voter")
+		}
+		c.propose("later")
+		c.until("a record after the removal", func() bool { return c.has(2, "later") })
+		if _, err := n.TakeSnapshot(imageOf(t, heard)); err != nil {
+			t.Fatal(err)
+		}
+		if c.restart(2).WasNeverVoter() {
+			t.Error("a snapshot without it passes for a proof that it was never a voter")
 		}
 	})
 }

@@ -13,6 +13,9 @@ import (
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
 )
 
+// BootstrapFile is what Apache Kafka's format writes beside meta.properties before 4.4.
+const BootstrapFile = bootstrapFile
+
 // FormatOptions describe the content of a new metadata log.
 type FormatOptions struct {
 	// Voters is empty if they come from the settings (kraft.version 0), and for an observer.

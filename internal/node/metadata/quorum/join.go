@@ -3,16 +3,33 @@ package quorum
 import (
 	"context"
 	"path/filepath"
+	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
 )
 
-// WantsVote reports whether this node was formatted to add itself to the voters, and has not been one yet.
+// WantsVote reports whether this node is to add itself to the voters, and has not been one yet.
 func (n *Node) WantsVote() (bool, error) { return exists(n.fs, filepath.Join(n.dir, joinFile)) }
 
 // WantVote durably makes WantsVote true.
 func (n *Node) WantVote() error {
 	return checkpoint.WriteFile(n.fs, filepath.Join(n.dir, joinFile), nil)
+}
+
+// WasNeverVoter reports whether the log proves that this node has not been a voter. A snapshot hides the voters before
+// it, and an old copy those after it. The proof needs no file of ours, so it also holds for what an older release or
+// Apache Kafka has done.
+func (n *Node) WasNeverVoter() bool {
+	hasSnapshot := !n.snaps.newest().isBootstrap()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if hasSnapshot || n.behindRecord.Load() {
+		return false
+	}
+	return !slices.ContainsFunc(n.history, func(at votersAt) bool {
+		_, voted := at.set.byRaftID(n.id)
+		return voted
+	})
 }
 
 // AwaitSuccessor waits until a voter has this node's id and another directory, and returns that voter.

@@ -29,7 +29,7 @@ const (
 	raftIndexFile = "raft-index-checkpoint"
 )
 
-// joinFile is empty. It is there from "cluster join" until the node has become a voter.
+// joinFile is empty. It is there from "cluster join", or a start with auto-join, until the node has become a voter.
 const joinFile = "join-voters"
 
 // name returns the file name without its suffix: 20 digits, a dash and 10 digits.
