@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -112,10 +111,11 @@ func (s session) read(ctx context.Context, o order) ([]cluster.Dir, []replica, e
 
 // find returns the directory that the operator means.
 func find(dirs []cluster.Dir, broker int32, name string) (cluster.Dir, error) {
+	at := cluster.IndexOfDir(dirs, broker, name)
 	var paths []string
-	for _, d := range dirs {
+	for i, d := range dirs {
 		switch paths = append(paths, d.Path); {
-		case path.Clean(d.Path) != path.Clean(name):
+		case i != at:
 		case d.Err != nil:
 			return d, app.Refused("%s is offline on broker %d", d.Path, broker).Fix("the broker's log says why")
 		default:

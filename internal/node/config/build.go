@@ -41,6 +41,9 @@ func (l *loader) buildIdentity(c *ServerConfig, r Resolved) error {
 }
 
 func (l *loader) buildDirs(c *ServerConfig, r Resolved) error {
+	if l.src.RealPath != nil {
+		c.workDir = l.src.RealPath(".")
+	}
 	c.DataDirs = dataDirs(r)
 	if len(c.DataDirs) == 0 {
 		return l.refuse("log.dirs", "names no directory")
@@ -49,7 +52,8 @@ func (l *loader) buildDirs(c *ServerConfig, r Resolved) error {
 	if c.MetadataDir == "" {
 		c.MetadataDir = c.DataDirs[0]
 	}
-	return nil
+	c.MetadataDir, _ = c.DataDir(c.MetadataDir)
+	return l.locate(c.CheckCordon("", r.String(CordonSetting)))
 }
 
 func dataDirs(r Resolved) []string {

@@ -247,7 +247,6 @@ func TestValidateBroker(t *testing.T) {
 		{cluster, "max.connections.per.ip.overrides", "10.0.0.1", "not HOST:COUNT"},
 		{cluster, "max.connections.per.ip.overrides", "a b:5", "not HOST:COUNT"},
 		{cluster, "log.cleaner.threads", "100000", "must be more than 1 MiB for each of log.cleaner.threads"},
-		{broker, "cordoned.log.dirs", "/nope", "not in log.dirs"},
 		{cluster, "cordoned.log.dirs", "*", "name the broker"},
 		{broker, "listeners", "PLAINTEXT://127.0.0.1:1", "restart"},
 		{broker, "listener.security.protocol.map", "PLAINTEXT:SSL", "restart"},

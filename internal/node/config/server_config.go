@@ -13,6 +13,8 @@ type Node struct {
 	// Static holds the broker settings from the file, the environment and flags, and
 	// those that LoadServer derived.
 	Static Layer
+	// workDir is where relative paths begin, or "" if that is not known.
+	workDir string
 }
 
 // ServerConfig holds all settings of a server, validated and typed. Times are in
@@ -89,6 +91,9 @@ func (c ServerConfig) With(r Resolved) ServerConfig {
 func (c *ServerConfig) fill(r Resolved) {
 	c.Sections, c.MaxConnections = Sections{}, map[string]int{}
 	r.fill(&c.Sections)
+	for i, path := range c.Log.CordonedDirs {
+		c.Log.CordonedDirs[i], _ = c.DataDir(path)
+	}
 	for _, l := range c.Listeners {
 		if key := ListenerPrefix(l.Listener) + "max.connections"; r.String(key) != "" {
 			c.MaxConnections[l.Listener] = r.Int(key)

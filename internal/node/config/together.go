@@ -5,16 +5,36 @@ import (
 	"slices"
 )
 
-// checkTogether checks settings that depend on each other, and limits of values that come
-// from several keys (KafkaConfig.validateValues, GroupCoordinatorConfig and
-// ShareGroupConfig of Apache Kafka 4.4). It runs when the server starts, and before each
-// change at run time. r contains the change.
+// rule checks settings that depend on each other, or the limits of a value that comes from several keys.
+type rule func(Resolved) error
+
+// rules are those of KafkaConfig.validateValues, GroupCoordinatorConfig and ShareGroupConfig of Apache Kafka 4.4.
+var rules = []rule{
+	checkLogs, checkCompactionLags, checkCleaner, checkConnections, checkReplication, checkGroups, checkTieredDefaults, checkBackup,
+}
+
+// rulesWithoutFile are those that no file can mend if the stored settings alone break them.
+var rulesWithoutFile = []rule{checkLogs, checkCompactionLags}
+
+// checkTogether checks the settings with which a server starts.
 func checkTogether(r Resolved) error {
-	for _, check := range []func(Resolved) error{
-		checkLogs, checkCleaner, checkCordoned, checkConnections, checkReplication, checkGroups, checkTieredDefaults,
-		checkBackup,
-	} {
+	for _, check := range rules {
 		if err := check(r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkChange refuses a change at run time for a conflict that it brings. One that was there before may have been
+// accepted by a node with another file, and must not stand in the way of all other changes.
+func checkChange(by []rule, before, after Resolved) error {
+	for _, check := range by {
+		err := check(after)
+		if err == nil {
+			continue
+		}
+		if old := check(before); old == nil || old.Error() != err.Error() {
 			return err
 		}
 	}
@@ -35,26 +55,17 @@ func checkLogs(r Resolved) error {
 	return nil
 }
 
-func checkCleaner(r Resolved) error {
+func checkCompactionLags(r Resolved) error {
 	topic := Effective(ScopeTopic, r.layers...)
 	if low, high := topic.Long("min.compaction.lag.ms"), topic.Long("max.compaction.lag.ms"); low > high {
 		return r.refuse("log.cleaner.min.compaction.lag.ms", "is more than log.cleaner.max.compaction.lag.ms, which is %d", high)
 	}
-	if threads := r.Long("log.cleaner.threads"); threads > 0 && r.Long("log.cleaner.dedupe.buffer.size")/threads <= 1<<20 {
-		return r.refuse("log.cleaner.dedupe.buffer.size", "must be more than 1 MiB for each of log.cleaner.threads (%d)", threads)
-	}
 	return nil
 }
 
-func checkCordoned(r Resolved) error {
-	cordoned, dirs := r.List("cordoned.log.dirs"), dataDirs(r)
-	for _, d := range cordoned {
-		if d == "*" && len(cordoned) > 1 {
-			return r.refuse("cordoned.log.dirs", "has * beside other directories")
-		}
-		if d != "*" && !slices.Contains(dirs, d) {
-			return r.refuse("cordoned.log.dirs", "names %s, which is not in log.dirs; if that disk was removed, unset cordoned.log.dirs", d)
-		}
+func checkCleaner(r Resolved) error {
+	if threads := r.Long("log.cleaner.threads"); threads > 0 && r.Long("log.cleaner.dedupe.buffer.size")/threads <= 1<<20 {
+		return r.refuse("log.cleaner.dedupe.buffer.size", "must be more than 1 MiB for each of log.cleaner.threads (%d)", threads)
 	}
 	return nil
 }

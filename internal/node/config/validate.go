@@ -288,9 +288,28 @@ func storedForPlugin(name string) bool {
 // (DynamicBrokerConfig.validate of Apache Kafka 4.4). It checks each changed setting
 // alone, and then everything that would be in force together.
 //
-// proposed is the layer after the change, and existing its values before. others are the
-// remaining layers.
-func ValidateBroker(existing map[string]string, proposed Layer, others ...Layer) error {
+// proposed is the layer after the change, and existing its values before. layers are those of the node that judges;
+// proposed replaces the one of its source.
+func ValidateBroker(existing map[string]string, proposed Layer, layers ...Layer) error {
+	return validateBroker(rules, existing, proposed, layers)
+}
+
+// ValidateBrokerWithoutFile is the part of ValidateBroker that holds whatever the brokers' files say.
+func ValidateBrokerWithoutFile(existing map[string]string, proposed Layer) error {
+	return validateBroker(rulesWithoutFile, existing, proposed, nil)
+}
+
+// DynamicLayer returns the stored settings of the broker with this resource name, or for "" those of all brokers.
+func DynamicLayer(broker string, values map[string]string) Layer {
+	if broker == "" {
+		return Layer{Source: SourceDynamicDefaultBroker, Values: values}
+	}
+	return Layer{Source: SourceDynamicBroker, Values: values}
+}
+
+func validateBroker(by []rule, existing map[string]string, proposed Layer, layers []Layer) error {
+	others := slices.DeleteFunc(slices.Clone(layers), func(l Layer) bool { return l.Source == proposed.Source })
+	before := Effective(ScopeBroker, append([]Layer{{Source: proposed.Source, Values: existing}}, others...)...)
 	r := Effective(ScopeBroker, append([]Layer{proposed}, others...)...)
 	for _, name := range changed(existing, proposed.Values) {
 		value := proposed.Values[name]
@@ -310,7 +329,7 @@ func ValidateBroker(existing map[string]string, proposed Layer, others ...Layer)
 			return err
 		}
 	}
-	return checkTogether(r)
+	return checkChange(by, before, r)
 }
 
 // fixedAtRunTime explains why a broker key cannot change at run time in a layer, or

@@ -51,8 +51,9 @@ func (b *Broker) alterConfigs(ctx context.Context, r *network.Request, req *kmsg
 	asked := make([]resourceChanges, len(req.Resources))
 	for i, res := range req.Resources {
 		asked[i].key = resourceKey{res.ResourceType, res.ResourceName}
+		asked[i].replaces = true
 		for _, c := range res.Configs {
-			asked[i].changes = append(asked[i].changes, configChange{c.Name, c.Value, c.Value == nil})
+			asked[i].changes = append(asked[i].changes, configChange{c.Name, c.Value, kmsg.IncrementalAlterConfigOpSet})
 		}
 	}
 	return configResponse(req, b.checkAndForward(ctx, r, asked, func(indexes ...int) kmsg.Request {
@@ -67,8 +68,7 @@ func (b *Broker) forwardConfigChanges(ctx context.Context, r *network.Request, r
 	for i, res := range req.Resources {
 		asked[i].key = resourceKey{res.ResourceType, res.ResourceName}
 		for _, c := range res.Configs {
-			null := c.Value == nil && c.Op != kmsg.IncrementalAlterConfigOpDelete
-			asked[i].changes = append(asked[i].changes, configChange{c.Name, c.Value, null})
+			asked[i].changes = append(asked[i].changes, configChange{c.Name, c.Value, c.Op})
 		}
 	}
 	return configResponse(req, b.checkAndForward(ctx, r, asked, func(indexes ...int) kmsg.Request {
@@ -89,6 +89,8 @@ func elementsAt[T any](all []T, indexes []int) (some []T) {
 type resourceChanges struct {
 	key     resourceKey
 	changes []configChange
+	// replaces is set if the keys that are not named are removed.
+	replaces bool
 }
 
 // checkAndForward returns an answer for each resource, in the order of the request. part returns a copy of the request
@@ -104,15 +106,20 @@ func (b *Broker) checkAndForward(
 	var accepted []int
 	for i, res := range asked {
 		refusals[i] = b.checkConfigChange(res.key, times[res.key], res.changes)
+		if refusals[i] == nil && res.key.kind == kmsg.ConfigResourceTypeBroker {
+			refusals[i] = b.checkOwnSettings(res)
+		}
 		if refusals[i] == nil {
 			accepted = append(accepted, i)
 		}
 	}
 	done := map[resourceKey]configAnswer{}
 	if len(accepted) > 0 {
+		before := b.d.Image()
 		for _, a := range configAnswers(b.forward(ctx, r, part(accepted...))) {
 			done[resourceKey{a.ResourceType, a.ResourceName}] = a
 		}
+		b.settleCordon(ctx, before)
 	}
 	answers := make([]configAnswer, len(asked))
 	for i, res := range asked {
@@ -131,11 +138,11 @@ func (b *Broker) checkAndForward(
 	return answers
 }
 
-// configChange is a key to change. null is set if a value is required but missing.
+// configChange is a key to change.
 type configChange struct {
 	key   string
 	value *string
-	null  bool
+	op    kmsg.IncrementalAlterConfigOp
 }
 
 // checkConfigChange returns an error for changes that are wrong whatever the controller's
@@ -152,7 +159,7 @@ func (b *Broker) checkConfigChange(r resourceKey, times int, changes []configCha
 		seen[c.key] = true
 	}
 	for _, c := range changes {
-		if c.null {
+		if c.value == nil && c.op != kmsg.IncrementalAlterConfigOpDelete {
 			return kerrors.New(kerrors.InvalidRequest, "Null value not supported for : %s", c.key)
 		}
 	}

@@ -83,7 +83,7 @@ func (b *Broker) describeLogDirs(_ context.Context, _ *network.Request, req *kms
 	resp := kmsg.NewPtrDescribeLogDirsResponse()
 	for _, d := range b.d.Replicas.DescribeLogDirs(filter) {
 		dir := kmsg.NewDescribeLogDirsResponseDir()
-		dir.Dir, dir.ErrorCode = d.Path, int16(d.Code)
+		dir.Dir, dir.ErrorCode = b.d.Config.AbsolutePath(d.Path), int16(d.Code)
 		dir.TotalBytes, dir.UsableBytes, dir.IsCordoned = d.TotalBytes, d.UsableBytes, d.Cordoned
 		byTopic := map[string][]kmsg.DescribeLogDirsResponseDirTopicPartition{}
 		for _, l := range d.Logs {

@@ -184,11 +184,11 @@ var errMode = kerrors.New(kerrors.ClusterAuthorizationFailed, "only super users 
 // So req must not be one that only validates.
 func guardMode[Q kmsg.Request, S kmsg.Response](
 	ctx context.Context, c *Controller, r *network.Request, req Q, validateOnly bool,
-	run func(*controller.Core, Q) controller.Result[S], refuse func(S),
+	run func(*controller.Core, Q, controller.Route) controller.Result[S], refuse func(S),
 ) kmsg.Response {
 	super := c.dispatcher.auth.IsSuperUser(r.Identity.Principal)
 	return submit(ctx, c, req, func(core *controller.Core, _ quorumcontroller.Input) controller.Result[S] {
-		result := run(core, req)
+		result := run(core, req, routeIn(ctx))
 		refused := !super && slices.ContainsFunc(result.Records, func(rec recordschema.MetadataRecord) bool {
 			setting, ok := rec.(*recordschema.ConfigRecord)
 			return ok && setting.Name == config.AuthorizerMode

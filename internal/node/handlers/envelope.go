@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/node/metadata/controller"
 	"github.com/tidemark-io/tidemark/internal/node/network"
 	"github.com/tidemark-io/tidemark/internal/node/wire"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
@@ -52,7 +53,9 @@ func (c *Controller) answerSealed(ctx context.Context, r *network.Request, env *
 		return nil, kerrors.PrincipalDeserializationFailure
 	}
 	who.Listener = r.Identity.Listener
-	if !c.dispatcher.auth.IsNode(r.Identity) {
+	if c.dispatcher.auth.IsNode(r.Identity) {
+		ctx = context.WithValue(ctx, routeKey{}, controller.Forwarded)
+	} else {
 		who = *r.Identity
 	}
 	inner := &network.Request{Conn: r.Conn, Identity: &who, ReceivedAt: r.ReceivedAt}
@@ -72,6 +75,14 @@ func (c *Controller) answerSealed(ctx context.Context, r *network.Request, env *
 	}
 	resp.SetVersion(inner.Header.Version)
 	return resp.AppendTo(wire.AppendResponseHeader(nil, inner.Header)), nil
+}
+
+type routeKey struct{}
+
+// routeIn tells whether the request of a context has come in the Envelope of a broker.
+func routeIn(ctx context.Context) controller.Route {
+	route, _ := ctx.Value(routeKey{}).(controller.Route)
+	return route
 }
 
 // forwardable reports whether a request may come in an Envelope. Its handler on the controller listener

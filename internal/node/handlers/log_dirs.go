@@ -15,7 +15,8 @@ import (
 func (b *Broker) alterReplicaLogDirs(_ context.Context, _ *network.Request, req *kmsg.AlterReplicaLogDirsRequest) *kmsg.AlterReplicaLogDirsResponse {
 	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
 	answerLogDirs(req, resp, func(path string, tp types.TopicPartition) kerrors.Code {
-		return kerrors.CodeOf(b.d.Replicas.MoveToDir(tp, path))
+		dir, _ := b.d.Config.DataDir(path)
+		return kerrors.CodeOf(b.d.Replicas.MoveToDir(tp, dir))
 	})
 	return resp
 }

@@ -29,6 +29,8 @@ type dirMoves struct {
 	closed  bool
 	turns   map[*logdir.Dir]chan struct{} // one move at a time copies into each
 	running sync.WaitGroup
+
+	preferred preferredDirs
 }
 
 // dirMove takes a replica to another data directory, in three steps:
@@ -66,8 +68,11 @@ func (m *Manager) MoveToDir(tp types.TopicPartition, path string) error {
 	m.dirMoves.mu.Lock()
 	defer m.dirMoves.mu.Unlock()
 	p, code := m.local(tp)
-	if code != kerrors.None || m.dirMoves.closed {
-		return kerrors.ReplicaNotAvailable // Kafka's tool asks again until a reassignment has created it
+	switch {
+	case m.dirMoves.closed:
+		return kerrors.ReplicaNotAvailable
+	case code != kerrors.None:
+		return m.preferDir(tp, to, code)
 	}
 	v, old := p.view.Load(), p.move.Load()
 	switch {
@@ -82,6 +87,18 @@ func (m *Manager) MoveToDir(tp types.TopicPartition, path string) error {
 		<-old.done
 	}
 	return m.redirect(p, to)
+}
+
+// preferDir answers for a replica that this broker does not have, and remembers where to create it.
+func (m *Manager) preferDir(tp types.TopicPartition, to *logdir.Dir, absent kerrors.Code) error {
+	if slices.Contains(m.CordonedDirs(), to.ID) {
+		return kerrors.New(kerrors.InvalidReplicaAssignment, "%s is cordoned", to.Path)
+	}
+	m.dirMoves.preferred.put(tp, to)
+	if absent == kerrors.UnknownTopicOrPartition {
+		return absent
+	}
+	return kerrors.ReplicaNotAvailable // Kafka's tool asks again until a reassignment has created it
 }
 
 // redirect replaces the copy of a partition that no dirMove works on. A copy in the directory that the

@@ -304,7 +304,7 @@ func (m *Manager) logOf(p *Partition, v *view, reg *image.Partition) (*log.Log, 
 	default:
 		dir = types.UnassignedDir
 	}
-	l, err := m.logs.CreateIn(dir, tp, p.tp.TopicID, *p.cfg)
+	l, err := m.logs.CreateIn(m.dirForNewLog(tp, dir), tp, p.tp.TopicID, *p.cfg)
 	if err == nil && !here && len(reg.Replicas) == 1 && (old || dir != assigned) {
 		begins := "empty"
 		if tiered {

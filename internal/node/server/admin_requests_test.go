@@ -43,14 +43,19 @@ func TestKIP113_OnlyReplicaMovesToAnotherDirectory(t *testing.T) {
 		partition int32
 		want      kerrors.Code
 	}{
-		{"/a", 0, kerrors.None}, {"/b", 0, kerrors.None}, {"/c", 0, kerrors.LogDirNotFound}, {"/a", 99, kerrors.ReplicaNotAvailable},
+		{"/a", 0, kerrors.None}, {"/b", 0, kerrors.None}, {"/c", 0, kerrors.LogDirNotFound}, {"/a", 99, kerrors.UnknownTopicOrPartition},
 	} {
-		req := &kmsg.AlterReplicaLogDirsRequest{Version: 2, Dirs: []kmsg.AlterReplicaLogDirsRequestDir{
-			{Dir: tc.dir, Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: "t", Partitions: []int32{tc.partition}}}},
-		}}
-		if got := kerrors.Code(testkit.Do(conn, req, kmsg.NewPtrAlterReplicaLogDirsResponse()).Topics[0].Partitions[0].ErrorCode); got != tc.want {
+		if got := moveToDir(conn, tc.partition, tc.dir); got != tc.want {
 			t.Errorf("t-%d to %s: %s, want %s", tc.partition, tc.dir, got.Name(), tc.want.Name())
 		}
 	}
 	n.logs.find(t, `(moved a log here.* dir=/b )`)
+}
+
+// moveToDir asks for a partition of the topic t in a data directory.
+func moveToDir(conn *testkit.RawConn, partition int32, dir string) kerrors.Code {
+	req := &kmsg.AlterReplicaLogDirsRequest{Version: 2, Dirs: []kmsg.AlterReplicaLogDirsRequestDir{
+		{Dir: dir, Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: "t", Partitions: []int32{partition}}}},
+	}}
+	return kerrors.Code(testkit.Do(conn, req, kmsg.NewPtrAlterReplicaLogDirsResponse()).Topics[0].Partitions[0].ErrorCode)
 }

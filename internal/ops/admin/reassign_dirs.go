@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"time"
 
@@ -55,7 +54,7 @@ func (p *Plan) moveDirs(a Assignment, dirs []cluster.Dir) (moves []dirMove) {
 				continue
 			}
 			broker := to.Replicas[i]
-			at := slices.IndexFunc(dirs, func(d cluster.Dir) bool { return d.Broker == broker && path.Clean(d.Path) == path.Clean(wanted) })
+			at := cluster.IndexOfDir(dirs, broker, wanted)
 			now := dirOf(dirs, broker, to.place())
 			why := ""
 			switch {
@@ -117,7 +116,8 @@ func awaitDirs(ctx context.Context, r *cluster.Reader, moves []dirMove) error {
 			What: fmt.Sprintf("move %s to %s of broker %d", first.place, first.path, first.broker), Err: err,
 			Fix: "the other moves go on; run the command again for the rest",
 		}
-		if !errors.Is(err, kerr.ReplicaNotAvailable) && !errors.Is(err, kerr.NotLeaderForPartition) {
+		notThereYet := errors.Is(err, kerr.ReplicaNotAvailable) || errors.Is(err, kerr.UnknownTopicOrPartition)
+		if !notThereYet && !errors.Is(err, kerr.NotLeaderForPartition) {
 			return failure
 		}
 		moves = left

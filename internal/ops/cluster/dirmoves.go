@@ -3,7 +3,9 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"path"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -16,6 +18,27 @@ type Future struct {
 	Size int64
 	// Lag is the number of offsets that it lacks.
 	Lag int64
+}
+
+// IndexOfDir returns the place in dirs of the directory that a person names, or -1. A broker tells absolute paths even if
+// its log.dirs has relative ones, so a relative name stands for the only directory that ends with it.
+func IndexOfDir(dirs []Dir, broker int32, name string) int {
+	name = path.Clean(name)
+	end := path.Join("/", name) // without a leading ..
+	var similar []int
+	for i, d := range dirs {
+		switch told := path.Clean(d.Path); {
+		case d.Broker != broker:
+		case told == name:
+			return i
+		case !path.IsAbs(name) && strings.HasSuffix(told, end):
+			similar = append(similar, i)
+		}
+	}
+	if len(similar) != 1 {
+		return -1
+	}
+	return similar[0]
 }
 
 // MoveToDir asks a broker to move some of its replicas into the data directory at path. For a replica that

@@ -321,7 +321,7 @@ func parseResource(s string) (kmsg.ConfigResourceType, string) {
 func (w *world) incremental(a args, out *strings.Builder) recs {
 	req := incrementalRequest(a.d.Input)
 	req.ValidateOnly = a.has("validate-only")
-	r := w.core.IncrementalAlterConfigs(req)
+	r := w.core.IncrementalAlterConfigs(req, Direct)
 	for _, res := range r.Response.Resources {
 		fmt.Fprintf(out, "%d/%s: %s\n", res.ResourceType, res.ResourceName, codeLine(res.ErrorCode, res.ErrorMessage))
 	}
@@ -391,7 +391,7 @@ func (w *world) replaceConfigs(a args, out *strings.Builder) recs {
 		}
 		req.Resources = append(req.Resources, res)
 	}
-	r := w.core.AlterConfigs(req)
+	r := w.core.AlterConfigs(req, Direct)
 	for _, res := range r.Response.Resources {
 		fmt.Fprintf(out, "%d/%s: %s\n", res.ResourceType, res.ResourceName, codeLine(res.ErrorCode, res.ErrorMessage))
 	}

@@ -1,11 +1,12 @@
 package controller
 
 import (
-	"slices"
+	"strconv"
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
 )
 
 // scopes maps the resources whose configs can be changed to the tables of their settings.
@@ -14,8 +15,8 @@ var scopes = map[image.ResourceType]config.Scope{
 	image.ResourceGroup: config.ScopeGroup, image.ResourceClientMetrics: config.ScopeClientMetrics,
 }
 
-// checkConfigs checks the configs that a resource would have after a change, together with
-// the other settings in force on this node. Kafka uses another error code for brokers and
+// checkConfigs checks the configs that a resource would have after a change: those of topics and groups
+// together with the settings in force on this node. Kafka uses another error code for brokers and
 // subscriptions (ConfigAdminManager, ClientMetricsConfigs.validate).
 func (c *Core) checkConfigs(r image.Resource, proposed map[string]string) *kerrors.Error {
 	layers := c.now().Configs.BrokerLayers(c.opts.Node)
@@ -31,12 +32,7 @@ func (c *Core) checkConfigs(r image.Resource, proposed map[string]string) *kerro
 		err = config.ValidateGroup(stored, proposed, layers...)
 	case image.ResourceBroker:
 		code = kerrors.InvalidRequest
-		changed := config.SourceDynamicBroker
-		if r.Name == "" {
-			changed = config.SourceDynamicDefaultBroker
-		}
-		others := slices.DeleteFunc(layers, func(l config.Layer) bool { return l.Source == changed })
-		err = config.ValidateBroker(stored, config.Layer{Source: changed, Values: proposed}, others...)
+		err = config.ValidateBrokerWithoutFile(stored, config.DynamicLayer(r.Name, proposed))
 	case image.ResourceClientMetrics:
 		code, err = kerrors.InvalidRequest, config.ValidateClientMetrics(proposed)
 	default:
@@ -48,10 +44,52 @@ func (c *Core) checkConfigs(r image.Resource, proposed map[string]string) *kerro
 	return nil
 }
 
+// Route is how a change of settings has reached the controller.
+type Route int8
+
+// The routes of a change.
+const (
+	Direct    Route = iota
+	Forwarded       // by a broker, which has judged the settings of brokers by its own file
+)
+
+// checkDirect returns the records of a change, unless they are for brokers and do not fit this controller's file. That
+// stands in for the file of a broker that was not asked, for example because it is down.
+func (c *Core) checkDirect(r image.Resource, records []recordschema.MetadataRecord) ([]recordschema.MetadataRecord, error) {
+	if r.Type != image.ResourceBroker {
+		return records, nil
+	}
+	var changes []*recordschema.ConfigRecord
+	for _, rec := range records {
+		if change, ok := rec.(*recordschema.ConfigRecord); ok {
+			changes = append(changes, change)
+		}
+	}
+	stored := c.now().Configs.Get(r.Type, r.Name)
+	proposed := afterRecords(stored, changes)
+	layers := c.now().Configs.BrokerLayers(c.opts.Node)
+	if err := config.ValidateBroker(stored, config.DynamicLayer(r.Name, proposed), layers...); err != nil {
+		return nil, kerrors.New(kerrors.InvalidRequest, "%v", err)
+	}
+	if err := c.opts.CheckCordon(stored[config.CordonSetting], proposed[config.CordonSetting]); err != nil {
+		return nil, kerrors.New(kerrors.InvalidConfig, "%v. A controller knows only its own directories: send the change to broker %s", err, r.Name)
+	}
+	return records, nil
+}
+
 // isList reports whether a config is a list. Only those support append and subtract.
 func isList(t image.ResourceType, key string) bool {
 	k, known := config.Lookup(scopes[t], key)
 	return known && k.Type == config.TypeList
+}
+
+// unstoredList returns the list that an append or a subtraction changes if none is stored. This node's file says nothing
+// about what belongs to another broker alone.
+func (c *Core) unstoredList(r image.Resource, key string) string {
+	if k, _ := config.Lookup(scopes[r.Type], key); k.PerBroker && r.Name != strconv.Itoa(int(c.opts.NodeID)) {
+		return config.Effective(config.ScopeBroker).String(key)
+	}
+	return c.fixedConfig(r.Type, key)
 }
 
 // fixedConfig returns the value of a config that nobody has changed at run time: from the

@@ -37,7 +37,7 @@ func TestConfigRules(t *testing.T) {
 		{cluster, "log.retention.ms", "0", kerrors.InvalidRequest},
 		{cluster, "log.retention.ms", "many", kerrors.InvalidRequest},
 		{cluster, "node.id", "2", kerrors.InvalidRequest},
-		{cluster, "max.connections.per.ip", "0", kerrors.InvalidRequest}, // the change removes the overrides
+		{cluster, "max.connections.per.ip", "0", kerrors.None}, // the files of the brokers may have overrides
 		{broker, "max.connections.per.ip", "0", kerrors.None},
 		{image.Resource{Type: image.ResourceGroup, Name: "g"}, "consumer.session.timeout.ms", "1", kerrors.InvalidConfig},
 		{image.Resource{Type: image.ResourceClientMetrics, Name: "m"}, "interval.ms", "1", kerrors.InvalidRequest},

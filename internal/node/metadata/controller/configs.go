@@ -39,7 +39,7 @@ func setOp(ops []configOp, key, value string) []configOp {
 // IncrementalAlterConfigs changes single config keys (KIP-339;
 // ConfigurationControlManager.incrementalAlterConfigs). If one change to a resource
 // fails, none of its changes take effect. Other resources are not affected.
-func (c *Core) IncrementalAlterConfigs(req *kmsg.IncrementalAlterConfigsRequest) Result[*kmsg.IncrementalAlterConfigsResponse] {
+func (c *Core) IncrementalAlterConfigs(req *kmsg.IncrementalAlterConfigsRequest, route Route) Result[*kmsg.IncrementalAlterConfigsResponse] {
 	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
 	resp.Version = req.Version
 	seen := map[image.Resource]int{}
@@ -51,6 +51,9 @@ func (c *Core) IncrementalAlterConfigs(req *kmsg.IncrementalAlterConfigsRequest)
 		rr := &req.Resources[i]
 		resource := resourceOf(rr.ResourceType, rr.ResourceName)
 		recs, err := c.incrementalResource(resource, rr, seen)
+		if err == nil && route == Direct {
+			recs, err = c.checkDirect(resource, recs)
+		}
 		if errors.Is(err, errAnswered) {
 			continue
 		}
@@ -167,22 +170,26 @@ func (c *Core) applyOp(r image.Resource, op configOp, current *string) (*string,
 	if !isList(r.Type, op.key) {
 		return nil, kerrors.New(kerrors.InvalidConfig, "Can't %s to key %s because its type is not LIST.", name, op.key)
 	}
-	value := c.fixedConfig(r.Type, op.key)
+	value := c.unstoredList(r, op.key)
 	if current != nil {
 		value = *current
 	}
+	return new(ChangeList(value, op.op, *op.value)), nil
+}
+
+// ChangeList appends items to the value of a list, or subtracts them.
+func ChangeList(value string, op kmsg.IncrementalAlterConfigOp, items string) string {
 	list := splitList(value)
-	for _, item := range strings.Split(*op.value, ",") {
+	for _, item := range strings.Split(items, ",") {
 		i := slices.Index(list, item)
 		switch {
-		case name == "APPEND" && i < 0:
+		case op == kmsg.IncrementalAlterConfigOpAppend && i < 0:
 			list = append(list, item)
-		case name == "SUBTRACT" && i >= 0:
+		case op == kmsg.IncrementalAlterConfigOpSubtract && i >= 0:
 			list = slices.Delete(list, i, i+1)
 		}
 	}
-	next := strings.Join(list, ",")
-	return &next, nil
+	return strings.Join(list, ",")
 }
 
 func splitList(value string) []string {
@@ -357,7 +364,7 @@ func (c *Core) restoreLeaderless(cleared map[string]bool) (out []recordschema.Me
 }
 
 // AlterConfigs replaces all configs of a resource. KIP-339 has deprecated this request.
-func (c *Core) AlterConfigs(req *kmsg.AlterConfigsRequest) Result[*kmsg.AlterConfigsResponse] {
+func (c *Core) AlterConfigs(req *kmsg.AlterConfigsRequest, route Route) Result[*kmsg.AlterConfigsResponse] {
 	resp := kmsg.NewPtrAlterConfigsResponse()
 	resp.Version = req.Version
 	seen := map[image.Resource]int{}
@@ -367,7 +374,11 @@ func (c *Core) AlterConfigs(req *kmsg.AlterConfigsRequest) Result[*kmsg.AlterCon
 	var records []recordschema.MetadataRecord
 	for i := range req.Resources {
 		rr := &req.Resources[i]
-		recs, err := c.replaceResource(resourceOf(rr.ResourceType, rr.ResourceName), rr, seen)
+		resource := resourceOf(rr.ResourceType, rr.ResourceName)
+		recs, err := c.replaceResource(resource, rr, seen)
+		if err == nil && route == Direct {
+			recs, err = c.checkDirect(resource, recs)
+		}
 		if errors.Is(err, errAnswered) {
 			continue
 		}

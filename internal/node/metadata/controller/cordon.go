@@ -5,12 +5,11 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
-
-const configCordoned = "cordoned.log.dirs"
 
 // hasUncordonedDir reports whether a broker may get new replicas (KIP-1066). A broker tells its
 // cordons in its heartbeats, and a new registration forgets them. The stored setting * needs no
@@ -26,7 +25,7 @@ func (c *Core) hasUncordonedDir(b *image.Broker) bool {
 }
 
 func (c *Core) cordonsAll(broker int32) bool {
-	value, _ := c.now().Configs.Value(image.ResourceBroker, strconv.Itoa(int(broker)), configCordoned)
+	value, _ := c.now().Configs.Value(image.ResourceBroker, strconv.Itoa(int(broker)), config.CordonSetting)
 	return strings.TrimSpace(value) == "*"
 }
 
@@ -34,6 +33,6 @@ func (c *Core) cordonsAll(broker int32) bool {
 // and a new broker with its id would get no replicas.
 func (c *Core) planUncordoned(p *plan, broker int32) {
 	if c.cordonsAll(broker) {
-		p.add(&recordschema.ConfigRecord{ResourceType: int8(image.ResourceBroker), ResourceName: strconv.Itoa(int(broker)), Name: configCordoned})
+		p.add(&recordschema.ConfigRecord{ResourceType: int8(image.ResourceBroker), ResourceName: strconv.Itoa(int(broker)), Name: config.CordonSetting})
 	}
 }

@@ -164,7 +164,7 @@ func (w *world) answer(req kmsg.Request) (kmsg.Response, recs) {
 		r := w.core.DeleteTopics(req, nil)
 		return r.Response, r.Records
 	case *kmsg.IncrementalAlterConfigsRequest:
-		r := w.core.IncrementalAlterConfigs(req)
+		r := w.core.IncrementalAlterConfigs(req, Direct)
 		return r.Response, r.Records
 	case *kmsg.ElectLeadersRequest:
 		r := w.core.ElectLeaders(req)

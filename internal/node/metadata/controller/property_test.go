@@ -239,7 +239,7 @@ func (m *machine) stepConfig() recs {
 	}
 	r.Configs = append(r.Configs, c)
 	req.Resources = append(req.Resources, r)
-	return m.core.IncrementalAlterConfigs(req).Records
+	return m.core.IncrementalAlterConfigs(req, Direct).Records
 }
 
 func (m *machine) stepAlter() recs {
