@@ -21,6 +21,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/telemetry"
 	"github.com/tidemark-io/tidemark/internal/node/wire"
 	"github.com/tidemark-io/tidemark/internal/protocol/apis"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // Forwarder sends a request to the active controller and waits for its answer.
@@ -40,6 +41,7 @@ type BrokerDeps struct {
 	NodeID        int32
 	ClusterID     string
 	Config        *config.ServerConfig
+	Endpoints     []types.Endpoint    // that this broker advertises
 	Image         func() *image.Image // newest published metadata
 	Replicas      *replica.Manager
 	Mirrors       *mirrorfetch.Service

@@ -74,18 +74,30 @@ func (b *Broker) metadata(ctx context.Context, r *network.Request, req *kmsg.Met
 	return resp
 }
 
+// metadataNodes lists the live brokers. A client replaces all addresses that it knows by this list, and librdkafka
+// never connects again after an empty one. So a broker that knows no live one, such as the last to stop, names itself,
+// though not as a leader or as the controller. DescribeCluster lists only the live ones, because it routes no client.
 func (b *Broker) metadataNodes(resp *kmsg.MetadataResponse, im *image.Image, to *network.Conn) {
 	for registered := range im.Cluster.All() {
-		n, ok := b.aliveNode(im, registered.ID, to)
-		if !ok {
-			continue
+		if n, ok := b.aliveNode(im, registered.ID, to); ok {
+			resp.Brokers = append(resp.Brokers, metadataBroker(n))
 		}
-		br := kmsg.NewMetadataResponseBroker()
-		br.NodeID, br.Host, br.Port, br.Rack = n.ID, n.Host, n.Port, n.Rack
-		resp.Brokers = append(resp.Brokers, br)
 	}
 	resp.ClusterID = &b.d.ClusterID
 	resp.ControllerID = randomNode(resp.Brokers)
+	if len(resp.Brokers) > 0 {
+		return
+	}
+	self := &image.Broker{ID: b.d.NodeID, Endpoints: b.d.Endpoints, Rack: b.d.Config.Rack} // it may be unregistered
+	if n, ok := b.nodeOf(self, to); ok {
+		resp.Brokers = append(resp.Brokers, metadataBroker(n))
+	}
+}
+
+func metadataBroker(n node) kmsg.MetadataResponseBroker {
+	br := kmsg.NewMetadataResponseBroker()
+	br.NodeID, br.Host, br.Port, br.Rack = n.ID, n.Host, n.Port, n.Rack
+	return br
 }
 
 func randomNode(brokers []kmsg.MetadataResponseBroker) int32 {

@@ -312,6 +312,7 @@ func (b *brokerRole) seeingItself(ctx context.Context, ready func(*image.Broker)
 func (b *brokerRole) deps() handlers.BrokerDeps {
 	return handlers.BrokerDeps{
 		NodeID: b.cfg.NodeID, ClusterID: b.dirs.ClusterID, Config: b.cfg,
+		Endpoints:     b.brokerEndpoints(),
 		Image:         func() *image.Image { return b.loader.Image() },
 		Replicas:      b.replicas,
 		Differences:   b.agreement.Differences,

@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"context"
 	"net"
+	"net/netip"
 	"sync"
 	"syscall"
 	"testing"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 )
@@ -41,4 +43,31 @@ func TestReadingsSideBySidePassABrokerThatIsDown(t *testing.T) {
 		})
 	}
 	readers.Wait()
+}
+
+func TestAFencedBrokerThatNamesItselfIsNotAlive(t *testing.T) {
+	for _, fenced := range []bool{true, false} {
+		fake := must(kfake.NewCluster(kfake.NumBrokers(1)))
+		t.Cleanup(fake.Close)
+		addr := netip.MustParseAddrPort(fake.ListenAddrs()[0])
+		fake.Control(func(req kmsg.Request) (kmsg.Response, error, bool) {
+			fake.KeepControl()
+			switch resp := req.ResponseKind().(type) {
+			case *kmsg.MetadataResponse:
+				resp.ControllerID = -1
+				resp.Brokers = []kmsg.MetadataResponseBroker{{Host: addr.Addr().String(), Port: int32(addr.Port())}}
+				return resp, nil, true
+			case *kmsg.DescribeClusterResponse:
+				if !fenced {
+					resp.Brokers = make([]kmsg.DescribeClusterResponseBroker, 1)
+				}
+				return resp, nil, true
+			}
+			return nil, nil, false
+		})
+		nodes := must(cluster.New(connect(t, addr.String()), time.Minute).Nodes(t.Context()))
+		if alive := len(nodes.Brokers) > 0; alive == fenced {
+			t.Errorf("fenced is %v, and the live brokers are %v", fenced, nodes.Brokers)
+		}
+	}
 }

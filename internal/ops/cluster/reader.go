@@ -218,8 +218,27 @@ func (r *Reader) metadata(ctx context.Context, req *kmsg.MetadataRequest) (*kmsg
 		}
 		resp = newer.(*kmsg.MetadataResponse)
 	}
+	resp = r.withoutFenced(ctx, resp)
 	r.remember(req, resp)
 	return resp, nil
+}
+
+// withoutFenced removes a broker that has named itself only because it knows no live one. Such a broker names no
+// controller. Neither does a cluster with ZooKeeper during an election, so DescribeCluster has to confirm it.
+func (r *Reader) withoutFenced(ctx context.Context, resp *kmsg.MetadataResponse) *kmsg.MetadataResponse {
+	if len(resp.Brokers) != 1 || resp.ControllerID >= 0 {
+		return resp
+	}
+	answer, err := r.Ask(ctx, resp.Brokers[0].NodeID, kmsg.NewPtrDescribeClusterRequest())
+	if err != nil {
+		return resp
+	}
+	if live := answer.(*kmsg.DescribeClusterResponse); live.ErrorCode != 0 || len(live.Brokers) > 0 {
+		return resp
+	}
+	without := *resp
+	without.Brokers = nil
+	return &without
 }
 
 // is reports whether the client has reached this broker. It knows a seed only by its address.
