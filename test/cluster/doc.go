@@ -14,6 +14,9 @@
 //
 //	go test ./test/cluster -v -artifacts -timeout 90m -run TestRandomOperator -operator.for=1h
 //
+// TestClientsKeepTheirRecords counts the records of each client library that the manual lists as tested. A new library
+// needs a row in both lists, and a program in test/conformance/clients/ledger.
+//
 // TestQueues adds a share group on a compacted topic with transactions. With -queues or -soak, the
 // tests of faults have one too.
 //
