@@ -321,7 +321,7 @@ func (c *produceCall) fillEndpoints(resp *kmsg.ProduceResponse) {
 }
 
 // describeProducers answers DescribeProducers (61), version 0 (KIP-664), with the producers
-// whose state the partition's leader keeps.
+// whose state this broker's replica keeps.
 func (b *Broker) describeProducers(_ context.Context, _ *network.Request, req *kmsg.DescribeProducersRequest) *kmsg.DescribeProducersResponse {
 	var in []types.TopicPartition
 	for _, t := range req.Topics {

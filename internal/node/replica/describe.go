@@ -1,15 +1,16 @@
 package replica
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
+	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
-// DescribeProducers lists the active producers of partitions this broker leads.
+// DescribeProducers lists the active producers that this broker's replicas know. Followers answer too, so that an
+// operator can compare replicas (KIP-664). A leader that may have been replaced sends its client to the successor.
 func (m *Manager) DescribeProducers(in []types.TopicPartition) []DescribeProducersResult {
 	results := make([]DescribeProducersResult, len(in))
 	for i, tp := range in {
@@ -18,7 +19,10 @@ func (m *Manager) DescribeProducers(in []types.TopicPartition) []DescribeProduce
 		p, code := m.lookup(types.TopicIDPartition{Topic: tp.Topic, Partition: tp.Partition}, kerrors.UnknownTopicOrPartition)
 		if code == kerrors.None {
 			v := p.view.Load()
-			code = cmp.Or(v.leading(-1), p.confirm(v))
+			code = v.readable(-1, false)
+			if code == kerrors.None && v.Role == partition.RoleLeader {
+				code = p.confirm(v)
+			}
 			if code == kerrors.None {
 				res.Producers = producersOf(v)
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // The leader's own setting is strict. It says so only after the follower has the record.
@@ -115,5 +116,19 @@ func TestLacksRecords(t *testing.T) {
 		if got := lacksRecords(tc.batches, 5); got != tc.want {
 			t.Errorf("%s: %t", name, got)
 		}
+	}
+}
+
+func TestKIP664_FollowerDescribesItsProducers(t *testing.T) {
+	l := newFakeLeader(t, vfs.NewMem())
+	l.addPartition(0, 2)
+	copied := l.records(0)
+	copied.RecordBatches = idempotentBatch(t, 5, 0, 0, number(1))
+	record.Batch(copied.RecordBatches).SetPartitionLeaderEpoch(0)
+	l.next().answer(copied)
+	l.awaitDurable(1)
+	got := l.m.DescribeProducers([]types.TopicPartition{first.TopicPartition()})[0]
+	if got.Code != kerrors.None || len(got.Producers) != 1 || got.Producers[0].ProducerID != 5 {
+		t.Errorf("%+v", got)
 	}
 }

@@ -337,6 +337,35 @@ func (r *Reader) LogEnds(ctx context.Context, broker int32, partitions []TopicPa
 	return cover.Of(ends, lacking.gaps(what+" of")...)
 }
 
+// LedBy returns those of some partitions for which a broker itself confirms that it leads them. The others are gaps.
+// It asks for the log start offsets, because a new leader may refuse to tell the ends.
+func (r *Reader) LedBy(ctx context.Context, broker int32, partitions []TopicPartition) cover.Reading[[]TopicPartition] {
+	const consumerReplica, earliest = -1, -2
+	req := r.logEndsRequest(partitions)
+	req.ReplicaID = consumerReplica
+	for _, t := range req.Topics {
+		for i := range t.Partitions {
+			t.Partitions[i].Timestamp = earliest
+		}
+	}
+	resp, err := r.Ask(ctx, broker, req)
+	if err != nil {
+		return cover.Of[[]TopicPartition](nil, GapOf(fmt.Sprintf("the partitions on broker %d", broker), err))
+	}
+	refusals := map[TopicPartition]error{}
+	takeTags(resp, func(at TopicPartition, _ kmsg.Tags, code int16) { refusals[at] = kerr.ErrorForCode(code) })
+	var led []TopicPartition
+	var lacking missing
+	for _, at := range partitions {
+		if err, answered := refusals[at]; err != nil || !answered {
+			lacking.add(at.String(), cmp.Or(err, logbounds.ErrNoAnswer))
+			continue
+		}
+		led = append(led, at)
+	}
+	return cover.Of(led, lacking.gaps("partition")...)
+}
+
 // Dir is a data directory of a broker.
 type Dir struct {
 	Broker int32

@@ -29,7 +29,7 @@ func Producers(ctx context.Context, r *cluster.Reader, partitions []cluster.Topi
 	led, gaps := leaders(ctx, r, partitions)
 	var all []Producer
 	for _, read := range cluster.Each(slices.Sorted(maps.Keys(led)), func(leader int32) cover.Reading[[]Producer] {
-		return producersOn(ctx, r, leader, led[leader])
+		return producersOfLeader(ctx, r, leader, led[leader])
 	}) {
 		some, lacking := cover.Seen(read)
 		all, gaps = append(all, some...), append(gaps, lacking...)
@@ -40,11 +40,8 @@ func Producers(ctx context.Context, r *cluster.Reader, partitions []cluster.Topi
 	return cover.Of(all, gaps...)
 }
 
-// byTopic has the numbers of some partitions.
-type byTopic map[string][]int32
-
 // leaders sorts partitions by their leaders.
-func leaders(ctx context.Context, r *cluster.Reader, partitions []cluster.TopicPartition) (map[int32]byTopic, cover.Gaps) {
+func leaders(ctx context.Context, r *cluster.Reader, partitions []cluster.TopicPartition) (map[int32][]cluster.TopicPartition, cover.Gaps) {
 	names := make([]string, len(partitions))
 	for i, p := range partitions {
 		names[i] = p.Topic
@@ -54,7 +51,7 @@ func leaders(ctx context.Context, r *cluster.Reader, partitions []cluster.TopicP
 		return nil, cover.Gaps{cluster.GapOf("producers", err)}
 	}
 	layout, gaps := cover.Seen(read)
-	led, asked := map[int32]byTopic{}, map[cluster.TopicPartition]bool{}
+	led, asked := map[int32][]cluster.TopicPartition{}, map[cluster.TopicPartition]bool{}
 	for _, p := range partitions {
 		if asked[p] { // a broker may refuse a request that has a partition twice
 			continue
@@ -69,21 +66,34 @@ func leaders(ctx context.Context, r *cluster.Reader, partitions []cluster.TopicP
 			gaps = append(gaps, cluster.GapOf("producers of "+p.String(), kerr.LeaderNotAvailable))
 			continue
 		}
-		if led[leader] == nil {
-			led[leader] = byTopic{}
-		}
-		led[leader][p.Topic] = append(led[leader][p.Topic], p.Partition)
+		led[leader] = append(led[leader], p)
 	}
 	return led, gaps
 }
 
-func producersOn(ctx context.Context, r *cluster.Reader, leader int32, partitions byTopic) cover.Reading[[]Producer] {
-	req := kmsg.NewPtrDescribeProducersRequest()
-	unanswered := 0
-	for _, topic := range slices.Sorted(maps.Keys(partitions)) {
-		unanswered += len(partitions[topic])
-		req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: topic, Partitions: partitions[topic]})
+// producersOfLeader first has the broker confirm that it leads. The metadata may be old, and a follower answers
+// DescribeProducers too, however far it is behind. A broker that has just led has all that was committed by then.
+func producersOfLeader(ctx context.Context, r *cluster.Reader, leader int32, partitions []cluster.TopicPartition) cover.Reading[[]Producer] {
+	led, gaps := cover.Seen(r.LedBy(ctx, leader, partitions))
+	for i := range gaps {
+		gaps[i].What = "producers of " + gaps[i].What
 	}
+	if len(led) == 0 {
+		return cover.Of[[]Producer](nil, gaps...)
+	}
+	return cover.Lacking(producersOn(ctx, r, leader, led), gaps...)
+}
+
+func producersOn(ctx context.Context, r *cluster.Reader, leader int32, partitions []cluster.TopicPartition) cover.Reading[[]Producer] {
+	byTopic := map[string][]int32{}
+	for _, p := range partitions {
+		byTopic[p.Topic] = append(byTopic[p.Topic], p.Partition)
+	}
+	req := kmsg.NewPtrDescribeProducersRequest()
+	for _, topic := range slices.Sorted(maps.Keys(byTopic)) {
+		req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: topic, Partitions: byTopic[topic]})
+	}
+	unanswered := len(partitions)
 	resp, err := r.Ask(ctx, leader, req)
 	if err != nil {
 		return cover.Of[[]Producer](nil, cluster.GapOf(fmt.Sprintf("producers on broker %d", leader), err))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
 func TestWhatMayBeAborted(t *testing.T) {
@@ -131,5 +132,18 @@ func wantUnknown(t *testing.T, r *cluster.Reader) {
 	}
 	if err := Abort(t.Context(), r, &open[0], true); !errors.Is(err, ErrNotAsked) {
 		t.Errorf("abort: %v", err)
+	}
+}
+
+// The metadata still names a broker that is now a follower, and lacks the marker.
+func TestNothingHangsOnTheWordOfAFollower(t *testing.T) {
+	fake, r := leader(t, kerr.SecurityDisabled, 10, 10)
+	fake.ControlKey(kmsg.ListOffsets.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		fake.KeepControl()
+		asked := req.(*kmsg.ListOffsetsRequest)
+		return testkit.FailedListing(asked, kerr.NotLeaderForPartition), nil, asked.ReplicaID == -1
+	})
+	if open, gaps := cover.Seen(Read(t.Context(), r, orders)); len(open) > 0 || len(gaps) != 1 {
+		t.Errorf("%+v, with the gaps %v", open, gaps)
 	}
 }
