@@ -115,7 +115,8 @@ func (b *Broker) readShareFetch(r *network.Request, req *kmsg.ShareFetchRequest,
 	}
 	in.Fetch = &sharefetch.Limits{
 		MaxWait: time.Duration(fetchWaitMs(req.MaxWaitMillis, r.Conn.MaxIdle())) * time.Millisecond, MinBytes: int(min(req.MinBytes, maxBytes)),
-		MaxBytes: int(max(maxBytes, 0)), MaxRecords: int64(req.MaxRecords), Exact: req.ShareAcquireMode == recordLimitMode,
+		MaxBytes: int(max(maxBytes, 0)), MaxRecords: int64(req.MaxRecords), BatchSize: int64(req.BatchSize),
+		Exact: req.ShareAcquireMode == recordLimitMode,
 	}
 	return nil
 }

@@ -93,7 +93,10 @@ func (q *queue) deliverFrom(r *request, to *Answer, from int64) (d sharepartitio
 		return d, -1, nil
 	}
 	q.update(func(now sharepartition.Now) {
-		want := sharepartition.Want{Holder: r.session.holder, MaxRecords: r.left.MaxRecords, Exact: r.left.Exact, Beside: len(to.Acquired) > 0}
+		want := sharepartition.Want{
+			Holder: r.session.holder, MaxRecords: r.left.MaxRecords, BatchSize: r.left.BatchSize,
+			Exact: r.left.Exact, Beside: len(to.Acquired) > 0,
+		}
 		d = q.core.Acquire(now, want, from, s.batches)
 	})
 	if d.Count == 0 && len(to.Acquired) > 0 {

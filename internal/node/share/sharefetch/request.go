@@ -46,6 +46,7 @@ type Limits struct {
 	MaxWait            time.Duration
 	MinBytes, MaxBytes int
 	MaxRecords         int64
+	BatchSize          int64
 	Exact              bool
 	// Admit, if not nil, is asked before records of at most that size are acquired. If it refuses, the fetch ends. It must
 	// not block. It is called by one goroutine at a time, and not after the response.

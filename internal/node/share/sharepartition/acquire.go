@@ -13,6 +13,8 @@ type Batch struct {
 type Want struct {
 	Holder     *Holder
 	MaxRecords int64
+	// BatchSize is the size from which a range takes no further batch. It counts if it is positive, and not with Exact.
+	BatchSize int64
 	// Exact keeps to MaxRecords. Otherwise the last batch is acquired to its end, within maxBeyondLocks.
 	Exact bool
 	// Beside is set if the fetch has other records of this queue already.
@@ -131,7 +133,8 @@ func (a *acquisition) takeFrom(b Batch, first int64) int64 {
 //
 // From half of the limit on, records are delivered without others, and in half as large a part of their
 // batch each time. The last delivery is of one record. So a record that crashes its worker does not use up
-// the deliveries of its neighbours (SharePartition.shouldThrottleRecordsDelivery).
+// the deliveries of its neighbours (SharePartition.shouldThrottleRecordsDelivery). Kafka does not do this with a
+// limit of 2, and gives up the neighbours too.
 func (a *acquisition) most(b Batch, deliveries int16) int64 {
 	n, limit := b.Last-b.First+1, a.q.Config.DeliveryLimit
 	if suspectFrom := min(max(2, (limit+1)/2), limit-1); deliveries >= suspectFrom {
@@ -160,9 +163,15 @@ func (a *acquisition) take(first, last int64) {
 		sinceMs: a.now.TickMs, dueMs: a.now.TickMs + a.q.Config.LockMs,
 	}
 	a.Count += r.count()
-	if n := len(a.Ranges); n > 0 && a.Ranges[n-1].Last == first-1 && a.Ranges[n-1].Deliveries == r.deliveries {
+	if n := len(a.Ranges); n > 0 && a.want.continues(a.Ranges[n-1], r) {
 		a.Ranges[n-1].Last = last
 		return
 	}
 	a.Ranges = append(a.Ranges, Acquired{first, last, r.deliveries})
+}
+
+// continues reports whether the run next becomes a part of the range before it (SharePartition.createBatches).
+func (w *Want) continues(before Acquired, next *run) bool {
+	full := w.BatchSize > 0 && !w.Exact && before.Last-before.First+1 >= w.BatchSize
+	return !full && before.Last+1 == next.first && before.Deliveries == next.deliveries
 }

@@ -227,3 +227,24 @@ func TestSessionTakesItsPartitionsInTurn(t *testing.T) {
 		t.Error("an epoch counts twice, or not at all")
 	}
 }
+
+func TestRangesEndWithTheBatchThatReachesBatchSize(t *testing.T) {
+	batches := []Batch{{First: 0, Last: 1}, {First: 2, Last: 3}, {First: 4, Last: 9}, {First: 10, Last: 10}}
+	for _, c := range []struct {
+		batchSize int64
+		exact     bool
+		want      []Acquired
+	}{
+		{1, false, []Acquired{{0, 1, 1}, {2, 3, 1}, {4, 9, 1}, {10, 10, 1}}},
+		{4, false, []Acquired{{0, 3, 1}, {4, 9, 1}, {10, 10, 1}}},
+		{5, false, []Acquired{{0, 9, 1}, {10, 10, 1}}},
+		{0, false, []Acquired{{0, 10, 1}}},
+		{1, true, []Acquired{{0, 10, 1}}},
+	} {
+		b := newBench(t, 1, nil)
+		want := Want{Holder: &Holder{Member: "w"}, MaxRecords: 50, BatchSize: c.batchSize, Exact: c.exact}
+		if got := b.q.Acquire(b.now, want, 0, batches).Ranges; !slices.Equal(got, c.want) {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}
