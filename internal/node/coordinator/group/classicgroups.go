@@ -54,7 +54,7 @@ func (s *Shard) JoinGroup(now coordinator.Now, r classic.JoinRequest) coordinato
 		return coordinator.With(refuseJoin(&r, r.MemberID, kerrors.InconsistentGroupProtocol), struct{}{})
 	}
 	if g := s.streamsGroup(r.Group, latest); g != nil && g.Size() > 0 || s.IsShareGroup(r.Group, latest) {
-		return coordinator.With(refuseJoin(&r, r.MemberID, kerrors.InconsistentGroupProtocol), struct{}{})
+		return coordinator.With(refuseJoin(&r, "", kerrors.InconsistentGroupProtocol), struct{}{})
 	}
 	c := s.classicGroup(now, r.Group)
 	if c != nil {

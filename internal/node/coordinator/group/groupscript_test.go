@@ -206,6 +206,9 @@ func (w waiter) AnswerJoin(r *kmsg.JoinGroupResponse) {
 	if r.MemberID != "" && r.ErrorCode == int16(kerrors.MemberIDRequired) || r.ErrorCode == 0 {
 		s.ids[w.name] = r.MemberID
 	}
+	if r.MemberID != "" && r.ErrorCode == int16(kerrors.InconsistentGroupProtocol) {
+		s.out.WriteString(" for " + r.MemberID)
+	}
 	if r.ErrorCode == 0 {
 		s.gens[w.name] = r.Generation
 		fmt.Fprintf(&s.out, " %s generation %d leader %q protocol %s", r.MemberID, r.Generation, r.LeaderID, *r.Protocol)

@@ -173,7 +173,7 @@ func (r replaced) Deliver(now coordinator.Now, err error) coordinator.Output {
 }
 
 // joinConsumerGroup handles the JoinGroup request of a classic member for a consumer
-// group (classicGroupJoinToConsumerGroup).
+// group (classicGroupJoinToConsumerGroup). Unlike a classic group, it repeats no member id in a refusal.
 func (s *Shard) joinConsumerGroup(now coordinator.Now, g *consumer.Group, r classic.JoinRequest) coordinator.Output {
 	var names []string
 	for _, p := range r.Protocols {
@@ -182,7 +182,7 @@ func (s *Shard) joinConsumerGroup(now coordinator.Now, g *consumer.Group, r clas
 	unknown := r.MemberID == ""
 	switch {
 	case s.cfg.Migration == Migration{}, r.ProtocolType != classic.ProtocolType || !g.SupportsProtocol(names):
-		return refuseJoin(&r, r.MemberID, kerrors.InconsistentGroupProtocol)
+		return refuseJoin(&r, "", kerrors.InconsistentGroupProtocol)
 	case unknown && r.InstanceID == nil && r.Version >= 4:
 		return refuseJoin(&r, r.NewMemberID, kerrors.MemberIDRequired)
 	}
@@ -192,7 +192,7 @@ func (s *Shard) joinConsumerGroup(now coordinator.Now, g *consumer.Group, r clas
 				// The last KIP-848 member comes back as a classic one.
 				rebalance := g.AssignedAnew(old, &r) || r.Version < classic.SkipAssignmentVersion
 				c, out := s.toClassic(now, g, r.Group, nil, &r, rebalance)
-				merge(&out, c.Join(now, r))
+				merge(&out, c.JoinConverted(now, r))
 				return out
 			}
 		}
@@ -204,7 +204,7 @@ func (s *Shard) joinConsumerGroup(now coordinator.Now, g *consumer.Group, r clas
 	}
 	out, resp, err := g.JoinClassic(now, r)
 	if err != nil {
-		return refuseJoin(&r, r.MemberID, kerrors.CodeOf(err))
+		return refuseJoin(&r, "", kerrors.CodeOf(err))
 	}
 	out.Effects = append(out.Effects, classic.JoinReply{To: r.To, Response: resp})
 	return out

@@ -1,6 +1,7 @@
 package classic
 
 import (
+	"github.com/tidemark-io/tidemark/internal/extension/groupreport"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/group/timers"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
@@ -24,6 +25,26 @@ func FromMembers(id string, now coordinator.Now, cfg *Config, t *timers.Set, gen
 	g.protocol = g.selectProtocol()
 	g.subscribed = g.subscriptions()
 	return g
+}
+
+// JoinConverted handles the JoinGroup of the static member whose return has made this a classic group. As in Kafka, the
+// answer does not wait for a rebalance that is due: the member learns of that from its SyncGroup. Its new id is stored
+// first, or the next coordinator would fence it.
+func (g *Group) JoinConverted(now coordinator.Now, r JoinRequest) coordinator.Output {
+	if g.state == Stable {
+		return g.Join(now, r)
+	}
+	var out coordinator.Output
+	m := g.replace(now, &out, g.static[*r.InstanceID], r.NewMemberID)
+	g.update(now, &out, m, r, CopyProtocols(r.Protocols))
+	g.note(now, groupreport.Restarted, m, r.Reason)
+	g.stopGivenUp(now, m)
+	out.Records = append(out.Records, g.UnsettledRecord())
+	resp := g.joined(m, false)
+	resp.LeaderID = "" // nobody assigns in this generation
+	g.answerJoin(&out, m, resp)
+	g.touch(now, m)
+	return out
 }
 
 // Convert ends the group because it moves to KIP-848. The returned effects tell parked
