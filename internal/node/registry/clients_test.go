@@ -45,3 +45,19 @@ func TestWhatConfluentsClientsSendIsRegisteredAndFoundAgain(t *testing.T) {
 		}
 	}
 }
+
+// Earlier releases took these for two schemas.
+func TestVersionsThatDifferInAnEmptyMethodBodyKeepTheirIDs(t *testing.T) {
+	const start = `syntax = "proto3"; message A {} service S { rpc Get(A) returns (A)`
+	texts := []string{start + " {} }", start + "; }"}
+	p := newTopic(t)
+	for i, text := range texts {
+		p.must(p.store(newVersion("s", int32(i+1), int32(i+1), &Schema{Type: "PROTOBUF", Text: text})))
+	}
+	for i, text := range texts {
+		v, err := replayed(p.log).Lookup("s", &Draft{Schema: Schema{Type: "PROTOBUF", Text: text}}, Live)
+		if err != nil || v.ID != int32(i+1) {
+			t.Errorf("%s is found as %+v: %v", text, v, err)
+		}
+	}
+}

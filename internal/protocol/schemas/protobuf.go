@@ -279,8 +279,18 @@ func normalDescriptor(descriptor *descriptorpb.FileDescriptorProto) (string, err
 	slices.Sort(file.Dependency)
 	sortExtensions(file.GetExtension())
 	sortFields(file.GetMessageType())
+	walkDescriptor(file.ProtoReflect(), "", clearEmptyOptions)
 	encoded, err := proto.MarshalOptions{Deterministic: true}.Marshal(file)
 	return string(encoded), err
+}
+
+// clearEmptyOptions makes an empty set of options the same as none. A method that ends with "{}" has such a set, and
+// the printer of a descriptor ends it with ";".
+func clearEmptyOptions(part protoreflect.Message, _ string) {
+	holder := part.Descriptor().Fields().ByName("options")
+	if holder != nil && proto.Size(part.Get(holder).Message().Interface()) == 0 {
+		part.Clear(holder)
+	}
 }
 
 func sortExtensions(extensions []*descriptorpb.FieldDescriptorProto) {

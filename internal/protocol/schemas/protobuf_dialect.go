@@ -205,9 +205,7 @@ func (c *protobufCompiler) takeOptions(file *descriptorpb.FileDescriptorProto, t
 			}
 		}
 		list.Truncate(kept)
-		if proto.Size(all.Interface()) == 0 {
-			part.Clear(holder)
-		}
+		clearEmptyOptions(part, path)
 	})
 }
 

@@ -133,3 +133,31 @@ func TestADescriptorWithSeveralExtendBlocksIsTheSameSchemaAsItsText(t *testing.T
 		}
 	}
 }
+
+func TestADescriptorIsTheSameSchemaAsItsTextHoweverThatIsWritten(t *testing.T) {
+	for _, body := range []string{
+		`service S { rpc Get(A) returns (A) {} }`,
+		`service S { rpc Z(stream A) returns (stream A) { ; }; rpc Get(A) returns (A); } service Empty {}`,
+		`service S { option deprecated = false; rpc Get(A) returns (A) { option deprecated = true; } }`,
+		`service S { rpc Get(A) returns (A) {} } message B { optional google.protobuf.Timestamp not_imported = 1; }`,
+		`message B { reserved 9, 2 to 3; reserved 4, 20 to max; reserved "z", "a"; }`,
+		`message B { extensions 50 to max; extensions 9, 2 to 3; }`,
+		`enum Z { option allow_alias = true; C = 2; B = 0; D = 2; reserved 9, -4 to -2; } enum E { F = 0; }`,
+		`message B { optional int32 a_b = 1 [json_name = "aB"]; repeated int32 c = 2 [packed = false, json_name = "d"]; }`,
+		`message B { optional float f = 1 [default = 1.10]; optional double d = 2 [default = 1e30]; }`,
+		`message B { optional int32 i = 1 [default = 0x10]; optional bytes b = 2 [default = "\xff'"]; }`,
+		`message B { optional string s = 1 [default = ""]; optional double d = 2 [default = -inf]; }`,
+		`message B { oneof o { group G = 2 {} int32 i = 1; } enum Z { C = 0; } enum E { F = 0; } }`,
+		`import public "google/protobuf/empty.proto"; import weak "google/protobuf/any.proto";`,
+		`import "confluent/meta.proto"; message B { option (confluent.message_meta) = {}; }`,
+	} {
+		s := mustParse(t, Protobuf, `syntax = "proto2"; package shop; `+body+` message A {}`)
+		descriptor, err := s.Serialized()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if back := mustParse(t, Protobuf, descriptor); back.Normal() != s.Normal() {
+			t.Errorf("%s\nhas become\n%s", s.Text(), back.Text())
+		}
+	}
+}
