@@ -61,7 +61,7 @@ func (b *Broker) fetch(_ context.Context, r *network.Request, req *kmsg.FetchReq
 		call.continues = req.SessionID
 	}
 	for _, p := range session.Partitions() {
-		fp := fetchPartition(im, p)
+		fp := fetchPartition(im, p, in.Version)
 		if in.ReplicaID >= 0 && !follower {
 			fp.Code = kerrors.TopicAuthorizationFailed // as Kafka answers a follower without CLUSTER_ACTION
 		}
@@ -215,13 +215,13 @@ func wantedPartition(tp types.TopicIDPartition, p *kmsg.FetchRequestTopicPartiti
 	return want
 }
 
-func fetchPartition(im *image.Image, p fetchsession.Partition) replica.FetchPartition {
+func fetchPartition(im *image.Image, p fetchsession.Partition, version int16) replica.FetchPartition {
 	out := replica.FetchPartition{
 		TP: p.TP, CurrentLeaderEpoch: p.CurrentLeaderEpoch, FetchOffset: p.FetchOffset,
 		LastFetchedEpoch: p.LastFetchedEpoch, LogStartOffset: p.LogStartOffset, DurableOffset: p.DurableOffset, MaxBytes: p.MaxBytes,
 		AwaitsHighWatermark: p.AwaitsHighWatermark, HighWatermark: p.HighWatermark, KeepsCommitted: p.KeepsCommitted,
 	}
-	if p.TP.Topic == "" && !p.TP.TopicID.IsZero() {
+	if p.TP.Topic == "" && version >= 13 {
 		out.Code = kerrors.UnknownTopicID
 	} else if t, ok := im.Topics.ByName(p.TP.Topic); !ok || int(p.TP.Partition) >= len(t.Partitions) || p.TP.Partition < 0 {
 		out.Code = kerrors.UnknownTopicOrPartition

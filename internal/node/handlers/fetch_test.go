@@ -40,7 +40,7 @@ func TestFetchOfUnknownPartitions(t *testing.T) {
 		{"negative partition", fetchOf(13, "", knownID, -1), kerrors.UnknownTopicOrPartition},
 	} {
 		session, _ := b.beginFetch(b.d.Image(), inVersion(tc.req.Version), tc.req, &replica.FetchInput{}, false)
-		if got := fetchPartition(b.d.Image(), session.Partitions()[0]).Code; got != tc.want {
+		if got := fetchPartition(b.d.Image(), session.Partitions()[0], tc.req.Version).Code; got != tc.want {
 			t.Errorf("%s: %v, want %v", tc.name, got, tc.want)
 		}
 	}
@@ -83,5 +83,13 @@ func TestFetchWaitsAMinuteAtMostIfTheIdleTimeIsShorter(t *testing.T) {
 		if got := b.fetchInput(inVersion(13), req).MaxWaitMs; got != tc.wantMs {
 			t.Errorf("a fetch that asks for %d ms waits for %d, want %d", tc.askedMs, got, tc.wantMs)
 		}
+	}
+}
+
+func TestTopicIDOfZeroIsUnknown(t *testing.T) {
+	conn := dial(t, testBroker(t))
+	for version, want := range map[int16]kerrors.Code{12: kerrors.UnknownTopicOrPartition, 13: kerrors.UnknownTopicID} {
+		resp := testkit.Do(conn, fetchOf(version, "", types.UUID{}, 0), kmsg.NewPtrFetchResponse())
+		wantCodes(t, resp.Topics[0].Partitions, want)
 	}
 }

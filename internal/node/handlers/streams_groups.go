@@ -53,7 +53,10 @@ func (b *Broker) streamsGroupHeartbeat(ctx context.Context, r *network.Request, 
 	answer, err := b.streamsBeat(ctx, r, req)
 	if err != nil {
 		resp := kmsg.NewPtrStreamsGroupHeartbeatResponse()
-		resp.ErrorCode, resp.ErrorMessage, resp.Status = code(err), message(err), []streams.Status{}
+		resp.ErrorCode, resp.Status = code(err), []streams.Status{}
+		if kerrors.CodeOf(err) != kerrors.NotCoordinator { // Kafka sends that one without a message
+			resp.ErrorMessage = message(err)
+		}
 		return resp
 	}
 	if len(answer.Missing) > 0 {

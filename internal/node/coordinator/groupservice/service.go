@@ -166,7 +166,7 @@ func (s *Service) shardOf(id string) (types.TopicPartition, error) { return s.sh
 func (s *Service) shardFor(id string, deleting bool) (types.TopicPartition, error) {
 	n := s.opts.Partitions()
 	if n == 0 {
-		return types.TopicPartition{}, kerrors.CoordinatorNotAvailable
+		return types.TopicPartition{}, kerrors.NotCoordinator
 	}
 	tp := offsetsPartition(runtime.PartitionFor(id, n))
 	return tp, s.checkMoved(tp, id, n, deleting)

@@ -400,7 +400,7 @@ func TestNoTopicAndNoShard(t *testing.T) {
 	s := New(Options{Log: m, Group: group.NewConfig(config.Defaults()), Partitions: func() int { return 0 }})
 	defer s.Close()
 	n := &node{t: t, s: s, im: image.Empty()}
-	if code := n.commit("g", "t", 0, 1); code != kerrors.CoordinatorNotAvailable {
+	if code := n.commit("g", "t", 0, 1); code != kerrors.NotCoordinator {
 		t.Fatal(code)
 	}
 	s.opts.Partitions = func() int { return 1 }

@@ -136,6 +136,12 @@ func (a *Addition) judge(test func(types.TopicPartition) bool, yes, no kerrors.C
 	return codes, all
 }
 
+// Known reports whether all partitions exist. If not, codes are the answer, from the coordinator or any other broker.
+func (a *Addition) Known(im *image.Image) (codes []kerrors.Code, all bool) {
+	exists := func(tp types.TopicPartition) bool { _, ok := partitionOf(im, tp); return ok }
+	return a.judge(exists, kerrors.OperationNotAttempted, kerrors.UnknownTopicOrPartition)
+}
+
 // maxRecordBytes bounds the record of an open transaction. It leaves room below the default of
 // max.message.bytes, because a transaction whose Prepare record does not fit could never end.
 const maxRecordBytes = 900 << 10
@@ -143,9 +149,7 @@ const maxRecordBytes = 900 << 10
 // Add answers AddPartitionsToTxn, with a code for each partition. It adds all or none.
 func (s *Shard) Add(now coordinator.Now, a Addition) coordinator.Result[[]kerrors.Code] {
 	var nothing coordinator.Output
-	im := s.env.Image()
-	exists := func(tp types.TopicPartition) bool { _, ok := partitionOf(im, tp); return ok }
-	if codes, all := a.judge(exists, kerrors.OperationNotAttempted, kerrors.UnknownTopicOrPartition); !all {
+	if codes, all := a.Known(s.env.Image()); !all {
 		return coordinator.With(nothing, codes)
 	}
 	st, code := s.authenticate(a.ID, a.Producer)

@@ -56,10 +56,18 @@ func (s *Service) Add(a txn.Addition, done func([]kerrors.Code)) {
 	submit(s, a.ID, func(sh *txn.Shard, now coordinator.Now) coordinator.Result[[]kerrors.Code] { return sh.Add(now, a) },
 		func(codes []kerrors.Code, err error) {
 			if err != nil {
-				codes = a.Each(unavailable(err))
+				codes = s.refusal(&a, err)
 			}
 			done(codes)
 		})
+}
+
+// refusal answers an addition that its shard could not. Kafka looks at the partitions before it looks for the shard.
+func (s *Service) refusal(a *txn.Addition, err error) []kerrors.Code {
+	if codes, all := a.Known(s.opts.Image()); !all {
+		return codes
+	}
+	return a.Each(unavailable(err))
 }
 
 // AddPartitions answers AddPartitionsToTxn in the form that brokers send: version 4 or later.

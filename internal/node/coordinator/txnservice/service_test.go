@@ -194,3 +194,18 @@ func TestListRefusesAShortPatternThatCompilesToAHugeOne(t *testing.T) {
 		want(n, "answer", kerrors.Code(n.List(n.t.Context(), req).ErrorCode), kerrors.InvalidRegularExpression)
 	})
 }
+
+func TestAnyBrokerNamesTheUnknownPartitionsOfAnAddition(t *testing.T) {
+	onNode(t, func(n *node) {
+		n.Leadership().OnResigned(types.TopicPartition{Topic: types.TransactionStateTopic})
+		add := func(partitions ...types.TopicPartition) []kerrors.Code {
+			answer := make(chan []kerrors.Code, 1)
+			n.Add(txn.Addition{ID: "pay", Partitions: partitions}, func(codes []kerrors.Code) { answer <- codes })
+			return <-answer
+		}
+		want(n, "a known partition alone", add(data)[0], kerrors.NotCoordinator)
+		codes := add(data, types.TopicPartition{Topic: "unknown"})
+		want(n, "the known partition", codes[0], kerrors.OperationNotAttempted)
+		want(n, "the unknown partition", codes[1], kerrors.UnknownTopicOrPartition)
+	})
+}

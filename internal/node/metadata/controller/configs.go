@@ -226,6 +226,9 @@ func (c *Core) validateConfigs(r image.Resource, existing map[string]string, rec
 		if err := c.checkMinISRChange(r, rec); err != nil {
 			return err
 		}
+		if err := checkSubscriptionSyntax(r, rec); err != nil {
+			return err
+		}
 		if rec.Value != nil && len(*rec.Value) > maxConfigValueBytes {
 			return kerrors.New(kerrors.InvalidConfig, "The configuration value cannot be added because "+
 				"it exceeds the maximum value size of %d bytes.", maxConfigValueBytes)
