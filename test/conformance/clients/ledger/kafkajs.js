@@ -35,6 +35,10 @@ async function produce() {
 
 async function consume() {
   const consumer = kafka.consumer({ groupId: topic, sessionTimeout: 6000, heartbeatInterval: 1000, maxWaitTimeInMs: 500 })
+  // The library gives a consumer up for good if no broker names its coordinator.
+  consumer.on(consumer.events.CRASH, ({ payload }) => {
+    if (!payload.restart) setTimeout(consume, pauseMs)
+  })
   await repeat(async () => {
     await consumer.connect()
     await consumer.subscribe({ topic, fromBeginning: true })

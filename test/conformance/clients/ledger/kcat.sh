@@ -19,5 +19,4 @@ feed() {
 
 feed 3>&1 > >("${kcat[@]}" -P -t "$topic" -K : -X enable.idempotence=true) &
 # kcat prints a record in several writes, and grep makes one of them.
-"${kcat[@]}" -u -f 'read %p %o %s\n' -X auto.offset.reset=earliest -G "$topic" "$topic" | grep --line-buffered . &
-wait -n
+exec "${kcat[@]}" -u -f 'read %p %o %s\n' -X auto.offset.reset=earliest -G "$topic" "$topic" > >(grep --line-buffered .)
