@@ -66,10 +66,15 @@ func (p *plan) serverSettings(n node, dir string) []byte {
 	}
 
 	s.comment("Copies of each record.")
-	for _, key := range []string{"default.replication.factor", "offsets.topic.replication.factor", "transaction.state.log.replication.factor", "share.coordinator.state.topic.replication.factor"} {
+	copies, inSync := []string{"default.replication.factor"}, []string{"min.insync.replicas"}
+	if !n.OnlyController { // brokers create the internal topics
+		copies = append(copies, "offsets.topic.replication.factor", "transaction.state.log.replication.factor", "share.coordinator.state.topic.replication.factor")
+		inSync = append(inSync, "transaction.state.log.min.isr", "share.coordinator.state.topic.min.isr")
+	}
+	for _, key := range copies {
 		s.set(key, strconv.Itoa(p.Replicas))
 	}
-	for _, key := range []string{"min.insync.replicas", "transaction.state.log.min.isr", "share.coordinator.state.topic.min.isr"} {
+	for _, key := range inSync {
 		s.set(key, strconv.Itoa((p.Replicas+1)/2))
 	}
 	return []byte(s.String())

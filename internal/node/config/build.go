@@ -15,7 +15,7 @@ func (l *loader) build(c *ServerConfig) error {
 	r := Effective(ScopeBroker, c.Static)
 	for _, step := range []func(*ServerConfig, Resolved) error{
 		l.buildIdentity, l.buildDirs, l.buildListeners, l.buildControllerListeners, l.checkRoles, l.buildQuorum,
-		l.buildLogins, l.buildNodeLogins, l.checkListenerKeys, l.checkBucketURL, l.checkTogether,
+		l.buildLogins, l.buildNodeLogins, l.checkListenerKeys, l.checkBucketURL, l.checkTogether, l.warnOfOtherRoles,
 	} {
 		if err := step(c, r); err != nil {
 			return err

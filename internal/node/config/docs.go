@@ -49,10 +49,13 @@ func writeSection(b *strings.Builder, title string, keys []Key) {
 	live := slices.DeleteFunc(slices.Clone(keys), func(k Key) bool { return !k.InForce })
 	fmt.Fprintf(b, "## %s\n\n%d settings, %d in force.\n\n", title, len(keys), len(live))
 	if len(live) > 0 {
-		b.WriteString("| setting | type | default | limits | change | meaning |\n|---|---|---|---|---|---|\n")
+		head := []string{"setting", "type", "default", "limits", "change", "meaning"}
+		if live[0].Scope == ScopeBroker {
+			head = slices.Insert(head, len(head)-1, "whose file")
+		}
+		fmt.Fprintf(b, "| %s |\n|%s\n", strings.Join(head, " | "), strings.Repeat("---|", len(head)))
 		for _, k := range live {
-			fmt.Fprintf(b, "| `%s`%s | %s | %s | %s | %s | %s |\n",
-				k.Name, k.remark(), k.Type, k.defaultWords(), escape(k.Limits), k.changeWords(), escape(k.docWords()))
+			fmt.Fprintf(b, "| %s |\n", strings.Join(k.cells(), " | "))
 		}
 		b.WriteString("\n")
 	}
@@ -66,6 +69,15 @@ func writeSection(b *strings.Builder, title string, keys []Key) {
 		}
 	}
 	b.WriteString("\n")
+}
+
+// cells returns the row of a setting that is in force.
+func (k Key) cells() []string {
+	cells := []string{"`" + k.Name + "`" + k.remark(), k.Type.String(), k.defaultWords(), escape(k.Limits), k.changeWords()}
+	if k.Scope == ScopeBroker {
+		cells = append(cells, k.Whose.String())
+	}
+	return append(cells, escape(k.docWords()))
 }
 
 func escape(s string) string { return strings.ReplaceAll(s, "|", `\|`) }

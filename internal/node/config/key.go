@@ -99,6 +99,7 @@ type Key struct {
 	Type    Type
 	Default *string // nil if there is none (null in DescribeConfigs)
 	Doc     string
+	Whose   Whose // of a broker key
 
 	Sensitive  bool   // the value is never returned
 	ReadOnly   bool   // a broker key that changes only with a restart, or a topic key that no request changes

@@ -163,6 +163,7 @@ func (l *loader) load() (ServerConfig, error) {
 	}
 	c := ServerConfig{Node: Node{Static: l.static()}, lowered: l.lowered, FirstUsers: l.firstUsers, AdvertiseReached: l.advertiseReached}
 	c.Ephemeral, c.Memory = l.ephemeral, l.memory
+	c.given = l.givenKeys()
 	if err = l.build(&c); err == nil {
 		c.FirstStart, err = l.firstStart(&c)
 	}

@@ -49,6 +49,7 @@ type ServerConfig struct {
 	// FirstUsers are the SCRAM users that the environment names. They are stored when a new cluster is formatted.
 	FirstUsers []NodeLogin
 	lowered    []string // the settings of internal topics that are 1 because the node is Alone
+	given      []string // the settings in force that the node has not derived itself
 
 	// AdvertiseReached means that Advertised is only the default of the container image, which leads to a published
 	// port. A client in the container's own network is told the address that it has reached.

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// change holds flags: when a setting can change, and whether it is our own or internal.
-type change int8
+// change holds flags: when a setting can change, whether it is our own or internal, and whose file counts (whose.go).
+type change int16
 
 const (
 	readOnly    change = 0 // with a restart; of a topic: no request changes it
@@ -59,6 +59,7 @@ func (r row) key(scope Scope) Key {
 		k.ReadOnly = r.change&(clusterWide|perBroker) == 0
 	}
 	if scope == ScopeBroker {
+		k.Whose = r.change.whose()
 		k.PerBroker = r.change&perBroker != 0
 		k.Synonyms = brokerSynonyms(r.name)
 	}
@@ -94,9 +95,11 @@ func (t *table) sort() {
 }
 
 var (
-	brokerTable = newTable(ScopeBroker, brokerLogRows, brokerNetworkRows, brokerQuorumRows, brokerGroupRows,
-		brokerShareRows, brokerStreamsRows, brokerTxnRows, brokerSecurityRows, brokerACLRows, brokerTokenRows, brokerPeerRows,
-		brokerAdminRows, brokerRemoteRows, brokerBackupRows, brokerMemoryRows, brokerMiscRows, twinRows())
+	brokerTable = newTable(ScopeBroker,
+		usually(ofBroker, brokerLogRows, brokerGroupRows, brokerShareRows, brokerStreamsRows, brokerTxnRows, brokerAdminRows,
+			brokerRemoteRows, brokerBackupRows, brokerMiscRows, twinRows()),
+		usually(ofController, brokerTokenRows),
+		usually(ofEachNode, brokerNetworkRows, brokerQuorumRows, brokerSecurityRows, brokerACLRows, brokerPeerRows, brokerMemoryRows))
 	topicTable   = newTopicTable()
 	groupTable   = newGroupTable()
 	metricsTable = newTable(ScopeClientMetrics, clientMetricsRows)

@@ -30,6 +30,8 @@ const maxCreations = 100
 type topicCreations struct {
 	mu       sync.Mutex
 	inFlight map[string]chan struct{} // closed when the attempt is over
+	// otherDefaults is for the warning that the controller does not have this broker's defaults.
+	otherDefaults sync.Once
 }
 
 // createMissing creates the missing topics of a Metadata request, if both the request and
@@ -187,12 +189,7 @@ func (b *Broker) newTopic(name string) kmsg.CreateTopicsRequestTopic {
 		set("segment.bytes", strconv.Itoa(c.TopicSegmentBytes))
 		set("min.insync.replicas", strconv.Itoa(c.TopicMinISR))
 	default:
-		if _, named := b.d.Config.Static.Values["num.partitions"]; named {
-			t.NumPartitions = int32(settings.Controller.NumPartitions)
-		}
-		if _, named := b.d.Config.Static.Values["default.replication.factor"]; named {
-			t.ReplicationFactor = int16(settings.Controller.ReplicationFactor)
-		}
+		t.NumPartitions, t.ReplicationFactor = b.namedDefaults()
 	}
 	if b.protects(name) {
 		t.NumPartitions = 1
@@ -202,6 +199,40 @@ func (b *Broker) newTopic(name string) kmsg.CreateTopicsRequestTopic {
 		}
 	}
 	return t
+}
+
+// namedDefaults returns what this broker's file says about new topics, and -1 for what it does not name.
+func (b *Broker) namedDefaults() (partitions int32, replicas int16) {
+	partitions, replicas = -1, -1
+	if _, named := b.d.Config.Static.Values["num.partitions"]; named {
+		partitions = int32(b.d.Config.Controller.NumPartitions)
+	}
+	if _, named := b.d.Config.Static.Values["default.replication.factor"]; named {
+		replicas = int16(b.d.Config.Controller.ReplicationFactor)
+	}
+	return partitions, replicas
+}
+
+// warnOfOtherDefaults warns, once, if a client has left a number to the controller, and that has chosen another than this
+// broker's file names. Responses have the numbers from version 5 on.
+func (b *Broker) warnOfOtherDefaults(req *kmsg.CreateTopicsRequest, resp *kmsg.CreateTopicsResponse) {
+	partitions, replicas := b.namedDefaults()
+	asked := map[string]kmsg.CreateTopicsRequestTopic{}
+	for _, t := range req.Topics {
+		if len(t.ReplicaAssignment) == 0 {
+			asked[t.Topic] = t
+		}
+	}
+	for _, got := range resp.Topics {
+		otherPartitions := asked[got.Topic].NumPartitions == -1 && partitions > 0 && got.NumPartitions != partitions
+		otherReplicas := asked[got.Topic].ReplicationFactor == -1 && replicas > 0 && got.ReplicationFactor != replicas
+		if got.NumPartitions > 0 && (otherPartitions || otherReplicas) {
+			b.topics.otherDefaults.Do(func() {
+				b.d.Logger.Warn("this broker's num.partitions and default.replication.factor count only for topics that are created on demand; "+
+					"give the controllers the same", "topic", got.Topic, "partitions", got.NumPartitions, "replicas", got.ReplicationFactor)
+			})
+		}
+	}
 }
 
 func deref(s *string) string {

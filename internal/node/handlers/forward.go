@@ -40,6 +40,9 @@ func (b *Broker) forward(ctx context.Context, r *network.Request, req kmsg.Reque
 			r.Throttle(time.Duration(ms) * time.Millisecond)
 		}
 	}
+	if created, ok := resp.(*kmsg.CreateTopicsResponse); ok {
+		b.warnOfOtherDefaults(req.(*kmsg.CreateTopicsRequest), created)
+	}
 	b.settle(ctx, before, req, resp)
 	return resp
 }

@@ -87,6 +87,40 @@ func TestANewTopicGetsTheDefaultsOfTheFileThatCounts(t *testing.T) {
 			t.Errorf("%s has %s, want %s", tc.topic, got, tc.want)
 		}
 	}
+	c.nodes[1].logs.find(t, `(count only for topics that are created on demand.* topic=requested)`)
+}
+
+func TestTheNodeWhoseFileDoesNotCountSaysSo(t *testing.T) {
+	t.Parallel()
+	c := startWithFiles(t,
+		"min.insync.replicas=1 log.retention.ms=1000 auto.create.topics.enable=false delete.topic.enable=false",
+		"min.insync.replicas=2 log.retention.ms=2000 auto.create.topics.enable=true delete.topic.enable=true group.share.max.delivery.count.limit=5")
+	c.demand(1, "t")
+	conn := testkit.Dial(t, c.clientAddr(1))
+	for name, want := range map[string]string{"min.insync.replicas": "1", "retention.ms": "2000"} {
+		req := &kmsg.DescribeConfigsRequest{Version: 1, Resources: []kmsg.DescribeConfigsRequestResource{
+			{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t", ConfigNames: []string{name}},
+		}}
+		if got := *testkit.Do(conn, req, &kmsg.DescribeConfigsResponse{Version: 1}).Resources[0].Configs[0].Value; got != want {
+			t.Errorf("%s is %s, want %s", name, got, want)
+		}
+	}
+	deleted := testkit.Do(conn, &kmsg.DeleteTopicsRequest{Version: 3, TopicNames: []string{"t"}}, &kmsg.DeleteTopicsResponse{Version: 3})
+	if code := kerrors.Code(deleted.Topics[0].ErrorCode); code != kerrors.TopicDeletionDisabled {
+		t.Errorf("the deletion ends with %s", code.Name())
+	}
+	limit := &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "g",
+		Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: "share.delivery.count.limit", Value: new("9")}},
+	}}}
+	testkit.Do(conn, limit, kmsg.NewPtrAlterConfigsResponse())
+	c.nodes[1].logs.find(t, `(not in force for a group.*group.share.max.delivery.count.limit)`)
+	for name, loser := range map[string]int{"min.insync.replicas": 1, "delete.topic.enable": 1, "log.retention.ms": 0, "auto.create.topics.enable": 0} {
+		warning := c.nodes[loser].logs.find(t, "("+name+" is set but not in force)")
+		if strings.Contains(c.nodes[1-loser].logs.find(t, `(?s)(.*)`), warning) {
+			t.Errorf("node %d also warns of %s", 1-loser, name)
+		}
+	}
 }
 
 func TestABrokerJudgesChangesOfItsSettingsByItsOwnFile(t *testing.T) {

@@ -98,6 +98,7 @@ func (s *Server) followMetadata(context.Context) error {
 	publishers := []loader.Publisher{
 		publisher{"authorizer.mode", s.followMode()}, publisher{"ACLs", s.authorizer.OnMetadata}, publisher{"features", s.checkFeatures}, publisher{"credentials", s.followCredentials},
 		publisher{"transition", s.followTransition}, publisher{"logins of nodes", s.followNodeLogins}, publisher{"quotas", s.quotas.OnMetadata},
+		publisher{"overruled settings", s.warnOfOverruledSettings()},
 	}
 	listeners := []quorum.Listener{s.loader}
 	if s.broker != nil {

@@ -23,11 +23,7 @@ const lookupTimeout = 2 * time.Second
 // Logs and groups read theirs from the metadata (topicConfig, configOfGroup), and
 // followKeys handles the listeners' keys.
 func (b *brokerRole) followSettings(d *image.Delta, im *image.Image) {
-	changed := false
-	for r := range d.ChangedConfigs() {
-		changed = changed || r.Type == image.ResourceBroker && (r.Name == "" || r.Name == strconv.Itoa(int(b.cfg.NodeID)))
-	}
-	if !changed {
+	if !b.changesOwnSettings(d) {
 		return
 	}
 	now := b.cfg.With(im.Configs.Broker(b.cfg.Node))
@@ -45,6 +41,46 @@ func (b *brokerRole) followSettings(d *image.Delta, im *image.Image) {
 	b.inForce = now
 }
 
+// changesOwnSettings reports whether the stored settings of this node, or those of all brokers, have changed.
+func (s *base) changesOwnSettings(d *image.Delta) bool {
+	for r := range d.ChangedConfigs() {
+		if r.Type == image.ResourceBroker && (r.Name == "" || r.Name == strconv.Itoa(int(s.cfg.NodeID))) {
+			return true
+		}
+	}
+	return false
+}
+
+// warnOfOverruledSettings returns a publisher that warns when a stored value begins to win over one in the node's file.
+func (s *base) warnOfOverruledSettings() func(*image.Delta, *image.Image) {
+	var told []string
+	due := true
+	return func(d *image.Delta, im *image.Image) {
+		due = due || s.changesOwnSettings(d)
+		if !due || !s.isRegisteredIn(im) { // an older image may have values that are gone
+			return
+		}
+		due = false
+		warnings := s.cfg.Overruled(im.Configs.Broker(s.cfg.Node))
+		for _, w := range warnings {
+			if !slices.Contains(told, w) {
+				s.log.Warn(w)
+			}
+		}
+		told = warnings
+	}
+}
+
+// isRegisteredIn reports whether an image has a registration of this process, and so is newer than its start.
+func (s *base) isRegisteredIn(im *image.Image) bool {
+	if s.cfg.IsBroker {
+		own, ok := im.Cluster.Broker(s.cfg.NodeID)
+		return ok && own.IncarnationID == s.incarnation
+	}
+	own, ok := im.Cluster.Controller(s.cfg.NodeID)
+	return ok && own.IncarnationID == s.incarnation
+}
+
 // maxSettingWarnings limits the warnings about one change of the metadata. The first change is all
 // that the cluster has stored.
 const maxSettingWarnings = 20
@@ -60,6 +96,12 @@ func (b *brokerRole) warnOfUnusedSettings() func(*image.Delta, *image.Image) {
 				continue
 			}
 			now := im.Configs.Get(r.Type, r.Name)
+			if r.Type == image.ResourceGroup && warned < maxSettingWarnings {
+				if err := config.ValidateGroup(now, now, im.Configs.BrokerLayers(b.cfg.Node)...); err != nil {
+					warned++
+					b.log.Warn("a limit of this broker is not in force for a group, whose setting a controller has accepted", "group", r.Name, "setting", err)
+				}
+			}
 			for _, key := range slices.Sorted(maps.Keys(now)) {
 				if before != nil {
 					if old, had := before.Configs.Value(r.Type, r.Name, key); had && old == now[key] {

@@ -48,7 +48,8 @@ controller.listener.names=CONTROLLER
 {{- $enough := div (add1 $copies) 2 }}
 {{- $settings := dict "default.replication.factor" $copies "offsets.topic.replication.factor" $copies
       "transaction.state.log.replication.factor" $copies "min.insync.replicas" $enough "transaction.state.log.min.isr" $enough
-      "share.coordinator.state.topic.replication.factor" $copies "share.coordinator.state.topic.min.isr" $enough }}
+      "share.coordinator.state.topic.replication.factor" $copies "share.coordinator.state.topic.min.isr" $enough
+      "node.settings.shared" "true" }}
 {{- if include "tidemark.secured" $ }}
 {{ include "tidemark.stores" . }}
 {{- $scram := "org.apache.kafka.common.security.scram.ScramLoginModule required;" }}
