@@ -65,6 +65,8 @@ type BrokerDeps struct {
 	NowMs         func() int64
 	// AwaitImage waits until ready returns true for Image. ready must return quickly.
 	AwaitImage func(ctx context.Context, ready func(*image.Image) bool) error
+	// CheckKeys judges the key and trust stores in a change of this broker's settings. It may be nil.
+	CheckKeys func(stored, proposed map[string]string) error
 	// Differences returns why this broker deletes nothing. It may be nil.
 	Differences func() []strayreport.Difference
 	// KRaftVersion is the quorum's kraft.version.

@@ -23,6 +23,9 @@ func (b *Broker) checkOwnSettings(res resourceChanges) error {
 	if err == nil {
 		err = node.CheckCordon(stored[config.CordonSetting], proposed[config.CordonSetting])
 	}
+	if err == nil && b.d.CheckKeys != nil {
+		err = b.d.CheckKeys(stored, proposed)
+	}
 	if err != nil {
 		return kerrors.New(kerrors.InvalidRequest, "%v", err)
 	}

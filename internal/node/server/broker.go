@@ -316,6 +316,7 @@ func (b *brokerRole) deps() handlers.BrokerDeps {
 		Image:         func() *image.Image { return b.loader.Image() },
 		Replicas:      b.replicas,
 		Differences:   b.agreement.Differences,
+		CheckKeys:     b.checkKeys,
 		Mirrors:       b.mirrors,
 		Sessions:      fetchsession.NewCache(fetchsession.Options{MaxSessions: b.cfg.Requests.FetchSessionCacheSlots, Random: rand2.Uint32}),
 		Controller:    b.channel,

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -62,6 +63,28 @@ func (b *brokerRole) followKeys(d *image.Delta, im *image.Image) {
 			l.Follow(settings, err, b.hasServed.Load())
 		}
 	}
+}
+
+// checkKeys refuses a change of this broker's dynamic settings after which the nodes would not trust each other.
+// Once stored, it would also win at each start.
+func (b *brokerRole) checkKeys(stored, proposed map[string]string) error {
+	for _, name := range append([]string{b.cfg.InterBrokerListener}, b.cfg.ControllerListenerNames...) {
+		keys := b.tls[name]
+		if keys == nil {
+			continue
+		}
+		before, _ := reconfigured(b.cfg, stored, name)
+		after, err := reconfigured(b.cfg, proposed, name)
+		if err != nil || after.Equal(before) { // the present keys stay
+			continue
+		}
+		err = keys.KeepsPeers(after)
+		if err != nil {
+			return fmt.Errorf("the nodes connect to each other on %s, whose trust store would refuse its own certificate (%w): "+
+				"trust both CAs on all nodes first, then change the key stores, and remove the old CA last", name, err)
+		}
+	}
+	return nil
 }
 
 // reconfigured returns a listener's settings, including those of dynamic that can

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -173,6 +174,54 @@ func TestTLSDynamicKeystore(t *testing.T) {
 	alter(testkit.WriteFile(t, "elsewhere.pem", second.PEM()))
 	testkit.Until(t, "the new certificate", func() bool { return serialOf(t, secure, ca) == second.Cert.SerialNumber.String() })
 	n.end(t)
+}
+
+func TestAChangeOfStoresCannotCutABrokerOff(t *testing.T) {
+	const keyStore, trustStore = "listener.name.out.ssl.keystore.location", "listener.name.out.ssl.truststore.location"
+	oldCA, newCA := testkit.NewCA(t), testkit.NewCA(t)
+	oldKey := testkit.WriteFile(t, "old.pem", oldCA.Issue(testkit.Leaf{}).PEM())
+	newKey := testkit.WriteFile(t, "new.pem", newCA.Issue(testkit.Leaf{}).PEM())
+	trustsOld := testkit.WriteFile(t, "old-ca.pem", oldCA.Own.CertPEM)
+	trustsNew := testkit.WriteFile(t, "new-ca.pem", newCA.Own.CertPEM)
+	trustsBoth := testkit.WriteFile(t, "both.pem", slices.Concat(oldCA.Own.CertPEM, newCA.Own.CertPEM))
+	type change struct {
+		key, file string
+		want      error
+	}
+	tests := []struct {
+		name, betweenBrokers, trusted string
+		changes                       []change
+	}{
+		{"a new CA in the wrong order and in the right one", "OUT", trustsOld, []change{
+			{keyStore, newKey, kerr.InvalidRequest},
+			{trustStore, trustsNew, kerr.InvalidRequest},
+			{trustStore, trustsBoth, nil},
+			{keyStore, newKey, nil},
+			{trustStore, trustsNew, nil},
+		}},
+		{"a listener for clients", "PLAINTEXT", trustsOld, []change{{keyStore, newKey, nil}}},
+		{"a broker that trusts only the others", "OUT", trustsNew, []change{
+			{keyStore, testkit.WriteFile(t, "renewed.pem", oldCA.Issue(testkit.Leaf{}).PEM()), nil},
+		}},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			n := startTLS(t, keyStore+"="+oldKey, trustStore+"="+tt.trusted, "listener.name.out.ssl.truststore.type=PEM",
+				"inter.broker.listener.name="+tt.betweenBrokers)
+			defer n.end(t)
+			admin, err := kadm.NewOptClient(kgo.SeedBrokers(n.out.find(t, `(\S+) \(PLAINTEXT\)`)))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer admin.Close()
+			for i, c := range tt.changes {
+				r, alterErr := admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: c.key, Value: &c.file}}, 1)
+				if alterErr != nil || !errors.Is(r[0].Err, c.want) {
+					t.Errorf("change %d: got %v, %v, want %v", i, r, alterErr, c.want)
+				}
+			}
+		})
+	}
 }
 
 // The names of a stored key store are compared with those of the configured one only while the listener serves.

@@ -30,6 +30,32 @@ func MayReplace(before, now *Material, s Settings) error {
 	return nil
 }
 
+// KeepsPeers returns an error if nodes with the stores of before can connect to each other, and those with the
+// stores of now cannot. Kafka makes such a check for the inter-broker listener (SslFactory).
+func KeepsPeers(before, now *Material) error {
+	trustedItself := before.verifyOwn() == nil
+	if !trustedItself { // the other nodes have other stores, so ours prove nothing
+		return nil
+	}
+	return now.verifyOwn()
+}
+
+// verifyOwn returns an error if our trust store refuses all our own certificates.
+func (m *Material) verifyOwn() error {
+	var refusal error
+	for _, own := range m.Config.Certificates {
+		chain, err := x509.ParseCertificates(slices.Concat(own.Certificate...))
+		if err != nil {
+			return err
+		}
+		refusal = verifyServer(chain, m.ToPeers.RootCAs, "")
+		if refusal == nil {
+			break
+		}
+	}
+	return refusal
+}
+
 // NeedsRestart reports whether name is an ssl.* setting with a listener's prefix that
 // takes effect only after a restart (SslConfigs.NON_RECONFIGURABLE_CONFIGS).
 func NeedsRestart(name string) bool {

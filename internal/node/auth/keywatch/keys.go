@@ -158,6 +158,15 @@ func (k *Keys) Follow(s tlsconf.Settings, err error, isServing bool) {
 	k.apply(s, "its settings changed", isServing)
 }
 
+// KeepsPeers returns an error if the stores of s would cut this node off from the others. It changes nothing.
+// Stores that cannot be read are no error, because Follow does not take them.
+func (k *Keys) KeepsPeers(s tlsconf.Settings) error {
+	if m, err := tlsconf.Load(s, readStore, time.Now()); err == nil {
+		return tlsconf.KeepsPeers(k.current.Load(), m)
+	}
+	return nil
+}
+
 func stampsOf(files []string) []os.FileInfo {
 	out := make([]os.FileInfo, len(files))
 	for i, f := range files {
