@@ -58,6 +58,17 @@ func (s rescueSite) awaitDeletedMark(folder string, offset int64) {
 	})
 }
 
+func TestACheckFailsIfAWholeFolderIsGone(t *testing.T) {
+	t.Parallel()
+	bucket := t.TempDir()
+	s := startOnDirectory(t, bucket)
+	s.tm(0, "topic create clicks --partitions 1 --config remote.storage.enable=true --config local.retention.bytes=1 "+
+		"--config internal.segment.bytes=3000")
+	s.awaitUpload(s.send(s.producer(), "clicks", "a", 1, 12))
+	s.must(os.Rename(filepath.Join(bucket, s.prefixOf("clicks"), "0"), filepath.Join(t.TempDir(), "gone")))
+	s.says(2, "DAMAGED: partition 0, offsets 0 to", "remote check URL clicks")
+}
+
 func TestManifestsAndMetasComeBackFromTheSlices(t *testing.T) {
 	t.Parallel()
 	bucket := t.TempDir()

@@ -3,11 +3,14 @@ package remote
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/remote"
 	"github.com/tidemark-io/tidemark/internal/text/words"
@@ -20,7 +23,8 @@ func checkCommand(a *app.App) *cobra.Command {
 		Short: "Try whether a store can serve as the bucket, or look for damage in what it has of a topic",
 		Long: "Checks a bucket, or the objects of one topic. Without TOPIC it writes, reads, lists, copies and deletes a few small\n" +
 			"objects, and leaves nothing behind. With TOPIC it only reads: it compares the newest manifests (the lists of a\n" +
-			"partition's objects) with the size and the index of each slice (an object with records). It needs no cluster.\n\n" +
+			"partition's objects) with the size and the index of each slice (an object with records). It needs no cluster.\n" +
+			"If the topic's cluster answers, the manifests must also have all that its leaders have uploaded.\n\n" +
 			"The exit code is 2 if a step fails or an object is missing or damaged, and 3 if a part could not be read.",
 		Example: "  tidemark remote check 's3://logs/kafka?region=eu-west-1'\n" +
 			"  tidemark remote check file:///mnt/share/tidemark clicks --full",
@@ -70,12 +74,16 @@ func checkStore(ctx context.Context, a *app.App, b *remote.Bucket) error {
 }
 
 func checkTopic(ctx context.Context, a *app.App, b *remote.Bucket, topic string, full bool) error {
+	leaders := askLeaders(ctx, a, topic)
 	prefix, err := b.Find(ctx, topic)
+	if errors.Is(err, remote.ErrNoPrefix) && leaders.NeedBucket() {
+		return explain(err).Fix("its leaders have uploaded records to %s, so this is another bucket, or it has lost them", leaders.Prefix)
+	}
 	if err != nil {
 		return explain(err)
 	}
 	show, end := progress(a, "slices checked")
-	reading, err := b.Check(ctx, prefix, remote.CheckOptions{Full: full, Progress: show})
+	reading, err := b.Check(ctx, prefix, remote.CheckOptions{Full: full, Leaders: leaders, Progress: show})
 	end()
 	if err != nil {
 		return explain(err)
@@ -92,6 +100,15 @@ func checkTopic(ctx context.Context, a *app.App, b *remote.Bucket, topic string,
 		Finding: prefix.String() + " is damaged in " + words.Of(len(checked.Damage), "place"),
 		Fix:     "\"tidemark remote repair\" rebuilds manifests and metas, but no records; see \"A damaged bucket\" in docs/reference/tiered.md",
 	})
+}
+
+// askLeaders returns no leaders if the cluster does not answer, or lacks the topic. The check then says what it has not proved.
+func askLeaders(ctx context.Context, a *app.App, topic string) (leaders remote.Leaders) {
+	_ = a.WithReader(ctx, func(ctx context.Context, r *cluster.Reader) (err error) {
+		leaders, err = remote.ReadLeaders(ctx, r, strings.TrimSuffix(topic, "/"))
+		return err
+	})
+	return leaders
 }
 
 // summaries count the sound slices. Only a check that has passed says "no fault".

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
@@ -55,6 +57,9 @@ type Checked struct {
 type CheckOptions struct {
 	// Full downloads every slice.
 	Full bool
+	// Leaders must have been asked before the prefix was found, so that the bucket has all that they tell of. Those of
+	// another prefix do not count.
+	Leaders Leaders
 	// Progress is told the slices that are done, unless it is nil.
 	Progress func(done, total int64)
 }
@@ -64,16 +69,20 @@ func JudgeCheck(r cover.Reading[Checked]) cover.Verdict {
 	return cover.Judge(r, func(c Checked) bool { return len(c.Damage) > 0 })
 }
 
-// Check compares the newest manifests of a prefix with its objects.
+// Check compares the newest manifests of a prefix with its objects, and with what its leaders have uploaded.
 func (b *Bucket) Check(ctx context.Context, of *Prefix, o CheckOptions) (cover.Reading[Checked], error) {
 	all, err := b.partitions(ctx, of)
 	if err != nil {
 		return cover.Reading[Checked]{}, err
 	}
 	c := &checker{b: b, full: o.Full, meter: newMeter(all, o.Progress)}
-	c.Checked = Checked{Prefix: of, Ranges: []Range{}, Damage: []Damage{}, NotProved: []string{
-		"that the bucket has all that the brokers have uploaded: only its newest manifests say what belongs to the topic",
-	}}
+	c.Checked = Checked{Prefix: of, Ranges: []Range{}, Damage: []Damage{}, NotProved: []string{}}
+	if o.Leaders.Prefix != of.String() {
+		o.Leaders = Leaders{}
+	}
+	if !o.Leaders.knowAllUploads() {
+		c.NotProved = append(c.NotProved, "that the bucket has all that the brokers have uploaded: not every leader of the topic has told that")
+	}
 	if !o.Full {
 		c.NotProved = append(c.NotProved, "the checksums of the records: --full downloads them")
 	}
@@ -89,7 +98,8 @@ func (b *Bucket) Check(ctx context.Context, of *Prefix, o CheckOptions) (cover.R
 	for _, p := range all {
 		c.partition(ctx, p)
 	}
-	if len(c.bare) > 0 {
+	c.compareWithLeaders(all, o.Leaders)
+	if len(c.bare) > 0 && !o.Leaders.knowAllUploads() {
 		c.NotProved = append(c.NotProved, "that nothing was ever uploaded of the partitions without a manifest: "+some(c.bare))
 	}
 	return cover.Of(c.Checked, c.gaps...), ctx.Err()
@@ -126,6 +136,43 @@ func (c *checker) partition(ctx context.Context, p *partition) {
 			c.gaps = append(c.gaps, cluster.GapOf(what, err))
 		}
 	}
+}
+
+// compareWithLeaders finds what has vanished without a trace in the bucket: the newest manifests, or a whole folder.
+func (c *checker) compareWithLeaders(all []*partition, l Leaders) {
+	for _, number := range slices.Sorted(maps.Keys(l.Reports)) {
+		p := &partition{manifest: &tier.Manifest{}} // the description of the topic may be older than the partition
+		if number >= 0 && int(number) < len(all) {
+			p = all[number]
+		}
+		start := max(p.manifest.Next(), l.Reports[number].Start)
+		end := neededEnd(l.Reports[number])
+		if p.err == nil && start < end {
+			c.Damage = append(c.Damage, Damage{Partition: number, Start: start, End: end, Why: whyNotListed})
+		}
+	}
+}
+
+const whyNotListed = "its leader knows that they were uploaded, and no manifest here has them"
+
+// knowAllUploads reports whether every leader has told how far its partition was uploaded.
+func (l Leaders) knowAllUploads() bool {
+	for _, report := range l.Reports {
+		if report.AwaitsBucket || report.TieredEnd == 0 && report.Start < report.LocalStart {
+			return false
+		}
+	}
+	return len(l.Reports) > 0 && len(l.Gaps) == 0
+}
+
+// NeedBucket reports whether some leader relies on records in the bucket.
+func (l Leaders) NeedBucket() bool {
+	for _, report := range l.Reports {
+		if neededEnd(report) > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // slices stops at a request that fails, and keeps the damage that it has found until then.

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 
+	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
@@ -271,6 +273,32 @@ func TestAnInterruptedDeletionLeavesNothingThatPassesForATopic(t *testing.T) {
 		}
 		if err == nil {
 			return
+		}
+	}
+}
+
+func TestCheckFindsWhatOnlyTheLeadersMiss(t *testing.T) {
+	for name, c := range map[string]struct {
+		partition int32
+		leader    tiering.Report
+		want      []Damage
+	}{
+		"all is there":            {0, tiering.Report{LocalStart: 20, TieredEnd: 30}, nil},
+		"an upload since":         {0, tiering.Report{TieredEnd: 20}, nil},
+		"nothing was uploaded":    {1, tiering.Report{Start: 5, LocalStart: 5}, nil},
+		"all has expired":         {1, tiering.Report{Start: 9, LocalStart: 9, TieredEnd: 9}, nil},
+		"the newest manifest":     {0, tiering.Report{TieredEnd: 40}, []Damage{{0, 30, 40, whyNotListed}}},
+		"a folder":                {1, tiering.Report{Start: 2, TieredEnd: 9}, []Damage{{1, 2, 9, whyNotListed}}},
+		"that of a new partition": {2, tiering.Report{LocalStart: 9}, []Damage{{2, 0, 9, whyNotListed}}},
+	} {
+		f := newFixture(t)
+		for prefix, want := range map[string][]Damage{f.source: c.want, "other/" + idOf(1): nil} {
+			leaders := Leaders{Prefix: prefix, Reports: map[int32]tiering.Report{c.partition: c.leader}}
+			reading, err := f.Check(t.Context(), f.find(f.source), CheckOptions{Leaders: leaders})
+			f.must(err)
+			if checked, _ := cover.Seen(reading); !slices.Equal(checked.Damage, want) {
+				t.Errorf("%s, with the leaders of %s: %v, want %v", name, prefix, checked.Damage, want)
+			}
 		}
 	}
 }
