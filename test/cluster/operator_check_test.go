@@ -14,6 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 )
 
 // check lets the load rest, and compares the cluster with the model.
@@ -218,7 +220,7 @@ func (o *operator) checkSettings() {
 		for _, topic := range described {
 			got := map[string]string{}
 			for _, c := range topic.Configs {
-				if c.Source == kmsg.ConfigSourceDynamicTopicConfig {
+				if c.Source == kmsg.ConfigSourceDynamicTopicConfig || c.Key == tiering.IDSetting && c.MaybeValue() != "" {
 					got[c.Key] = c.MaybeValue()
 				}
 			}

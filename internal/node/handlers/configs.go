@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/bookkeeping"
+	"github.com/tidemark-io/tidemark/internal/extension/denials"
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/network"
@@ -18,9 +20,9 @@ import (
 // it returns the value in force and where it comes from.
 //
 // Version notes: v1 has sources and synonyms; v3 has types and documentation.
-func (b *Broker) describeConfigs(_ context.Context, _ *network.Request, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
+func (b *Broker) describeConfigs(_ context.Context, r *network.Request, req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
 	d := configDescriber{node: b.d.Config.Node, im: b.d.Image(), loggers: b.loggers()}
-	return d.describe(req)
+	return d.describe(req, r.Header.ClientID)
 }
 
 // configDescriber resolves the configs of a node as of one metadata image.
@@ -30,7 +32,7 @@ type configDescriber struct {
 	loggers loggers
 }
 
-func (d configDescriber) describe(req *kmsg.DescribeConfigsRequest) *kmsg.DescribeConfigsResponse {
+func (d configDescriber) describe(req *kmsg.DescribeConfigsRequest, clientID string) *kmsg.DescribeConfigsResponse {
 	resp := kmsg.NewPtrDescribeConfigsResponse()
 	for _, r := range req.Resources {
 		if r.ResourceType == kmsg.ConfigResourceTypeBrokerLogger {
@@ -51,6 +53,9 @@ func (d configDescriber) describe(req *kmsg.DescribeConfigsRequest) *kmsg.Descri
 				continue
 			}
 			row := resolved.Describe(name)
+			if r.ResourceType == kmsg.ConfigResourceTypeTopic && !slices.Contains(ownClientIDs, clientID) {
+				row = withoutBookkeepingSource(row)
+			}
 			if r.ResourceType == kmsg.ConfigResourceTypeBroker && r.ResourceName == "" {
 				row.Synonyms = slices.DeleteFunc(row.Synonyms, func(s config.DescribedSynonym) bool { return s.Source != config.SourceDynamicDefaultBroker })
 			}
@@ -59,6 +64,20 @@ func (d configDescriber) describe(req *kmsg.DescribeConfigsRequest) *kmsg.Descri
 		resp.Resources = append(resp.Resources, out)
 	}
 	return resp
+}
+
+// ownClientIDs are those of our commands and of the console. Up to release 0.6.0, "topic describe" and "evidence" look
+// for a topic's lineage only among its overrides, so they are told the source under which it is stored.
+var ownClientIDs = []string{"tidemark-cli", denials.ConsoleID}
+
+// withoutBookkeepingSource describes the bookkeeping of a topic as a default, which no tool takes for an override.
+func withoutBookkeepingSource(row config.Described) config.Described {
+	if bookkeeping.IsKey(row.Name) {
+		row.Source = config.SourceDefault
+		row.ReadOnly = true
+		row.Synonyms = nil
+	}
+	return row
 }
 
 // resource returns the resolved configs of a resource and the keys to list.
@@ -143,7 +162,7 @@ func (d configDescriber) createdConfigs(overrides map[string]string) []kmsg.Crea
 	r := d.im.Configs.TopicWith(d.node, overrides)
 	var out []kmsg.CreateTopicsResponseTopicConfig
 	for _, name := range r.Names() {
-		row := r.Describe(name)
+		row := withoutBookkeepingSource(r.Describe(name))
 		c := kmsg.NewCreateTopicsResponseTopicConfig()
 		c.Name, c.Value, c.ReadOnly, c.Source, c.IsSensitive = row.Name, row.Value, row.ReadOnly, int8(row.Source), row.Sensitive
 		if v, ok := overrides[name]; ok {

@@ -20,7 +20,7 @@ func TestDescribeConfigsChecksTheResource(t *testing.T) {
 		for name, want := range names {
 			t.Run(kind.String()+" "+name, func(t *testing.T) {
 				req := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: name}}}
-				wantCodes(t, b.describeConfigs(t.Context(), nil, req).Resources, want)
+				wantCodes(t, b.describeConfigs(t.Context(), inVersion(4), req).Resources, want)
 			})
 		}
 	}

@@ -161,8 +161,8 @@ func (c *Controller) describer() configDescriber {
 }
 
 // describeConfigs answers like a broker, with the controller's own settings.
-func (c *Controller) describeConfigs(_ context.Context, _ *network.Request, req *kmsg.DescribeConfigsRequest) kmsg.Response {
-	return c.describer().describe(req)
+func (c *Controller) describeConfigs(_ context.Context, r *network.Request, req *kmsg.DescribeConfigsRequest) kmsg.Response {
+	return c.describer().describe(req, r.Header.ClientID)
 }
 
 // describeCluster lists the controllers (endpoint type 2) for tools that

@@ -32,7 +32,7 @@ func TestKIP412ABrokerChangesItsLogLevelWithoutTheController(t *testing.T) {
 		req := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
 			{ResourceType: kmsg.ConfigResourceTypeBrokerLogger, ResourceName: "1"},
 		}}
-		if got := b.describeConfigs(t.Context(), nil, req).Resources[0].Configs; len(got) != 1 || got[0].Name != "root" || *got[0].Value != want {
+		if got := b.describeConfigs(t.Context(), inVersion(4), req).Resources[0].Configs; len(got) != 1 || got[0].Name != "root" || *got[0].Value != want {
 			t.Fatalf("the loggers are %+v, want root at %s", got, want)
 		}
 	}

@@ -9,8 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/extension/lineage"
-	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
+	"github.com/tidemark-io/tidemark/internal/extension/bookkeeping"
 	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 )
@@ -64,9 +63,7 @@ func replacedConfigs(req *kmsg.AlterConfigsRequest, done map[resourceKey]bool) (
 				}
 				delete(now, c.Name)
 			}
-			maps.DeleteFunc(now, func(key, _ string) bool { // AlterConfigs keeps them
-				return mirroring.IsSetting(key) || key == tiering.IDSetting || key == lineage.Setting
-			})
+			maps.DeleteFunc(now, func(key, _ string) bool { return bookkeeping.IsKey(key) }) // AlterConfigs keeps them
 			return len(now) == 0
 		})
 	}
@@ -81,7 +78,7 @@ func changedConfigs(req *kmsg.IncrementalAlterConfigsRequest, done map[resourceK
 		checks = append(checks, func(im *image.Image) bool {
 			now := im.Configs.Get(image.ResourceType(r.ResourceType), r.ResourceName)
 			return !slices.ContainsFunc(r.Configs, func(c kmsg.IncrementalAlterConfigsRequestResourceConfig) bool {
-				return !configShows(now, c.Name, c.Op, deref(c.Value))
+				return !bookkeeping.Spared(&r, c) && !configShows(now, c.Name, c.Op, deref(c.Value))
 			})
 		})
 	}
@@ -96,7 +93,7 @@ func configShows(now map[string]string, key string, op kmsg.IncrementalAlterConf
 		return !set
 	case key == tiering.IDSetting, key == tiering.RestoreSetting: // no request stores them
 		return true
-	case mirroring.IsSetting(key): // an empty value is not stored
+	case bookkeeping.IsKey(key): // an empty value is not stored
 		return got == strings.TrimSpace(value)
 	case !set || op == kmsg.IncrementalAlterConfigOpSet:
 		return set && got == value

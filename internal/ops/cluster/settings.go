@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/bookkeeping"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 )
 
@@ -234,6 +235,9 @@ func settingOf(c kmsg.DescribeConfigsResponseResourceConfig) Setting {
 		Name: c.Name, Value: c.Value, Type: strings.ToLower(c.ConfigType.String()), Source: c.Source.String(),
 		ReadOnly: c.ReadOnly, Sensitive: c.IsSensitive, Doc: text(c.Documentation), Synonyms: []Synonym{},
 	}
+	if bookkeeping.IsKey(c.Name) && text(c.Value) != "" { // under another client.id than ours, it comes as a default
+		e.Source = kmsg.ConfigSourceDynamicTopicConfig.String()
+	}
 	for _, s := range c.ConfigSynonyms {
 		e.Synonyms = append(e.Synonyms, Synonym{Name: s.Name, Value: s.Value, Source: s.Source.String()})
 	}
@@ -267,6 +271,11 @@ func (r *Reader) Alter(ctx context.Context, of Resource, c Change, dry bool) err
 	}
 	for _, k := range c.Unset {
 		res.Configs = append(res.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: k, Op: kmsg.IncrementalAlterConfigOpDelete})
+	}
+	for i, change := range res.Configs {
+		if bookkeeping.Spared(&res, change) { // it is meant
+			res.Configs[i] = bookkeeping.Change{Name: change.Name, Op: kmsg.IncrementalAlterConfigOpSet, Value: new("")}
+		}
 	}
 	req.Resources = append(req.Resources, res)
 	resp, err := req.RequestWith(ctx, r.holder(of, once{r}))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/bookkeeping"
 	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
@@ -123,6 +124,7 @@ func (c *Core) incrementalResource(
 	if len(nulls) > 0 {
 		return nil, kerrors.New(kerrors.InvalidRequest, "Null value not supported for : %s", strings.Join(nulls, ", "))
 	}
+	ops = slices.DeleteFunc(ops, func(o configOp) bool { return bookkeeping.Spared(rr, bookkeeping.Change{Name: o.key, Op: o.op}) })
 	recs, err := c.planIncremental(r, ops, false)
 	if err != nil {
 		return nil, err
@@ -425,7 +427,7 @@ func (c *Core) replaceResource(r image.Resource, rr *kmsg.AlterConfigsRequestRes
 		if v, ok := existing[cfg.Name]; ok {
 			current = &v
 		}
-		records = appendConfig(records, r, cfg.Name, current, cfg.Value)
+		records = appendConfig(records, r, cfg.Name, current, storedValue(r, cfg.Name, cfg.Value))
 	}
 	if len(nulls) > 0 {
 		return nil, kerrors.New(kerrors.InvalidRequest, "Null value not supported for : %s", strings.Join(nulls, ", "))
@@ -434,7 +436,7 @@ func (c *Core) replaceResource(r image.Resource, rr *kmsg.AlterConfigsRequestRes
 		return nil, err
 	}
 	for _, key := range slices.Sorted(maps.Keys(existing)) {
-		if !wanted[key] && !isMirrorSetting(r, key) && !isTieringSetting(r, key) && !isLineageSetting(r, key) {
+		if !wanted[key] && !isBookkeeping(r, key) && !isTieringSetting(r, key) {
 			records = append(records, &recordschema.ConfigRecord{ResourceType: int8(r.Type), ResourceName: r.Name, Name: key})
 		}
 	}

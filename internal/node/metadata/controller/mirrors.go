@@ -3,8 +3,8 @@ package controller
 import (
 	"strings"
 
+	"github.com/tidemark-io/tidemark/internal/extension/bookkeeping"
 	"github.com/tidemark-io/tidemark/internal/extension/formats"
-	"github.com/tidemark-io/tidemark/internal/extension/lineage"
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
@@ -15,16 +15,13 @@ func isMirrorSetting(r image.Resource, key string) bool {
 	return r.Type == image.ResourceTopic && mirroring.IsSetting(key)
 }
 
-// isLineageSetting reports whether a setting names the predecessors of a topic. AlterConfigs keeps it, because a program
-// that declares the settings of its topics has not heard of it.
-func isLineageSetting(r image.Resource, key string) bool {
-	return r.Type == image.ResourceTopic && key == lineage.Setting
+func isBookkeeping(r image.Resource, key string) bool {
+	return r.Type == image.ResourceTopic && bookkeeping.IsKey(key)
 }
 
-// storedValue returns what is stored for a setting that is given a value. An ordinary topic has none of the settings
-// of a mirror, not even an empty one.
+// storedValue returns what is stored for a setting that is given a value. An empty value removes bookkeeping.
 func storedValue(r image.Resource, key string, value *string) *string {
-	if value == nil || !isMirrorSetting(r, key) {
+	if value == nil || !isBookkeeping(r, key) {
 		return value
 	}
 	if text := strings.TrimSpace(*value); text != "" {
