@@ -52,6 +52,9 @@ type Advice struct {
 	Fix  string `json:"fix,omitempty"`
 }
 
+// String returns both parts as one sentence.
+func (a Advice) String() string { return strings.TrimSuffix(a.Text+"; "+a.Fix, "; ") }
+
 // JudgeReadiness fails if there is an obstacle.
 func JudgeReadiness(r cover.Reading[Readiness]) cover.Verdict {
 	return cover.Judge(r, func(found Readiness) bool { return len(found.Obstacles) > 0 })
@@ -65,6 +68,8 @@ type checker struct {
 	gaps   cover.Gaps
 	// usualReplicas has what the defaults of this cluster would give each new mirror.
 	usualReplicas map[string]needs.Replicas
+	// overrides has those that each mirror has, or would get.
+	overrides map[string]values
 }
 
 // Check finds out whether the chosen topics can be mirrored. It changes nothing. The error means that a cluster has
@@ -78,7 +83,7 @@ func (p *Pair) Check(ctx context.Context, chosen Selection) (cover.Reading[Readi
 	if err != nil {
 		return cover.Reading[Readiness]{}, err
 	}
-	c := checker{Pair: p, usualReplicas: map[string]needs.Replicas{}, Readiness: Readiness{
+	c := checker{Pair: p, usualReplicas: map[string]needs.Replicas{}, overrides: map[string]values{}, Readiness: Readiness{
 		Topics: []CheckedTopic{}, Obstacles: []Advice{}, Remarks: []Advice{}, ACLs: []string{}, Users: []string{},
 	}}
 	layout, gaps := cover.Seen(reading)
@@ -170,11 +175,15 @@ func (c *checker) checkTopics(ctx context.Context, names []string, here []Topic,
 		} else if c.checkMoved(ctx, t) {
 			row.Here = "moved"
 		} else if mayCreate && theirs[name] != nil {
-			c.checkNew(ctx, t, valuesOf(theirs[name]))
+			c.checkNew(ctx, t, theirs[name])
 		}
 		c.Topics = append(c.Topics, row)
 	}
 	c.checkReplicas(ctx, theirs)
+	defaults, err := c.compareDefaults(ctx, theirs, c.overrides, "")
+	if c.compared("defaults", err) {
+		c.Remarks = slices.Concat(c.Remarks, defaults.Risks, defaults.Others)
+	}
 	if mayCreate {
 		c.checkBrokers(ctx)
 	}
@@ -210,12 +219,13 @@ func tieredSizeOf(t *cluster.Topic, logs *logbounds.Bounds) boundary.Offset {
 	return boundary.At(total)
 }
 
-func (c *checker) checkNew(ctx context.Context, t *cluster.Topic, source values) {
-	if source.tiered() {
+func (c *checker) checkNew(ctx context.Context, t *cluster.Topic, source []cluster.Setting) {
+	if valuesOf(source).tiered() {
 		c.remark("make room for them, or set "+tiering.EnableSetting+"=true on the mirror", "%s: %s", t.Name, untiered)
 	}
 	planned, refused, err := c.planTopic(ctx, &c.source, t, source)
 	if err == nil {
+		c.overrides[t.Name] = planned.Settings
 		var usual admin.NewTopic
 		usual, _, err = admin.Create(ctx, c.Here, planned, true)
 		c.usualReplicas[t.Name] = needs.Replicas{Factor: int(usual.Replicas), MinISR: values(usual.Settings).minISR()}
@@ -254,6 +264,7 @@ func (c *checker) checkExisting(ctx context.Context, t Topic, source values) str
 	ours, gaps := cover.Seen(c.Here.TopicSettings(ctx, []string{t.Name}, comparedSettings...))
 	c.gaps = append(c.gaps, gaps...)
 	if len(gaps) == 0 {
+		c.overrides[t.Name] = overridesOf(ours[t.Name])
 		_, notFollowed := follow(source, valuesOf(ours[t.Name]))
 		for _, text := range notFollowed {
 			c.remark("", "%s: %s", t.Name, text)

@@ -72,7 +72,7 @@ func (c *round) mayCopy(ctx context.Context, t *cluster.Topic) bool {
 	}
 	if moved {
 		advice := movedAdvice(c.Name, t.Name)
-		c.Remarks = append(c.Remarks, advice.Text+"; "+advice.Fix)
+		c.Remarks = append(c.Remarks, advice.String())
 	}
 	return !c.failed(err) && !moved
 }

@@ -58,6 +58,8 @@ type round struct {
 	source cluster.Layout
 	// ours and theirs are the settings of the topics here and at the source.
 	ours, theirs map[string][]cluster.Setting
+	// added has the overrides that this round has given to each mirror.
+	added map[string]values
 }
 
 // Round does all that is due. The error means that one of the clusters has not answered at all.
@@ -70,7 +72,7 @@ func (r *Runner) Round(ctx context.Context) (Round, error) {
 	if err != nil {
 		return Round{}, cluster.Failed(err, "list the topics of %s", r.Pair.Name)
 	}
-	c := round{Pair: r.Pair}
+	c := round{Pair: r.Pair, added: map[string]values{}}
 	layout, hidden := cover.Seen(reading)
 	c.source = layout
 	c.Gaps = slices.Concat(gaps, AtSource(hidden)).Failures() // neither login need see other topics
@@ -114,6 +116,10 @@ func (r *Runner) Round(ctx context.Context) (Round, error) {
 			continue
 		}
 		c.create(ctx, c.source.Topic(name), r.Clients != nil)
+	}
+	defaults, _ := c.compareDefaults(ctx, c.theirs, c.added, "") // the copy does not need them, and a cut-over reads them again
+	for _, risk := range defaults.Risks {
+		c.Done = append(c.Done, risk.String())
 	}
 	for _, t := range mirrors {
 		if !skipped[t.Name] { // its reports still say GONE
@@ -247,6 +253,7 @@ func (c *round) set(ctx context.Context, topic string, settings values) {
 		if errors.Is(err, kerr.InvalidConfig) {
 			c.Remarks = append(c.Remarks, fmt.Sprintf("%s: %s=%s is left out: %v", topic, name, value, err))
 		} else if !c.failed(err) {
+			c.added[topic] = settings
 			c.Done = append(c.Done, fmt.Sprintf("%s: %s is %s now", topic, name, value))
 		}
 	}
@@ -256,7 +263,7 @@ func (c *round) create(ctx context.Context, t *cluster.Topic, withReplicas bool)
 	if c.theirs[t.Name] == nil {
 		return // with this cluster's defaults it might remove what the source keeps
 	}
-	planned, _, err := c.planTopic(ctx, &c.source, t, valuesOf(c.theirs[t.Name]))
+	planned, _, err := c.planTopic(ctx, &c.source, t, c.theirs[t.Name])
 	if err == nil && withReplicas {
 		planned, err = c.withReplicas(ctx, planned, t)
 	}
@@ -267,6 +274,7 @@ func (c *round) create(ctx context.Context, t *cluster.Topic, withReplicas bool)
 		return
 	}
 	if !c.failed(err) {
+		c.added[t.Name] = planned.Settings
 		c.Done = append(c.Done, fmt.Sprintf("%s: created with %s", t.Name, words.Of(len(t.Partitions), "partition")))
 	}
 }

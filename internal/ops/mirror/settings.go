@@ -124,12 +124,16 @@ func follow(source, here values) (set values, notFollowed []string) {
 	return set, notFollowed
 }
 
-// firstSettings returns the settings with which a mirror is created. Those that decide which records stay are always
-// among them, so that a change of this cluster's defaults removes nothing.
-func firstSettings(source, defaults values) values {
+// firstSettings returns the settings with which a mirror is created: the overrides of its source, and those of the
+// source's defaults that differ from the defaults here (defaults.go).
+func firstSettings(source []cluster.Setting, defaults values) values {
+	inForce := valuesOf(source)
+	overrides := overridesOf(source)
 	set := values{}
 	for _, name := range copiedSettings {
-		if value, told := source[name]; told && (decidesWhatStays(name) || value != defaults[name]) {
+		value, told := inForce[name]
+		_, isOverride := overrides[name]
+		if told && (isOverride || !sameValue(value, defaults[name])) {
 			set[name] = value
 		}
 	}
@@ -142,7 +146,7 @@ var errNoTopicID = errors.New("the source tells no id of the topic or of itself,
 // planTopic returns the mirror to create for a topic of the source, which this cluster has said that it would accept.
 // refused has the cluster's words on settings that are left out for that.
 func (p *Pair) planTopic(
-	ctx context.Context, layout *cluster.Layout, t *cluster.Topic, source values,
+	ctx context.Context, layout *cluster.Layout, t *cluster.Topic, source []cluster.Setting,
 ) (planned admin.NewTopic, refused []string, err error) {
 	if t.ID.IsZero() || layout.ID == "" {
 		return planned, nil, cluster.Failed(errNoTopicID, "mirror topic %s", t.Name)

@@ -76,7 +76,7 @@ func TestTheTimestampLimitOfAnOldKafkaIsCopiedAndCompared(t *testing.T) {
 			told = append(told, cluster.Setting{Name: name, Value: &value})
 		}
 		source := valuesOf(told)
-		if got := firstSettings(source, here)[after]; got != c.want {
+		if got := firstSettings(told, here)[after]; got != c.want {
 			t.Errorf("%s: the mirror gets %q, want %q", release, got, c.want)
 		}
 		want := []Mismatch{{Name: after, Left: c.want, Target: here[after]}}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -69,6 +70,7 @@ func (h *Engine) readPrerequisites(ctx context.Context, r *staged.HandoverReadin
 		defer cancel()
 		found := &staged.HandoverReading{Logs: slices.Clone(r.Logs), Groups: r.Groups}
 		h.readNeeds(ctx, found, h.readOtherTopics(ctx, found, groupNames(found)))
+		h.readDefaults(ctx, found)
 		h.readUnreplicated(ctx, found) // the drain needs it, so a refusal must show before clients stop
 		if len(found.Gaps) > 0 {
 			r.Gaps = append(r.Gaps, found.Gaps...)
@@ -77,4 +79,27 @@ func (h *Engine) readPrerequisites(ctx context.Context, r *staged.HandoverReadin
 		h.prerequisites = found
 	}
 	r.Differences = append(r.Differences, h.prerequisites.Differences...)
+}
+
+// runsKafkaJS reports whether a group shows the assignor or the client id that KafkaJS has by default. Other clients
+// call that assignor "roundrobin". No request tells the library of a producer.
+func runsKafkaJS(g *cluster.Group) bool {
+	hasItsID := func(m cluster.Member) bool { return strings.EqualFold(m.ClientID, "kafkajs") }
+	return g.Assignor == "RoundRobinAssigner" || slices.ContainsFunc(g.Members, hasItsID)
+}
+
+// kafkaJSNotes warns of the loss that a fast failover brings out in the producer of KafkaJS.
+func kafkaJSNotes(groups []staged.Group) []string {
+	var names []string
+	for _, g := range groups {
+		if g.KafkaJS {
+			names = append(names, g.Name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return []string{"the consumers of " + someOf(names, ", ") + " look like KafkaJS. A producer of KafkaJS can confirm records that " +
+		"were never written when a broker stops or fails. Give each one \"retry: { retries: 0 }\", and retry in the application " +
+		"(docs/reference/compatibility.md)"}
 }

@@ -47,6 +47,8 @@ type Engine struct {
 	// list from which most of them come.
 	prerequisites *staged.HandoverReading
 	needs         []needs.Item
+	// defaults is read with the prerequisites.
+	defaults mirror.Defaults
 	// still is what the cluster that is left has shown since stillSince.
 	still      string
 	stillSince time.Time
@@ -126,6 +128,9 @@ func (h *Engine) carryOut(ctx context.Context, o staged.Order, fresh bool) error
 	}
 	switch o.Action {
 	case staged.SetSwitching:
+		if err := h.inheritDefaults(ctx); err != nil {
+			return err
+		}
 		return h.setState(ctx, mirroring.Switching)
 	case staged.SetStopped:
 		return h.setState(ctx, mirroring.Stopped)

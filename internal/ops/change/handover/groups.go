@@ -71,7 +71,7 @@ func groupOf(found *mirror.Group, logs map[cluster.TopicPartition]staged.Log) st
 	g := staged.Group{
 		Name: found.Name, Type: found.Source.Type, Share: found.Source.Type == cluster.ShareGroup, Members: len(found.Source.Members),
 		TargetMembers: len(found.Here.Members), TargetUsed: found.Here.ProtocolType != "",
-		Streams: dependents.RunsStreams(&found.Source),
+		Streams: dependents.RunsStreams(&found.Source), KafkaJS: runsKafkaJS(&found.Source),
 	}
 	for _, c := range found.Source.Commits {
 		l, read := logs[c.TopicPartition]

@@ -20,6 +20,8 @@ type Group struct {
 	Members int
 	// Streams is true if it shows that it is a Kafka Streams application.
 	Streams bool
+	// KafkaJS is true if its members look like those of that library.
+	KafkaJS bool
 	// Pending is true if an open transaction has commits for it.
 	Pending bool
 	Commits []Commit

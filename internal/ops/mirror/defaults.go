@@ -1,0 +1,204 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror/needs"
+)
+
+// Where the defaults of the clusters differ, a mirror needs an override that its source lacks. No declaration of the
+// topic has that one, so a tool for topics as code removes it. This file finds out what would follow.
+
+// defaultNames has the setting of brokers that is the default of each setting which a mirror takes from its source.
+var defaultNames = map[string]string{
+	cleanupPolicy:                     "log.cleanup.policy",
+	"compression.gzip.level":          "compression.gzip.level",
+	"compression.lz4.level":           "compression.lz4.level",
+	"compression.type":                "compression.type",
+	"compression.zstd.level":          "compression.zstd.level",
+	deleteRetentionMs:                 "log.cleaner.delete.retention.ms",
+	"index.interval.bytes":            "log.index.interval.bytes",
+	"max.compaction.lag.ms":           "log.cleaner.max.compaction.lag.ms",
+	"max.decompressed.message.bytes":  "max.decompressed.message.bytes",
+	"max.message.bytes":               "message.max.bytes",
+	"message.timestamp.after.max.ms":  "log.message.timestamp.after.max.ms",
+	"message.timestamp.before.max.ms": "log.message.timestamp.before.max.ms",
+	"message.timestamp.type":          "log.message.timestamp.type",
+	"min.cleanable.dirty.ratio":       "log.cleaner.min.cleanable.ratio",
+	"min.compaction.lag.ms":           "log.cleaner.min.compaction.lag.ms",
+	minInSyncReplicas:                 minInSyncReplicas,
+	retentionBytes:                    "log.retention.bytes",
+	retentionMs:                       "log.retention.ms",
+	"segment.bytes":                   "log.segment.bytes",
+	"segment.index.bytes":             "log.index.size.max.bytes",
+	"segment.jitter.ms":               "log.roll.jitter.ms",
+	"segment.ms":                      "log.roll.ms",
+}
+
+// Defaults is a judgement of the overrides that mirrors have, and their sources lack.
+type Defaults struct {
+	// Risks are about those without which records would be lost, and Others about the rest that differ from a default.
+	Risks, Others []Advice
+	// needless has those that equal the defaults of both clusters, by topic.
+	needless map[string][]string
+}
+
+// overridesOf returns the settings that a topic has itself.
+func overridesOf(settings []cluster.Setting) values {
+	own := values{}
+	for _, s := range settings {
+		if s.Layer() == "topic" && s.Value != nil {
+			own[s.Name] = *s.Value
+		}
+	}
+	return own
+}
+
+// addedOverrides returns the sorted names of those overrides of a mirror for which its source has a default.
+func addedOverrides(source []cluster.Setting, overrides values) (names []string) {
+	inForce := valuesOf(source)
+	declared := overridesOf(source)
+	for _, name := range slices.Sorted(maps.Keys(overrides)) {
+		_, told := inForce[name]
+		_, isDeclared := declared[name]
+		if told && !isDeclared && defaultNames[name] != "" {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// protects reports whether a topic would keep its records less well than its source, by one of its settings.
+func protects(name string, source, reset values) bool {
+	if name == minInSyncReplicas {
+		return reset.minISR() < source.minISR()
+	}
+	isAboutIt := func(m Mismatch) bool { return m.Name == name }
+	return decidesWhatStays(name) && slices.ContainsFunc(Terms{source}.Mismatches(Terms{reset}), isAboutIt)
+}
+
+// otherDefault is a default that differs between the clusters.
+type otherDefault struct {
+	Mismatch
+	protects bool
+}
+
+// otherDefaultOf compares a default of the source with that of each broker here, and returns the worst difference.
+func otherDefaultOf(name string, source []cluster.Setting, brokers []values) (worst otherDefault, differs bool) {
+	inForce := valuesOf(source)
+	for _, defaults := range brokers {
+		if worst.protects || sameValue(inForce[name], defaults[name]) {
+			continue
+		}
+		reset := maps.Clone(defaults)
+		maps.Copy(reset, overridesOf(source))
+		worst = otherDefault{Mismatch{Name: name, Left: inForce[name], Target: defaults[name]}, protects(name, inForce, reset)}
+		differs = true
+	}
+	return worst, differs
+}
+
+// advice has a command only for a default that keeps more records. Any other could harm the topics that live here.
+func (d otherDefault) advice(topics []string, flags string) Advice {
+	a := Advice{
+		Text: fmt.Sprintf("%s: the default of %s is %s at the source and %s here, so it takes an override, which a tool for topics as code would remove",
+			needs.Some(topics, ", "), d.Name, d.Left, d.Target),
+		Fix: "declare " + d.Name + " in such a tool",
+	}
+	if d.protects {
+		a.Text += ", and that can lose records"
+	}
+	if d.protects && d.Name != cleanupPolicy {
+		a.Fix = fmt.Sprintf("run \"tidemark config set --cluster %s=%s%s\", or %s", defaultNames[d.Name], d.Left, flags, a.Fix)
+	}
+	return a
+}
+
+// judgeDefaults takes the settings at the source and the overrides here by topic, and the defaults of each broker here.
+func judgeDefaults(theirs map[string][]cluster.Setting, overrides map[string]values, brokers []values, flags string) Defaults {
+	found := Defaults{needless: map[string][]string{}}
+	var all []otherDefault
+	topics := map[otherDefault][]string{}
+	for _, topic := range slices.Sorted(maps.Keys(overrides)) {
+		for _, name := range addedOverrides(theirs[topic], overrides[topic]) {
+			d, differs := otherDefaultOf(name, theirs[topic], brokers)
+			switch {
+			case differs:
+				if topics[d] == nil {
+					all = append(all, d)
+				}
+				topics[d] = append(topics[d], topic)
+			case len(brokers) > 0 && sameValue(overrides[topic][name], brokers[0][name]):
+				found.needless[topic] = append(found.needless[topic], name)
+			}
+		}
+	}
+	for _, d := range all {
+		if d.protects {
+			found.Risks = append(found.Risks, d.advice(topics[d], flags))
+		} else {
+			found.Others = append(found.Others, d.advice(topics[d], flags))
+		}
+	}
+	return found
+}
+
+// compareDefaults asks the brokers here only if some mirror has an added override.
+func (p *Pair) compareDefaults(
+	ctx context.Context, theirs map[string][]cluster.Setting, overrides map[string]values, flags string,
+) (Defaults, error) {
+	hasAdded := func(topic string) bool { return len(addedOverrides(theirs[topic], overrides[topic])) > 0 }
+	if !slices.ContainsFunc(slices.Collect(maps.Keys(overrides)), hasAdded) {
+		return Defaults{}, nil
+	}
+	told, err := admin.BrokerValues(ctx, p.Here, slices.Sorted(maps.Values(defaultNames)))
+	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
+		return Defaults{Risks: []Advice{{
+			Text: "some mirrors have overrides in place of the source's defaults, and this cluster does not tell its own",
+			Fix:  "allow your user here DescribeConfigs on the cluster",
+		}}}, nil
+	}
+	if err != nil {
+		return Defaults{}, err
+	}
+	brokers := make([]values, len(told))
+	for i := range told {
+		brokers[i] = values{}
+		for name, ofBroker := range defaultNames {
+			brokers[i][name] = told[i][ofBroker]
+		}
+	}
+	return judgeDefaults(theirs, overrides, brokers, flags), nil
+}
+
+// ReadDefaults judges the overrides of some mirrors. flags let a command work on this cluster.
+func (p *Pair) ReadDefaults(ctx context.Context, topics []string, flags string) cover.Reading[Defaults] {
+	theirs, unread := cover.Seen(p.Source.TopicSettings(ctx, topics, comparedSettings...))
+	ours, gaps := cover.Seen(p.Here.TopicSettings(ctx, topics, comparedSettings...))
+	overrides := map[string]values{}
+	for topic, settings := range ours {
+		overrides[topic] = overridesOf(settings)
+	}
+	found, err := p.compareDefaults(ctx, theirs, overrides, flags)
+	if err != nil {
+		gaps = append(gaps, cluster.GapOf("the defaults of this cluster", err))
+	}
+	return cover.Of(found, append(gaps, AtSource(unread)...)...)
+}
+
+// RemoveNeedless lets a mirror inherit what its source inherits, where that changes no value.
+func (d Defaults) RemoveNeedless(ctx context.Context, here *cluster.Reader, topic string) error {
+	if len(d.needless[topic]) == 0 {
+		return nil
+	}
+	return here.Alter(ctx, cluster.OfTopic(topic), cluster.Change{Unset: d.needless[topic]}, false)
+}
