@@ -65,6 +65,7 @@ func TestACheckFailsIfAWholeFolderIsGone(t *testing.T) {
 	s.tm(0, "topic create clicks --partitions 1 --config remote.storage.enable=true --config local.retention.bytes=1 "+
 		"--config internal.segment.bytes=3000")
 	s.awaitUpload(s.send(s.producer(), "clicks", "a", 1, 12))
+	s.awaitStart("clicks", s.Admin().ListLocalLogStartOffsets, 1)
 	s.must(os.Rename(filepath.Join(bucket, s.prefixOf("clicks"), "0"), filepath.Join(t.TempDir(), "gone")))
 	s.says(2, "DAMAGED: partition 0, offsets 0 to", "remote check URL clicks")
 }
