@@ -63,7 +63,7 @@ func TestMirrorCommandsPassAHealthyMirrorAndNeverOneThatIsHidden(t *testing.T) {
 		{judge: "mirror status", name: "held", truth: 2, asks: ofMirrors, ask: s.asking("mirror status lossy"), shows: "GONE 5"},
 		{judge: "mirror verify", name: "held", truth: 2, asks: ofMirrors, ask: s.asking("mirror verify lossy"), shows: "GONE 5"},
 		{
-			judge: "mirror verify", name: "healthy", asks: append(ofRecords, kmsg.DescribeConfigs), shows: ` [1-9]\d* records`,
+			judge: "mirror verify", name: "healthy", asks: append(ofRecords, kmsg.DescribeConfigs), shows: ` [1-9][\d,]* records`,
 			ask: s.asking("mirror verify old --full --no-commits --wait 2m"),
 		},
 		{judge: "mirror check", truth: 2, asks: ofMirrors[1:2], ask: s.asking("mirror check old --topics taken"), shows: "OBSTACLE"},
