@@ -157,13 +157,14 @@ public final class Node {
         if (discarded || process != null) {
             return;
         }
+        if (!started && isController()) {
+            storeDirectoryId();
+        }
         Map<String, String> settings = NodeSettings.of(this, withBroker);
         relays.addAll(LoginSettings.adapt(this, settings));
         Properties file = new Properties();
         file.putAll(settings);
-        try (OutputStream out = Files.newOutputStream(settingsFile)) {
-            file.store(out, null);
-        }
+        store(file, settingsFile);
         ProcessBuilder command = new ProcessBuilder(Options.BINARY, "server", "--config", settingsFile.toString());
         command.environment().clear();
         command.environment().put("GOMAXPROCS", "1"); // Dozens of nodes share the processors.
@@ -174,6 +175,19 @@ public final class Node {
         brokerUp = withBroker;
         started = true;
         hasServed = false;
+    }
+
+    /** The test kit gives a controller its directory id in memory, and may have formatted it with another one. */
+    private void storeDirectoryId() throws IOException {
+        String dir = config.metadataLogDir();
+        Properties given = shared.metaPropsEnsemble().logDirProps().get(dir).toProperties();
+        store(given, Path.of(dir, "meta.properties"));
+    }
+
+    private static void store(Properties properties, Path file) throws IOException {
+        try (OutputStream out = Files.newOutputStream(file)) {
+            properties.store(out, null);
+        }
     }
 
     private void await(String route) throws IOException, InterruptedException {
