@@ -1,11 +1,13 @@
 package log
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+	"github.com/tidemark-io/tidemark/internal/protocol/record"
 )
 
 // copyWithoutDelete returns what a second pass of "rsync -a" leaves: the partition's files of now, and those of the
@@ -37,7 +39,7 @@ func TestFilesThatACompactionHasReplacedAreNoDamageWhenTheyComeBack(t *testing.T
 	}
 	want := len(j.l.Segments())
 	need(t, h.stop(true))
-	strays := 0
+	removed := 0
 	for i, first := range passes {
 		for _, suffix := range []string{"", segment.SwapSuffix, segment.CleanedSuffix, segment.DeletedSuffix} {
 			fs := copyWithoutDelete(t, first, mem, func(name string) string {
@@ -46,6 +48,9 @@ func TestFilesThatACompactionHasReplacedAreNoDamageWhenTheyComeBack(t *testing.T
 				}
 				return name
 			})
+			names, err := fs.List(slipDir)
+			need(t, err)
+			removed += len(slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, segment.LogSuffix) })) - want
 			for range 2 {
 				h := mustStart(t, fs, compactConfig())
 				j.l = h.log(t)
@@ -53,13 +58,49 @@ func TestFilesThatACompactionHasReplacedAreNoDamageWhenTheyComeBack(t *testing.T
 				if err := j.check(); err != nil || j.l.CheckWhole() != nil || h.m.LostRecords().Any() || len(j.l.Segments()) != want {
 					t.Fatalf("pass %d, suffix %q: %d of %d segments: %v\n%s", i, suffix, len(j.l.Segments()), want, err, h.logged)
 				}
-				strays += len(h.m.Strays())
+				if strays := h.m.Strays(); len(strays) > 0 {
+					t.Fatalf("pass %d, suffix %q: it keeps %v", i, suffix, strays)
+				}
 				need(t, h.stop(true))
 			}
 		}
 	}
-	if strays == 0 {
+	if removed == 0 {
 		t.Error("no segment was merged")
+	}
+}
+
+func TestFileThatComesBackIsKeptUnlessItsReplacementIsVerified(t *testing.T) {
+	h, mem, j := mustFill(t, 20)
+	need(t, h.m.Checkpoint())
+	first := mem.CrashClone(vfs.CrashOptions{UnsyncedPercent: 100})
+	merged := j.l.segs.View()[1].LogPath()
+	for range 3 {
+		h.m.CleanNow()
+		h.now.Add(h.cfg.DeleteRetentionMs)
+		need(t, j.fill(20))
+	}
+	replacement := j.l.segs.View()[0].LogPath()
+	need(t, h.stop(true))
+	for name, c := range map[string]struct {
+		path   string
+		change func(record.Batch)
+	}{
+		"the replacement is damaged": {replacement, func(b record.Batch) { b[len(b)-1] ^= 1 }},
+		"it is of a later leader":    {merged, func(b record.Batch) { b.SetPartitionLeaderEpoch(1000) }},
+		"it has later offsets":       {merged, func(b record.Batch) { b.SetBaseOffset(b.BaseOffset() + 1000) }},
+	} {
+		fs := copyWithoutDelete(t, first, mem, sameName)
+		content := contentOf(fs, c.path)
+		for b := range batchesOf(content) {
+			c.change(b)
+		}
+		replaceFile(t, fs, c.path, content)
+		h := mustStart(t, fs, compactConfig())
+		if len(h.m.Strays()) != 1 {
+			t.Errorf("%s, and nothing is kept\n%s", name, h.logged)
+		}
+		need(t, h.stop(false))
 	}
 }
 

@@ -114,6 +114,43 @@ func FileEnd(fsys vfs.FS, path string, base int64) (next int64, err error) {
 	return next, nil
 }
 
+// Verified describes the intact batches with which a file begins.
+type Verified struct {
+	// Next is the offset after them, and LastEpoch the leader epoch of the last one.
+	Next      int64
+	LastEpoch int32
+	// IsWhole is set if the file has nothing else.
+	IsWhole bool
+}
+
+// VerifyFile is like FileEnd, and also stops at a batch that fails its CRC or is out of order.
+func VerifyFile(fsys vfs.FS, path string, base int64) (v Verified, err error) {
+	f, err := fsys.Open(path)
+	if err != nil {
+		return v, err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	size, err := f.Size()
+	if err != nil {
+		return v, err
+	}
+	v = Verified{Next: base, LastEpoch: record.NoLeaderEpoch}
+	c := &scanner{r: f, limit: size}
+	for pos := int64(0); pos < size; {
+		b, err := c.batch(pos)
+		if err != nil && !errors.Is(err, errNotBatch) {
+			return v, err
+		}
+		if err != nil || b.Verify() != nil || b.BaseOffset() < v.Next {
+			return v, nil
+		}
+		v.Next, v.LastEpoch = b.NextOffset(), b.PartitionLeaderEpoch()
+		pos += int64(len(b))
+	}
+	v.IsWhole = true
+	return v, nil
+}
+
 // scanner reads one whole batch after the other.
 type scanner struct {
 	r     io.ReaderAt

@@ -12,27 +12,75 @@ import (
 
 // A copy in two passes, such as rsync without --delete, brings back files that the log has removed in between. A file
 // too many is no damage. What the summary proves obsolete leaves the log before anything is read.
+// It is removed if the cleaner's replacement is verified, and otherwise kept in a stray directory.
 
-// setObsoleteAside returns v without the segments that lie inside an earlier one. s may be nil.
-func (l *List) setObsoleteAside(v View, s *Summary) (View, error) {
+// takeOutObsolete returns v without the segments that lie inside an earlier one. s may be nil.
+func (l *List) takeOutObsolete(v View, s *Summary) (View, error) {
 	var kept View
-	for _, seg := range v {
-		obsolete := false
-		var err error
-		if len(kept) > 0 {
-			obsolete, err = l.liesInside(seg, kept[len(kept)-1], s)
+	for len(v) > 0 {
+		outer, n := v[0], 1
+		for ; n < len(v); n++ {
+			inside, err := l.liesInside(v[n], outer, s)
+			if err != nil {
+				return nil, err
+			}
+			if !inside {
+				break
+			}
 		}
-		if obsolete {
-			err = l.moveAside(seg)
-		}
-		if err != nil {
+		if err := l.takeOutInside(outer, v[1:n], s); err != nil {
 			return nil, err
 		}
-		if !obsolete {
-			kept = append(kept, seg)
-		}
+		kept = append(kept, outer)
+		v = v[n:]
 	}
 	return kept, nil
+}
+
+// takeOutInside removes the segments that lie inside outer, or moves them aside.
+func (l *List) takeOutInside(outer *segment.Segment, inside View, s *Summary) (err error) {
+	var cleaned segment.Verified
+	if len(inside) > 0 && s.cleanedBytesOf(outer.BaseOffset()) == outer.Size() {
+		if cleaned, err = segment.VerifyFile(l.fs, outer.LogPath(), outer.BaseOffset()); err != nil {
+			return err
+		}
+	}
+	for _, seg := range inside {
+		merged, err := l.isMergedInto(cleaned, seg)
+		if err != nil {
+			return err
+		}
+		takeOut := l.moveAside
+		if merged {
+			takeOut = l.removeMerged
+		}
+		if err := takeOut(seg); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// isMergedInto reports whether an intact result of the cleaner stands for all of seg. A first pass may have ended seg
+// within a batch. A later leader's records were written after a truncation, so the cleaner's file is the older one.
+func (l *List) isMergedInto(cleaned segment.Verified, seg *segment.Segment) (bool, error) {
+	if !cleaned.IsWhole {
+		return false, nil
+	}
+	end, err := segment.FileEnd(l.fs, seg.LogPath(), seg.BaseOffset())
+	if err != nil || end > cleaned.Next {
+		return false, err
+	}
+	old, err := segment.VerifyFile(l.fs, seg.LogPath(), seg.BaseOffset())
+	return old.LastEpoch <= cleaned.LastEpoch, err
+}
+
+func (l *List) removeMerged(seg *segment.Segment) error {
+	l.logger.Info("a file that a compaction has replaced has come back, as after a copy in two passes; it is removed again", "file", seg.LogPath())
+	if err := seg.Remove(); err != nil {
+		return err
+	}
+	return l.SyncNames()
 }
 
 // liesInside reports whether the summary and the file both say that the segment before has the first offset of seg.

@@ -84,7 +84,7 @@ func Open(options func() segment.Options, from Start) (*List, Opened, error) {
 	}
 	v, err := l.load(names)
 	if err == nil {
-		v, err = l.setObsoleteAside(v, from.Summary)
+		v, err = l.takeOutObsolete(v, from.Summary)
 	}
 	if err != nil {
 		return nil, Opened{}, err
