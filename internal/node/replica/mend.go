@@ -15,7 +15,7 @@ import (
 )
 
 // mender fills the gaps of one replica from the others, whatever its role (partition/gap.go). It works in rounds. Each
-// asks the sources in turn, and ends with the first change of the log, so it copies one segment at most.
+// asks the sources in turn, and ends with the first change of the log: one segment, or a compacted log (mend_copy.go).
 //
 //	the source says of an offset                   the mender
 //	here are the records, or there are none        fills the gap, if the source's log is known to be this one
@@ -36,8 +36,8 @@ type mender struct {
 	strays   []string // that have not been compared with the leader's log
 	hadGap   bool     // as the core was last told
 	isSealed bool     // copyAll has rolled the log
-	// copiesFrom is the broker from which a compacted log is being copied, or noReplica.
-	copiesFrom int32
+	// setbacks says by broker why the copy of a compacted log has failed.
+	setbacks map[int32]setback
 }
 
 // mendRound is what one round has learnt so far.
@@ -126,7 +126,8 @@ func (md *mender) tellCore(l *log.Log) {
 		return
 	}
 	md.logger().Info("the replica lacks no records any more", "logStartOffset", l.LogStartOffset())
-	md.isSealed, md.copiesFrom = false, noReplica
+	md.isSealed = false
+	clear(md.setbacks)
 	md.sharesGap.Store(false)
 	p.m.waker.wake(p)
 	p.fetchSoon()
@@ -250,9 +251,6 @@ func (r *mendRound) askForGap(ctx context.Context, s *mendSource, g log.Gap) (ch
 		if err != nil {
 			return false, err
 		}
-		if a.Code != kerrors.None && s.conn.leader == r.copiesFrom && a.LogStart <= offset {
-			r.copiesFrom = noReplica
-		}
 		switch next := min(a.highWatermark, g.End); {
 		case a.LogStart > offset:
 			offset = min(a.LogStart, g.End)
@@ -295,7 +293,7 @@ func (r *mendRound) compareAt(ctx context.Context, s *mendSource, end int64) (le
 // take copies from a source that does not lack offset.
 func (r *mendRound) take(ctx context.Context, s *mendSource, g log.Gap, offset int64, sourceCompacts bool) (changed bool, err error) {
 	compacted := sourceCompacts || g.Outdated || r.l.MayLackDeletions()
-	if compacted && s.conn.leader != r.copiesFrom && (!r.takesParts || g.Outdated) {
+	if compacted && (!r.takesParts || g.Outdated) {
 		return r.copyAll(ctx, s)
 	}
 	a, err := r.compareAt(ctx, s, g.End)
@@ -348,56 +346,6 @@ func (r *mendRound) fill(ctx context.Context, s *mendSource, f *log.Filling, g l
 			return err
 		}
 	}
-	return nil
-}
-
-// copyAll begins to copy a compacted log anew, from one source that has all of it (Log.MayLackDeletions).
-func (r *mendRound) copyAll(ctx context.Context, s *mendSource) (changed bool, err error) {
-	if !r.isSealed { // once, or the source would never have reached the end of a busy leader
-		if err := r.l.SealAll(); err != nil {
-			return false, err
-		}
-		r.isSealed = true
-	}
-	end := r.l.SealedEnd()
-	a, err := r.compareAt(ctx, s, end)
-	switch {
-	case err != nil:
-		return false, err
-	case !a.agrees():
-		return false, r.noteUnlike(ctx, s)
-	case a.Code != kerrors.None:
-		r.hasParts = true
-		return false, nil
-	case r.view.Role == partition.RoleLeader && a.LogStart > r.l.LogStartOffset():
-		r.deletedBelow = max(r.deletedBelow, min(a.LogStart, end)) // unless another source has those records too
-		return false, nil
-	}
-	if changed, err = r.whileInRole(func() error { return r.l.DropForCopy(end) }); changed {
-		r.copiesFrom = s.conn.leader
-		r.logger().Info("a compacted log is copied as a whole, because its parts may not fit those of another replica", "broker", r.copiesFrom)
-	}
-	return changed, err
-}
-
-// noteUnlike is for a source of a compacted log that is behind or differs. A leader waits until it has caught up, unless
-// the source would first need records that the leader lacks.
-func (r *mendRound) noteUnlike(ctx context.Context, s *mendSource) error {
-	if r.view.Role != partition.RoleLeader {
-		return errUnproven
-	}
-	end, err := r.l.LacksBelow()
-	if err != nil {
-		return err
-	}
-	a, err := s.compare(ctx, end, -1)
-	if err != nil {
-		return err
-	}
-	if endsBefore := a.Code == kerrors.OffsetOutOfRange && a.LogStart < end; !endsBefore {
-		return errUnproven
-	}
-	r.hasParts = true
 	return nil
 }
 

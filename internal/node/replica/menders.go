@@ -78,7 +78,7 @@ func (m *Manager) startMender(p *Partition, l *log.Log, isNew bool) {
 	if running := ms.all[p]; running != nil {
 		signal(running.woken)
 	} else if ms.ctx.Err() == nil {
-		md := &mender{p: p, strays: strays, hadGap: missing, woken: make(chan struct{}, 1), copiesFrom: noReplica}
+		md := &mender{p: p, strays: strays, hadGap: missing, woken: make(chan struct{}, 1), setbacks: map[int32]setback{}}
 		ms.all[p] = md
 		ms.running.Go(func() { ms.run(md) })
 	}

@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"log/slog"
+	"math"
 	"runtime"
 	"time"
 
@@ -76,6 +77,8 @@ type Options struct {
 	// OnDirFailed is called when a data directory fails, to report it with the broker
 	// heartbeat. It may be nil.
 	OnDirFailed func(dir types.UUID, err error)
+	// SpareBytes returns how much the data directory at a path can take without harm to producers. Default: no limit.
+	SpareBytes func(path string) int64
 	// MaxParked bounds the waiting operations of each kind. Default 200000.
 	MaxParked int
 	// Wakers is the number of goroutines that complete waiting operations. Default: half
@@ -104,6 +107,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.Remote == nil {
 		o.Remote = remote.New(remote.Options{Store: objstore.Failing(remote.ErrNoStore), Config: config.RemoteConfig{TaskIntervalMs: 30_000}})
+	}
+	if o.SpareBytes == nil {
+		o.SpareBytes = func(string) int64 { return math.MaxInt64 }
 	}
 	if o.MaxParked == 0 {
 		o.MaxParked = 200_000

@@ -78,6 +78,7 @@ func (b *brokerRole) openLogs(context.Context) error {
 		Config: b.cfg.Replica, Moves: b.cfg.Moves, Remote: b.remote, Logger: b.log, OnPanic: b.contained("purgatory"),
 		Controller: replica.NewISRSender(b.cfg.NodeID, b.lifecycle.Epoch, b.isrChannel.Send),
 		Listener:   b.cfg.InterBrokerListener, BrokerEpoch: b.lifecycle.Epoch, Lease: b.lifecycle.Lease,
+		SpareBytes:  b.fs.SpareBytes,
 		Dial:        b.toBrokers.Dial,
 		AbsentDirs:  b.dirs.AbsentPaths(),
 		LeftOutDirs: b.opts.past.leftOut,

@@ -189,19 +189,6 @@ func (l *Log) saveRecoveryPoint() error {
 	return l.home.checkpoint()
 }
 
-// DropForCopy removes the segments below end, which makes all their offsets a gap. It is for a log that MayLackDeletions,
-// once another replica is known to have them all. So the copy needs no more space than the log had.
-func (l *Log) DropForCopy(end int64) error {
-	l.distrustCleaned() // the other replica may have cleaned less
-	if err := l.saveRecoveryPoint(); err != nil {
-		return err
-	}
-	return l.mend("remove the segments", func() error {
-		l.gapsAreLost.Store(false)
-		return l.segs.TakeOutBetween(0, end)
-	})
-}
-
 // Filling is a segment for a gap, while its records are being fetched.
 type Filling struct {
 	l          *Log

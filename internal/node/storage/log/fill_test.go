@@ -161,24 +161,6 @@ func TestLogDoesNotDenyAnEpochThatAGapMayHide(t *testing.T) {
 	need(t, h.stop(false))
 }
 
-func TestACopyOfTheWholeLogDoesNotDenyAnEpochThatItsGapHid(t *testing.T) {
-	const hidden = 1
-	s := newSlipScene(t, 600, true)
-	fs := s.copy()
-	removeAllButSegments(t, fs)
-	for _, base := range s.bases[1:] {
-		if base < 26 {
-			removeSegment(t, fs, base)
-		}
-	}
-	h := startWithPeers(t, fs)
-	need(t, h.log(t).SealAll(), h.log(t).DropForCopy(36))
-	if epoch, end := h.log(t).EndOffsetForEpoch(hidden); epoch != hidden {
-		t.Errorf("it answers with the epoch %d, which ends at %d", epoch, end)
-	}
-	need(t, h.stop(false))
-}
-
 func TestDamagedLastOffsetIsNotTakenForAHole(t *testing.T) {
 	const lastOffsetDeltaEndsAt = 27
 	fs := vfs.NewMem()

@@ -85,7 +85,7 @@ func (l *List) CheckActive() error {
 }
 
 // takeOut durably removes sealed segments, and makes their offsets a gap. The gap comes first, so that no reader passes
-// over them. The files go at once, because their space is needed for the copy.
+// over them. The files go at once, because their names are needed for the copy.
 func (l *List) takeOut(goes func(*segment.Segment) bool) error {
 	v := l.View()
 	var kept, gone View

@@ -2,6 +2,7 @@ package diskwatch
 
 import (
 	"fmt"
+	"math"
 	"syscall"
 	"time"
 )
@@ -72,6 +73,18 @@ func (f *FS) Admit(dir string) error {
 		return d.full // a quota, or the inodes: the free space does not show those
 	}
 	return d.short
+}
+
+// SpareBytes returns how much may be written to a watched directory before its disk comes close to refusing records.
+func (f *FS) SpareBytes(dir string) int64 {
+	d := f.named[dir]
+	d.measure()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.space.total == 0 {
+		return math.MaxInt64
+	}
+	return max(d.space.spare()-d.space.marginBytes(), 0)
 }
 
 // Short reports whether the disk of a watched directory is full, or takes no records lest it become so.

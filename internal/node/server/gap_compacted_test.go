@@ -1,0 +1,72 @@
+package server
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+)
+
+var notCleanedYet = map[string]string{"internal.segment.bytes": "3000", "cleanup.policy": "compact", "min.compaction.lag.ms": "3600000"}
+
+// wantSegmentsFrom checks that a log of twelve batches has its segments from an offset on.
+func (s withBucket) wantSegmentsFrom(broker int, topic string, first int64) {
+	s.t.Helper()
+	for base := first; base < 120; base += 20 {
+		if _, err := s.disks[broker].Stat("/data/" + topic + "-0/" + segment.FileName(base, segment.LogSuffix)); err != nil {
+			s.t.Fatalf("broker %d has given up a segment: %v", broker, err)
+		}
+	}
+}
+
+// The follower lacks its oldest segment, and the leader does not know yet that another one is damaged.
+func TestCompactedFollowerKeepsWhatItsLeaderCannotReplace(t *testing.T) {
+	t.Parallel()
+	s := startWithBucket(t, "gaps", 3)
+	damagedAt := map[string]int64{"value": 500, "offset": 3}
+	whole := map[string]replicaLog{}
+	for topic := range damagedAt {
+		s.create(topic, []int32{1, 2}, notCleanedYet)
+		s.fill(topic, 12)
+		whole[topic] = s.logOf(1, topic)
+	}
+	s.stop(2)
+	for topic, position := range damagedAt {
+		s.freeLog(2, topic, 0, 0)
+		f, err := s.disks[1].OpenReadWrite("/data/"+topic+"-0/"+segment.FileName(60, segment.LogSuffix), false)
+		s.must(err)
+		_, err = f.WriteAt([]byte{'y'}, position)
+		s.must(errors.Join(err, f.Close()))
+	}
+	s.start(2)
+	for topic := range damagedAt {
+		s.nodes[2].logs.find(t, `(sends a damaged batch|cannot get its missing records yet|lacks no records any more).* partition=`+topic)
+		s.wantSegmentsFrom(2, topic, 20)
+	}
+
+	s.stop(1)
+	s.start(1)
+	for topic, want := range whole {
+		s.awaitSameLog(1, topic, want)
+		s.awaitSameLog(2, topic, want)
+	}
+}
+
+func TestCompactedLogIsCopiedOnlyIfItFitsBesideTheOldOne(t *testing.T) {
+	t.Parallel()
+	s := startWithBucket(t, "gaps", 2, "log.dir.min.free.bytes=1073741824", "log.dir.reserve.bytes=0", "log.retention.check.interval.ms=100")
+	s.create("t", []int32{0, 1}, notCleanedYet)
+	s.fill("t", 12)
+	disk := s.disks[1].(*vfs.Mem)
+	total, free, err := disk.Usage("/data")
+	s.must(err)
+	disk.SetCapacity(total - free + 1<<30 + 512<<10)
+	s.must(disk.Remove("/data/t-0/" + segment.FileName(0, segment.LogSuffix)))
+	if said := s.nodes[1].logs.find(t, `(no room for a second copy|copied as a whole)`); said == "copied as a whole" {
+		t.Fatal("the copy has taken the last room of the producers")
+	}
+	s.wantSegmentsFrom(1, "t", 20)
+	disk.SetCapacity(0)
+	s.awaitSameLog(1, "t", s.logOf(0, "t"))
+}
