@@ -167,6 +167,10 @@ func (m *Manager) createAll(im *image.Image, changes image.LocalChanges) {
 	}
 	m.follow(parts)
 	m.applyTiering(parts)
+	if m.opts.MayBeHidden { // the controller must learn at once where the only replicas are
+		m.setReplicated()
+		signal(m.reportDue)
+	}
 	if slices.ContainsFunc(changes.Followers, func(lp image.LocalPartition) bool { return m.awaitsElection(lp.After) }) {
 		signal(m.reportDue)
 	}
@@ -291,13 +295,13 @@ func (m *Manager) logOf(p *Partition, v *view, reg *image.Partition) (*log.Log, 
 	tiered := m.isTiered(tp.Topic)
 	old := reg.PartitionEpoch > 0 || reg.LeaderEpoch > 0 && !tiered
 	_, here := m.logs.Get(tp)
-	if !here && !known && (old || !assigned.Reserved()) && m.mayBeInAbsentDir(reg) {
+	if !here && !known && (old || !assigned.Reserved()) && m.mayBeInAbsentDir(reg, assigned) {
 		p.awaitsDir = true
 	}
 	dir := assigned
 	switch {
 	case p.awaitsDir:
-		return nil, m.errAbsentDir(tp)
+		return nil, m.errAbsentDir(tp, assigned)
 	case known || here || assigned.Reserved() && !(failed && old):
 	case failed:
 		return nil, kerrors.New(kerrors.KafkaStorageError, "%s may be in a directory that is not online (assigned to %s)", tp, assigned)

@@ -49,6 +49,8 @@ type Options struct {
 	LeftOutDirs []string
 	// AbsentDirs are the paths of the directories that the node has had, and that log.dirs no longer names.
 	AbsentDirs []string
+	// MayBeHidden is set if this process has formatted directories unasked, so that a disk may yet be mounted over them.
+	MayBeHidden bool
 	// NowMs is the wall clock, for timestamps. Default: the system's.
 	NowMs func() int64
 	// SteadyMs measures how long followers lag and readers rest. Nobody can set it, and it begins

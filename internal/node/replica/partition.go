@@ -51,7 +51,7 @@ type Partition struct {
 	hasOldTieredPart bool
 
 	// Only changes of metadata use these two.
-	// awaitsDir is set if this is the only replica, and its log may be in one of Options.AbsentDirs.
+	// awaitsDir is set if this is the only replica, and its log may be in a directory that is not here (absent.go).
 	awaitsDir bool
 	fsynced   bool // partition.State.Fsynced (see logConfig)
 

@@ -89,8 +89,8 @@ type Candidacy struct {
 // Reports returns the replicas that wait to be elected, and those that are in another data
 // directory than the metadata says. The controller needs to know the directory to choose other
 // leaders when one fails (KIP-858), and it elects no replica in a directory that is gone. An only
-// replica for which the metadata names no directory is left out, because neither applies to it. A replica
-// that is about to switch directories is reported in the new one (see dirMove).
+// replica for which the metadata names no directory is left out, because neither applies to it, unless
+// Options.MayBeHidden. A replica that is about to switch directories is reported in the new one (see dirMove).
 func (m *Manager) Reports() []Report {
 	var out []Report
 	im := m.image.Load()
@@ -125,7 +125,7 @@ func (m *Manager) report(im *image.Image, p *Partition) (Report, bool) {
 	if m.awaitsElection(reg) && v.readable(reg.LeaderEpoch, false) == kerrors.None {
 		r.Candidacy = candidacy(v.log, reg)
 	}
-	return r, r.Candidacy != nil || known != r.Dir && (len(reg.Replicas) > 1 || !known.Reserved() || moving)
+	return r, r.Candidacy != nil || known != r.Dir && (len(reg.Replicas) > 1 || !known.Reserved() || moving || m.opts.MayBeHidden)
 }
 
 // candidacy reads a log that does not change, because it has no leader to follow.

@@ -82,6 +82,7 @@ func (b *brokerRole) openLogs(context.Context) error {
 		Dial:        b.toBrokers.Dial,
 		AbsentDirs:  b.dirs.AbsentPaths(),
 		LeftOutDirs: b.opts.past.leftOut,
+		MayBeHidden: len(b.opts.past.renewed) > 0,
 		OnDirFailed: func(id types.UUID, _ error) { b.lifecycle.DirOffline(id) },
 	})
 	// Files that nobody uses get a quarter of the descriptors. The rest is for connections, and for files in use.

@@ -121,6 +121,9 @@ func (w *world) electWhereTheManualSaysSo(ctx context.Context) {
 		if !p.waitsForElection() || w.allServe() != nil {
 			continue
 		}
+		if len(p.state.Replicas) == 1 && p.replicas[p.state.Replicas[0]].Log == nil && p.isHarmed(func(h *harm) bool { return h.isSlip }) {
+			w.stopChecking(p, "the operator gives up an only replica whose disk is gone")
+		}
 		w.count("unclean elections")
 		p.uncleanElection = &uncleanElection{}
 		for _, id := range p.state.Replicas {

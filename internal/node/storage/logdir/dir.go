@@ -28,6 +28,8 @@ type Dir struct {
 	BrokerEpoch int64 // of that process, or NoBrokerEpoch
 	// Older is set if another directory of the node has known this one in a later state.
 	Older bool
+	// Unused is set if no start has recorded its logs here yet, as after a format.
+	Unused bool
 
 	known  noderecord.Known
 	record *sharedRecord

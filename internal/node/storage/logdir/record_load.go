@@ -138,6 +138,7 @@ func (op *opener) keepRecord(node noderecord.Node) error {
 		d.record = &op.set.record
 		d.copy.contents = d.known.Contents
 		d.copy.contents.Partitions = d.known.Partitions.Clone()
+		d.Unused = d.known.Generation == 0
 		d.Older = d.known.Generation < node.GenerationOf(d.ID)
 	}
 	if !op.o.KeepMarker {

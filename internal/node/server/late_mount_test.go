@@ -1,0 +1,70 @@
+package server
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
+	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+	"github.com/tidemark-io/tidemark/internal/testkit"
+)
+
+// awaitDirectoryOfAReplica waits until the metadata log of node 0 names a directory again after its registration.
+func (c *cluster) awaitDirectoryOfAReplica(disk vfs.FS, dir string) {
+	c.t.Helper()
+	testkit.Await(c.t, "the directory of the replica in the metadata", func(context.Context) error {
+		meta, err := logdir.ReadMetaProperties(disk, dir)
+		if err != nil {
+			return err
+		}
+		records, err := checkpoint.ReadFile(c.disks[0], "/a/__cluster_metadata-0/00000000000000000000.log", 1<<26)
+		if err == nil && bytes.Count(records, meta.DirectoryID[:]) < 2 {
+			return errors.New("only the registration has it")
+		}
+		return err
+	})
+}
+
+func TestAnOnlyReplicaThatALateMountHidesDoesNotBeginAgain(t *testing.T) {
+	testkit.WithoutRace(t, "its nodes would miss their heartbeats")
+	t.Parallel()
+	for name, dirs := range map[string]string{"one disk": "/a", "two disks": "/a,/b"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := newCluster(t, "controller", "broker")
+			c.set = []string{c.staticVoters(0), "log.dirs=" + dirs, "broker.session.timeout.ms=3000", "broker.heartbeat.interval.ms=200"}
+			c.startWithID(testClusterID, 0, 1)
+			c.stop(1)
+			disks, mountPoints := c.disks[1], vfs.NewMem()
+			if err := errors.Join(mountPoints.MkdirAll("/a"), mountPoints.MkdirAll("/b")); err != nil {
+				t.Fatal(err)
+			}
+			c.disks[1] = mountPoints
+			c.start(1)
+			c.createTopic(1, "t")
+			cl := persistentClient(t, c.clientAddr(1))
+			writeOne(t, cl, "t")
+			c.awaitDirectoryOfAReplica(mountPoints, "/a")
+			c.stop(1)
+
+			c.disks[1] = disks
+			for range 2 {
+				c.start(1)
+				if said := c.nodes[1].logs.find(t, `(t-0 has no other replica.*|begins again empty)`); !strings.Contains(said, "accept-loss") {
+					t.Fatalf("the broker says: %s", said)
+				}
+				c.stop(1)
+			}
+
+			c.disks[1] = mountPoints
+			c.start(1)
+			if offset := writeOne(t, cl, "t"); offset != 1 {
+				t.Errorf("without the mount, the second record has offset %d", offset)
+			}
+		})
+	}
+}
