@@ -84,6 +84,25 @@ func TestPlanOfALoss(t *testing.T) {
 	}
 }
 
+func TestALogGoesOnAtTheHighestCommitOrThePlanWarns(t *testing.T) {
+	for name, c := range map[string]struct {
+		heir     lossreport.Replica
+		resumeAt int64
+		warns    bool
+	}{
+		"it ends before the commit": {lossreport.Replica{State: lossreport.HasLog, End: 80, CanResume: true}, 95, false},
+		"it ends at the commit":     {lossreport.Replica{State: lossreport.HasLog, End: 95, CanResume: true}, 0, false},
+		"it is gone":                {lossreport.Replica{State: lossreport.LogGone, CanResume: true}, 95, false},
+		"its broker cannot":         {logOf(0, 80), 0, true},
+	} {
+		p := planFor(cluster.Partition{Leader: -1}, map[int32]lossreport.Replica{1: c.heir}, 2, 3)
+		warns := strings.Contains(strings.Join(p.Warnings, " "), "skips new records")
+		if got := p.steps[0].accept.ResumeAt; got != c.resumeAt || warns != c.warns {
+			t.Errorf("%s: it goes on at %d, with the warnings %q", name, got, p.Warnings)
+		}
+	}
+}
+
 func TestExactlyTheOffsetsThatNoReplicaHasAreGivenUp(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		told := map[int32]lossreport.Replica{}
