@@ -16,5 +16,5 @@
 //   - It compares at the moment of deleting, and with the very settings and reading of the clock by which it deletes.
 //     It carries the majority's time forward on its monotonic clock, so a jump of the wall clock counts at once.
 //   - It keeps what it has heard while voices are missing, and forgets it after a tie.
-//   - Nothing is stored. A broker that starts deletes nothing until it has heard a majority.
+//   - Nothing is stored. A broker that starts deletes nothing by its clock or defaults until it has heard a majority.
 package majority

@@ -172,6 +172,21 @@ func TestAJumpOfTheClockCountsBeforeTheNextHeartbeat(t *testing.T) {
 	}
 }
 
+func TestALimitWaitsOnlyForWhatItDependsOn(t *testing.T) {
+	l := newLab(2)
+	b := l.brokers[0]
+	b.start("log.retention.bytes=1000")
+	l.pass(1000)
+	byAge := config.DefaultTopicConfig()
+	if !b.MayDelete(b.now(), &byAge, nil) || b.deletes() {
+		t.Error("a size that is in doubt must stop that limit, and no other")
+	}
+	b.aheadMs = dayMs
+	if !b.deletes("retention.ms=-1", "retention.bytes=1") || b.deletes("retention.ms=-1", "cleanup.policy=compact") {
+		t.Error("a clock that is in doubt must stop compaction, and no limit of the size")
+	}
+}
+
 func TestInATieNobodyDeletes(t *testing.T) {
 	l := newLab(2)
 	l.brokers[0].start(short)

@@ -41,7 +41,7 @@ func (l limit) appliesTo(c *config.TopicConfig) bool {
 	if l.isOfCompaction {
 		return c.CleanupCompact
 	}
-	return c.CleanupDelete
+	return c.CleanupDelete && l.value(c) >= 0
 }
 
 // Defaults are the values by which a broker deletes, by the names of the broker's settings.

@@ -78,9 +78,10 @@ func (s *Standing) Hear(now Now, v *Verdict) {
 }
 
 // MayDelete reports whether retention and compaction may work on a log with the settings c. ofTopic are the settings
-// that are stored for its topic.
+// that are stored for its topic. A limit of -1 deletes nothing and needs no vote, so a caller can ask for each alone.
 func (s *Standing) MayDelete(now Now, c *config.TopicConfig, ofTopic map[string]string) bool {
-	if !s.hasCommonClock(now) || !s.hasCommonPolicy(c, ofTopic) {
+	needsClock := c.CleanupCompact || c.RetentionMs >= 0
+	if needsClock && !s.hasCommonClock(now) || !s.hasCommonPolicy(c, ofTopic) {
 		return false
 	}
 	for _, l := range limits {

@@ -49,3 +49,27 @@ func TestRetentionDeletesNothingByAClockThatWasSetRightSince(t *testing.T) {
 		d.m.Close(false)
 	}
 }
+
+func TestALimitInDoubtDoesNotStopTheOther(t *testing.T) {
+	byAge := func(_ int64, _ string, c *config.TopicConfig) bool { return c.RetentionBytes < 0 }
+	bySize := func(_ int64, _ string, c *config.TopicConfig) bool { return c.RetentionMs < 0 }
+	const far = 1 << 50
+	for i, c := range []struct {
+		mayDelete        func(int64, string, *config.TopicConfig) bool
+		ms, bytes, start int64
+	}{{byAge, 1, far, 36}, {byAge, far, 0, tieredStart}, {bySize, far, 0, 36}, {bySize, 1, far, tieredStart}} {
+		for _, noted := range []int64{0, 24} {
+			d := tieredLog{lineage: committed, noted: noted, end: 36}.on(t, vfs.NewMem())
+			cfg := *d.l.Config()
+			cfg.RetentionMs, cfg.RetentionBytes = c.ms, c.bytes
+			d.l.Reconfigure(cfg)
+			d.m.o.MayDelete = c.mayDelete
+			_, err := d.l.DeleteOldSegments(day0 + 1000)
+			need(t, err)
+			if start := d.l.LogStartOffset(); start != c.start {
+				t.Errorf("case %d, with a bucket up to %d: the log starts at %d, want %d", i, noted, start, c.start)
+			}
+			d.m.Close(false)
+		}
+	}
+}

@@ -118,6 +118,28 @@ func (l *Log) MayDelete(nowMs int64, c *config.TopicConfig) bool {
 	return l.home.m.o.MayDelete(nowMs, l.tp.Topic, c)
 }
 
+// LimitsInForce returns the retention of c, with -1 for each limit by which the log may not delete at the time nowMs.
+func (l *Log) LimitsInForce(nowMs int64, c *config.TopicConfig) tier.Retention {
+	limits := tier.Retention{Bytes: -1, Ms: -1}
+	if c.RetentionBytes >= 0 && l.MayDelete(nowMs, onlyBySize(*c)) {
+		limits.Bytes = c.RetentionBytes
+	}
+	if c.RetentionMs >= 0 && l.MayDelete(nowMs, onlyByAge(*c)) {
+		limits.Ms = c.RetentionMs
+	}
+	return limits
+}
+
+func onlyBySize(c config.TopicConfig) *config.TopicConfig {
+	c.RetentionMs = -1
+	return &c
+}
+
+func onlyByAge(c config.TopicConfig) *config.TopicConfig {
+	c.RetentionBytes = -1
+	return &c
+}
+
 // retained is a copy of the state that a retention rule decides on. generation and cfg
 // show later whether the log was truncated or its settings were replaced.
 type retained struct {
@@ -167,11 +189,15 @@ type rule struct {
 	begin  func(r *retained) due
 	// keepsStart is set if only the local start rises.
 	keepsStart bool
+	// inputs returns the settings by which any other rule deletes.
+	inputs func(config.TopicConfig) *config.TopicConfig
 }
 
 var (
 	startRule     = rule{reason: "log start offset", begin: belowStart, keepsStart: true}
-	leaderRules   = []rule{startRule, {reason: "retention.bytes", begin: beyondSize}, {reason: "retention.ms", begin: expired}, localRule}
+	sizeRule      = rule{reason: "retention.bytes", begin: beyondSize, inputs: onlyBySize}
+	ageRule       = rule{reason: "retention.ms", begin: expired, inputs: onlyByAge}
+	leaderRules   = []rule{startRule, sizeRule, ageRule, localRule}
 	followerRules = []rule{startRule, localRule}
 )
 
@@ -210,7 +236,7 @@ func (l *Log) deleteWhile(rule rule, nowMs int64) (int, error) {
 	r := l.retainedAt(nowMs)
 	r.keepsStart = rule.keepsStart
 	n, err := l.countDue(r, rule.begin(r))
-	if err != nil || n == 0 || !rule.keepsStart && !l.MayDelete(r.nowMs, r.cfg) {
+	if err != nil || n == 0 || !rule.keepsStart && !l.MayDelete(r.nowMs, rule.inputs(*r.cfg)) {
 		return 0, err
 	}
 	deleted, err := l.deleteHead(r, n)

@@ -48,7 +48,7 @@ func TestRetentionHoldsToWhatItDecidedAbout(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			slow := rule{reason: "retention.ms", begin: func(r *retained) due {
+			slow := rule{reason: "retention.ms", inputs: onlyByAge, begin: func(r *retained) due {
 				due := expired(r)
 				return func(seg, next *segment.Segment) (bool, error) {
 					ok, err := due(seg, next)

@@ -82,17 +82,18 @@ func (l *Log) ApplyRetention() { l.home.m.deleteOldSegments([]*Log{l}) }
 // needs no store, so retention still limits the disk while the store is down.
 func (l *Log) expireTiered(nowMs int64) error {
 	cfg := l.cfg.Load()
-	if l.tiered.Load() == nil || !cfg.CleanupDelete || !l.MayDelete(nowMs, cfg) {
+	if l.tiered.Load() == nil || !cfg.CleanupDelete {
 		return nil
 	}
+	limits := l.LimitsInForce(nowMs, cfg)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	t := l.tiered.Load()
 	if t == nil || l.start.Load() == l.local.Load() || l.cfg.Load() != cfg || l.cutting != nil {
 		return nil
 	}
-	tooLarge := cfg.RetentionBytes >= 0 && countedBytes(l.segs.View(), l.local.Load()) >= cfg.RetentionBytes
-	tooOld := cfg.RetentionMs >= 0 && t.End() > 0 && nowMs-t.NewestMs > cfg.RetentionMs
+	tooLarge := limits.Bytes >= 0 && countedBytes(l.segs.View(), l.local.Load()) >= limits.Bytes
+	tooOld := limits.Ms >= 0 && t.End() > 0 && nowMs-t.NewestMs > limits.Ms
 	if !tooLarge && !tooOld {
 		return nil
 	}

@@ -283,12 +283,12 @@ func (w *writer) settle(ctx context.Context) error {
 	}
 	l := r.Log
 	start := w.base.LogStart
-	if nowMs := time.Now().UnixMilli(); r.Config.CleanupDelete && l.MayDelete(nowMs, r.Config) {
+	if nowMs := time.Now().UnixMilli(); r.Config.CleanupDelete {
 		waitingBytes, err := l.BytesFrom(max(w.base.End(), l.LogStartOffset()))
 		if err != nil {
 			return local(err)
 		}
-		limits := tier.Retention{Bytes: r.Config.RetentionBytes, Ms: r.Config.RetentionMs}
+		limits := l.LimitsInForce(nowMs, r.Config)
 		start = w.base.RetainedStart(limits, waitingBytes, nowMs)
 	}
 	w.retainedStart = max(w.retainedStart, start)
