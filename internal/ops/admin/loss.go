@@ -261,13 +261,17 @@ func (p *lossPlan) tellRange(s *stricken, r lossreport.Range) {
 	}
 }
 
+// maxResumeOffset leaves a log room to grow. A group may commit any number.
+const maxResumeOffset = 1 << 62
+
 // tellResumption returns the offset at which a log that has lost its end goes on, or 0 for its present end.
 func (p *lossPlan) tellResumption(s *stricken) int64 {
 	heir, commit := s.told[s.heir()], p.commits[s.at]
 	if commit <= heir.End {
 		return 0
 	}
-	isTooFar := heir.State == lossreport.HasLog && commit-heir.End > lossreport.MaxSkippedOffsets
+	isEndKnown := heir.State == lossreport.HasLog || heir.End > 0
+	isTooFar := commit > maxResumeOffset || isEndKnown && commit-heir.End > lossreport.MaxSkippedOffsets
 	if !heir.CanResume || isTooFar {
 		p.mention(p.warn, "A group has committed offset %d of %s, and skips new records below it. Stop the consumers first, and set the groups back (docs/operations/unclean-election.md).", commit, s.at)
 		return 0

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -126,4 +127,17 @@ func TestExactlyTheOffsetsThatNoReplicaHasAreGivenUp(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestAGoneLogDoesNotBeginAtACommitThatNoRecordHad(t *testing.T) {
+	for _, c := range []struct{ knownEnd, commit, resumeAt int64 }{
+		{0, math.MaxInt64, 0}, {100, math.MaxInt64, 0}, {100, 1 << 40, 0}, {0, 1 << 40, 1 << 40},
+	} {
+		heir := lossreport.Replica{State: lossreport.LogGone, End: c.knownEnd, CanResume: true}
+		s := &stricken{Partition: cluster.Partition{Leader: 1, Replicas: []int32{1}}, told: map[int32]lossreport.Replica{1: heir}}
+		p := &lossPlan{Plan: &Plan{}, commits: map[cluster.TopicPartition]int64{s.at: c.commit}}
+		if got := p.tellResumption(s); got != c.resumeAt || got == 0 && len(p.Warnings) == 0 {
+			t.Errorf("%+v: it begins at %d, with the warnings %q", c, got, p.Warnings)
+		}
+	}
 }
