@@ -53,6 +53,8 @@ type View struct {
 	State
 	// Files are the segments of State.
 	Files []*segment.Segment
+	// Copies tells whether another replica's segments have replaced Files since.
+	Copies uint64
 	// Generation tells whether records were truncated since.
 	Generation        uint64
 	SegmentBytes      int64

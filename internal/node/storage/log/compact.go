@@ -74,6 +74,7 @@ func (c compacted) CleanView(nowMs int64) (cleaner.View, error) {
 	l.mu.Lock()
 	v.Files, v.Generation = l.segs.View(), l.segs.Generation()
 	v.Cleaned, v.Decided = l.cleaned.Load(), min(l.LastStableOffset(), l.synced.Load())
+	v.Copies = l.copies
 	cutting := l.cutting != nil
 	l.mu.Unlock()
 	if cutting {
@@ -189,7 +190,7 @@ func (c compacted) SetCleaned(v *cleaner.View, offset int64) {
 	l := c.l
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.segs.Generation() == v.Generation {
+	if l.segs.Generation() == v.Generation && l.copies == v.Copies {
 		l.cleaned.Store(offset)
 		l.home.noteChanged(l.tp)
 		l.home.checkpointWithin(l.home.m.o.CheckpointMs)

@@ -57,6 +57,7 @@ func (c *Copy) Commit() error {
 		if err := c.check(); err != nil {
 			return err
 		}
+		l.copies++
 		l.gapsAreLost.Store(false)
 		if err := l.segs.TakeOutBetween(0, whole.End); err != nil {
 			return err

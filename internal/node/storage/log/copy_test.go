@@ -80,3 +80,24 @@ func TestACopyThatCannotReplaceTheLogRemovesNothing(t *testing.T) {
 		need(t, h.stop(false))
 	}
 }
+
+// If the copy passed for clean, the next round would remove its tombstones and keep the values before them.
+func TestACleaningOfTheOldSegmentsDoesNotCountForTheirCopy(t *testing.T) {
+	fs := newSlipScene(t, 600, true).copy()
+	removeSegment(t, fs, 0)
+	h := startWithPeers(t, fs)
+	defer h.stop(false)
+	l := h.log(t)
+	cfg := *l.Config()
+	cfg.CleanupCompact = true
+	l.Reconfigure(cfg)
+	before, err := compacted{l}.CleanView(0)
+	need(t, err, copyOfSlipScene(t, l, 36).Commit())
+	compacted{l}.SetCleaned(&before, 30)
+	after, err := compacted{l}.CleanView(0)
+	need(t, err)
+	compacted{l}.SetCleaned(&after, 20)
+	if after.Cleaned > 1 || l.cleaned.Load() != 20 {
+		t.Errorf("the copy is clean up to %d, and after its own cleaning up to %d", after.Cleaned, l.cleaned.Load())
+	}
+}
