@@ -22,7 +22,15 @@ type setback struct {
 	damagedAt *int64
 	// sizeBytes is how large the copy has become.
 	sizeBytes int64
+	// measureAtMs is when the source's log may be measured again, or 0 if it never was.
+	measureAtMs int64
 }
+
+// To measure a source's log is to fetch it. So the pause after that is measurePauses times as long, and has a minimum.
+const (
+	measurePauses     = 50
+	minMeasurePauseMs = 60_000
+)
 
 // copyAll replaces the sealed segments by those of a source, if that has no gap.
 func (r *mendRound) copyAll(ctx context.Context, s *mendSource) (changed bool, err error) {
@@ -74,10 +82,14 @@ func (r *mendRound) copyBetween(ctx context.Context, s *mendSource, from, end in
 			return false, err
 		}
 	}
+	expectedBytes, err := r.expectedBytes(ctx, s, from, end)
+	if err != nil {
+		return false, err
+	}
 	c := log.BeginCopy(r.l, from, end)
 	defer c.Discard()
-	if err := r.fetchCopy(ctx, s, c, end, max(r.l.SizeBytes(), last.sizeBytes)); err != nil {
-		failure := setback{sizeBytes: max(last.sizeBytes, c.SizeBytes())}
+	if err := r.fetchCopy(ctx, s, c, end, expectedBytes); err != nil {
+		failure := setback{sizeBytes: max(last.sizeBytes, c.SizeBytes()), measureAtMs: r.setbacks[broker].measureAtMs}
 		if errors.Is(err, errDamagedSource) {
 			failure.damagedAt = new(c.Part().Next())
 			r.logger().Warn("another replica sends a damaged batch, so this one keeps its segments; restart that broker, which then mends its log",
@@ -90,6 +102,54 @@ func (r *mendRound) copyBetween(ctx context.Context, s *mendSource, from, end in
 		r.logger().Info("a compacted log was copied as a whole, because its parts may not fit those of another replica", "broker", broker)
 	}
 	return changed, err
+}
+
+// expectedBytes returns how large a copy will be. A gap stops the cleaner, so this log may be far larger than the
+// source's. If the guess does not fit the disk, the source's log is measured.
+func (r *mendRound) expectedBytes(ctx context.Context, s *mendSource, from, end int64) (int64, error) {
+	opts, dir := &r.p.m.opts, r.l.Dir().Path
+	last := r.setbacks[s.conn.leader]
+	guessedBytes := max(r.l.SizeBytes(), last.sizeBytes)
+	roomBytes := opts.SpareBytes(dir) - int64(opts.Config.FetchMaxBytes)
+	beganMs := opts.SteadyMs()
+	if guessedBytes <= roomBytes || beganMs < last.measureAtMs {
+		return guessedBytes, nil
+	}
+	sizeBytes, err := s.measure(ctx, from, end, roomBytes)
+	if sizeBytes > roomBytes && last.measureAtMs == 0 {
+		r.logger().Warn("a replica lacks records, and its disk has no room for a second copy of its log; free space there, or move the replica to another broker",
+			"directory", dir)
+	}
+	nowMs := opts.SteadyMs()
+	last.measureAtMs = nowMs + max(minMeasurePauseMs, measurePauses*(nowMs-beganMs))
+	r.setbacks[s.conn.leader] = last
+	if sizeBytes > roomBytes {
+		sizeBytes = max(sizeBytes, guessedBytes)
+	}
+	return sizeBytes, err
+}
+
+// measure returns the size of the batches in [from, end). It stops above limitBytes, and at damage, which the copy reports.
+func (s *mendSource) measure(ctx context.Context, from, end, limitBytes int64) (sizeBytes int64, err error) {
+	for from < end && sizeBytes <= limitBytes {
+		records, err := s.recordsBelow(ctx, from, end)
+		if err != nil {
+			return 0, err
+		}
+		next := from
+		for b, err := range record.Batches(records) {
+			if err != nil || b.BaseOffset() >= end {
+				break
+			}
+			sizeBytes += int64(len(b))
+			next = b.NextOffset()
+		}
+		if next <= from {
+			break
+		}
+		from = next
+	}
+	return sizeBytes, nil
 }
 
 // fetchCopy completes c, as long as the disk has room for the rest of expectedBytes.

@@ -1,11 +1,16 @@
 package server
 
 import (
+	"context"
 	"errors"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
 var notCleanedYet = map[string]string{"internal.segment.bytes": "3000", "cleanup.policy": "compact", "min.compaction.lag.ms": "3600000"}
@@ -69,4 +74,36 @@ func TestCompactedLogIsCopiedOnlyIfItFitsBesideTheOldOne(t *testing.T) {
 	s.wantSegmentsFrom(1, "t", 20)
 	disk.SetCapacity(0)
 	s.awaitSameLog(1, "t", s.logOf(0, "t"))
+}
+
+// A gap stops the cleaner, so the log that is mended may be much larger than its copy.
+func TestCompactedLogIsCopiedIfOnlyTheCleanedVersionFits(t *testing.T) {
+	t.Parallel()
+	s := startWithBucket(t, "gaps", 2, "log.dir.min.free.bytes=1073741824", "log.dir.reserve.bytes=0", "log.cleaner.backoff.ms=50")
+	s.create("t", []int32{0, 1}, map[string]string{"segment.bytes": "1048576", "cleanup.policy": "compact", "min.compaction.lag.ms": "3600000"})
+	producer := testkit.ClientOf(t, s.clientAddr(0), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	for range 16 {
+		s.must(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Key: []byte("k"), Value: make([]byte, 500_000)}).FirstErr())
+	}
+	s.awaitSameLog(1, "t", s.logOf(0, "t"))
+	s.stop(1)
+	s.reconnect()
+	disk := s.disks[1].(*vfs.Mem)
+	s.must(disk.Remove("/data/t-0/" + segment.FileName(0, segment.LogSuffix)))
+	total, free, err := disk.Usage("/data")
+	s.must(err)
+	disk.SetCapacity(total - free + 1<<30 + 10<<20)
+	_, err = s.admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "min.compaction.lag.ms", Value: new("0")}}, "t")
+	s.must(err)
+	testkit.Await(t, "the leader's cleaning", func(context.Context) error {
+		if last, err := s.disks[0].Stat("/data/t-0/" + segment.FileName(12, segment.LogSuffix)); err == nil && last.Size() > 1_000_000 {
+			return errors.New("its last sealed segment has both records")
+		}
+		return nil
+	})
+	s.start(1)
+	if said := s.nodes[1].logs.find(t, `(no room for a second copy|copied as a whole)`); said != "copied as a whole" {
+		t.Fatal("it waits for room that the copy does not need")
+	}
+	s.awaitISR("t", 2)
 }
