@@ -61,6 +61,22 @@ func TestAMovedTopicHasTheOverridesThatWereDeclared(t *testing.T) {
 	s.tm("topic describe orders").wants(0).lacks("mirror.lineage")
 }
 
+func TestAMirrorGoesByTheDefaultsOfTheBrokersAndNotOfTheController(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, rig.Spec{}, rig.Spec{Settings: quickSettings(1), Nodes: []rig.NodeSpec{
+		{Roles: rig.Controller, Settings: []string{"log.roll.hours=1"}},
+		{Roles: rig.Broker, Settings: []string{"log.retention.hours=24", "log.cleanup.policy=compact,delete"}},
+	}})
+	s.old.CreateTopic("orders", 1)
+	s.tm("mirror check old --topics orders").wants(0, "config set --cluster log.retention.ms=604800000")
+	s.run("orders")
+	s.awaitFollowing("orders")
+	want := map[string]string{"cleanup.policy": "delete", "retention.ms": "604800000"}
+	if got := s.overrides("orders", "terraform"); !maps.Equal(got, want) {
+		t.Errorf("the mirror has %v, want %v", got, want)
+	}
+}
+
 // kafkaJSAssignor has the name of the default assignor of KafkaJS.
 type kafkaJSAssignor struct{ kgo.GroupBalancer }
 

@@ -164,6 +164,7 @@ func (c *checker) checkTopics(ctx context.Context, names []string, here []Topic,
 	dirs, _ := cover.Seen(c.Source.LogDirs(ctx, c.source.IDs())) // a size that is not told is absent
 	tiered := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !cluster.IsTiered(theirs[name]) })
 	logs, _ := cover.Seen(c.Source.Bounds(ctx, tiered...))
+	brokers := c.brokerDefaultsOnce(ctx)
 	for _, name := range names {
 		t := c.source.Topic(name)
 		row := CheckedTopic{Name: name, Partitions: len(t.Partitions), SizeBytes: sizeOf(t, dirs), Here: "new"}
@@ -175,7 +176,7 @@ func (c *checker) checkTopics(ctx context.Context, names []string, here []Topic,
 		} else if c.checkMoved(ctx, t) {
 			row.Here = "moved"
 		} else if mayCreate && theirs[name] != nil {
-			c.checkNew(ctx, t, theirs[name])
+			c.checkNew(ctx, t, theirs[name], brokers())
 		}
 		c.Topics = append(c.Topics, row)
 	}
@@ -219,11 +220,11 @@ func tieredSizeOf(t *cluster.Topic, logs *logbounds.Bounds) boundary.Offset {
 	return boundary.At(total)
 }
 
-func (c *checker) checkNew(ctx context.Context, t *cluster.Topic, source []cluster.Setting) {
+func (c *checker) checkNew(ctx context.Context, t *cluster.Topic, source []cluster.Setting, brokers []values) {
 	if valuesOf(source).tiered() {
 		c.remark("make room for them, or set "+tiering.EnableSetting+"=true on the mirror", "%s: %s", t.Name, untiered)
 	}
-	planned, refused, err := c.planTopic(ctx, &c.source, t, source)
+	planned, refused, err := c.planTopic(ctx, &c.source, t, source, brokers)
 	if err == nil {
 		c.overrides[t.Name] = planned.Settings
 		var usual admin.NewTopic

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -160,7 +161,7 @@ func (p *Pair) compareDefaults(
 	if !slices.ContainsFunc(slices.Collect(maps.Keys(overrides)), hasAdded) {
 		return Defaults{}, nil
 	}
-	told, err := admin.BrokerValues(ctx, p.Here, slices.Sorted(maps.Values(defaultNames)))
+	brokers, err := p.brokerDefaults(ctx)
 	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
 		return Defaults{Risks: []Advice{{
 			Text: "some mirrors have overrides in place of the source's defaults, and this cluster does not tell its own",
@@ -170,6 +171,15 @@ func (p *Pair) compareDefaults(
 	if err != nil {
 		return Defaults{}, err
 	}
+	return judgeDefaults(theirs, overrides, brokers, flags), nil
+}
+
+// brokerDefaults returns the defaults of each broker here, by the names that topics have for them.
+func (p *Pair) brokerDefaults(ctx context.Context) ([]values, error) {
+	told, err := admin.BrokerValues(ctx, p.Here, slices.Sorted(maps.Values(defaultNames)))
+	if err != nil {
+		return nil, err
+	}
 	brokers := make([]values, len(told))
 	for i := range told {
 		brokers[i] = values{}
@@ -177,7 +187,33 @@ func (p *Pair) compareDefaults(
 			brokers[i][name] = told[i][ofBroker]
 		}
 	}
-	return judgeDefaults(theirs, overrides, brokers, flags), nil
+	return brokers, nil
+}
+
+// brokerDefaultsOnce returns a function that asks the brokers at its first call. Its result is empty unless all answer.
+func (p *Pair) brokerDefaultsOnce(ctx context.Context) func() []values {
+	return sync.OnceValue(func() []values {
+		brokers, _ := p.brokerDefaults(ctx)
+		return brokers
+	})
+}
+
+// reliableDefaults returns the defaults that a new topic has on every broker. CreateTopics tells only those of the
+// controller's file. They stand in if the brokers have not answered, but not where a wrong one would remove records.
+func reliableDefaults(ofController values, brokers []values) values {
+	reliable := values{}
+	maps.Copy(reliable, ofController)
+	if len(brokers) == 0 {
+		maps.DeleteFunc(reliable, func(name, _ string) bool { return decidesWhatStays(name) })
+		return reliable
+	}
+	for name, value := range brokers[0] {
+		reliable[name] = value
+		if slices.ContainsFunc(brokers, func(other values) bool { return !sameValue(other[name], value) }) {
+			delete(reliable, name)
+		}
+	}
+	return reliable
 }
 
 // ReadDefaults judges the overrides of some mirrors. flags let a command work on this cluster.

@@ -70,6 +70,26 @@ func TestAnAddedOverrideIsJudgedByWhatItsRemovalWouldDo(t *testing.T) {
 	}
 }
 
+func TestAMirrorInheritsOnlyWhatEveryBrokerHasTold(t *testing.T) {
+	old := values{cleanupPolicy: "", retentionMs: "30", "segment.ms": "5"}
+	shorter := overlaid(old, values{retentionMs: "7"})
+	for name, c := range map[string]struct {
+		controller values
+		brokers    []values
+		want       values
+	}{
+		"the controller differs": {shorter, []values{old, old}, values{}},
+		"the brokers differ":     {old, []values{shorter, shorter}, values{retentionMs: "30"}},
+		"one broker differs":     {old, []values{old, shorter}, values{retentionMs: "30"}},
+		"no broker tells":        {old, nil, values{cleanupPolicy: "", retentionMs: "30"}},
+	} {
+		got := firstSettings(describedWith(old, nil), reliableDefaults(c.controller, c.brokers))
+		if !maps.Equal(got, c.want) {
+			t.Errorf("%s: the mirror gets %v, want %v", name, got, c.want)
+		}
+	}
+}
+
 func TestAnUnchangedDeclarationCostsRecordsOnlyAfterAWarning(t *testing.T) {
 	settings := rapid.Custom(func(t *rapid.T) values {
 		v := values{cleanupPolicy: rapid.SampledFrom([]string{"delete", "compact", "compact,delete"}).Draw(t, "policy")}

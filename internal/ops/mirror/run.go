@@ -111,11 +111,12 @@ func (r *Runner) Round(ctx context.Context) (Round, error) {
 		c.followClients(ctx, r.Clients, living, Names(mirrors), due)
 		c.followGroups(ctx, groups, living)
 	}
+	brokers := c.brokerDefaultsOnce(ctx)
 	for _, name := range due {
 		if slices.Contains(c.Withheld, name) {
 			continue
 		}
-		c.create(ctx, c.source.Topic(name), r.Clients != nil)
+		c.create(ctx, c.source.Topic(name), brokers(), r.Clients != nil)
 	}
 	defaults, _ := c.compareDefaults(ctx, c.theirs, c.added, "") // the copy does not need them, and a cut-over reads them again
 	for _, risk := range defaults.Risks {
@@ -259,11 +260,11 @@ func (c *round) set(ctx context.Context, topic string, settings values) {
 	}
 }
 
-func (c *round) create(ctx context.Context, t *cluster.Topic, withReplicas bool) {
+func (c *round) create(ctx context.Context, t *cluster.Topic, brokers []values, withReplicas bool) {
 	if c.theirs[t.Name] == nil {
 		return // with this cluster's defaults it might remove what the source keeps
 	}
-	planned, _, err := c.planTopic(ctx, &c.source, t, c.theirs[t.Name])
+	planned, _, err := c.planTopic(ctx, &c.source, t, c.theirs[t.Name], brokers)
 	if err == nil && withReplicas {
 		planned, err = c.withReplicas(ctx, planned, t)
 	}

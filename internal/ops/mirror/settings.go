@@ -133,7 +133,8 @@ func firstSettings(source []cluster.Setting, defaults values) values {
 	for _, name := range copiedSettings {
 		value, told := inForce[name]
 		_, isOverride := overrides[name]
-		if told && (isOverride || !sameValue(value, defaults[name])) {
+		inherited, known := defaults[name]
+		if told && (isOverride || !known || !sameValue(value, inherited)) {
 			set[name] = value
 		}
 	}
@@ -144,9 +145,9 @@ func firstSettings(source []cluster.Setting, defaults values) values {
 var errNoTopicID = errors.New("the source tells no id of the topic or of itself, as Apache Kafka does from 2.8 on")
 
 // planTopic returns the mirror to create for a topic of the source, which this cluster has said that it would accept.
-// refused has the cluster's words on settings that are left out for that.
+// brokers has the defaults here. refused has the cluster's words on settings that are left out for that.
 func (p *Pair) planTopic(
-	ctx context.Context, layout *cluster.Layout, t *cluster.Topic, source []cluster.Setting,
+	ctx context.Context, layout *cluster.Layout, t *cluster.Topic, source []cluster.Setting, brokers []values,
 ) (planned admin.NewTopic, refused []string, err error) {
 	if t.ID.IsZero() || layout.ID == "" {
 		return planned, nil, cluster.Failed(errNoTopicID, "mirror topic %s", t.Name)
@@ -161,7 +162,7 @@ func (p *Pair) planTopic(
 	if err != nil {
 		return planned, nil, err
 	}
-	wanted := firstSettings(source, bare.Settings)
+	wanted := firstSettings(source, reliableDefaults(bare.Settings, brokers))
 	p.inheritLineage(ctx, t, wanted)
 	addRegistrySettings(t.Name, wanted)
 	if _, _, err = admin.Create(ctx, p.Here, with(wanted), true); !errors.Is(err, kerr.InvalidConfig) {
