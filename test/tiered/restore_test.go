@@ -305,6 +305,18 @@ func (s rescueSite) wantStopAt(topic string, offset int64) {
 	})
 }
 
+func TestARestoreWarnsByTheRetentionOfTheBrokersAndNotOfTheController(t *testing.T) {
+	t.Parallel()
+	old := startOnDirectory(t, t.TempDir())
+	old.tm(0, "topic create clicks --config remote.storage.enable=true")
+	old.awaitUpload(old.send(old.producer(), "clicks", "a", 1, 3))
+	fresh := rescueSite{t: t, url: old.url, Cluster: testkit.Start(t, rig.Spec{
+		Nodes:    []rig.NodeSpec{{Roles: rig.Controller}, {Roles: rig.Broker, Settings: []string{"log.retention.ms=1"}}},
+		Settings: []string{"remote.log.storage.url=" + old.url},
+	})}
+	fresh.says(0, "WARNING: Retention deletes 15 of the 15 offsets", "remote restore URL clicks")
+}
+
 func TestARestoreFitsTheTopicToItsClusterAndNoticesAnotherBucket(t *testing.T) {
 	t.Parallel()
 	bucket := t.TempDir()

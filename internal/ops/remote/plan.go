@@ -257,7 +257,28 @@ func (r *Restore) fit(ctx context.Context, o RestoreOptions, brokers int) (inFor
 		r.Settings[minISR] = strconv.Itoa(int(r.Replicas))
 		r.warn("%s is %d in place of %d, because the topic has no more replicas.", minISR, r.Replicas, needed)
 	}
-	return got.Settings, nil
+	return r.withBrokersRetention(ctx, got.Settings), nil
+}
+
+// withBrokersRetention corrects the answer of CreateTopics, which has the defaults of the controller's file. The answer
+// stands if the brokers do not tell theirs. Only the value of their majority deletes records, and it sorts to the middle.
+func (r *Restore) withBrokersRetention(ctx context.Context, created map[string]string) map[string]string {
+	ctx, cancel := context.WithTimeout(ctx, r.timeout)
+	defer cancel()
+	names := []string{"log.cleanup.policy", "log.retention.bytes", "log.retention.ms"}
+	brokers, err := admin.BrokerValues(ctx, r.here, names)
+	if err != nil || len(brokers) == 0 || len(created) == 0 {
+		return created
+	}
+	inForce := maps.Clone(created)
+	for _, name := range names {
+		ofTopic := strings.TrimPrefix(name, "log.")
+		if _, overridden := r.Settings[ofTopic]; !overridden {
+			slices.SortFunc(brokers, func(a, b map[string]string) int { return cmp.Compare(a[name], b[name]) })
+			inForce[ofTopic] = brokers[len(brokers)/2][name]
+		}
+	}
+	return inForce
 }
 
 // warnOfRetention takes the settings that would be in force.
