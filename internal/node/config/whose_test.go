@@ -36,6 +36,7 @@ func TestANodeWarnsOfSettingsForAnotherRole(t *testing.T) {
 		"log.retention.hours=1":                       mereController,
 		"offsets.topic.num.partitions=1":              mereController,
 		"num.partitions=2":                            "none",
+		"durability=replicated":                       "none", // the controller marks new partitions by it
 		"group.consumer.max.session.timeout.ms=90000": "none",
 		"log.level=DEBUG":                             "none",
 		"node.memory.bytes=100000000":                 "none", // which derives settings of brokers
