@@ -77,6 +77,7 @@ var table = []Format{
 	{Name: "SchemaLogAPI", Where: "API 20001", Constant: "wire.KeySchemaLog"},
 	{Name: "BackupAPI", Where: "API 20002", Constant: "wire.KeyBackup"},
 	{Name: "Identity", Where: "tag 10042 of ApiVersions", Constant: "wire.identityTag"},
+	{Name: "JudgesSettings", Where: "tag 10140 of Envelope", Constant: "handlers.judgesSettingsTag"},
 	{Name: "RaftSender", Where: "field 10000 of a raft message", Constant: "quorum.senderTag"},
 	{Name: "JoinInfo", Where: "tag 10040 of DescribeCluster", Constant: "membership.JoinInfoTag"},
 	{Name: "FollowerDurableEnd", Where: "tag 10010 of Fetch", Constant: "wire.durableTag"},

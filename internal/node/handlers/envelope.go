@@ -11,6 +11,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/metadata/controller"
 	"github.com/tidemark-io/tidemark/internal/node/network"
 	"github.com/tidemark-io/tidemark/internal/node/wire"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/security/principal"
 )
@@ -18,12 +19,18 @@ import (
 // errEnvelope has no error code, since a client must not take a denial of its broker for its own.
 var errEnvelope = errors.New("the controller refuses this broker's Envelope")
 
+// judgesSettingsTag is set on the Envelopes of a broker that judges changes of brokers' settings by its own file. Up to
+// release 0.6.0, a broker leaves that to the controller.
+const judgesSettingsTag apis.Flag = 10_140
+
 // sendFor sends a request to the active controller in the name of a client, and returns the response.
 //
 // A controller of release 0.2.0 does not serve Envelope. It gets the bare request, which it takes for the
 // broker's own, but only from a broker that enforces no ACLs.
 func (b *Broker) sendFor(ctx context.Context, who *principal.Identity, h wire.RequestHeader, req kmsg.Request) (kmsg.Response, error) {
-	resp, err := b.d.Controller.Send(ctx, wire.Seal(who, h, req))
+	sealed := wire.Seal(who, h, req)
+	judgesSettingsTag.Set(&sealed.UnknownTags)
+	resp, err := b.d.Controller.Send(ctx, sealed)
 	switch {
 	case kerrors.CodeOf(err) == kerrors.UnsupportedVersion && !b.dispatcher.auth.Enforces():
 		return b.d.Controller.Forward(ctx, req)
@@ -53,10 +60,10 @@ func (c *Controller) answerSealed(ctx context.Context, r *network.Request, env *
 		return nil, kerrors.PrincipalDeserializationFailure
 	}
 	who.Listener = r.Identity.Listener
-	if c.dispatcher.auth.IsNode(r.Identity) {
-		ctx = context.WithValue(ctx, routeKey{}, controller.Forwarded)
-	} else {
+	if !c.dispatcher.auth.IsNode(r.Identity) {
 		who = *r.Identity
+	} else if judgesSettingsTag.In(&env.UnknownTags) {
+		ctx = context.WithValue(ctx, routeKey{}, controller.Forwarded)
 	}
 	inner := &network.Request{Conn: r.Conn, Identity: &who, ReceivedAt: r.ReceivedAt}
 	if inner.Header, inner.Body, err = wire.ParseRequestHeader(env.RequestData); err != nil {
@@ -79,7 +86,7 @@ func (c *Controller) answerSealed(ctx context.Context, r *network.Request, env *
 
 type routeKey struct{}
 
-// routeIn tells whether the request of a context has come in the Envelope of a broker.
+// routeIn tells whether the request of a context has come from a broker that judges settings.
 func routeIn(ctx context.Context) controller.Route {
 	route, _ := ctx.Value(routeKey{}).(controller.Route)
 	return route
