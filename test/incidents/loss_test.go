@@ -185,7 +185,7 @@ func TestTheSameCommandAcceptsAnOlderDiskAndOneThatIsGone(t *testing.T) {
 	s.until("all replicas in sync", "cluster describe --check").lacks("problem")
 }
 
-// Every replica has lost its end, so none is elected. The last leader has least. A group has read further than all.
+// Every replica has lost its end, so none is elected. The last leader has least.
 func TestAcceptingALossKeepsAllThatSomeReplicaHas(t *testing.T) {
 	t.Parallel()
 	nodes := testkit.StartNodes(t, 3, settingsOf(3)...)
@@ -193,9 +193,6 @@ func TestAcceptingALossKeepsAllThatSomeReplicaHas(t *testing.T) {
 	s.nodes = nodes
 	testkit.AwaitBrokers(t, s.client(), 3)
 	s.fillSegments("orders", "-r 3")
-	var read kadm.Offsets
-	read.AddOffset("orders", 0, 11, -1)
-	testkit.Await(t, "a commit", func(ctx context.Context) error { return s.adm.CommitAllOffsets(ctx, "readers", read) })
 	for _, node := range slices.Backward(nodes) {
 		node.Stop()
 		s.must(os.Remove(s.fileOf(node, "orders", 3)))
@@ -209,9 +206,8 @@ func TestAcceptingALossKeepsAllThatSomeReplicaHas(t *testing.T) {
 	s.tm("%s --yes", remedy).wants(4, "may still exist on broker 3", "add --without-broker 3")
 	s.tm("%s --without-broker 3 --dry-run", remedy).wants(0, "Broker 3 (may have|HAS) the records")
 	nodes[2].Start()
-	s.until("9 to 10, and any later .* broker [23] leads", "%s --dry-run", remedy)
-	s.tm("%s --yes", remedy).wants(0, "orders/0 +3 to 5 +missing", "orders/0 +9 to 10, and any later .* broker [23] leads")
+	s.until("broker [23] leads", "%s --dry-run", remedy)
+	s.tm("%s --yes", remedy).wants(0, "orders/0 +3 to 5 +missing", "orders/0 +any from 9 on .* broker [23] leads")
 	s.until("all replicas in sync", "cluster describe --check").lacks("problem")
-	s.must(s.client().ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr())
-	s.wantsOffsets("orders", 0, 1, 2, 6, 7, 8, 11)
+	s.wantsOffsets("orders", 0, 1, 2, 6, 7, 8)
 }

@@ -272,7 +272,9 @@ func (p *lossPlan) tellResumption(s *stricken) int64 {
 	}
 	isEndKnown := heir.State == lossreport.HasLog || heir.End > 0
 	isTooFar := commit > maxResumeOffset || isEndKnown && commit-heir.End > lossreport.MaxSkippedOffsets
-	if !heir.CanResume || isTooFar {
+	// A follower would take the empty batch for a compaction, and drop its log, which may have what the heir lacks.
+	harmsFollowers := heir.State == lossreport.HasLog && len(s.Replicas) > 1
+	if !heir.CanResume || isTooFar || harmsFollowers {
 		p.mention(p.warn, "A group has committed offset %d of %s, and skips new records below it. Stop the consumers first, and set the groups back (docs/operations/unclean-election.md).", commit, s.at)
 		return 0
 	}

@@ -91,10 +91,10 @@ func TestALogGoesOnAtTheHighestCommitOrThePlanWarns(t *testing.T) {
 		resumeAt int64
 		warns    bool
 	}{
-		"it ends before the commit": {lossreport.Replica{State: lossreport.HasLog, End: 80, CanResume: true}, 95, false},
-		"it ends at the commit":     {lossreport.Replica{State: lossreport.HasLog, End: 95, CanResume: true}, 0, false},
-		"it is gone":                {lossreport.Replica{State: lossreport.LogGone, CanResume: true}, 95, false},
-		"its broker cannot":         {logOf(0, 80), 0, true},
+		"it has followers":      {lossreport.Replica{State: lossreport.HasLog, End: 80, CanResume: true}, 0, true},
+		"it ends at the commit": {lossreport.Replica{State: lossreport.HasLog, End: 95, CanResume: true}, 0, false},
+		"it is gone":            {lossreport.Replica{State: lossreport.LogGone, CanResume: true}, 95, false},
+		"its broker cannot":     {logOf(0, 80), 0, true},
 	} {
 		p := planFor(cluster.Partition{Leader: -1}, map[int32]lossreport.Replica{1: c.heir}, 2, 3)
 		warns := strings.Contains(strings.Join(p.Warnings, " "), "skips new records")
