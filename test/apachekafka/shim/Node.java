@@ -157,7 +157,8 @@ public final class Node {
         if (discarded || process != null) {
             return;
         }
-        if (!started && isController()) {
+        boolean hasRunHere = Files.exists(Path.of(config.metadataLogDir(), "node-record"));
+        if (isController() && !hasRunHere) {
             storeDirectoryId();
         }
         Map<String, String> settings = NodeSettings.of(this, withBroker);
@@ -195,6 +196,7 @@ public final class Node {
         while (!discarded && admin.get(route).isEmpty()) {
             for (Node node : Lane.current().nodes) { // This node may be waiting for one that has given up.
                 if (node.exited()) {
+                    node.hasServed = false; // A controller answers /healthz before it may refuse its directories.
                     node.stop(true);
                     throw new StartRefused(node.log());
                 }
