@@ -38,6 +38,9 @@ final class LaneEdits {
         edits.calls(security + "JaasContext", "Configuration.getConfiguration", "$_ = shim.Lane.current().jaas();");
         edits.fieldsByLane(security + "authenticator.LoginManager", "_INSTANCES", "new java.util.HashMap()");
         edits.body(SASL_SETUP, "initializeKerberos", "shim.Kerberos.writeKeytabs($0.maybeCreateEmptyKeytabFiles());");
+        // The Kerberos server would spin on each connection that its client has closed.
+        edits.body("org.apache.directory.server.kerberos.protocol.KerberosProtocolHandler", "inputClosed",
+            "$1.closeNow();");
     }
 
     private static void saveTime(Edits edits) {

@@ -30,6 +30,9 @@ final class ServerEdits {
         replaceSockets(edits);
         useReleasedVersions(edits);
         replaceMetrics(edits);
+        // This test waits for the default number of partitions, which NodeSettings lowers.
+        edits.after("kafka.server.AddPartitionsToTxnRequestServerTest", "brokerPropertyOverrides",
+            "$1.put(\"transaction.state.log.num.partitions\", \"50\");");
         for (String test : AWAIT_SETTINGS) {
             edits.calls(test, "KafkaBroker.config", "$_ = shim.Node.of($0).currentConfig();");
         }
