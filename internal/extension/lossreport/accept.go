@@ -1,7 +1,6 @@
 package lossreport
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -21,16 +20,7 @@ type Acceptance struct {
 	// WholeLog is for a replica in the state LogGone, and Ranges are for a leader.
 	WholeLog bool    `json:"whole_log,omitempty"`
 	Ranges   []Range `json:"ranges,omitempty"`
-	// ResumeAt is the lowest offset that a new record may get, because a group has read up to there. It is for a replica
-	// that CanResume. One without a leader acts on it if it is elected next.
-	ResumeAt int64 `json:"resume_at,omitempty"`
 }
-
-// MaxSkippedOffsets is how far ResumeAt may lie beyond the log end: as far as one batch reaches.
-const MaxSkippedOffsets = 1<<31 - 1
-
-// IsEmpty reports whether nothing is given up.
-func (a Acceptance) IsEmpty() bool { return !a.WholeLog && len(a.Ranges) == 0 && a.ResumeAt == 0 }
 
 // What says what is given up, for people.
 func (a Acceptance) What() string {
@@ -40,9 +30,6 @@ func (a Acceptance) What() string {
 	ranges := make([]string, len(a.Ranges))
 	for i, r := range a.Ranges {
 		ranges[i] = r.String()
-	}
-	if a.ResumeAt > 0 {
-		ranges = append(ranges, fmt.Sprint("from the log end to ", a.ResumeAt-1))
 	}
 	return "the offsets " + strings.Join(ranges, ", ")
 }
@@ -59,8 +46,8 @@ func (a Acceptance) Request() *kmsg.DeleteRecordsRequest {
 
 // AcceptanceIn returns false if a request has no Acceptance, or it cannot be read.
 func AcceptanceIn(req *kmsg.DeleteRecordsRequest) (a Acceptance, ok bool) {
-	ok = getJSON(&req.UnknownTags, AcceptTag, &a) && validRanges(a.Ranges) && a.ResumeAt >= 0
-	return a, ok && !a.IsEmpty() && (!a.WholeLog || len(a.Ranges) == 0)
+	ok = getJSON(&req.UnknownTags, AcceptTag, &a) && validRanges(a.Ranges) && a.WholeLog == (len(a.Ranges) == 0)
+	return a, ok
 }
 
 // LeaderTag is the tagged field of ElectLeaders that has the id of the broker that is to lead.

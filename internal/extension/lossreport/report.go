@@ -97,8 +97,6 @@ type Replica struct {
 	Lacks []Range `json:"lacks,omitempty"`
 	// Holds says for each range of the question whether the replica may have a record in it.
 	Holds []bool `json:"holds,omitempty"`
-	// CanResume is set if the replica takes Acceptance.ResumeAt.
-	CanResume bool `json:"can_resume,omitempty"`
 }
 
 // SetQuestions puts at most MaxQuestions questions into a request.

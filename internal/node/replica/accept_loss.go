@@ -17,7 +17,6 @@ func (m *Manager) DescribeLoss(q lossreport.Question) lossreport.Replica {
 	if p == nil {
 		return r
 	}
-	r.CanResume = p.canResume()
 	v := p.view.Load()
 	if v.log == nil {
 		m.applyMu.Lock()
@@ -65,15 +64,9 @@ func (m *Manager) AcceptLoss(a lossreport.Acceptance) kerrors.Code {
 		return kerrors.InconsistentTopicID
 	}
 	var err error
-	switch {
-	case a.ResumeAt > 0 && !p.canResume():
-		err = kerrors.InvalidRequest
-	case a.WholeLog:
-		err = m.giveUpLog(p, a.ResumeAt)
-	case a.ResumeAt > 0:
-		err = p.giveUpEnd(a.ResumeAt)
-	}
-	if err == nil && len(a.Ranges) > 0 {
+	if a.WholeLog {
+		err = m.giveUpLog(p)
+	} else {
 		err = p.giveUpRanges(a.Ranges)
 	}
 	logger := m.opts.Logger.With("partition", p.tp.TopicPartition().String(), "lost", a.What())
@@ -87,7 +80,7 @@ func (m *Manager) AcceptLoss(a lossreport.Acceptance) kerrors.Code {
 
 // giveUpLog makes an empty log for an only replica. It begins where the old one is known to have ended, so that the
 // commits of groups stay valid. But a tiered log goes on from the bucket, and a mirror copies its source again.
-func (m *Manager) giveUpLog(p *Partition, resumeAt int64) error {
+func (m *Manager) giveUpLog(p *Partition) error {
 	m.applyMu.Lock()
 	_, end, gone := m.goneLog(p)
 	var err error
@@ -96,7 +89,7 @@ func (m *Manager) giveUpLog(p *Partition, resumeAt int64) error {
 			end = 0
 		}
 		p.awaitsDir = false
-		err = m.logs.ReplaceMissingLog(p.tp.TopicPartition(), p.tp.TopicID, *p.cfg, max(end, resumeAt))
+		err = m.logs.ReplaceMissingLog(p.tp.TopicPartition(), p.tp.TopicID, *p.cfg, end)
 	}
 	m.applyMu.Unlock()
 	if err != nil {

@@ -221,7 +221,6 @@ func (m *Manager) become(p *Partition, reg *image.Partition) {
 		p.fsynced = st.Fsynced
 		l.Reconfigure(p.logConfig(*p.cfg))
 	}
-	p.resumeIfElected(l, &st)
 	if fx := p.takeRole(l, st); fx.NewEpoch && st.Leader == m.opts.NodeID {
 		// Record the epoch before p.leadership is released and appends can begin. Do it
 		// outside p.mu, because the scheduler must not wait for this write. On a full disk,

@@ -44,8 +44,6 @@ type Partition struct {
 	// leadership is shared by appends and reads, and exclusive for a change of role or
 	// leader epoch.
 	leadership sync.RWMutex
-	// acceptedEnd is where the log goes on if this replica is elected next, or 0 (resume.go). leadership guards it.
-	acceptedEnd int64
 
 	// noLog says why the log could not be created at the last try. It means nothing once the view has a log.
 	noLog atomic.Pointer[string]

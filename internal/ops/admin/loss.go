@@ -41,7 +41,7 @@ func PlanLoss(ctx context.Context, r *cluster.Reader, scope LossScope) (*Plan, e
 	}
 	pieces := askForPieces(ctx, r, found)
 	p.Gaps = slices.Concat(gaps, unseen)
-	p.commits, p.lacksCommits = highestCommits(ctx, r, found)
+	p.commits = highestCommits(ctx, r, found)
 	for i, s := range found {
 		p.add(s, pieces[i])
 	}
@@ -116,23 +116,19 @@ func askForPieces(ctx context.Context, r *cluster.Reader, found []*stricken) (pi
 const commitsTimeout = 3 * time.Second
 
 // highestCommits returns how far groups have read the partitions that may have lost their end, as far as that is found
-// in time. It reports whether some commits were not seen.
-func highestCommits(ctx context.Context, r *cluster.Reader, found []*stricken) (_ map[cluster.TopicPartition]int64, incomplete bool) {
+// in time. It only raises a lower bound.
+func highestCommits(ctx context.Context, r *cluster.Reader, found []*stricken) map[cluster.TopicPartition]int64 {
 	ctx, cancel := context.WithTimeout(ctx, commitsTimeout)
 	defer cancel()
 	commits, asked := map[cluster.TopicPartition]int64{}, map[string]bool{}
 	for _, s := range found {
 		topic := s.at.Topic
 		hasItsEnd := s.Leader >= 0 && s.told[s.Leader].State != lossreport.LogGone
-		if hasItsEnd || asked[topic] || types.IsInternalTopic(topic) {
+		if hasItsEnd || asked[topic] || types.IsInternalTopic(topic) || ctx.Err() != nil {
 			continue
-		}
-		if ctx.Err() != nil {
-			return commits, true
 		}
 		asked[topic] = true
 		d, _ := cover.Seen(dependents.Find(ctx, r, topic))
-		incomplete = incomplete || len(d.UnseenReaders) > 0
 		for _, g := range d.Readers {
 			for number, offset := range g.Commits {
 				at := cluster.TopicPartition{Topic: topic, Partition: number}
@@ -140,7 +136,7 @@ func highestCommits(ctx context.Context, r *cluster.Reader, found []*stricken) (
 			}
 		}
 	}
-	return commits, incomplete
+	return commits
 }
 
 // lossPlan is a Plan that PlanLoss is making.
@@ -149,8 +145,6 @@ type lossPlan struct {
 	scope   LossScope
 	commits map[cluster.TopicPartition]int64
 	steps   []lossStep
-	// lacksCommits is set if a group may have read further than commits says.
-	lacksCommits bool
 	// awaited has the absent brokers that the person has not given up, and waiting the partitions that need them.
 	awaited []int32
 	waiting []cluster.TopicPartition
@@ -192,11 +186,8 @@ func (p *lossPlan) add(s *stricken, pieces []lossreport.Range) {
 	for _, r := range lost {
 		p.tellRange(s, r)
 	}
-	if gone || s.Leader < 0 {
-		step.accept.ResumeAt = p.tellResumption(s)
-	}
 	if gone {
-		p.tellGoneLog(s, step.accept.ResumeAt)
+		p.tellGoneLog(s)
 	} else if s.Leader < 0 {
 		step.election = p.tellElection(s)
 	}
@@ -261,31 +252,10 @@ func (p *lossPlan) tellRange(s *stricken, r lossreport.Range) {
 	}
 }
 
-// maxResumeOffset leaves a log room to grow. A group may commit any number.
-const maxResumeOffset = 1 << 62
-
-// tellResumption returns the offset at which a log that has lost its end goes on, or 0 for its present end.
-func (p *lossPlan) tellResumption(s *stricken) int64 {
-	heir, commit := s.told[s.heir()], p.commits[s.at]
-	if commit <= heir.End {
-		return 0
-	}
-	isEndKnown := heir.State == lossreport.HasLog || heir.End > 0
-	isTooFar := commit > maxResumeOffset || isEndKnown && commit-heir.End > lossreport.MaxSkippedOffsets
-	// A follower would take the empty batch for a compaction, and drop its log, which may have what the heir lacks.
-	harmsFollowers := heir.State == lossreport.HasLog && len(s.Replicas) > 1
-	if !heir.CanResume || isTooFar || harmsFollowers {
-		p.mention(p.warn, "A group has committed offset %d of %s, and skips new records below it. Stop the consumers first, and set the groups back (docs/operations/unclean-election.md).", commit, s.at)
-		return 0
-	}
-	p.mention(p.note, "New records of %s begin at offset %d, because a group has read up to there.", s.at, commit)
-	return commit
-}
-
-func (p *lossPlan) tellGoneLog(s *stricken, resumeAt int64) {
+func (p *lossPlan) tellGoneLog(s *stricken) {
 	replica := s.told[s.heir()]
 	known := lossreport.Range{From: replica.Start, End: max(replica.End, p.commits[s.at])}
-	then := fmt.Sprintf("an empty log begins at %d", max(replica.End, resumeAt))
+	then := fmt.Sprintf("an empty log begins at %d", replica.End)
 	p.row(s.at, openRange(known), "the only log is gone", then)
 	p.atLeast += known.End - known.From
 	p.openEnds++
@@ -357,9 +327,6 @@ func (p *lossPlan) conclude() {
 			size, words.Of(len(p.steps), "partition"))
 	}
 	p.Warnings = slices.Insert(p.Warnings, 0, sum)
-	if p.lacksCommits {
-		p.warn("The commits of some groups could not be read, and those groups may skip new records. If __consumer_offsets has lost records too, accept that first, with --topic.")
-	}
 	if slices.ContainsFunc(p.steps, func(s lossStep) bool { return types.IsInternalTopic(s.at.Topic) }) {
 		p.warn("An internal topic loses records: groups may go back to older commits or have none, and transactions may stay open.")
 	}

@@ -44,32 +44,14 @@ const (
 
 // acceptLosses elects first, because only a leader gives up offsets. Every step may be repeated.
 func acceptLosses(ctx context.Context, r *cluster.Reader, steps []lossStep) error {
-	err := prepareHeirs(ctx, r, steps)
-	if err == nil {
-		err = electHeirs(ctx, r, steps)
-	}
+	err := electHeirs(ctx, r, steps)
 	for _, s := range steps {
-		if err == nil && !s.accept.IsEmpty() {
+		if err == nil && (s.accept.WholeLog || len(s.accept.Ranges) > 0) {
 			err = acceptOnLeader(ctx, r, s)
 		}
 	}
 	if err != nil {
 		return &cluster.Error{What: "not all losses were accepted", Err: err, Fix: "a new plan shows what is left; the broker's log has the cause"}
-	}
-	return nil
-}
-
-// prepareHeirs says where the logs go on before any producer can write. The leaders hear it again, because a restart
-// forgets it.
-func prepareHeirs(ctx context.Context, r *cluster.Reader, steps []lossStep) error {
-	for _, s := range steps {
-		if s.election == 0 || s.accept.ResumeAt == 0 {
-			continue
-		}
-		s.accept.Ranges = nil
-		if err := acceptOnLeader(ctx, r, s); err != nil {
-			return err
-		}
 	}
 	return nil
 }

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -85,25 +84,6 @@ func TestPlanOfALoss(t *testing.T) {
 	}
 }
 
-func TestALogGoesOnAtTheHighestCommitOrThePlanWarns(t *testing.T) {
-	for name, c := range map[string]struct {
-		heir     lossreport.Replica
-		resumeAt int64
-		warns    bool
-	}{
-		"it has followers":      {lossreport.Replica{State: lossreport.HasLog, End: 80, CanResume: true}, 0, true},
-		"it ends at the commit": {lossreport.Replica{State: lossreport.HasLog, End: 95, CanResume: true}, 0, false},
-		"it is gone":            {lossreport.Replica{State: lossreport.LogGone, CanResume: true}, 95, false},
-		"its broker cannot":     {logOf(0, 80), 0, true},
-	} {
-		p := planFor(cluster.Partition{Leader: -1}, map[int32]lossreport.Replica{1: c.heir}, 2, 3)
-		warns := strings.Contains(strings.Join(p.Warnings, " "), "skips new records")
-		if got := p.steps[0].accept.ResumeAt; got != c.resumeAt || warns != c.warns {
-			t.Errorf("%s: it goes on at %d, with the warnings %q", name, got, p.Warnings)
-		}
-	}
-}
-
 func TestExactlyTheOffsetsThatNoReplicaHasAreGivenUp(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		told := map[int32]lossreport.Replica{}
@@ -127,17 +107,4 @@ func TestExactlyTheOffsetsThatNoReplicaHasAreGivenUp(t *testing.T) {
 			}
 		}
 	})
-}
-
-func TestAGoneLogDoesNotBeginAtACommitThatNoRecordHad(t *testing.T) {
-	for _, c := range []struct{ knownEnd, commit, resumeAt int64 }{
-		{0, math.MaxInt64, 0}, {100, math.MaxInt64, 0}, {100, 1 << 40, 0}, {0, 1 << 40, 1 << 40},
-	} {
-		heir := lossreport.Replica{State: lossreport.LogGone, End: c.knownEnd, CanResume: true}
-		s := &stricken{Partition: cluster.Partition{Leader: 1, Replicas: []int32{1}}, told: map[int32]lossreport.Replica{1: heir}}
-		p := &lossPlan{Plan: &Plan{}, commits: map[cluster.TopicPartition]int64{s.at: c.commit}}
-		if got := p.tellResumption(s); got != c.resumeAt || got == 0 && len(p.Warnings) == 0 {
-			t.Errorf("%+v: it begins at %d, with the warnings %q", c, got, p.Warnings)
-		}
-	}
 }
