@@ -33,7 +33,7 @@ func (c *Copy) EndPart() (complete bool, err error) {
 	f := c.Part()
 	complete = f.next >= f.gap.End
 	if complete {
-		c.l.distrustCleaned() // the other replica may have cleaned less; Sync saves that
+		c.forgetCleanings() // the other replica may have cleaned less; Sync saves that
 	}
 	filled, err := f.Sync()
 	switch {
@@ -45,6 +45,14 @@ func (c *Copy) EndPart() (complete bool, err error) {
 		c.parts = append(c.parts, c.l.Fill(f.gap, f.next))
 	}
 	return complete, nil
+}
+
+// forgetCleanings takes back the cleaner's offset, also that of a round which is under way.
+func (c *Copy) forgetCleanings() {
+	c.l.mu.Lock()
+	defer c.l.mu.Unlock()
+	c.l.copies++
+	c.l.distrustCleaned()
 }
 
 // Commit puts a complete copy in the place of all segments below its end. The old ones go first, so a crash leaves a gap,
@@ -81,7 +89,8 @@ func (c *Copy) check() error {
 	isComplete := c.Part().next >= end
 	isNeeded := slices.ContainsFunc(l.Missing(), func(g Gap) bool { return g.Start < end })
 	fits := l.segs.Generation() == c.parts[0].generation && l.segs.View().Has(end)
-	if !isComplete || !isNeeded || !fits {
+	isCleanedSince := l.cleaned.Load() > 1 // a checkpoint may have that offset, and a start would apply it to the copy
+	if !isComplete || !isNeeded || !fits || isCleanedSince {
 		return errChanged
 	}
 	for _, f := range c.parts {

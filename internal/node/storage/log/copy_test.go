@@ -61,6 +61,11 @@ func TestACopyThatCannotReplaceTheLogRemovesNothing(t *testing.T) {
 			removeMatching(t, fs, slipDir, func(name string) bool { return strings.Contains(name, ".fetched") })
 			return c
 		},
+		"the old segments were cleaned since": func(_ vfs.FS, l *Log) *Copy {
+			c := copyOfSlipScene(t, l, 36)
+			l.cleaned.Store(30)
+			return c
+		},
 		"the log was truncated": func(_ vfs.FS, l *Log) *Copy {
 			c := copyOfSlipScene(t, l, 36)
 			need(t, l.TruncateTo(35))
