@@ -88,6 +88,7 @@ var table = []Format{
 	{Name: "KeepsCommitted", Where: "tag 10011 of a Fetch request", Constant: "wire.keepsCommittedTag"},
 	{Name: "LeaderCompacts", Where: "tag 10012 of a Fetch response", Constant: "wire.compactsTag"},
 	{Name: "Mends", Where: "tag 10013 of a Fetch request", Constant: "replica.MendsTag"},
+	{Name: "LeaderHasGap", Where: "tag 10014 of a Fetch response", Constant: "wire.hasGapTag"},
 	{Name: "ReplicaLogEnd", Where: "tag 10004 of AssignReplicasToDirs", Constant: "apis.ReplicaLogEnd"},
 	{Name: "ReplicaLastEpoch", Where: "tag 10005 of AssignReplicasToDirs", Constant: "apis.ReplicaLastEpoch"},
 	{Name: "ReplicaLeaderEpoch", Where: "tag 10006 of AssignReplicasToDirs", Constant: "apis.ReplicaLeaderEpoch"},

@@ -232,6 +232,8 @@ func (p *Partition) readForFollower(l *log.Log, in *FetchInput, fp *FetchPartiti
 		}
 	}
 	res.LeaderCompacts = l.IsCompacted()
+	firstMissing, hasGap := l.FirstMissing()
+	res.LeaderHasGap = hasGap && firstMissing < fp.FetchOffset
 	var a allowance
 	if fp.FetchOffset < l.LogEndOffset() {
 		now := p.m.opts.SteadyMs()

@@ -107,3 +107,36 @@ func TestCompactedLogIsCopiedIfOnlyTheCleanedVersionFits(t *testing.T) {
 	}
 	s.awaitISR("t", 2)
 }
+
+// The follower has missed a compaction, so it must begin again. But it has the last copy of the leader's first segment.
+func TestFollowerThatBeginsAgainSetsAsideWhatItsLeaderLacks(t *testing.T) {
+	t.Parallel()
+	s := startWithBucket(t, "gaps", 2, "log.cleaner.backoff.ms=50", "log.retention.check.interval.ms=100")
+	s.create("t", []int32{0, 1}, map[string]string{
+		"segment.bytes": "1048576", "cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0", "min.insync.replicas": "1",
+	})
+	producer := testkit.ClientOf(t, s.clientAddr(0), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	writeKeys := func(keys string) { // two records fill a segment
+		for _, key := range []byte(keys) {
+			record := &kgo.Record{Topic: "t", Key: []byte{key}, Value: make([]byte, 500_000)}
+			s.must(producer.ProduceSync(t.Context(), record).FirstErr())
+		}
+	}
+	writeKeys("abcd")
+	s.awaitSameLog(1, "t", s.logOf(0, "t"))
+	s.stop(1)
+	writeKeys("kkz")
+	testkit.Await(t, "the leader's cleaning", func(context.Context) error {
+		missed, err := s.disks[0].Stat("/data/t-0/" + segment.FileName(4, segment.LogSuffix))
+		if err == nil && missed.Size() > 1_000_000 {
+			return errors.New("its third segment has both records")
+		}
+		return err
+	})
+	s.must(s.disks[0].Remove("/data/t-0/" + segment.FileName(0, segment.LogSuffix)))
+	s.nodes[0].logs.find(t, `(cannot get its missing records yet)`)
+	s.start(1)
+	if said := s.nodes[1].logs.find(t, `(has set them aside|copying the whole log again)`); said != "has set them aside" {
+		t.Fatal("the follower has removed the last copy of two records")
+	}
+}
