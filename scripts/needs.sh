@@ -98,6 +98,9 @@ fi
 # Once, before tests that run side by side would each fetch them.
 if command -v java >/dev/null && command -v mvn >/dev/null; then
   test/peers/kafka install >/dev/null
+  if command -v javac >/dev/null; then
+    test/apachekafka/run.sh --compile # with all of javac's warnings as errors
+  fi
 fi
 for kind in python node browser registry; do
   scripts/clients.sh "$kind" >/dev/null || [ $? -eq 3 ] # the tests say what they leave out

@@ -17,6 +17,9 @@ func TestClients(t *testing.T) {
 	eachPeer(t, func(t *testing.T, p peer) {
 		for _, k := range kinds(t) {
 			t.Run(k.name, func(t *testing.T) {
+				if k.name == "java-cooperative" {
+					testkit.NeedSoak(t) // each member starts a JVM, and other clients have this protocol too
+				}
 				t.Parallel()
 				runScenario(t, p, k)
 			})

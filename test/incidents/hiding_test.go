@@ -28,6 +28,9 @@ type question struct {
 	lists bool
 }
 
+// gateHidesForOneIn keeps the gate short. The soak hides parts for every question.
+const gateHidesForOneIn = 3
+
 // TestHiddenPartsGiveTheTrueVerdictOrUndecided asks each judging command about a healthy and about a
 // damaged topic, while random parts of the cluster's answers are refused or silently left out.
 func TestHiddenPartsGiveTheTrueVerdictOrUndecided(t *testing.T) {
@@ -42,9 +45,13 @@ func TestHiddenPartsGiveTheTrueVerdictOrUndecided(t *testing.T) {
 	s.awaitCluster(1)
 	random := rand.New(rand.NewPCG(testkit.Seed(t), 0))
 	asked := map[string]bool{}
-	for _, q := range allQuestions(s) {
+	for i, q := range allQuestions(s) {
 		asked[q.judge] = true
-		v.askHiding(t, random, q)
+		if i%gateHidesForOneIn == 0 || testkit.Soak() {
+			v.askHiding(t, random, q)
+		} else {
+			v.askOpenly(q)
+		}
 	}
 	for _, judge := range mustBeAsked() {
 		if !asked[judge] {
@@ -53,10 +60,14 @@ func TestHiddenPartsGiveTheTrueVerdictOrUndecided(t *testing.T) {
 	}
 }
 
-// askHiding asks a question once as it is, and then with one part after the other hidden.
-func (v *veil) askHiding(t *testing.T, random *rand.Rand, q question) {
+func (v *veil) askOpenly(q question) {
 	q.ask(v.draw).wants(q.truth, q.shows)
 	v.draw()
+}
+
+// askHiding asks a question once as it is, and then with one part after the other hidden.
+func (v *veil) askHiding(t *testing.T, random *rand.Rand, q question) {
+	v.askOpenly(q)
 	undecided, noted := 0, 0
 	for round := range len(q.asks) + 4 {
 		hidden, edits := hiding(random, q.asks, round)
