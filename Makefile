@@ -154,6 +154,7 @@ kills: build-quick ## three real nodes and a real client, while the nodes are ki
 .PHONY: race race-all
 race race-all: RACE_TEST = TESTKIT_BIN=$(CURDIR)/bin/tidemark $(QUICK) env CGO_ENABLED=$(if $(RACE),1,0) $(GO) test -vet=off $(RACE) $(UNWATCHED)
 race: export RAPID_CHECKS := 10
+race: export TESTKIT_ONE_SEED := 1
 race: RACED = $(call unit_without,$(SERVER) $(CORES) $(TOOLS) ./internal/sim/...)
 race-all: RACED = $(EXAMPLES) $(call unit_without,$(SERVER) $(CORES) ./internal/sim/...)
 race: ## the unit tests of the node and the libraries with the race detector, and a tenth of the property cases

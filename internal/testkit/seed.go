@@ -24,3 +24,12 @@ func Seed(t testing.TB) uint64 {
 	t.Logf("TESTKIT_SEED=%d plays the same cases", seed)
 	return seed
 }
+
+// Seeds returns how many seeds a test plays that draws its own cases. "make race" plays one, because "make test" has
+// played the usual number without the race detector.
+func Seeds(usual uint64) uint64 {
+	if os.Getenv("TESTKIT_ONE_SEED") != "" {
+		return 1
+	}
+	return usual
+}

@@ -37,7 +37,7 @@ func refused(t *testing.T, err error, code kerrors.Code, reason string) {
 // disks and the network splits. The witnesses check that no epoch has two leaders and no committed batch is replaced.
 func TestVotersChangeAmidFaults(t *testing.T) {
 	first := testkit.Seed(t)
-	for seed := first; seed < first+uint64(*poolSeeds); seed++ {
+	for seed := first; seed < first+testkit.Seeds(uint64(*poolSeeds)); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			withPool(t, seed, seed%2 == 0, func(t *testing.T, c *pool) {
 				rng := rand.New(rand.NewPCG(seed, 3))

@@ -54,7 +54,7 @@ func (c *trio) agree(confirmed ...string) {
 // be there in the end, and no node may take a power cut for damage.
 func TestNothingCommittedIsLost(t *testing.T) {
 	first := testkit.Seed(t)
-	for seed := first; seed < first+5; seed++ {
+	for seed := first; seed < first+testkit.Seeds(5); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			withTrio(t, seed, func(t *testing.T, c *trio) {
 				rng := rand.New(rand.NewPCG(seed, 2))

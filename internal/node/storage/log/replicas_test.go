@@ -33,7 +33,7 @@ var replicaSeed = flag.Uint64("replicas.seed", 0, "play only this seed of TestRe
 func TestReplicasOnRealLogs(t *testing.T) {
 	seeds, err := strconv.ParseUint(os.Getenv("SOAK_CHECKS"), 10, 64)
 	if err != nil {
-		seeds = 16
+		seeds = testkit.Seeds(16)
 	}
 	first := testkit.Seed(t) << 20
 	if *replicaSeed != 0 {
