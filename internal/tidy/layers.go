@@ -117,8 +117,8 @@ var clockCalls = map[string]bool{
 	"Now": true, "Since": true, "Until": true, "Sleep": true, "After": true, "AfterFunc": true, "Tick": true, "NewTimer": true, "NewTicker": true,
 }
 
-// siblings are the other engines of a node that an engine may import, all below internal/node. storage/vfs is below
-// all of them and needs no naming.
+// siblings are the other engines of a node that an engine may import, all below internal/node. storage/vfs and memory
+// are below all of them and need no naming.
 var siblings = map[string][]string{
 	"coordinator/groupservice": {"coordinator/runtime", "coordinator/shareservice", "replica"},
 	"coordinator/runtime":      {"replica"},

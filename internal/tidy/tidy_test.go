@@ -196,7 +196,7 @@ func TestEnginesNameTheirSiblings(t *testing.T) {
 		}
 		for _, imp := range f.imports() {
 			dir, ours := strings.CutPrefix(imp, module+"/")
-			if !ours || !isEngine(dir) || dir == nodeFolder+"storage/vfs" {
+			if !ours || !isEngine(dir) || dir == nodeFolder+"storage/vfs" || dir == nodeFolder+"memory" {
 				continue
 			}
 			if slices.Contains(siblings[strings.TrimPrefix(f.dir, nodeFolder)], strings.TrimPrefix(dir, nodeFolder)) {

@@ -23,7 +23,7 @@ const nodeFolder = "internal/node/"
 var (
 	nodeFolders = []string{
 		"throwaway", "server", "handlers", "backup", "registry", "share", "coordinator", "replica", "auth", "metadata", "network", "storage", "peer",
-		"socket", "telemetry", "config", "wire", "sorted",
+		"socket", "telemetry", "memory", "config", "wire", "sorted",
 	}
 	sharedFolders = []string{"client", "extension", "security", "protocol", "text", "wait"}
 )

@@ -17,6 +17,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/auth/keywatch"
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/handlers"
+	"github.com/tidemark-io/tidemark/internal/node/memory"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/loader"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum/membership"
@@ -76,6 +77,7 @@ type base struct {
 	metrics *telemetry.Registry
 	fs      *diskwatch.FS
 	dirs    *logdir.Set
+	memory  *memory.Budget // nil without a limit
 
 	// The listeners are bound before the parts that answer requests exist. Their
 	// handlers are set just before Serve.
@@ -150,6 +152,7 @@ func runOnce(ctx context.Context, cfg config.ServerConfig, o Options) error {
 func newServer(cfg config.ServerConfig, o Options) *Server {
 	cfg = lockOwnController(cfg)
 	s := &Server{base: &base{cfg: &cfg, opts: o, log: o.Logger, fatal: make(chan error, 1)}}
+	s.memory = memory.NewBudget(memory.BudgetBytes(cfg.Memory.LimitBytes))
 	s.authorizer = handlers.NewAuthorizer(cfg.Authorizer)
 	s.quotas = handlers.NewQuotas(cfg.Quotas, monotonicMs())
 	if cfg.IsController {
