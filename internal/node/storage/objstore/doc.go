@@ -8,5 +8,6 @@
 //   - A request to S3 ends when it has made no progress for 30 seconds.
 //   - No error has a key's secret. Only Options.Role lets anybody but the store be asked.
 //
-// A Store tries each request once. Its callers know what may be repeated. Only s3.go knows the library minio-go.
+// A Store tries each request once. Its callers know what may be repeated, and use Retry.
+// Only s3.go knows the library minio-go.
 package objstore

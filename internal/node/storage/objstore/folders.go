@@ -4,16 +4,10 @@ import (
 	"context"
 	"fmt"
 	"strings"
-
-	"golang.org/x/sync/errgroup"
 )
 
-const (
-	// maxFolderDepth is more than Tidemark writes. It ends the way down through links that lead in a circle.
-	maxFolderDepth = 8
-	// removalsAtOnce is how many requests of one removal are under way.
-	removalsAtOnce = 8
-)
+// maxFolderDepth is more than Tidemark writes. It ends the way down through links that lead in a circle.
+const maxFolderDepth = 8
 
 // RemoveFolder deletes a folder with all that is in it, at any depth. The object named last, right within the folder,
 // goes only when all others have gone. So after an error it is still there, and the call can be repeated. last may be
@@ -45,7 +39,7 @@ func removeFolder(ctx context.Context, s Store, folder, last string, depth int) 
 			objects = append(objects, folder+e.Name)
 		}
 	}
-	if err := deleteAll(ctx, s, objects); err != nil {
+	if err := DeleteAll(ctx, s, objects); err != nil {
 		return err
 	}
 	if last != "" {
@@ -54,17 +48,4 @@ func removeFolder(ctx context.Context, s Store, folder, last string, depth int) 
 		}
 	}
 	return s.Delete(ctx, folder)
-}
-
-func deleteAll(ctx context.Context, s Store, keys []string) error {
-	group, running := errgroup.WithContext(ctx)
-	group.SetLimit(removalsAtOnce)
-	for i := 0; i < len(keys) && running.Err() == nil; i++ {
-		key := keys[i]
-		group.Go(func() error { return s.Delete(running, key) })
-	}
-	if err := group.Wait(); err != nil {
-		return err
-	}
-	return ctx.Err()
 }

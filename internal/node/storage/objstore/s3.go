@@ -207,15 +207,23 @@ func (s *s3) Get(ctx context.Context, key string, position, sizeBytes int64) (bo
 	return body, err
 }
 
-func (s *s3) Copy(ctx context.Context, from, to string) error {
+func (s *s3) Copy(ctx context.Context, from, to string) error { return s.copyFrom(ctx, s, from, to) }
+
+// sharesStoreWith reports whether the name of the other's bucket means the same here. AWS copies between its regions.
+func (s *s3) sharesStoreWith(other *s3) bool {
+	const aws = ".amazonaws.com"
+	return s.host == other.host || s.host == "s3."+s.region+aws && other.host == "s3."+other.region+aws
+}
+
+func (s *s3) copyFrom(ctx context.Context, source *s3, from, to string) error {
 	return s.do(ctx, "copy "+from, cmp.Or(checkKey(from), checkKey(to)), func() error {
-		copied, err := s.core.CopyObject(ctx, s.bucket, s.prefix+from, s.bucket, s.prefix+to, s.copyHeaders(),
+		copied, err := s.core.CopyObject(ctx, source.bucket, source.prefix+from, s.bucket, s.prefix+to, s.copyHeaders(),
 			minio.CopySrcOptions{}, minio.PutObjectOptions{})
 		if err == nil && copied.ETag == "" { // S3 sends the status 200 first, and an error of the copy after that
-			return errNoETag
+			return busy{errNoETag}
 		}
 		if minio.ToErrorResponse(err).Code == minio.InvalidArgument { // SeaweedFS says so if the source is missing
-			return cmp.Or(s.probe(ctx, from), err)
+			return cmp.Or(source.probe(ctx, from), err)
 		}
 		return err
 	})
@@ -255,10 +263,55 @@ func (s *s3) Delete(ctx context.Context, key string) error {
 	return err
 }
 
-// Codes with which stores say the same as with the status 403, or 507.
+// deleteBatch returns the keys whose deletion the store has not confirmed. S3 answers 200 also if some have failed, and other
+// stores lack the request, and say so in many ways. A request for each key then does the work, or gets the reason.
+func (s *s3) deleteBatch(ctx context.Context, keys []string) (left []string, err error) {
+	if s.host == "storage.googleapis.com" { // there the library would delete one after the other
+		return keys, nil
+	}
+	objects := make([]minio.ObjectInfo, len(keys))
+	for i, key := range keys {
+		if err := checkDeleted(key); err != nil {
+			return nil, err
+		}
+		objects[i].Key = s.prefix + key
+	}
+	isDeleted := make(map[string]bool, len(keys))
+	err = s.do(ctx, "delete "+keys[0]+" and others", nil, func() error {
+		results, err := s.core.RemoveObjectsWithIter(ctx, s.bucket, slices.Values(objects), minio.RemoveObjectsOptions{})
+		if err != nil {
+			return err
+		}
+		for result := range results {
+			if result.Err == nil {
+				isDeleted[result.ObjectName] = true
+			} else {
+				err = result.Err
+			}
+		}
+		return err
+	})
+	if IsPassing(err) && len(isDeleted) == 0 {
+		return nil, err
+	}
+	return slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return isDeleted[s.prefix+key] }), nil
+}
+
+// busy is an answer after which the same request may succeed. It keeps the store's words.
+type busy struct{ error }
+
+func (b busy) Unwrap() []error { return []error{b.error, ErrBusy} }
+
+var busyStatuses = []int{
+	http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusInternalServerError, http.StatusBadGateway,
+	http.StatusServiceUnavailable, http.StatusGatewayTimeout,
+}
+
+// Codes with which stores say the same as with the status 403, 507, or 503.
 var (
 	refusals = []string{"ExpiredToken", "InvalidToken", "TokenRefreshRequired", "InvalidAccessKeyId"}
 	fullness = []string{"QuotaExceeded", "XMinioAdminBucketQuotaExceeded", "XMinioStorageFull"}
+	busyness = []string{"SlowDown", "InternalError", "ServiceUnavailable", "RequestTimeout", "OperationAborted", "KMS.ThrottlingException"}
 )
 
 // explain turns an error of the library into one for an operator.
@@ -291,7 +344,12 @@ func (s *s3) explain(err error) error {
 	case status == http.StatusForbidden || status == http.StatusUnauthorized || slices.Contains(refusals, answer.Code):
 		return fmt.Errorf("%w (%s); check the keys, their permissions, and whether the bucket demands encryption", ErrRefused, said)
 	case !ofS3 && status >= http.StatusMultipleChoices:
-		return fmt.Errorf("%s answers %d %s, without an error of S3", s.host, status, http.StatusText(status))
+		err = fmt.Errorf("%s answers %d %s, without an error of S3", s.host, status, http.StatusText(status))
+	default:
+		err = fmt.Errorf("the store answers %s", said)
 	}
-	return fmt.Errorf("the store answers %s", said)
+	if slices.Contains(busyStatuses, status) || slices.Contains(busyness, answer.Code) {
+		return busy{err}
+	}
+	return err
 }

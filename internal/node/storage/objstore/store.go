@@ -21,6 +21,7 @@ var (
 	ErrRefused  = errors.New("the store refuses the request")
 	ErrFull     = errors.New("the store is full")
 	ErrNoAnswer = errors.New("the store does not answer")
+	ErrBusy     = errors.New("the store is busy")
 )
 
 // ErrTooLarge is the error of ReadAll for an object above its limit.

@@ -28,7 +28,7 @@ func newTransport() *http.Transport {
 	return &http.Transport{
 		Proxy:                 http.ProxyFromEnvironment,
 		DialContext:           (&net.Dialer{}).DialContext,
-		MaxIdleConnsPerHost:   32,
+		MaxIdleConnsPerHost:   2 * RequestsAtOnce,
 		IdleConnTimeout:       15 * time.Second, // before the store closes it
 		ExpectContinueTimeout: time.Second,
 		DisableCompression:    true,

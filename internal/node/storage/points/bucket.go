@@ -12,7 +12,6 @@ import (
 	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
-	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // Bucket has the restore points of one cluster.
@@ -26,19 +25,16 @@ func IsDamage(err error) bool {
 	return errors.Is(err, objstore.ErrNotFound) || errors.Is(err, objstore.ErrTooLarge) || errors.Is(err, tier.ErrDamaged)
 }
 
-// tries is how often Retry makes a request.
-const tries = 5
-
-// Retry repeats a request while the store fails, for about three seconds.
+// Retry is objstore.Retry for a request that may find damage, which no repetition mends.
 func Retry(ctx context.Context, request func() error) error {
-	pauses := wait.Backoff{Min: 200 * time.Millisecond, Max: 2 * time.Second}
-	for try := 1; ; try++ {
-		err := request()
-		isFinal := IsDamage(err) || errors.Is(err, objstore.ErrNoBucket)
-		if err == nil || isFinal || try == tries || wait.Sleep(ctx, pauses.Next()) != nil {
-			return err
+	var last error
+	_ = objstore.Retry(ctx, func() error {
+		if last = request(); IsDamage(last) {
+			return nil
 		}
-	}
+		return last
+	})
+	return last
 }
 
 func (b Bucket) list(ctx context.Context, folder string) (entries []objstore.Entry, err error) {
