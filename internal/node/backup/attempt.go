@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -13,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/tidemark-io/tidemark/internal/extension/backupreport"
+	"github.com/tidemark-io/tidemark/internal/node/backup/inforce"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/storage/points"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
@@ -45,6 +47,8 @@ type attempt struct {
 	parent *tier.Point
 	// seenOffset is that of the newest metadata that any of the brokers has reported.
 	seenOffset int64
+	// settings are those of the brokers that have told theirs.
+	settings inforce.Values
 }
 
 // takePoint returns nil if it has written a whole point.
@@ -53,7 +57,7 @@ func (s *Service) takePoint(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, time.Duration(s.Config().KeepMs/2)*time.Millisecond,
 		errors.New("the upload has taken longer than half of backup.keep.ms"))
 	defer cancel()
-	a := &attempt{s: s}
+	a := &attempt{s: s, settings: inforce.Values{}}
 	a.name.Random = max(1, rand.Uint64())
 	if err := a.prepare(ctx); err != nil {
 		return err
@@ -210,6 +214,7 @@ func (a *attempt) collect(ctx context.Context) (*tier.Point, error) {
 		return nil, err
 	}
 	a.merge(point, shares)
+	points.Notes{Settings: a.settings, KeepMs: a.s.Config().KeepMs}.AddTo(point)
 	return point, nil
 }
 
@@ -254,6 +259,10 @@ func (a *attempt) askAll(ctx context.Context, step wire.BackupStep) error {
 			return err
 		}
 		a.seenOffset = max(a.seenOffset, answers[i].MetadataOffset)
+		var told inforce.Values
+		if step == wire.BackupPrepare && json.Unmarshal(answers[i].Share, &told) == nil {
+			a.settings.Merge(told)
+		}
 	}
 	return nil
 }

@@ -32,7 +32,7 @@ const (
 
 // Options configure a Service.
 type Options struct {
-	NodeID   int32
+	config.Node
 	Bucket   points.Bucket
 	Replicas *replica.Manager
 	// Remote knows the marker of the bucket.

@@ -2,11 +2,13 @@ package backup
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/extension/backupreport"
+	"github.com/tidemark-io/tidemark/internal/node/backup/inforce"
 	"github.com/tidemark-io/tidemark/internal/node/replica"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 	"github.com/tidemark-io/tidemark/internal/node/wire"
@@ -43,6 +45,9 @@ type part struct {
 func (s *Service) Serve(ctx context.Context, req *wire.BackupRequest) *wire.BackupResponse {
 	resp := &wire.BackupResponse{MetadataOffset: s.opts.Image().Offset}
 	p, err := s.takeStep(req)
+	if err == nil && req.Step == wire.BackupPrepare {
+		resp.Share, err = json.Marshal(inforce.Of(s.opts.Image().Configs.BrokerLayers(s.opts.Node)))
+	}
 	if err == nil && req.Step == wire.BackupUpload {
 		resp.Share, err = s.awaitUpload(ctx, p)
 	}

@@ -62,23 +62,21 @@ func (b Bucket) Prune(ctx context.Context, packs Packs, listed []tier.ListedPoin
 	for _, p := range listed {
 		window.StoreMs = max(window.StoreMs, p.WrittenMs)
 	}
-	kept, expired := window.Expire(listed)
+	kept, err := b.expire(ctx, window, listed)
+	if err != nil {
+		return err
+	}
 	isNeeded := map[tier.Attempt]bool{}
 	for _, p := range kept {
 		isNeeded[p.Attempt] = true
 	}
-	err := b.eachRoot(ctx, kept, func(_ tier.ListedPoint, root *tier.Point) {
+	err = b.eachRoot(ctx, kept, func(_ tier.ListedPoint, root *tier.Point) {
 		for _, u := range root.Uploads {
 			isNeeded[u.Attempt] = true
 		}
 	})
 	if err != nil {
 		return err
-	}
-	for _, p := range expired {
-		if err := b.Store.Delete(ctx, b.Key(p.PointName)); err != nil {
-			return err
-		}
 	}
 	return b.deletePacks(ctx, packs, func(a tier.Attempt, writtenMs int64) bool {
 		return !isNeeded[a] && window.HasLeft(a, writtenMs)

@@ -15,7 +15,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
-// Records returns the metadata of a point.
+// Records returns the metadata of a point, without its Notes.
 func Records(p *tier.Point) ([]recordschema.MetadataRecord, error) {
 	records := make([]recordschema.MetadataRecord, len(p.Metadata))
 	for i, frame := range p.Metadata {
@@ -24,7 +24,7 @@ func Records(p *tier.Point) ([]recordschema.MetadataRecord, error) {
 			return nil, fmt.Errorf("this release cannot read the metadata of the point: %w", err)
 		}
 	}
-	return records, nil
+	return slices.DeleteFunc(records, isNotes), nil
 }
 
 // TopicNames returns the names of the topics among some records, by their ids.
