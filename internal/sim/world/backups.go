@@ -99,7 +99,7 @@ func (w *world) startBackups(facts []*fact) {
 		return
 	}
 	b := &backups{
-		world: w, direct: points.Bucket{Store: w.bucket.Direct(), ClusterID: w.clusterID()}, facts: facts,
+		world: w, direct: points.Bucket{Store: w.bucket.Direct(), ClusterID: w.clusterID(), Serial: true}, facts: facts,
 		instants: map[uint64]*instant{}, newest: &instant{}, nextInstant: make(chan struct{}),
 		known: map[types.PartitionKey]*partition{}, isSeen: map[tier.PointName]bool{}, isTooLate: map[tier.PointName]bool{},
 	}

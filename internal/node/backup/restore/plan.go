@@ -210,7 +210,11 @@ func (p *Plan) copySlices(ctx context.Context, row *tier.Row) error {
 	if err := p.requireNamed(found.Damage); err != nil {
 		return err
 	}
-	local, err := p.source.CopySlices(ctx, row, found, p.ClusterID)
+	copying := points.SliceCopy{
+		From: p.source.NewSliceReader(false), To: points.Bucket{Store: p.source.Store, ClusterID: p.ClusterID},
+		Copier: objstore.NewCopier(p.source.Store, nil), Copied: func(int64, bool) {},
+	}
+	local, err := copying.Row(ctx, row, found)
 	if err != nil {
 		return err
 	}

@@ -10,7 +10,7 @@ import (
 
 const (
 	// quickTries is how often Retry makes any request. They take about three seconds.
-	quickTries = 5
+	quickTries = 7
 	// Patience is how long patient work waits for one request while the store is busy or does not answer.
 	Patience = 10 * time.Minute
 )
@@ -33,7 +33,7 @@ func IsPassing(err error) bool { return errors.Is(err, ErrBusy) || errors.Is(err
 // Retry repeats a request while the store fails: for about three seconds, or as Patiently says.
 func Retry(ctx context.Context, request func() error) error {
 	waiting, isPatient := ctx.Value(patienceKey{}).(func(error))
-	pauses := wait.Backoff{Min: 200 * time.Millisecond, Max: 5 * time.Second}
+	pauses := wait.Backoff{Min: 50 * time.Millisecond, Max: 5 * time.Second}
 	began := time.Now()
 	for try := 1; ; try++ {
 		err := request()

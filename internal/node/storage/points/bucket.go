@@ -1,6 +1,7 @@
 package points
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,8 @@ import (
 type Bucket struct {
 	Store     objstore.Store
 	ClusterID string
+	// Serial makes Walk and FindSlices read on the caller's goroutine alone, as the judges of the simulator must.
+	Serial bool
 }
 
 // IsDamage reports whether the store has answered, and an object is not what was written.
@@ -60,6 +63,27 @@ func (b Bucket) WriteObject(ctx context.Context, key string, data []byte) error 
 		return fmt.Errorf("%s would have %d bytes, and no reader takes more than %d", key, len(data), tier.MaxObjectBytes)
 	}
 	return Retry(ctx, func() error { return b.Store.Put(ctx, key, objstore.Bytes(data)) })
+}
+
+// EnsureObject is WriteObject for work that may be repeated. It leaves an equal object, which a locked bucket would not replace.
+func (b Bucket) EnsureObject(ctx context.Context, key string, data []byte) error {
+	has, err := b.ReadObject(ctx, key)
+	if IsDamage(err) || err == nil && !bytes.Equal(has, data) {
+		return b.WriteObject(ctx, key, data)
+	}
+	return err
+}
+
+// checkListed returns the damage of an object that a listing does not have with at least that size.
+func checkListed(listing []objstore.Entry, name string, sizeBytes int64) error {
+	i, found := slices.BinarySearchFunc(listing, name, func(e objstore.Entry, name string) int { return strings.Compare(e.Name, name) })
+	switch {
+	case !found:
+		return objstore.ErrNotFound
+	case listing[i].SizeBytes < sizeBytes:
+		return errCutShort
+	}
+	return nil
 }
 
 func writtenMs(e objstore.Entry) int64 { return max(0, e.Modified.UnixMilli()) }

@@ -3,8 +3,6 @@ package points
 import (
 	"bytes"
 	"context"
-	"errors"
-	"fmt"
 	"math"
 	"slices"
 
@@ -27,33 +25,70 @@ type Slices struct {
 
 // FindSlices reads and checks all slices of a row.
 func (b Bucket) FindSlices(ctx context.Context, row *tier.Row) (*Slices, error) {
+	return b.NewSliceReader(true).Find(ctx, row)
+}
+
+// SliceReader works on the slices of many rows at once, with one limit for them all.
+type SliceReader struct {
+	bucket   Bucket
+	verifies bool
+	// turns has an element for each slice that is under way.
+	turns chan struct{}
+}
+
+// NewSliceReader returns one that checks the meta and the size of each slice. With verifies, it also downloads its records.
+func (b Bucket) NewSliceReader(verifies bool) *SliceReader {
+	return &SliceReader{bucket: b, verifies: verifies, turns: make(chan struct{}, objstore.RequestsAtOnce)}
+}
+
+func (r *SliceReader) each(ctx context.Context, n int, do func(ctx context.Context, i int) error) (err error) {
+	if r.bucket.Serial {
+		for i := 0; i < n && err == nil; i++ {
+			err = do(ctx, i)
+		}
+		return err
+	}
+	return objstore.Each(ctx, n, func(ctx context.Context, i int) error {
+		r.turns <- struct{}{}
+		defer func() { <-r.turns }()
+		return do(ctx, i)
+	})
+}
+
+// Find returns the slices of a row.
+func (r *SliceReader) Find(ctx context.Context, row *tier.Row) (*Slices, error) {
+	b := r.bucket
 	found := &Slices{Folder: tier.PartitionFolder(tier.TopicFolder(b.ClusterID, row.TieredID), row.Key.Partition)}
 	if !row.HasSlices() {
 		return found, nil
 	}
-	named, unread, err := b.nameSlices(ctx, found.Folder, row)
+	listing, err := b.list(ctx, found.Folder)
+	if err != nil {
+		return nil, err
+	}
+	named, unread, err := r.nameSlices(ctx, found.Folder, listing, row)
+	if err != nil {
+		return nil, err
+	}
+	checked, err := r.checkSlices(ctx, found.Folder, named, listing)
 	if err != nil {
 		return nil, err
 	}
 	next := row.Start
-	var buffer bytes.Buffer
-	for _, s := range named {
-		key, last, err := b.checkSlice(ctx, found.Folder, s, &buffer)
-		if err == nil && s.End == row.Tiered.End && !last.Matches(row.Tiered) {
-			return b.ofAnotherHistory(found.Folder, key), nil
-		}
-		if IsDamage(err) {
-			found.Damage.Objects = append(found.Damage.Objects, damagedObject(key, err))
+	for i, s := range named {
+		c := checked[i]
+		if c.damage != nil {
+			found.Damage.Objects = append(found.Damage.Objects, damagedObject(c.key, c.damage))
 			continue
 		}
-		if err != nil {
-			return nil, err
+		if s.End == row.Tiered.End && !c.last.Matches(row.Tiered) {
+			return b.ofAnotherHistory(found.Folder, c.key), nil
 		}
 		if s.Base > next {
 			found.Damage.Gaps = append(found.Damage.Gaps, Gap{Key: row.Key, From: next, End: s.Base})
 		}
 		found.Whole = append(found.Whole, s)
-		found.Last = last
+		found.Last = c.last
 		next = s.End
 	}
 	if len(found.Damage.Gaps) > 0 || next < row.Tiered.End {
@@ -72,8 +107,8 @@ func (Bucket) ofAnotherHistory(folder, key string) *Slices {
 
 // nameSlices takes the slices from the newest manifest. Those that it has dropped since the point, or all if it is lost, are
 // found by their metas. unread has the metas among them that are damaged.
-func (b Bucket) nameSlices(ctx context.Context, folder string, row *tier.Row) (named []tier.Slice, unread []DamagedObject, err error) {
-	manifest, err := b.newestManifest(ctx, folder)
+func (r *SliceReader) nameSlices(ctx context.Context, folder string, listing []objstore.Entry, row *tier.Row) (named []tier.Slice, unread []DamagedObject, err error) {
+	manifest, err := r.bucket.newestManifest(ctx, folder)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -84,7 +119,7 @@ func (b Bucket) nameSlices(ctx context.Context, folder string, row *tier.Row) (n
 	}
 	if below > row.Start {
 		var dropped []tier.Slice
-		if dropped, unread, err = b.slicesByMetas(ctx, folder, min(below, row.Tiered.End)); err != nil {
+		if dropped, unread, err = r.slicesByMetas(ctx, folder, listing, min(below, row.Tiered.End)); err != nil {
 			return nil, nil, err
 		}
 		named = slices.Concat(dropped, named)
@@ -117,28 +152,34 @@ func (b Bucket) newestManifest(ctx context.Context, folder string) (*tier.Manife
 	return manifest, err
 }
 
-func (b Bucket) slicesByMetas(ctx context.Context, folder string, below int64) (chosen []tier.Slice, unread []DamagedObject, err error) {
-	entries, err := b.list(ctx, folder)
+func (r *SliceReader) slicesByMetas(ctx context.Context, folder string, listing []objstore.Entry, below int64) ([]tier.Slice, []DamagedObject, error) {
+	metas := slices.DeleteFunc(slices.Clone(listing), func(e objstore.Entry) bool {
+		id, isSlice := tier.ParseSliceID(e.Name)
+		return !isSlice || e.Name != id.String()+tier.MetaSuffix || id.Base >= below
+	})
+	read := make([]tier.Slice, len(metas))
+	damage := make([]error, len(metas))
+	err := r.each(ctx, len(metas), func(ctx context.Context, i int) error {
+		id, _ := tier.ParseSliceID(metas[i].Name)
+		data, err := r.bucket.ReadObject(ctx, folder+metas[i].Name)
+		if err == nil {
+			_, read[i], err = tier.DecodeMetaAlone(data, id, writtenMs(metas[i]))
+		}
+		if IsDamage(err) {
+			damage[i] = err
+			return nil
+		}
+		return err
+	})
 	if err != nil {
 		return nil, nil, err
 	}
 	var found []tier.Slice
-	for _, e := range entries {
-		id, isSlice := tier.ParseSliceID(e.Name)
-		if !isSlice || e.Name != id.String()+tier.MetaSuffix || id.Base >= below {
-			continue
-		}
-		data, err := b.ReadObject(ctx, folder+e.Name)
-		var s tier.Slice
-		if err == nil {
-			_, s, err = tier.DecodeMetaAlone(data, id, writtenMs(e))
-		}
-		switch {
-		case IsDamage(err):
-			unread = append(unread, damagedObject(folder+e.Name, err))
-		case err != nil:
-			return nil, nil, err
-		case s.End <= below:
+	var unread []DamagedObject
+	for i, s := range read {
+		if damage[i] != nil {
+			unread = append(unread, damagedObject(folder+metas[i].Name, damage[i]))
+		} else if s.End <= below {
 			found = append(found, s)
 		}
 	}
@@ -154,17 +195,37 @@ func (b Bucket) ReadMeta(ctx context.Context, folder string, s tier.Slice) (*tie
 	return tier.DecodeMeta(data, s)
 }
 
-// checkSlice returns the last batch of a slice, and the key of the object that it has read last.
-func (b Bucket) checkSlice(ctx context.Context, folder string, s tier.Slice, buffer *bytes.Buffer) (key string, last tier.Mark, err error) {
-	meta, err := b.ReadMeta(ctx, folder, s)
-	if err != nil {
-		return folder + s.SliceID.String() + tier.MetaSuffix, tier.Mark{}, err
-	}
-	key = folder + s.SliceID.String() + tier.LogSuffix
-	return key, meta.Last, b.checkBlocks(ctx, key, meta, buffer)
+// checkedSlice has the last batch of a slice, and the key of the object that was looked at last.
+type checkedSlice struct {
+	key    string
+	last   tier.Mark
+	damage error
 }
 
-func (b Bucket) checkBlocks(ctx context.Context, key string, meta *tier.Meta, buffer *bytes.Buffer) error {
+func (r *SliceReader) checkSlices(ctx context.Context, folder string, named []tier.Slice, listing []objstore.Entry) ([]checkedSlice, error) {
+	checked := make([]checkedSlice, len(named))
+	return checked, r.each(ctx, len(named), func(ctx context.Context, i int) error {
+		c, name := &checked[i], named[i].SliceID.String()
+		c.key = folder + name + tier.MetaSuffix
+		meta, err := r.bucket.ReadMeta(ctx, folder, named[i])
+		if err == nil {
+			c.key = folder + name + tier.LogSuffix
+			c.last = meta.Last
+			err = checkListed(listing, name+tier.LogSuffix, named[i].SizeBytes)
+		}
+		if err == nil && r.verifies {
+			err = r.bucket.checkBlocks(ctx, c.key, meta)
+		}
+		if IsDamage(err) {
+			c.damage = err
+			return nil
+		}
+		return err
+	})
+}
+
+func (b Bucket) checkBlocks(ctx context.Context, key string, meta *tier.Meta) error {
+	var buffer bytes.Buffer
 	return Retry(ctx, func() error {
 		body, err := b.Store.Get(ctx, key, 0, objstore.ToEnd)
 		if err != nil {
@@ -172,7 +233,7 @@ func (b Bucket) checkBlocks(ctx context.Context, key string, meta *tier.Meta, bu
 		}
 		defer body.Close()
 		for _, block := range meta.Blocks {
-			data, err := readExactly(buffer, body, int64(block.SizeBytes))
+			data, err := readExactly(&buffer, body, int64(block.SizeBytes))
 			if err == nil {
 				err = block.Verify(data)
 			}
@@ -182,40 +243,4 @@ func (b Bucket) checkBlocks(ctx context.Context, key string, meta *tier.Meta, bu
 		}
 		return nil
 	})
-}
-
-// firstManifest is below the names of all leaders.
-var firstManifest = tier.Name{Epoch: 0, Sequence: 1}
-
-// CopySlices gives another cluster the slices of a row, with a manifest, and returns what its replicas must know of them.
-// The slice after a gap covers the gap, as it would a hole from compaction.
-func (b Bucket) CopySlices(ctx context.Context, row *tier.Row, found *Slices, toCluster string) (*tier.Local, error) {
-	if len(found.Whole) == 0 {
-		return &tier.Local{ID: row.TieredID, LogStart: row.Start}, nil
-	}
-	folder := tier.PartitionFolder(tier.TopicFolder(toCluster, row.TieredID), row.Key.Partition)
-	manifest := &tier.Manifest{LogStart: row.Start, Last: found.Last, Epochs: tier.EpochsBelow(row.Epochs, found.Last.End)}
-	next := row.Start
-	var meta *tier.Meta
-	var buffer bytes.Buffer
-	for _, s := range found.Whole {
-		var err error
-		if meta, err = b.ReadMeta(ctx, found.Folder, s); err != nil {
-			return nil, fmt.Errorf("read the meta of %s%s: %w", found.Folder, s.SliceID, err)
-		}
-		from := found.Folder + s.SliceID.String() + tier.LogSuffix
-		s.Base = min(s.Base, next)
-		meta.ID = s.SliceID
-		to := folder + s.SliceID.String()
-		err = Retry(ctx, func() error { return b.Store.Copy(ctx, from, to+tier.LogSuffix) })
-		if err == nil {
-			err = errors.Join(b.checkBlocks(ctx, to+tier.LogSuffix, meta, &buffer), b.WriteObject(ctx, to+tier.MetaSuffix, meta.Encode()))
-		}
-		if err != nil {
-			return nil, fmt.Errorf("copy %s: %w", from, err)
-		}
-		manifest.Slices = append(manifest.Slices, s)
-		next = s.End
-	}
-	return manifest.LocalAt(row.TieredID, meta), b.WriteObject(ctx, folder+tier.ManifestFolder+firstManifest.String(), manifest.Encode())
 }

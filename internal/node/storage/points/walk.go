@@ -1,12 +1,11 @@
 package points
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
+	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
@@ -20,9 +19,14 @@ type DamagedObject struct {
 	Why string `json:"why"`
 }
 
+const whyMissing = "it is missing"
+
+// IsMissing reports whether the bucket lacks the object.
+func (o DamagedObject) IsMissing() bool { return o.Why == whyMissing }
+
 func damagedObject(key string, err error) DamagedObject {
 	if errors.Is(err, objstore.ErrNotFound) {
-		return DamagedObject{Key: key, Why: "it is missing"}
+		return DamagedObject{Key: key, Why: whyMissing}
 	}
 	for inner := err; errors.Is(inner, tier.ErrDamaged) && errors.Unwrap(inner) != nil; inner = errors.Unwrap(inner) {
 		err = inner // without the key in front
@@ -60,14 +64,27 @@ type Walk struct {
 	Gap     func(row *tier.Row, gap Gap) error
 	// Progress, unless it is nil, is told how many of the packs are read.
 	Progress func(done, total int64)
+	// Damaged, unless it is nil, is told of a damaged pack before the gaps that it causes.
+	Damaged func(DamagedObject)
+
+	// Dry reads only a listing and the indexes. It finds the packs that are missing or cut short, but no wrong byte. Sized
+	// then gets the size of each piece, and Batches only the rows for which Downloads is true. Either may be nil.
+	Dry       bool
+	Sized     func(row *tier.Row, sizeBytes int64)
+	Downloads func(row *tier.Row) bool
 }
 
 // walker is a Walk under way.
 type walker struct {
 	Walk
 	cursors map[types.PartitionKey]*cursor
-	buffer  bytes.Buffer
-	damage  Damage
+	bucket  Bucket
+	listing Packs // if the walk is dry
+	buffers spanBuffers
+	// waiting counts the spans that are not delivered yet.
+	waiting    int
+	totalPacks int64
+	damage     Damage
 }
 
 type cursor struct {
@@ -76,9 +93,10 @@ type cursor struct {
 	skip []Gap
 }
 
-// Walk reads the packs of a point once, in their order. It names damaged objects only if the rows have a gap.
+// Walk reads only the ranges that the rows need, once, and many at a time. It calls the functions of walk on the caller's
+// goroutine. It names damaged objects only if the rows have a gap.
 func (b Bucket) Walk(ctx context.Context, p *tier.Point, walk Walk) (Damage, error) {
-	w := &walker{Walk: walk, cursors: make(map[types.PartitionKey]*cursor, len(walk.Rows))}
+	w := &walker{Walk: walk, bucket: b, cursors: make(map[types.PartitionKey]*cursor, len(walk.Rows))}
 	rows := make([]tier.Row, len(walk.Rows))
 	for i, row := range walk.Rows {
 		w.cursors[row.Key] = &cursor{row: row, next: row.From()}
@@ -89,7 +107,7 @@ func (b Bucket) Walk(ctx context.Context, p *tier.Point, walk Walk) (Damage, err
 			c.skip = append(c.skip, gap)
 		}
 	}
-	if err := w.readUploads(ctx, b, tier.NeededUploads(p.Uploads, rows)); err != nil {
+	if err := w.readUploads(ctx, tier.NeededUploads(p.Uploads, rows)); err != nil {
 		return Damage{}, err
 	}
 	for _, row := range walk.Rows {
@@ -100,115 +118,118 @@ func (b Bucket) Walk(ctx context.Context, p *tier.Point, walk Walk) (Damage, err
 	if len(w.damage.Gaps) == 0 {
 		return Damage{}, nil
 	}
+	slices.SortFunc(w.damage.Objects, func(x, y DamagedObject) int { return strings.Compare(x.Key, y.Key) })
 	return w.damage, nil
 }
 
-func (w *walker) readUploads(ctx context.Context, b Bucket, uploads []tier.Upload) error {
-	var done, total int64
+func (w *walker) readUploads(ctx context.Context, uploads []tier.Upload) error {
+	var err error
 	for _, u := range uploads {
-		total += int64(u.Packs)
+		w.totalPacks += int64(u.Packs)
 	}
-	for _, u := range uploads {
-		for n := range u.Packs {
-			if err := w.readPack(ctx, b, u.PackName(n)); err != nil {
-				return err
-			}
-			done++
-			if w.Progress != nil {
-				w.Progress(done, total)
+	if w.Dry {
+		if w.listing, err = w.bucket.ListPacks(ctx); err != nil {
+			return err
+		}
+	}
+	spans := func(yield func(*span) bool) { err = w.findSpans(ctx, uploads, yield) }
+	for s := range ahead(ctx, w.bucket, spans) {
+		if failed := w.deliverSpan(s); failed != nil {
+			return failed
+		}
+	}
+	if err == nil {
+		w.tell(w.totalPacks)
+	}
+	return err
+}
+
+func (w *walker) tell(donePacks int64) {
+	if w.Progress != nil && donePacks > 0 {
+		w.Progress(donePacks, w.totalPacks)
+	}
+}
+
+func (w *walker) findSpans(ctx context.Context, uploads []tier.Upload, yield func(*span) bool) error {
+	for pack := range w.bucket.indexes(ctx, uploads) {
+		if w.Dry || w.waiting == 0 {
+			w.tell(pack.number)
+		}
+		wanted, err := w.choosePieces(pack)
+		if err != nil {
+			return err
+		}
+		for _, s := range spansOf(pack, wanted) {
+			s.buffer = w.buffers.take(s.memoryBytes())
+			w.waiting++
+			if !yield(s) {
+				return nil
 			}
 		}
 	}
 	return nil
 }
 
-// readPack begins again after an error of the store. The cursors then pass over the pieces that were read before.
-func (w *walker) readPack(ctx context.Context, b Bucket, name string) error {
-	key := tier.PackFolder(b.ClusterID) + name
-	var read packResult
-	err := Retry(ctx, func() error {
-		body, err := b.Store.Get(ctx, key, 0, objstore.ToEnd)
-		if err != nil {
-			return err
+// choosePieces returns those to download. A dry walk settles the others by its listing.
+func (w *walker) choosePieces(pack *packRequest) (wanted []placedPiece, err error) {
+	if IsDamage(pack.err) {
+		w.name(pack, pack.err)
+		return nil, nil
+	}
+	for _, piece := range pack.pieces {
+		switch {
+		case !w.wants(piece.Piece):
+		case !w.Dry || w.Downloads != nil && w.Downloads(w.cursors[piece.Key].row):
+			wanted = append(wanted, piece)
+		default:
+			piece.damage = checkListed(w.listing, pack.name, piece.endPosition())
+			if err := w.settle(pack, piece); err != nil {
+				return nil, err
+			}
 		}
-		defer body.Close()
-		return w.readPieces(body, name, &read)
-	})
-	if IsDamage(err) {
-		read.damage = err
-	} else if err != nil {
-		return fmt.Errorf("read %s: %w", key, err)
 	}
-	if read.damage != nil {
-		w.damage.Objects = append(w.damage.Objects, damagedObject(key, read.damage))
-	}
-	return read.refusal
+	pack.pieces = nil
+	return wanted, pack.err
 }
 
-// packResult has the errors of a pack that another request would not mend.
-type packResult struct {
-	damage  error // of a piece
-	refusal error // of a function of the Walk
-}
-
-func (w *walker) readPieces(body io.Reader, name string, result *packResult) error {
-	index, err := w.readIndex(body, name)
-	if err != nil {
-		return err
+func (w *walker) deliverSpan(s *span) error {
+	if s.err != nil {
+		return s.err
 	}
-	pieces := index.Pieces
-	for len(pieces) > 0 && !w.wants(pieces[len(pieces)-1]) {
-		pieces = pieces[:len(pieces)-1]
-	}
-	for _, piece := range pieces {
-		batches, err := w.next(body, int64(piece.SizeBytes))
-		if err != nil {
+	for _, piece := range s.pieces {
+		if err := w.settle(s.pack, piece); err != nil {
 			return err
 		}
-		if !w.wants(piece) {
-			continue
-		}
-		if err := piece.Verify(batches); err != nil {
-			result.damage = err
-		} else if result.refusal = w.deliver(piece, batches); result.refusal != nil {
-			return nil
-		}
+	}
+	w.buffers.give(s.buffer)
+	w.waiting--
+	if !w.Dry {
+		w.tell(s.pack.number)
 	}
 	return nil
 }
 
-func (w *walker) readIndex(body io.Reader, name string) (*tier.PackIndex, error) {
-	prefix, err := w.next(body, tier.PackPrefixBytes)
-	if err != nil {
-		return nil, err
+func (w *walker) settle(pack *packRequest, piece placedPiece) error {
+	switch {
+	case !w.wants(piece.Piece): // another piece has had the same offsets
+		return nil
+	case piece.damage != nil:
+		w.name(pack, piece.damage)
+		return nil
 	}
-	sizeBytes, err := tier.PackIndexBytes(prefix)
-	if err != nil {
-		return nil, err
-	}
-	data, err := w.next(body, sizeBytes)
-	if err != nil {
-		return nil, err
-	}
-	index, err := tier.DecodePackIndex(data)
-	if err == nil && index.Name != name {
-		err = fmt.Errorf("%w: it has the content of another pack", tier.ErrDamaged)
-	}
-	return index, err
+	return w.deliver(piece.Piece, piece.batches)
 }
 
-// next returns the next bytes of an object. The buffer grows with the bytes that arrive.
-func (w *walker) next(body io.Reader, sizeBytes int64) ([]byte, error) {
-	return readExactly(&w.buffer, body, sizeBytes)
-}
-
-func readExactly(buffer *bytes.Buffer, body io.Reader, sizeBytes int64) ([]byte, error) {
-	buffer.Reset()
-	n, err := buffer.ReadFrom(io.LimitReader(body, sizeBytes))
-	if err == nil && n < sizeBytes {
-		err = fmt.Errorf("%w: it is cut short", tier.ErrDamaged)
+func (w *walker) name(pack *packRequest, damage error) {
+	if pack.isNamed {
+		return
 	}
-	return buffer.Bytes(), err
+	pack.isNamed = true
+	object := damagedObject(w.bucket.packKey(pack.name), damage)
+	w.damage.Objects = append(w.damage.Objects, object)
+	if w.Damaged != nil {
+		w.Damaged(object)
+	}
 }
 
 func (w *walker) wants(piece tier.Piece) bool {
@@ -224,6 +245,9 @@ func (w *walker) deliver(piece tier.Piece, batches []byte) error {
 	c := w.cursors[piece.Key]
 	if err := w.reach(c, piece.From); err != nil {
 		return err
+	}
+	if w.Sized != nil {
+		w.Sized(c.row, int64(piece.SizeBytes))
 	}
 	passedBytes := 0
 	for batch, err := range record.Batches(batches) {
