@@ -9,8 +9,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 )
 
-// Origin is the point from which a cluster was restored.
-type Origin struct {
+// RestoredFrom is the point from which a cluster was restored.
+type RestoredFrom struct {
 	Source string    `json:"source_cluster_id"`
 	At     time.Time `json:"at"`
 }
@@ -19,12 +19,12 @@ type Origin struct {
 func (b Bucket) PlanKey() string { return tier.RestoreFolder(b.ClusterID) + "plan" }
 
 // Origin returns nil if the cluster has no plan of a restore that can be read.
-func (b Bucket) Origin(ctx context.Context) (*Origin, error) {
+func (b Bucket) Origin(ctx context.Context) (*RestoredFrom, error) {
 	data, err := b.ReadObject(ctx, b.PlanKey())
 	if err != nil && !IsDamage(err) {
 		return nil, err
 	}
-	var origin Origin
+	var origin RestoredFrom
 	if json.NewDecoder(bytes.NewReader(data)).Decode(&origin) != nil || origin.Source == "" {
 		return nil, nil
 	}
