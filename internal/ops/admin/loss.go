@@ -7,13 +7,11 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/tidemark-io/tidemark/internal/extension/lossreport"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
-	"github.com/tidemark-io/tidemark/internal/ops/dependents"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/text/words"
@@ -34,20 +32,21 @@ func PlanLoss(ctx context.Context, r *cluster.Reader, scope LossScope) (*Plan, e
 	if err != nil {
 		return nil, err
 	}
-	p := &lossPlan{Plan: &Plan{Title: "Accept the loss of records", Head: []string{"Partition", "Lost offsets", "Why", "Then"}}, scope: scope}
+	p := &lossPlan{Plan: &Plan{Title: "Accept the loss of records", Head: []string{"Partition", "Lost offsets", "Why", "Then"}}, scope: scope, ends: newEnds{}}
 	found, unseen := findStricken(ctx, r, l)
 	for _, s := range found {
 		s.disregard(scope.Without)
 	}
 	pieces := askForPieces(ctx, r, found)
 	p.Gaps = slices.Concat(gaps, unseen)
-	p.commits = highestCommits(ctx, r, found)
+	p.readers = findLossReaders(ctx, r, found)
+	p.commits = p.readers.highestCommits()
 	for i, s := range found {
 		p.add(s, pieces[i])
 	}
 	p.conclude()
 	p.Timeout = NoTimeout
-	p.apply = func(ctx context.Context) error { return acceptLosses(ctx, r, p.steps) }
+	p.apply = func(ctx context.Context) error { return p.carryOut(ctx, r) }
 	return p.Plan, nil
 }
 
@@ -112,39 +111,16 @@ func askForPieces(ctx context.Context, r *cluster.Reader, found []*stricken) (pi
 	return pieces
 }
 
-// commitsTimeout limits the search for commits, whose coordinators may have no leader either.
-const commitsTimeout = 3 * time.Second
-
-// highestCommits returns how far groups have read the partitions that may have lost their end, as far as that is found
-// in time. It only raises a lower bound.
-func highestCommits(ctx context.Context, r *cluster.Reader, found []*stricken) map[cluster.TopicPartition]int64 {
-	ctx, cancel := context.WithTimeout(ctx, commitsTimeout)
-	defer cancel()
-	commits, asked := map[cluster.TopicPartition]int64{}, map[string]bool{}
-	for _, s := range found {
-		topic := s.at.Topic
-		hasItsEnd := s.Leader >= 0 && s.told[s.Leader].State != lossreport.LogGone
-		if hasItsEnd || asked[topic] || types.IsInternalTopic(topic) || ctx.Err() != nil {
-			continue
-		}
-		asked[topic] = true
-		d, _ := cover.Seen(dependents.Find(ctx, r, topic))
-		for _, g := range d.Readers {
-			for number, offset := range g.Commits {
-				at := cluster.TopicPartition{Topic: topic, Partition: number}
-				commits[at] = max(commits[at], offset)
-			}
-		}
-	}
-	return commits
-}
-
 // lossPlan is a Plan that PlanLoss is making.
 type lossPlan struct {
 	*Plan
 	scope   LossScope
 	commits map[cluster.TopicPartition]int64
 	steps   []lossStep
+	readers lossReaders
+	ends    newEnds
+	// isForeign is set if one of ends is from a broker of Apache Kafka, or of an earlier release.
+	isForeign bool
 	// awaited has the absent brokers that the person has not given up, and waiting the partitions that need them.
 	awaited []int32
 	waiting []cluster.TopicPartition
@@ -190,6 +166,9 @@ func (p *lossPlan) add(s *stricken, pieces []lossreport.Range) {
 		p.tellGoneLog(s)
 	} else if s.Leader < 0 {
 		step.election = p.tellElection(s)
+	}
+	if gone || s.Leader < 0 {
+		p.noteNewEnd(s)
 	}
 	p.Basis += s.topicID.String()
 	p.steps = append(p.steps, step)
@@ -313,6 +292,7 @@ func (p *lossPlan) conclude() {
 	if len(p.steps) == 0 {
 		return
 	}
+	p.tellGroups()
 	p.Typed = cmp.Or(p.scope.Topic, "lost")
 	p.count("partitions", int64(len(p.steps)))
 	p.count("offsets_lost_at_least", p.atLeast)

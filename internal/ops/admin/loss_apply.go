@@ -12,6 +12,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/extension/lossreport"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
@@ -41,6 +42,26 @@ const (
 	leaderTimeout = 30 * time.Second
 	leaderPause   = 200 * time.Millisecond
 )
+
+// carryOut begins with the internal topics, because the groups are in one of them.
+func (p *lossPlan) carryOut(ctx context.Context, r *cluster.Reader) error {
+	var internal, others []lossStep
+	for _, s := range p.steps {
+		if types.IsInternalTopic(s.at.Topic) {
+			internal = append(internal, s)
+		} else {
+			others = append(others, s)
+		}
+	}
+	if err := acceptLosses(ctx, r, internal); err != nil {
+		return err
+	}
+	refusals := p.setGroupsBack(ctx, r)
+	if err := acceptLosses(ctx, r, others); err != nil || refusals == nil {
+		return errors.Join(err, refusals)
+	}
+	return &cluster.Error{What: "not all groups were set back", Err: refusals, Fix: p.Done}
+}
 
 // acceptLosses elects first, because only a leader gives up offsets. Every step may be repeated.
 func acceptLosses(ctx context.Context, r *cluster.Reader, steps []lossStep) error {

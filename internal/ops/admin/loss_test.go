@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/tidemark-io/tidemark/internal/extension/lossreport"
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 )
 
@@ -38,7 +39,7 @@ func planFor(at cluster.Partition, told map[int32]lossreport.Replica, without ..
 		}
 		told[id] = r
 	}
-	p := &lossPlan{Plan: &Plan{}, scope: LossScope{Without: without}, commits: map[cluster.TopicPartition]int64{s.at: 95}}
+	p := &lossPlan{Plan: &Plan{}, scope: LossScope{Without: without}, commits: map[cluster.TopicPartition]int64{s.at: 95}, ends: newEnds{}}
 	p.add(s, pieces)
 	p.conclude()
 	return p
@@ -107,4 +108,33 @@ func TestExactlyTheOffsetsThatNoReplicaHasAreGivenUp(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestPlanNamesOnlyTheGroupsThatWouldSkipNewRecords(t *testing.T) {
+	at := cluster.TopicPartition{Topic: "t"}
+	running := cluster.Description{Members: make([]cluster.Member, 1)}
+	for name, c := range map[string]struct {
+		commit, end int64
+		group       cluster.Description
+		setting     cluster.Setting
+		says        string
+	}{
+		"beyond the end": {commit: 91, end: 90, says: "Group g is set back from offset 91 to 90 of t/0"},
+		"at the end":     {commit: 90, end: 90},
+		"with members":   {commit: 91, end: 90, group: running, says: "Stop its consumers first"},
+		"a share group":  {commit: 91, end: 90, group: cluster.Description{Type: cluster.ShareGroup}, says: "sets share group g back"},
+		"a mirror":       {commit: 91, end: 90, setting: cluster.Setting{Name: mirroring.StateSetting, Value: new(string(mirroring.Following))}},
+		"only a bucket":  {commit: 91, setting: cluster.Setting{Name: "remote.storage.enable", Value: new("true")}, says: "where its bucket ends"},
+	} {
+		p := &lossPlan{Plan: &Plan{}, ends: newEnds{}, readers: lossReaders{
+			groups:   []cluster.Group{{Name: "g", Description: c.group, Commits: []cluster.Commit{{TopicPartition: at, Offset: c.commit}}}},
+			settings: map[string][]cluster.Setting{"t": {c.setting}},
+		}}
+		p.add(&stricken{Partition: cluster.Partition{Leader: -1, Replicas: []int32{1}}, at: at, told: map[int32]lossreport.Replica{1: logOf(4, c.end)}}, nil)
+		p.tellGroups()
+		said := slices.Concat(p.Warnings, p.Notes)
+		if len(said) != min(len(c.says), 1) || !strings.Contains(strings.Join(said, ""), c.says) {
+			t.Errorf("%s: the plan says %q", name, said)
+		}
+	}
 }

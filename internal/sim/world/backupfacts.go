@@ -114,7 +114,7 @@ func findCommit(ctx context.Context, c *clerk, f *fact) (bool, error) {
 
 // hasOffset takes -1 for none.
 func (f *fact) hasOffset(offset int64) (bool, error) {
-	if offset >= 0 && offset != f.offset {
+	if offset >= 0 && offset != f.offset && !f.partition.maySetGroupsBack {
 		return true, fmt.Errorf("%v has the offset %d, and not %d", f, offset, f.offset)
 	}
 	return offset >= 0, nil

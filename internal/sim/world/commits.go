@@ -97,7 +97,7 @@ func (c *counter) check() error {
 
 // requireConfirmed takes the offset that was confirmed before the request, and the one in the answer.
 func (c *counter) requireConfirmed(confirmed, offset int64) {
-	if offset < confirmed && !slices.Contains(c.unanswered, offset) {
+	if offset < confirmed && !slices.Contains(c.unanswered, offset) && !c.topics[0].partitions[0].maySetGroupsBack {
 		c.broken(promise.CommitStays, "group %s has committed %d, and now has %d", c.group, confirmed, offset)
 	}
 }

@@ -188,7 +188,7 @@ func (f *fencing) checkOpen(t *attempt) {
 	}
 	requireStable := f.Chance(50)
 	position, err := f.fetchOffset(fencingID, f.log.topic, requireStable)
-	if err != nil {
+	if err != nil || f.log.maySetGroupsBack {
 		return
 	}
 	f.notePosition(position)
@@ -265,7 +265,7 @@ func (f *fencing) checkEnded() {
 	switch {
 	case errors.Is(err, kerr.UnstableOffsetCommit) && f.isBinding:
 		f.broken(promise.OffsetsAreAtomic, "all transactions have ended, and the offset of their group is not stable")
-	case err == nil && f.notePosition(position) && f.isBinding:
+	case err == nil && !f.log.maySetGroupsBack && f.notePosition(position) && f.isBinding:
 		for _, t := range f.attempts[position+1:] {
 			if t.hasPosition {
 				f.conclude(t, aborted, promise.OffsetsAreAtomic, fmt.Sprintf("the offset %d of its group", position))

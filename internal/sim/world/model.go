@@ -63,6 +63,8 @@ type partition struct {
 	mayElectLoss bool
 	// uncleanElection is set from the operator's request until the next leader.
 	uncleanElection *uncleanElection
+	// maySetGroupsBack is set once "cluster accept-loss" has run. Many probes commit counters beyond the log end.
+	maySetGroupsBack bool
 	// lost has the losses that the model has followed, and losses counts them.
 	lost   []loss
 	losses int

@@ -205,7 +205,8 @@ func (s *stage) fetchOffsets(requireStable bool) groupOffsets {
 
 func (s *stage) requireOffsets(kept promise.Promise, want groupOffsets) {
 	got := s.fetchOffsets(false)
-	s.require(maps.Equal(got, want), kept, "the offsets should be %v, and are %v", want, got)
+	isExcused := s.partitions[0].maySetGroupsBack || s.partitions[1].maySetGroupsBack
+	s.require(isExcused || maps.Equal(got, want), kept, "the offsets should be %v, and are %v", want, got)
 }
 
 // guardOffsets is called when the group has a member. Its result requires that nothing has taken the offsets since then.

@@ -151,7 +151,7 @@ func (w *world) commitPosition(ctx context.Context, client *kgo.Client, t *trans
 // checkPosition requires that the offset of positionGroup is the last transaction that has committed.
 func (w *world) checkPosition(ctx context.Context, all []*transaction) error {
 	position, err := w.committedOffset(kadm.RequireStable(ctx), positionGroup)
-	if err != nil || w.hasLostInternalTopic() {
+	if err != nil || w.hasLostInternalTopic() || w.topics[0].partitions[0].maySetGroupsBack {
 		return err
 	}
 	if position >= 0 {

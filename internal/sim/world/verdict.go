@@ -131,13 +131,18 @@ func (w *world) electWhereTheManualSaysSo(ctx context.Context) {
 				p.uncleanElection.owedBelow = max(p.uncleanElection.owedBelow, r.owed.below)
 			}
 		}
-		if w.Chance(50) && w.tryCommand("cluster", "accept-loss", "--topic", p.Topic, "--partition", fmt.Sprint(p.Partition), "--yes") {
+		if w.Chance(50) && w.acceptLossOf(p) {
 			continue
 		}
 		if err := w.elect(ctx, p, p.furthest(), kadm.ElectLiveReplica); err != nil {
 			w.tell("the operator gets: %v", err)
 		}
 	}
+}
+
+func (w *world) acceptLossOf(p *partition) bool {
+	p.maySetGroupsBack = true
+	return w.tryCommand("cluster", "accept-loss", "--topic", p.Topic, "--partition", fmt.Sprint(p.Partition), "--yes")
 }
 
 func (p *partition) waitsForElection() bool {

@@ -1,0 +1,185 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/tidemark-io/tidemark/internal/extension/lossreport"
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
+	"github.com/tidemark-io/tidemark/internal/extension/tiering"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/dependents"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/wait"
+)
+
+// A log that has lost its end gives the lost offsets to new records, and a group that has committed them would skip
+// those. So the group is set back while the partition still takes no writes. If the loss is not accepted after all, the
+// group only reads some records twice. No group keeps a partition offline: one that cannot be set back is named.
+
+const (
+	// commitsTimeout limits a plan's search for commits, whose coordinators may have no leader either.
+	commitsTimeout = 3 * time.Second
+	// setBackTimeout is how long partitions stay offline for a coordinator that does not answer.
+	setBackTimeout = 15 * time.Second
+)
+
+// lossReaders is what a plan knows about the readers of the partitions that may have lost their end.
+type lossReaders struct {
+	groups   []cluster.Group
+	unseen   cover.Gaps
+	settings map[string][]cluster.Setting
+}
+
+func findLossReaders(ctx context.Context, r *cluster.Reader, found []*stricken) (readers lossReaders) {
+	var topics []string
+	for _, s := range found {
+		hasItsEnd := s.Leader >= 0 && s.told[s.Leader].State != lossreport.LogGone
+		if !hasItsEnd && !types.IsInternalTopic(s.at.Topic) {
+			topics = append(topics, s.at.Topic)
+		}
+	}
+	if len(topics) == 0 {
+		return readers
+	}
+	settings := r.TopicSettings(ctx, slices.Compact(topics), mirroring.StateSetting, tiering.EnableSetting)
+	readers.settings, _ = cover.Seen(settings) // without them, a group may only read more records twice
+	ctx, cancel := context.WithTimeout(ctx, commitsTimeout)
+	defer cancel()
+	readers.groups, readers.unseen = dependents.AllGroups(ctx, r)
+	return readers
+}
+
+// highestCommits returns how far groups have read. It only raises a lower bound.
+func (readers lossReaders) highestCommits() map[cluster.TopicPartition]int64 {
+	highest := map[cluster.TopicPartition]int64{}
+	for _, g := range readers.groups {
+		for _, c := range g.Commits {
+			if c.Err == nil {
+				highest[c.TopicPartition] = max(highest[c.TopicPartition], c.Offset)
+			}
+		}
+	}
+	return highest
+}
+
+// newEnds has the offsets from which partitions give lost offsets to new records.
+type newEnds map[cluster.TopicPartition]int64
+
+// beyond returns the commits with which a group would skip new records.
+func (ends newEnds) beyond(g *cluster.Group) []cluster.Commit {
+	return slices.DeleteFunc(slices.Clone(g.Commits), func(c cluster.Commit) bool {
+		end, isLost := ends[c.TopicPartition]
+		return c.Err != nil || !isLost || c.Offset <= end
+	})
+}
+
+func (ends newEnds) resetCommands(group string, commits []cluster.Commit) string {
+	var commands []string
+	for _, c := range commits {
+		commands = append(commands, fmt.Sprintf(`"tidemark group reset %s --topic %s:%d --to %d"`, group, c.Topic, c.Partition, ends[c.TopicPartition]))
+	}
+	return strings.Join(commands, ", ")
+}
+
+// noteNewEnd is for a partition that may have lost its end.
+func (p *lossPlan) noteNewEnd(s *stricken) {
+	heir, settings := s.told[s.heir()], p.readers.settings[s.at.Topic]
+	copiesSource := slices.ContainsFunc(settings, func(set cluster.Setting) bool {
+		return set.Name == mirroring.StateSetting && mirroring.State(set.Text()).Copies()
+	})
+	hasRecords := heir.State == lossreport.HasLog && heir.Start < heir.End
+	switch {
+	case types.IsInternalTopic(s.at.Topic), copiesSource: // a mirror gets the same records again
+	case cluster.IsTiered(settings) && !hasRecords:
+		p.mention(p.warn, "%s goes on where its bucket ends. Keep its producers stopped until you have reset the groups that are beyond that.", s.at)
+	default:
+		p.ends[s.at] = heir.End
+		p.isForeign = p.isForeign || s.foreign
+	}
+}
+
+func (p *lossPlan) tellGroups() {
+	if len(p.ends) > 0 && len(p.readers.unseen) > 0 {
+		p.warn("Not all groups could be read. Those that turn out to have committed lost offsets are set back too.")
+	}
+	for i := range p.readers.groups {
+		g := &p.readers.groups[i]
+		for _, c := range p.ends.beyond(g) {
+			end := p.ends[c.TopicPartition]
+			switch {
+			case p.goesBackItself(g):
+				p.mention(p.note, "The leader of %s sets share group %s back from offset %d.", c.TopicPartition, g.Name, c.Offset)
+			case len(g.Members) > 0:
+				p.stake("members of "+g.Name, 1)
+				p.mention(p.warn, "Group %s has members, so it cannot be set back from offset %d to %d of %s, and may skip new records. Stop its consumers first.",
+					g.Name, c.Offset, end, c.TopicPartition)
+			default:
+				p.mention(p.note, "Group %s is set back from offset %d to %d of %s, so that it skips no new record.", g.Name, c.Offset, end, c.TopicPartition)
+			}
+		}
+	}
+}
+
+// goesBackItself reports whether a leader notices the loss, by the epochs in the state of a share group.
+func (p *lossPlan) goesBackItself(g *cluster.Group) bool {
+	return g.Type == cluster.ShareGroup && !p.isForeign
+}
+
+// setGroupsBack adds the groups that may still skip records to p.Done. Its error is for those without members, which the
+// plan has promised to set back.
+func (p *lossPlan) setGroupsBack(ctx context.Context, r *cluster.Reader) (refusals error) {
+	if len(p.ends) == 0 {
+		return nil
+	}
+	reading, cancel := context.WithTimeout(ctx, setBackTimeout)
+	defer cancel()
+	groups, unseen := dependents.AllGroups(reading, r)
+	if len(unseen) > 0 {
+		p.Done += "; not all groups could be read, so reset those that have committed lost offsets"
+	}
+	ctx, cancel = context.WithTimeout(ctx, setBackTimeout)
+	defer cancel()
+	for i := range groups {
+		g := &groups[i]
+		commits := p.ends.beyond(g)
+		if len(commits) == 0 || p.goesBackItself(g) {
+			continue
+		}
+		if len(g.Members) == 0 {
+			err := p.ends.setBack(ctx, r, g, commits)
+			if err == nil {
+				continue
+			}
+			refusals = errors.Join(refusals, fmt.Errorf("group %s: %w", g.Name, err))
+		}
+		p.Done += fmt.Sprintf("; group %s may skip new records: stop its consumers, and run %s", g.Name, p.ends.resetCommands(g.Name, commits))
+	}
+	return refusals
+}
+
+func (ends newEnds) setBack(ctx context.Context, r *cluster.Reader, g *cluster.Group, commits []cluster.Commit) error {
+	var offsets kadm.Offsets
+	for _, c := range commits {
+		offsets.Add(kadm.Offset{Topic: c.Topic, Partition: c.Partition, At: ends[c.TopicPartition], LeaderEpoch: -1, Metadata: c.Metadata})
+	}
+	commit := kadm.NewClient(r.Client()).CommitAllOffsets
+	if g.Type == cluster.ShareGroup {
+		commit = r.StartQueues
+	}
+	return wait.Until(ctx, leaderPause, func() (bool, error) {
+		err := commit(ctx, g.Name, offsets)
+		if kerr.IsRetriable(err) {
+			return false, nil
+		}
+		return true, err
+	})
+}
