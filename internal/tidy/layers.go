@@ -43,6 +43,7 @@ var layers = map[string]layer{
 	"node/network/sasl":               core,
 	"node/registry":                   core,
 	"node/replica/fetchsession":       core,
+	"node/replica/mend":               core,
 	"node/replica/mirror":             core,
 	"node/replica/partition":          core,
 	"node/storage/noderecord":         core,
@@ -143,7 +144,7 @@ var siblings = map[string][]string{
 	"replica/mirrorfetch":       {"replica"},
 	"replica": {
 		"peer", "replica/purgatory", "storage/checkpoint", "storage/log",
-		"storage/logdir", "storage/objstore", "storage/producerstate", "storage/remote",
+		"storage/logdir", "storage/objstore", "storage/producerstate", "storage/remote", "storage/segment",
 	},
 	"storage/cleaner":    {"storage/index", "storage/scheduler", "storage/segment"},
 	"storage/epochcache": {"storage/checkpoint"},

@@ -235,6 +235,7 @@ type RemoteConfig struct {
 
 // ReplicaConfig is the type of ServerConfig.Replica.
 type ReplicaConfig struct {
+	ScrubIntervalMs                   int64  // log.scrub.interval.ms
 	FetchBackoffMs                    int64  // replica.fetch.backoff.ms
 	FetchMaxBytes                     int    // replica.fetch.max.bytes
 	FetchMinBytes                     int    // replica.fetch.min.bytes

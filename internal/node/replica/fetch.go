@@ -232,8 +232,6 @@ func (p *Partition) readForFollower(l *log.Log, in *FetchInput, fp *FetchPartiti
 		}
 	}
 	res.LeaderCompacts = l.IsCompacted()
-	firstMissing, hasGap := l.FirstMissing()
-	res.LeaderHasGap = hasGap && firstMissing < fp.FetchOffset
 	var a allowance
 	if fp.FetchOffset < l.LogEndOffset() {
 		now := p.m.opts.SteadyMs()
@@ -309,6 +307,7 @@ func (p *Partition) readLog(l *log.Log, in *FetchInput, fp *FetchPartition, res 
 	} else {
 		got, err = p.readRecords(l, want)
 	}
+	p.noteRead(in, fp.FetchOffset, got.SizeBytes, err)
 	if errors.Is(err, ErrLoading) {
 		if empty.Found { // the block at the fetch offset is loaded already, so it must not end the wait
 			res.holdMs = askAgainAfter.Milliseconds()

@@ -35,7 +35,7 @@ func (p *Partition) nextFetch(nowMs int64) (next nextFetch) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	v := p.view.Load()
-	if v.check() != kerrors.None {
+	if v.check() != kerrors.None || p.awaitsProof(v) {
 		return next
 	}
 	next.at, next.ok = p.core.NextFetch(v.log)
@@ -89,6 +89,9 @@ func (p *Partition) fetched(asked partition.FetchPosition, a *leaderAnswer) (par
 	next := p.core.Fetched(asked, a.FetchAnswer, l)
 	p.mu.Unlock()
 	var err error
+	if next.Action == partition.Recopy {
+		next, err = p.admitRecopy(l, asked, next)
+	}
 	switch next.Action {
 	case partition.Ignore:
 	case partition.BackOff:

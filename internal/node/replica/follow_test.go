@@ -7,6 +7,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
@@ -64,7 +65,13 @@ func TestFollowerOfAMirrorCopiesAnewOnlyIfItLacksCommittedRecords(t *testing.T) 
 		afterAGap.HighWatermark = tc.highWatermark
 		record.Batch(afterAGap.RecordBatches).SetBaseOffset(5)
 		l.next().answer(afterAGap)
-		if got := l.next().offset(); got != tc.goesOnAt {
+		f := l.next()
+		if apis.HasTag(&f.UnknownTags, MendsTag) { // the proof
+			f.answer(l.records(0))
+			l.next().answer(afterAGap)
+			f = l.next()
+		}
+		if got := f.offset(); got != tc.goesOnAt {
 			t.Errorf("%+v: the follower goes on at %d", tc, got)
 		}
 	}

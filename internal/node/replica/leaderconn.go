@@ -233,7 +233,6 @@ func answersOf(resp *kmsg.FetchResponse) iter.Seq2[types.PartitionKey, leaderAns
 				a := leaderAnswer{highWatermark: p.HighWatermark, lastStable: p.LastStableOffset, records: p.RecordBatches}
 				a.Code, a.LogStart = kerrors.Code(p.ErrorCode), p.LogStartOffset
 				a.leaderCompacts = wire.LeaderCompacts(&p.UnknownTags)
-				a.LeaderHasGap = wire.LeaderHasGap(&p.UnknownTags)
 				if d := p.DivergingEpoch; d.Epoch >= 0 {
 					a.Diverging = &partition.EpochEnd{Epoch: d.Epoch, EndOffset: d.EndOffset}
 				}

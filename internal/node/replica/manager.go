@@ -114,6 +114,7 @@ func (m *Manager) Start(logs *log.Manager) {
 		logs.SetStrandedAside()
 	}
 	m.checkpoints.load(m.dirs(), logs, m.opts.Logger)
+	m.background.Go(func() { m.menders.recheckSuspicions(m.menders.ctx) })
 	m.background.Go(func() {
 		m.every(m.opts.Config.HighWatermarkCheckpointIntervalMs, func() {
 			m.checkpointChanges()

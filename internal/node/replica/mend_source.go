@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/replica/fetchsession"
@@ -53,6 +54,7 @@ func (p *Partition) readForMend(v *view, in *FetchInput, fp *FetchPartition, res
 	if fp.FetchOffset < local {
 		return goOnAt(kerrors.OffsetMovedToTieredStorage, local)
 	}
+	p.recheck(fp.FetchOffset, int64(maxBytes)) // the other replica is about to give up its own bytes for these
 	got, err := l.Read(log.ReadInput{StartOffset: fp.FetchOffset, UpperBound: l.LogEndOffset(), MaxBytes: max(maxBytes, 0), MinOneBatch: true, ForCopy: true})
 	if err == nil {
 		if got.SizeBytes > 0 {
@@ -77,7 +79,10 @@ type mendSource struct {
 	leaderEpoch int32
 }
 
-var errNoAnswer = errors.New("the response does not have the partition")
+var (
+	errNoAnswer = errors.New("the response does not have the partition")
+	errSilent   = errors.New("it does not answer")
+)
 
 // compare asks whether the source has the log up to offset, where the record before has lastEpoch.
 func (s *mendSource) compare(ctx context.Context, offset int64, lastEpoch int32) (leaderAnswer, error) {
@@ -98,7 +103,7 @@ func (s *mendSource) ask(ctx context.Context, want fetchsession.Partition) (lead
 	c := &s.conn
 	if c.nc == nil {
 		if err := c.dial(ctx); err != nil {
-			return leaderAnswer{}, err
+			return leaderAnswer{}, fmt.Errorf("%w: %w", errSilent, err)
 		}
 	}
 	want.TP, want.CurrentLeaderEpoch = s.tp, s.leaderEpoch
@@ -110,7 +115,7 @@ func (s *mendSource) ask(ctx context.Context, want fetchsession.Partition) (lead
 	resp, err := c.exchange(ctx, req)
 	if err != nil {
 		c.close()
-		return leaderAnswer{}, err
+		return leaderAnswer{}, fmt.Errorf("%w: %w", errSilent, err)
 	}
 	for _, a := range answersOf(resp) {
 		if a.Code != kerrors.None && a.LogStart < 0 {

@@ -2,9 +2,11 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/node/replica/mend"
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 )
@@ -16,21 +18,28 @@ const (
 	maxMendPauseMs = 2000
 )
 
-// menders runs a mender for each partition that has a gap, or strays that its leader may have made needless.
+// menders runs a mender for each partition that has a gap, a proof to read (recopy.go), or strays that its leader may have
+// made needless. It also runs the searches for damage (recheck.go, scrub.go).
 type menders struct {
 	ctx   context.Context
 	stop  context.CancelFunc
 	turns chan struct{}
 
-	mu      sync.Mutex // a leaf
-	all     map[*Partition]*mender
-	running sync.WaitGroup
+	suspicions chan suspicion
+	scrubbed   scrubCounts
+
+	mu            sync.Mutex // a leaf
+	all           map[*Partition]*mender
+	promisedBytes map[string]int64 // to open copies, by data directory
+	running       sync.WaitGroup
 }
 
 func (ms *menders) init() {
 	ms.ctx, ms.stop = context.WithCancel(context.Background())
 	ms.turns = make(chan struct{}, mendsAtOnce)
 	ms.all = map[*Partition]*mender{}
+	ms.promisedBytes = map[string]int64{}
+	ms.suspicions = make(chan suspicion, maxSuspicions)
 }
 
 // close returns when no mender changes a log any more.
@@ -54,7 +63,7 @@ func (m *Manager) Mending() bool {
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
 	for p, md := range ms.all {
-		if v := p.view.Load(); v.check() == kerrors.None && v.log.AwaitsPeers() && !md.sharesGap.Load() {
+		if v := p.view.Load(); v.check() == kerrors.None && v.log.AwaitsPeers() && !md.goesOnWithout.Load() {
 			return true
 		}
 	}
@@ -69,7 +78,7 @@ func (m *Manager) startMender(p *Partition, l *log.Log, isNew bool) {
 		strays = l.Strays()
 	}
 	_, missing := l.FirstMissing()
-	if !missing && len(strays) == 0 {
+	if !missing && len(strays) == 0 && !p.awaitsProof(p.view.Load()) {
 		return
 	}
 	ms := &m.menders
@@ -78,7 +87,10 @@ func (m *Manager) startMender(p *Partition, l *log.Log, isNew bool) {
 	if running := ms.all[p]; running != nil {
 		signal(running.woken)
 	} else if ms.ctx.Err() == nil {
-		md := &mender{p: p, strays: strays, hadGap: missing, woken: make(chan struct{}, 1), setbacks: map[int32]setback{}}
+		md := &mender{p: p, strays: strays, woken: make(chan struct{}, 1)}
+		if missing {
+			md.core = mend.New()
+		}
 		ms.all[p] = md
 		ms.running.Go(func() { ms.run(md) })
 	}
@@ -87,24 +99,31 @@ func (m *Manager) startMender(p *Partition, l *log.Log, isNew bool) {
 func (ms *menders) run(md *mender) {
 	pause := time.NewTimer(0)
 	defer pause.Stop()
+	defer md.dropCopy()
 	var waiting, trouble backoff
+	var warnOfRoom sync.Once
 	for ms.ctx.Err() == nil {
 		select {
 		case ms.turns <- struct{}{}:
 		case <-ms.ctx.Done():
 			return
 		}
-		changed, err := md.round(ms.ctx)
+		advanced, err := md.round(ms.ctx)
 		<-ms.turns
-		if err == nil {
+		switch {
+		case err == nil:
 			trouble.passed()
-		} else if trouble.failed(0) && ms.ctx.Err() == nil {
-			md.logger().Warn("a replica cannot get its missing records yet, and keeps asking; start the brokers of the other replicas", "error", err)
+		case errors.Is(err, mend.ErrNoRoom):
+			warnOfRoom.Do(func() {
+				md.p.logger().Warn("a replica has no room to mend its log; free disk space, or move the replica to another broker", "error", err)
+			})
+		case trouble.failed(0) && ms.ctx.Err() == nil:
+			md.p.logger().Warn("a replica cannot get its missing records yet, and keeps asking; start the brokers of the other replicas", "error", err)
 		}
 		if ms.ends(md) {
 			return
 		}
-		if changed {
+		if advanced {
 			waiting.passed()
 			continue
 		}
@@ -124,6 +143,7 @@ func (ms *menders) ends(md *mender) bool {
 	if md.hasWork() {
 		return false
 	}
+	md.dropCopy() // before another mender can use the names of its files
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
 	if len(md.woken) > 0 {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/replica/mend"
 	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
 	"github.com/tidemark-io/tidemark/internal/node/storage/remote"
@@ -87,7 +88,9 @@ type Partition struct {
 	feedsMu sync.Mutex
 
 	readers readers
-	fetcher atomic.Pointer[fetcher] // nil unless it follows a leader
+	repeats repeats
+	proof   atomic.Pointer[mend.Proof] // see admitRecopy
+	fetcher atomic.Pointer[fetcher]    // nil unless it follows a leader
 	// following is held while a fetcher changes the log. It is taken before leadership.
 	following sync.Mutex
 	move      atomic.Pointer[dirMove] // nil unless it is on its way to another data directory

@@ -112,6 +112,7 @@ func (b *brokerRole) openLogs(context.Context) error {
 	b.keepFree(b.cfg.Disks)
 	b.lifecycle.Cordon(b.logs.Cordoned())
 	b.replicas.Start(b.logs)
+	b.replicas.StartScrub(b.fs)
 	b.onStop(stopServices, infallible(b.replicas.Close))
 	b.onStop(stopServices, infallible(b.remote.Close))
 	b.openMirrors()
@@ -121,6 +122,7 @@ func (b *brokerRole) openLogs(context.Context) error {
 			m.CollectPurgatory(kind, waiting)
 		}
 		m.CollectRecovery(b.logs.SetAsideBatches)
+		m.CollectScrub(b.replicas.Scrubbed)
 		m.CollectISRChanges(b.replicas.ISRChanges)
 		m.CollectMoves(b.replicas.MovedBytes)
 		m.CollectDataDirectories(b.offlineDirectories)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
@@ -39,30 +40,24 @@ func TestCompactedFollowerKeepsWhatItsLeaderCannotReplace(t *testing.T) {
 	s.stop(2)
 	for topic, position := range damagedAt {
 		s.freeLog(2, topic, 0, 0)
-		f, err := s.disks[1].OpenReadWrite("/data/"+topic+"-0/"+segment.FileName(60, segment.LogSuffix), false)
-		s.must(err)
-		_, err = f.WriteAt([]byte{'y'}, position)
-		s.must(errors.Join(err, f.Close()))
+		s.spoil(1, topic, 60, position)
 	}
 	s.start(2)
-	for topic := range damagedAt {
-		s.nodes[2].logs.find(t, `(sends a damaged batch|cannot get its missing records yet|lacks no records any more).* partition=`+topic)
-		s.wantSegmentsFrom(2, topic, 20)
-	}
-
-	s.stop(1)
-	s.start(1)
 	for topic, want := range whole {
-		s.awaitSameLog(1, topic, want)
 		s.awaitSameLog(2, topic, want)
+		s.awaitSameLog(1, topic, want)
 	}
 }
 
+// Until then, the follower leads.
 func TestCompactedLogIsCopiedOnlyIfItFitsBesideTheOldOne(t *testing.T) {
 	t.Parallel()
-	s := startWithBucket(t, "gaps", 2, "log.dir.min.free.bytes=1073741824", "log.dir.reserve.bytes=0", "log.retention.check.interval.ms=100")
-	s.create("t", []int32{0, 1}, notCleanedYet)
+	s := startWithBucket(t, "gaps", 2, "log.dir.min.free.bytes=1073741824", "log.dir.reserve.bytes=0", "log.retention.check.interval.ms=100",
+		"min.insync.replicas=1")
+	s.create("t", []int32{1, 0}, notCleanedYet)
 	s.fill("t", 12)
+	whole := s.logOf(1, "t")
+	s.awaitSameLog(0, "t", whole)
 	disk := s.disks[1].(*vfs.Mem)
 	total, free, err := disk.Usage("/data")
 	s.must(err)
@@ -72,8 +67,9 @@ func TestCompactedLogIsCopiedOnlyIfItFitsBesideTheOldOne(t *testing.T) {
 		t.Fatal("the copy has taken the last room of the producers")
 	}
 	s.wantSegmentsFrom(1, "t", 20)
+	s.awaitPartition(0, "t", func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader == 0 })
 	disk.SetCapacity(0)
-	s.awaitSameLog(1, "t", s.logOf(0, "t"))
+	s.awaitSameLog(1, "t", whole)
 }
 
 // A gap stops the cleaner, so the log that is mended may be much larger than its copy.

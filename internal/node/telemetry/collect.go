@@ -117,6 +117,16 @@ func (r *Registry) CollectMoves(read func() (sent, fetched, copied int64)) {
 	})
 }
 
+// CollectScrub registers a collector for the scrub of closed segments.
+func (r *Registry) CollectScrub(read func() (intactBytes, damaged, unreadable int64)) {
+	r.onScrape([]*metric{scrubBytes, scrubFaults}, nil, func(emit func(*metric, float64, ...string)) {
+		intactBytes, damaged, unreadable := read()
+		emit(scrubBytes, float64(intactBytes))
+		emit(scrubFaults, float64(damaged), "damaged")
+		emit(scrubFaults, float64(unreadable), "unreadable")
+	})
+}
+
 // CollectISRChanges registers a collector for the changes of in-sync replicas.
 func (r *Registry) CollectISRChanges(read func() (shrinks, expansions int64)) {
 	r.onScrape([]*metric{isrShrinks, isrExpansions}, nil, func(emit func(*metric, float64, ...string)) {

@@ -150,6 +150,8 @@ var (
 	atMinISR        = define("tidemark_partition_at_min_isr", gauge, "1 if the ISR has exactly min.insync.replicas members. Reported by a leader that has followers.", "topic", "partition")
 	followerLag     = define("tidemark_partition_follower_missing_offsets", gauge,
 		"Follower lag: offsets that a follower lacks, or with durability=strict has not fsynced. Until its first fetch, the whole log counts. Reported by the leader.", "topic", "partition", "follower")
+	scrubBytes    = define("tidemark_scrub_bytes_total", counter, "Bytes of closed segments that the scrub has found intact.")
+	scrubFaults   = define("tidemark_scrub_faults_total", counter, "Segments that the scrub could not verify, by cause: damaged or unreadable.", "cause")
 	isrShrinks    = define("tidemark_isr_shrinks_total", counter, "Replicas that have left the ISR of partitions that this broker leads.")
 	isrExpansions = define("tidemark_isr_expansions_total", counter, "Replicas that have joined the ISR of partitions that this broker leads.")
 	moveBytes     = define("tidemark_move_bytes_total", counter,

@@ -69,6 +69,7 @@ func filled() *Registry {
 	r.CollectKeySets(func() map[string]time.Time { return map[string]time.Time{"SASL": time.Unix(1800000000, 0)} })
 	r.Network().Login("SASL", "PLAIN", false, "ok")
 	r.CollectRecovery(func() int64 { return 3 })
+	r.CollectScrub(func() (int64, int64, int64) { return 4096, 1, 0 })
 	r.CollectISRChanges(func() (int64, int64) { return 3, 2 })
 	r.CollectMoves(func() (int64, int64, int64) { return 3, 2, 1 })
 	r.CollectClientMetrics(func() clientmetrics.Totals {

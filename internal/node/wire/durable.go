@@ -34,7 +34,6 @@ func DurableOffset(tags *kmsg.Tags) int64 {
 const (
 	keepsCommittedTag = 10_011 // in the request
 	compactsTag       = 10_012 // in the response
-	hasGapTag         = 10_014 // in the response
 )
 
 // SetKeepsCommitted says that a follower has committed records beyond its fetch offset, which the leader lacks.
@@ -45,6 +44,3 @@ func KeepsCommitted(tags *kmsg.Tags) bool { return apis.HasTag(tags, keepsCommit
 
 // LeaderCompacts reports whether a response had FetchPartition.LeaderCompacts.
 func LeaderCompacts(tags *kmsg.Tags) bool { return apis.HasTag(tags, compactsTag) }
-
-// LeaderHasGap reports whether a response had FetchPartition.LeaderHasGap.
-func LeaderHasGap(tags *kmsg.Tags) bool { return apis.HasTag(tags, hasGapTag) }

@@ -24,7 +24,6 @@ type FetchPartition struct {
 	Partition            int32
 	ErrorCode            int16
 	LeaderCompacts       bool // tagged, for followers: the leader's cleanup.policy has "compact"
-	LeaderHasGap         bool // tagged, for followers: the leader lacks records below the fetch offset
 	HighWatermark        int64
 	LastStableOffset     int64
 	LogStartOffset       int64 // -1 unknown; from version 5

@@ -96,7 +96,7 @@ func (e fetchEncoder) partitionHead(dst []byte, f *FetchPartition) []byte {
 // partitionTags appends the tag section after the records.
 func (e fetchEncoder) partitionTags(dst []byte, f *FetchPartition) []byte {
 	n := 0
-	for _, set := range []bool{f.DivergingEpoch != nil, f.CurrentLeader != nil, f.SnapshotID != nil, f.LeaderCompacts, f.LeaderHasGap} {
+	for _, set := range []bool{f.DivergingEpoch != nil, f.CurrentLeader != nil, f.SnapshotID != nil, f.LeaderCompacts} {
 		if set {
 			n++
 		}
@@ -123,10 +123,6 @@ func (e fetchEncoder) partitionTags(dst []byte, f *FetchPartition) []byte {
 	}
 	if f.LeaderCompacts {
 		dst = binary.AppendUvarint(dst, compactsTag)
-		dst = append(dst, 0)
-	}
-	if f.LeaderHasGap {
-		dst = binary.AppendUvarint(dst, hasGapTag)
 		dst = append(dst, 0)
 	}
 	return dst

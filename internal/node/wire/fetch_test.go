@@ -30,7 +30,6 @@ func drawFetchPartition(t *rapid.T, f *memFile) FetchPartition {
 		p.CurrentLeader = &LeaderIDEpoch{rapid.Int32().Draw(t, "id"), rapid.Int32().Draw(t, "lepoch")}
 	}
 	p.LeaderCompacts = rapid.Bool().Draw(t, "compacts")
-	p.LeaderHasGap = rapid.Bool().Draw(t, "has a gap")
 	if rapid.Bool().Draw(t, "snapshot") {
 		p.SnapshotID = &EpochEnd{rapid.Int32().Draw(t, "epoch"), rapid.Int64().Draw(t, "end")}
 	}
@@ -102,9 +101,6 @@ func wantPartition(version int16, p *FetchPartition, f *memFile) kmsg.FetchRespo
 	}
 	if p.LeaderCompacts && version >= 12 {
 		w.UnknownTags.Set(compactsTag, []byte{})
-	}
-	if p.LeaderHasGap && version >= 12 {
-		w.UnknownTags.Set(hasGapTag, []byte{})
 	}
 	w.RecordBatches = []byte{}
 	for c := range p.Records.Chunks() {

@@ -45,8 +45,6 @@ type FetchAnswer struct {
 	// no record any more. It matters only while MayMissDeletions is true, and must be false for a
 	// follower that has all committed records.
 	Compacted bool
-	// LeaderHasGap is true if the leader lacks records below the fetch offset. This log may have their last copy.
-	LeaderHasGap bool
 	// OnlyGap goes with Diverging. It is true if compaction has left the follower no record between the end of that
 	// epoch and its own high watermark, which is higher.
 	OnlyGap bool
@@ -161,7 +159,7 @@ func (c *Core) Fetched(asked FetchPosition, a FetchAnswer, log Epochs) Step {
 		// watermark must not pass over them.
 		return Step{Action: Restart, Offset: a.LogStart}
 	case a.Compacted && c.mayMissDeletions:
-		return Step{Action: Recopy, Offset: c.logStart, SetAside: a.LeaderHasGap}
+		return Step{Action: Recopy, Offset: c.logStart}
 	}
 	return Step{Action: AppendRecords}
 }

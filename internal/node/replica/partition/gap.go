@@ -7,7 +7,8 @@ import "slices"
 //
 // A follower with a gap does not fetch, so it does not join the ISR. There are three exceptions:
 //
-//   - Its leader lacks the records too (GapIsShared). The two are equal then.
+//   - Its leader lacks the records too (GapIsShared). The two are equal then. Or the follower only has damaged batches,
+//     and no room to replace them.
 //   - It is in the ISR already, because it has found the gap while it ran. Producers wait for it.
 //   - It keeps committed records that its leader lacks, and has to say so (committed.go).
 

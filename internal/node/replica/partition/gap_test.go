@@ -63,3 +63,30 @@ func TestFollowerWithNothingButAGapBeyondItsLeaderStartsAgain(t *testing.T) {
 		t.Errorf("it does %+v", got)
 	}
 }
+
+func TestLeaderThatCannotMendHandsOverOnlyToEnoughWholeReplicas(t *testing.T) {
+	for name, tc := range map[string]struct {
+		minISR    int
+		epoch     int32
+		whole     []int32
+		handsOver bool
+	}{
+		"both followers are whole":     {2, 3, []int32{2, 3}, true},
+		"the successor may have a gap": {2, 3, []int32{3}, false},
+		"all have gaps":                {2, 3, nil, false},
+		"writes would stop":            {3, 3, []int32{2, 3}, false},
+		"in an earlier epoch":          {2, 2, []int32{2, 3}, false},
+	} {
+		all := []int32{1, 2, 3}
+		c := New(Config{NodeID: 1, MinISR: tc.minISR, LagTimeMaxMs: 30_000, Brokers: func(int32) Broker { return Broker{Known: true} }}, 0)
+		c.BecomeLeader(0, State{Leader: 1, LeaderEpoch: 3, Replicas: all, ISR: all}, LogEnds{End: 6, HasGap: true})
+		alter := c.CannotMend(1, tc.epoch, tc.whole).Alter
+		if handsOver := alter != nil && alter.HandOver; handsOver != tc.handsOver {
+			t.Errorf("%s: it hands over: %t", name, handsOver)
+		}
+		c.AlterPartitionResult(2, AlterResult{Token: 1, Code: kerrors.OperationNotAttempted})
+		if c.CannotMend(3, tc.epoch, tc.whole).Alter != nil {
+			t.Errorf("%s: it asks again at once", name)
+		}
+	}
+}

@@ -1,5 +1,7 @@
 package partition
 
+import "slices"
+
 const (
 	// handOverAfterMs is how long a leader's appends must fail until it asks for another leader.
 	handOverAfterMs = 1000
@@ -32,6 +34,22 @@ func (c *Core) AppendRefused(nowMs int64) Effects {
 func (c *Core) wantsHandOver(nowMs int64, isr []int32) bool {
 	r := &c.refusals
 	return r.open && nowMs >= max(r.sinceMs+handOverAfterMs, r.notBeforeMs) && len(isr) > c.minISR()
+}
+
+// CannotMend notes that the leader of leaderEpoch has no room to fill its gap. It hands over if whoever may succeed it is
+// among the whole replicas, and those are enough to go on without it.
+func (c *Core) CannotMend(nowMs int64, leaderEpoch int32, whole []int32) Effects {
+	fx := c.effects()
+	leads := c.role == RoleLeader && c.leaderEpoch == leaderEpoch
+	mayPropose := c.pending == nil && !c.awaitsBucket && nowMs >= c.refusals.notBeforeMs
+	mayLack := func(id int32) bool { return id != c.cfg.NodeID && !slices.Contains(whole, id) }
+	if !leads || !mayPropose || len(c.committed) <= c.minISR() || slices.ContainsFunc(c.committed, mayLack) {
+		return fx
+	}
+	fx.Alter = c.propose(c.committed)
+	fx.Alter.HandOver, c.pending.sent.HandOver = true, true
+	c.refusals.notBeforeMs = nowMs + c.cfg.LagTimeMaxMs
+	return fx
 }
 
 // RestMs returns how long a follower that has just handed over should wait before it fetches.

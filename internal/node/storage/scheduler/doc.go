@@ -31,6 +31,7 @@
 //	journaled tails, to segments    after each round, about twice as many bytes as the round had (rounds.go)
 //	checkpoints, the cleaner,       together about a quarter of the disk's time while somebody waits for the disk,
 //	moves between disks, uploads    and more if they would fall behind the appends (background.go)
+//	the scrub                       the same share at most, and a low rate of its own
 //	freeing removed files           a byte for each byte that is appended (free.go)
 //
 // # Why a failed fsync is final

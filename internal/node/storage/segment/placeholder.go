@@ -41,7 +41,7 @@ func (s *Segment) ShrinkToPlaceholder() error {
 	s.noteBatch(placeholder, 0, record.HeaderSize)
 	s.cleanedBytes.Store(0)
 	s.size.Store(record.HeaderSize)
-	s.unverified.bytes.Store(0)
+	s.unverified.truncate(0)
 	s.torn = true
 	return vfs.Final(s.cutTorn(h))
 }

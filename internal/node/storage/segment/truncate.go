@@ -78,7 +78,7 @@ func (s *Segment) TruncateTo(offset int64) (end int64, err error) {
 	if ok {
 		s.size.Store(p.pos) // lower Size before the bytes go, so that readers stop there
 		s.torn = true
-		s.unverified.bytes.Store(min(s.unverified.bytes.Load(), p.pos))
+		s.unverified.truncate(p.pos)
 	}
 	if s.size.Load() == 0 {
 		s.firstTs = noFirst

@@ -1,8 +1,10 @@
 package segment
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"slices"
 	"sync"
@@ -13,13 +15,17 @@ import (
 
 // A fetch is sent straight from the file. Not every client checks the CRC of a batch, and the CRC does not cover the
 // base offset. So bytes that were on the disk before this process are verified when they are first read. What the
-// process appends itself is never read for that.
+// process appends itself is trusted, until a check finds damage (recheck.go).
 
 // verification is what is left to verify of a segment.
 type verification struct {
 	// bytes is how much of the file is from before this process. Its batches end at or below offset end.
 	bytes atomic.Int64
 	end   atomic.Int64
+
+	found       atomic.Pointer[checkPlace] // the damage that a check has found, or nil
+	refuses     atomic.Bool                // see RefuseDamage
+	truncations atomic.Int64
 
 	mu   sync.Mutex // a leaf
 	done []verifiedSpan
@@ -30,6 +36,13 @@ type verifiedSpan struct{ from, to, next int64 }
 
 // maxSpans limits how many runs a segment remembers. One that is forgotten is only verified again.
 const maxSpans = 16
+
+// truncate notes that the file is about to end at pos.
+func (v *verification) truncate(pos int64) {
+	v.truncations.Add(1)
+	v.refuses.Store(false)
+	v.bytes.Store(min(v.bytes.Load(), pos))
+}
 
 // resume returns the run that covers pos, or an empty one there.
 func (v *verification) resume(pos, offset int64) verifiedSpan {
@@ -72,8 +85,11 @@ func (s *Segment) VerifyReads(end int64) {
 // Damaged reports whether a read has found bytes in the .log that are no right batch.
 func (s *Segment) Damaged() bool { return s.damaged.Load() }
 
-// Verify reads all that VerifyReads has named. The error is ErrCorrupt if a batch is damaged.
+// Verify reads all that VerifyReads has named, and what a check has found. The error is ErrCorrupt if a batch is damaged.
 func (s *Segment) Verify() error {
+	if err := s.confirmFound(); err != nil {
+		return err
+	}
 	h, err := s.log.Acquire(false)
 	if err != nil {
 		return err
@@ -102,7 +118,7 @@ func (s *Segment) verify(r io.ReaderAt, from, to, offset int64) (int64, error) {
 	c := &scanner{r: r, limit: limit, buf: buf[:], readBytes: int(min(to-span.to+walkBytes, scanBytes))}
 	var err error
 	for err == nil && span.to < to {
-		err = s.verifyNext(c, &span)
+		err = s.verifyNext(c, &span, s.unverified.end.Load())
 	}
 	if span.to > span.from {
 		s.unverified.remember(span)
@@ -110,8 +126,11 @@ func (s *Segment) verify(r io.ReaderAt, from, to, offset int64) (int64, error) {
 	return span.to, s.corrupt(span.to, err)
 }
 
-// verifyNext extends span by the batch at its end.
-func (s *Segment) verifyNext(c *scanner, span *verifiedSpan) error {
+// verifyNext extends span by the batch at its end. The last batch ends at or below endOffset.
+func (s *Segment) verifyNext(c *scanner, span *verifiedSpan, endOffset int64) error {
+	if err := c.checkIfLarge(span.to); err != nil {
+		return err
+	}
 	b, err := c.batch(span.to)
 	if err != nil {
 		return err
@@ -124,7 +143,7 @@ func (s *Segment) verifyNext(c *scanner, span *verifiedSpan) error {
 		return outOfOrder(b, span.next)
 	}
 	if base > span.next { // compaction has left a gap, or a bit of the base offset has flipped
-		following, err := c.baseOffsetAt(end, s.unverified.end.Load())
+		following, err := c.baseOffsetAt(end, endOffset)
 		if err != nil {
 			return err
 		}
@@ -133,6 +152,27 @@ func (s *Segment) verifyNext(c *scanner, span *verifiedSpan) error {
 		}
 	}
 	span.to, span.next = end, next
+	return nil
+}
+
+// checkIfLarge checks the CRC of a large batch in pieces. A damaged length could otherwise take all memory.
+func (c *scanner) checkIfLarge(pos int64) error {
+	const largeBytes, crcAt, coveredFrom = 4 << 20, 17, 21
+	head, err := c.bytes(pos, record.HeaderSize)
+	if err != nil {
+		return err
+	}
+	sizeBytes := int64(record.Batch(head).LengthBytes())
+	if sizeBytes < largeBytes || sizeBytes > c.limit-pos {
+		return nil
+	}
+	sum := crc32.New(crc32.MakeTable(crc32.Castagnoli))
+	if _, err := io.Copy(sum, io.NewSectionReader(c.r, pos+coveredFrom, sizeBytes-coveredFrom)); err != nil {
+		return err
+	}
+	if sum.Sum32() != binary.BigEndian.Uint32(head[crcAt:]) {
+		return fmt.Errorf("%w: the CRC of %d bytes is wrong", errNotBatch, sizeBytes)
+	}
 	return nil
 }
 

@@ -1,0 +1,145 @@
+package replica
+
+import (
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
+	"github.com/tidemark-io/tidemark/internal/node/storage/log"
+	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/errfs"
+)
+
+// newScrubRig has an only replica with four closed segments of one record, and returns the size of each.
+func newScrubRig(t *testing.T, fs vfs.FS) (r *rig, segmentBytes int64) {
+	r = newRig(t, fs)
+	r.onGap = func(*log.Log) { t.Error("the log has got a gap") }
+	cfg := config.DefaultTopicConfig()
+	cfg.SegmentBytes = 1024
+	r.cfg["t"] = cfg
+	r.start().topic("t", topicID(1), 1, 0)
+	t.Cleanup(func() { r.stop(false) })
+	for range 5 {
+		batch := batchOf(t, time.Now().UnixMilli(), strings.Repeat("x", 900))
+		segmentBytes = int64(len(batch))
+		r.mustProduce(-1, first, batch)
+	}
+	return r, segmentBytes
+}
+
+// scrubOnce starts the scrub, and lets the virtual time of a pass go by.
+func (r *rig) scrubOnce() (intactBytes, damaged, unreadable int64) {
+	r.m.StartScrub(r.fs)
+	time.Sleep(scrubRest + time.Minute)
+	return r.m.Scrubbed()
+}
+
+func (r *rig) spoil(base int64) {
+	f, err := r.fs.OpenReadWrite("/data/t-0/"+segment.FileName(base, segment.LogSuffix), false)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	defer f.Close()
+	f.WriteAt([]byte{'y'}, 500)
+}
+
+// serves reports whether a fetch on a connection gets records.
+func (r *rig) serves(conn uint64, offset int64) bool {
+	in := consumerFetch(0, fetchPart(first, offset))
+	in.Client.Conn = conn
+	res := r.fetchAll(in)[0]
+	defer res.Records.Release()
+	return res.Records.SizeBytes() > 0
+}
+
+func TestScrubGoesOnWhereItWas(t *testing.T) {
+	const atRest = `{"began_ms":946684800000,"log":"","offset":0,"end":0}` // virtual time begins then
+	for position, segments := range map[string]int64{
+		`{"began_ms":946684800000,"log":"t-0","offset":1,"end":3}`: 2,
+		`{"began_ms":946684800000,"log":"gone-0"}`:                 4,
+		`{"began_ms":1}`:             4,
+		`{"began_ms":9946684800000}`: 4,
+		`rubbish`:                    4,
+		atRest:                       0,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r, segmentBytes := newScrubRig(t, vfs.NewMem())
+			checkpoint.WriteFile(r.fs, "/data/"+scrubFile, []byte(position))
+			if intactBytes, _, _ := r.scrubOnce(); intactBytes != segments*segmentBytes {
+				t.Errorf("from %s it has read %d bytes", position, intactBytes)
+			}
+			if saved, _ := checkpoint.ReadFile(r.fs, "/data/"+scrubFile, maxScrubFileBytes); segments < 4 && string(saved) != atRest {
+				t.Errorf("from %s it has come to %s", position, saved)
+			}
+		})
+	}
+}
+
+func TestScrubOnlyReportsDamageOfAnOnlyReplica(t *testing.T) {
+	for intervalMs, want := range map[int64]int64{0: 0, time.Hour.Milliseconds(): 1} {
+		synctest.Test(t, func(t *testing.T) {
+			r, _ := newScrubRig(t, vfs.NewMem())
+			r.m.opts.Config.ScrubIntervalMs = intervalMs
+			r.spoil(2)
+			if _, damaged, _ := r.scrubOnce(); damaged != want || int64(len(r.m.Unserved())) != want || !r.serves(1, 2) {
+				t.Errorf("with the interval %d, it finds %d segments, and reports %v", intervalMs, damaged, r.m.Unserved())
+			}
+		})
+	}
+}
+
+func TestScrubTakesNoReadErrorForDamage(t *testing.T) {
+	for failures, want := range map[int64]int64{2: 0, 1000: 4} {
+		synctest.Test(t, func(t *testing.T) {
+			var left atomic.Int64
+			r, _ := newScrubRig(t, errfs.Wrap(vfs.NewMem(), errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
+				if op.Kind == errfs.Read && strings.HasSuffix(op.Path, segment.LogSuffix) && left.Add(-1) >= 0 {
+					return &errfs.Fault{Err: syscall.EIO}
+				}
+				return nil
+			}}))
+			left.Store(failures)
+			_, damaged, unreadable := r.scrubOnce()
+			left.Store(0)
+			if damaged > 0 || unreadable != want || len(r.m.Unserved()) > 0 || len(r.readAll(first)) != 5 {
+				t.Errorf("after %d errors, %d segments count as damaged and %d as unreadable", failures, damaged, unreadable)
+			}
+		})
+	}
+}
+
+func TestScrubSpreadsAPassOverItsInterval(t *testing.T) {
+	for sizeBytes, want := range map[int64]int64{1 << 20: 256 << 10, 1e12: 1_653_439, 1e14: 8 << 20} {
+		if got := scrubRate(sizeBytes, config.Defaults().Replica.ScrubIntervalMs); got != want {
+			t.Errorf("%d bytes are read at %d a second", sizeBytes, got)
+		}
+	}
+}
+
+func TestOnlyAReaderThatIsStuckAtDamageGetsItReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, _ := newScrubRig(t, vfs.NewMem())
+		r.spoil(2)
+		for conn := range uint64(10) {
+			r.serves(conn, 2) // many readers of one offset
+			r.serves(100, 1)  // one that repeats an intact batch
+		}
+		time.Sleep(time.Second)
+		if found := r.m.Unserved(); len(found) > 0 {
+			t.Fatal(found)
+		}
+		for range firstRecheckAt {
+			r.serves(100, 2)
+		}
+		time.Sleep(time.Second)
+		if len(r.m.Unserved()) != 1 {
+			t.Error("the damage was not found")
+		}
+	})
+}
