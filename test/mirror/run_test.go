@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -168,13 +169,19 @@ func TestOnlyChosenMirrorsAndRepartitionTopicsFollowTheLogStart(t *testing.T) {
 		s.send(s.old, topic, numbered("k", 10)...)
 		s.commit(s.old, "count", topic, 8)
 	}
-	s.start("mirror run old --interval 300ms --topics .* --follow-log-start people")
+	run := s.start("mirror run old --interval 300ms --topics .* --follow-log-start people")
 	s.awaitFollowing(topics...)
 	for _, topic := range topics {
 		s.tm("topic empty %s --partition 0 --before 6 --yes --context old", topic).wants(0)
 	}
 	s.awaitStart("people", 6)
 	s.awaitStart("count-byuser-repartition", 6)
+	testkit.Await(t, "the acknowledgement of the deletion, after which it outlasts a crash", func(context.Context) error {
+		if !strings.Contains(run.Log(), "people/0: deleted the offsets") {
+			return fmt.Errorf("the command has printed %s", run.Tail(3))
+		}
+		return nil
+	})
 
 	s.fresh.Kill(1)
 	s.send(s.old, "people", numbered("missed", 5)...)
