@@ -86,7 +86,7 @@ func listClusters(ctx context.Context, a *app.App, b *remote.Bucket, choice *rem
 		a.Printf("no restore points\n")
 		return nil
 	}
-	table := app.NewTable("CLUSTER", ">WHOLE", ">PARTIAL", "OLDEST", "NEWEST", ">AGE")
+	table := app.NewTable("CLUSTER", ">WHOLE", ">PARTIAL", "OLDEST", "NEWEST", ">AGE", "RESTORED FROM")
 	for _, backup := range all {
 		whole := backup.Whole()
 		oldest, newest, age := "-", "-", "-"
@@ -96,10 +96,17 @@ func listClusters(ctx context.Context, a *app.App, b *remote.Bucket, choice *rem
 			newest = instant(last)
 			age = words.Time(max(0, time.Since(last)))
 		}
-		table.Row(backup.ClusterID, words.Count(len(whole)), words.Count(len(backup.Points)-len(whole)), oldest, newest, age)
+		table.Row(backup.ClusterID, words.Count(len(whole)), words.Count(len(backup.Points)-len(whole)), oldest, newest, age, originOf(backup))
 	}
 	a.Print(table)
 	return nil
+}
+
+func originOf(b remote.Backup) string {
+	if b.RestoredFrom == nil {
+		return "-"
+	}
+	return b.RestoredFrom.Source + " at " + instant(b.RestoredFrom.At)
 }
 
 // instant returns a text with which --at chooses the point of that time.
@@ -169,6 +176,9 @@ const (
 func showSummary(a *app.App, b remote.Backup, now time.Time) {
 	whole := b.Whole()
 	a.Printf("cluster %s has %s\n", b.ClusterID, words.Of(len(whole), "whole restore point"))
+	if b.RestoredFrom != nil {
+		a.Printf("it was restored from cluster %s, and has no later record of that one\n", originOf(b))
+	}
 	if len(whole) > 0 {
 		a.Printf("oldest: %s\n", moment.Describe(whole[0].At, now))
 		a.Printf("newest: %s\n", moment.Describe(whole[len(whole)-1].At, now))

@@ -31,6 +31,9 @@ const (
 	Unreadable Hold = "UNREADABLE"
 )
 
+// RestoredSource is in the detail of an OtherTopic hold if another cluster has the topic under the same id.
+const RestoredSource = "has the same topic, as a restored cluster does"
+
 // Holds returns all holds.
 func Holds() []Hold { return []Hold{Ahead, Diverged, Gone, OtherTopic, Unreadable} }
 

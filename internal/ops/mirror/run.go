@@ -85,6 +85,7 @@ func (r *Runner) Round(ctx context.Context) (Round, error) {
 	c.readSettings(ctx, Names(running), absent)
 	groups, unread := cover.Seen(c.Groups(ctx, Names(running))) // before the reports, so that fewer commits lie beyond them
 	c.Gaps = slices.Concat(c.Gaps, unread, cover.GapsOf(withReports(ctx, c.Here, mirrors)))
+	c.followRestoredSource(ctx, mirrors)
 	c.Commits, err = c.CopyCommits(ctx, groups, running)
 	failing := c.failed(err) || len(unread) > 0
 	notes := c.note(ctx, running, failing)

@@ -67,6 +67,10 @@ func explainHold(topic string, r mirroring.Report) (why, fix string) {
 		return "the source has removed records before they were copied",
 			fmt.Sprintf("\"tidemark mirror skip %s %s\" shows what it takes to go on without them", r.Source, topic)
 	case mirroring.OtherTopic:
+		if strings.Contains(r.Detail, mirroring.RestoredSource) {
+			return "the source has been restored as a new cluster",
+				"if " + mirroring.ClientFile(r.Source) + " is meant to lead there, \"tidemark mirror run " + r.Source + "\" compares the logs and goes on"
+		}
 		return "the source is another cluster, or it no longer has this topic or partition",
 			"check " + mirroring.ClientFile(r.Source) + " on the brokers; if the topic was created again, " + anew +
 				"; if this topic has more partitions than the source's, grow the source too"

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
 	"github.com/tidemark-io/tidemark/internal/node/storage/points"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 )
@@ -17,6 +18,8 @@ import (
 // Backup is the restore points of one cluster, as far as their names tell.
 type Backup struct {
 	ClusterID string `json:"cluster_id"`
+	// RestoredFrom is nil unless the cluster was restored from another, as a rehearsal is.
+	RestoredFrom *points.RestoredFrom `json:"restored_from,omitempty"`
 	// Points are in the order in which they were taken.
 	Points []BackupPoint `json:"points"`
 	// Holes are the longest first.
@@ -96,6 +99,9 @@ func (b *Bucket) Backup(ctx context.Context, clusterID string) (Backup, error) {
 		backup.Points = append(backup.Points, backupPointOf(source, l.PointName))
 	}
 	backup.Holes = holesBetween(backup.Whole())
+	if err == nil {
+		backup.RestoredFrom, err = source.Origin(ctx)
+	}
 	return backup, err
 }
 
@@ -168,7 +174,7 @@ func (b *Bucket) ChooseBackup(ctx context.Context, clusterID string, c BackupCho
 	if !c.Verify {
 		return chosen, nil
 	}
-	survey, err := source.Survey(ctx, point, c.Progress)
+	survey, err := source.Survey(objstore.Patiently(ctx, nil), point, c.Progress)
 	if err != nil {
 		return chosen, err
 	}

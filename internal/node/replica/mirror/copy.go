@@ -172,6 +172,9 @@ func (c *Copy) LookedUp(nowMs int64, want mirroring.SourceID, partition int32, f
 	case f.NoBrokers:
 		c.Failed(nowMs, mirroring.LinkUnavailable, "a broker of the source has answered before it has the cluster's metadata")
 		return false
+	case f.ID.ClusterID != want.ClusterID && f.ID.TopicID == want.TopicID:
+		other = fmt.Sprintf("the client file leads to cluster %s, which %s; the mirror is of %s",
+			f.ID.ClusterID, mirroring.RestoredSource, want.ClusterID)
 	case f.ID.ClusterID != want.ClusterID:
 		other = fmt.Sprintf("the client file leads to cluster %s, and the mirror is of %s", f.ID.ClusterID, want.ClusterID)
 	case f.Code == kerrors.UnknownTopicOrPartition:
