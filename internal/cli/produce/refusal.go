@@ -53,7 +53,10 @@ func explainRefusal(r refusal, topic string, failed int64, settings map[string]s
 	}
 	mirror, _ := mirroring.ParseSettings(settings) // settings that make no sense explain nothing
 	isMirror := fmt.Sprintf("topic %s is a mirror of %s", topic, mirror.Source)
+	_, isRestoring := mirror.RestorePointMs()
 	switch {
+	case isRestoring:
+		return explain("topic " + topic + " is being restored").Fix("wait for \"tidemark remote restore\", or repeat it if it was interrupted")
 	case mirror.State == mirroring.Switching || mirror.State == mirroring.Stopped:
 		return explain(isMirror+", and is about to be promoted").
 			Fix("try again after the promotion; see \"tidemark mirror status %s\"", mirror.Source)

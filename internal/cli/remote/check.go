@@ -83,7 +83,7 @@ func checkTopic(ctx context.Context, a *app.App, b *remote.Bucket, topic string,
 		return explain(err)
 	}
 	show, end := progress(a, "slices checked")
-	reading, err := b.Check(ctx, prefix, remote.CheckOptions{Full: full, Leaders: leaders, Progress: show})
+	reading, err := b.Check(patiently(ctx, a), prefix, remote.CheckOptions{Full: full, Leaders: leaders, Progress: show})
 	end()
 	if err != nil {
 		return explain(err)

@@ -43,6 +43,11 @@ func withBucket(cmd *cobra.Command, run func(ctx context.Context, b *remote.Buck
 	return cmd
 }
 
+// patiently returns the context for the long part of a command.
+func patiently(ctx context.Context, a *app.App) context.Context {
+	return remote.Patiently(ctx, func(err error) { a.Note("waiting up to ten minutes for the store: %v", err) })
+}
+
 // explain turns an error of ops/remote into one for the user.
 func explain(err error) *app.Error {
 	if _, ok := errors.AsType[*cluster.Error](err); ok {

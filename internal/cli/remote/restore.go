@@ -28,6 +28,7 @@ type restoreFlags struct {
 	wait                time.Duration
 	expired, yes        bool
 	allowPartial        bool
+	withCommits         bool
 }
 
 func restoreCommand(a *app.App) *cobra.Command {
@@ -39,10 +40,11 @@ func restoreCommand(a *app.App) *cobra.Command {
 			"to compare their checksums, and creates the topic. The source stays as it is, and may still be in use. If the copy\n" +
 			"is interrupted, the same command continues it. It needs Create on the topic and Alter on the cluster.\n\n" +
 			"With --at, it takes any topic, tiered or not, from the newest restore point up to that time that has a topic of\n" +
-			"this name (docs/operations/backup.md). Transactions are then whole. The new topic is tiered, and so not compacted.\n\n" +
+			"this name (docs/operations/backup.md). Transactions are then whole. A topic that was not tiered comes back on the\n" +
+			"brokers' disks, which also needs AlterConfigs and Describe on it. Its producers wait until the restore has ended.\n\n" +
 			"From a damaged source it takes all intact objects, also without a manifest, and names the missing offsets.\n\n" +
-			"The exit code is 2 if the new topic has a gap or the brokers use another bucket, and 3 if a leader has not shown\n" +
-			"the offsets in time.",
+			"The exit code is 2 if the new topic has a gap, a group has refused its offsets or the brokers use another bucket,\n" +
+			"and 3 if a leader has not shown the offsets in time.",
 		Example: "  tidemark remote restore file:///mnt/share/tidemark clicks\n" +
 			"  tidemark remote restore file:///mnt/share/tidemark clicks --as clicks-old --yes\n" +
 			"  tidemark remote restore file:///mnt/share/tidemark orders --as orders-old --at latest\n" +
@@ -54,6 +56,7 @@ func restoreCommand(a *app.App) *cobra.Command {
 	f.StringVar(&o.at, "at", "", "take the topic from a restore point up to this `TIME`: latest, "+moment.Forms)
 	f.StringVar(&o.cluster, "cluster", "", "with --at: the `ID` of the cluster that has taken the points, if it is not the one that gets the topic")
 	f.BoolVar(&o.allowPartial, "allow-partial", false, "with --at: also take a point that lacks the ends of some partitions")
+	f.BoolVar(&o.withCommits, "with-commits", false, "with --at: also restore the groups' committed offsets; their consumers must be stopped")
 	f.Int16Var(&o.replicas, "replication-factor", 0, "replicas of each partition; without it as many as before, if there are enough brokers")
 	f.StringArrayVar(&o.set, "config", nil, "`KEY=VALUE` in place of a setting that the topic had; may be repeated")
 	f.StringArrayVar(&o.unset, "unset", nil, "`KEY` of a setting that the new topic does not take over; may be repeated")
@@ -69,7 +72,7 @@ func restoreCommand(a *app.App) *cobra.Command {
 func (f restoreFlags) options(timeout time.Duration) (remote.RestoreOptions, error) {
 	o := remote.RestoreOptions{
 		Name: f.name, Replicas: f.replicas, Settings: cluster.Change{Set: map[string]string{}, Unset: f.unset},
-		StartAt: map[int32]int64{}, Expired: f.expired, Timeout: timeout,
+		StartAt: map[int32]int64{}, Expired: f.expired, WithCommits: f.withCommits, Timeout: timeout,
 	}
 	if f.replicas < 0 {
 		return o, app.Usage("--replication-factor is %d; it must be at least 1", f.replicas)
@@ -97,8 +100,8 @@ func (f restoreFlags) options(timeout time.Duration) (remote.RestoreOptions, err
 func (f restoreFlags) pointChoice(now time.Time) (*remote.PointChoice, error) {
 	c := &remote.PointChoice{Cluster: f.cluster, AllowPartial: f.allowPartial}
 	switch {
-	case f.at == "" && (f.cluster != "" || f.allowPartial):
-		return nil, app.Usage("--cluster and --allow-partial need --at")
+	case f.at == "" && (f.cluster != "" || f.allowPartial || f.withCommits):
+		return nil, app.Usage("--cluster, --allow-partial and --with-commits need --at")
 	case f.at == "":
 		return nil, nil
 	case f.expired:
@@ -165,6 +168,7 @@ func restore(ctx context.Context, a *app.App, b *remote.Bucket, topic string, f 
 	if err != nil {
 		return explainRestore(err, "")
 	}
+	defer plan.Close(ctx)
 	if !a.JSON() {
 		showPlan(a, plan)
 	}
@@ -204,18 +208,29 @@ func sourceOf(plan *remote.Restore) string {
 
 func showPlan(a *app.App, plan *remote.Restore) {
 	offsets, sizeBytes := sum(plan.Ranges)
-	a.Printf("Restore %s as topic %s: %s, %s to copy within the bucket.\n\n",
-		sourceOf(plan), plan.Topic, words.Of(offsets, "offset"), words.Bytes(sizeBytes))
-	showRanges(a, plan.Ranges)
+	if plan.Ordinary {
+		a.Printf("Restore %s as topic %s: %s", sourceOf(plan), plan.Topic, words.Of(offsets, "offset"))
+		if !plan.Resumes {
+			a.Printf(", %s on the brokers' disks for each replica", words.Bytes(sizeBytes))
+		}
+		a.Printf(".\n\n")
+		showOffsets(a, plan.Ranges)
+	} else {
+		a.Printf("Restore %s as topic %s: %s, %s to copy within the bucket.\n\n",
+			sourceOf(plan), plan.Topic, words.Of(offsets, "offset"), words.Bytes(sizeBytes))
+		showRanges(a, plan.Ranges)
+	}
 	a.Printf("\n")
 	if plan.Replicas > 0 {
-		a.Printf("Each partition gets %s. ", words.Of(int(plan.Replicas), "replica"))
+		a.Printf("Each partition gets %s.\n", words.Of(int(plan.Replicas), "replica"))
 	}
-	a.Printf("The topic gets these settings:\n")
+	if len(plan.Settings) > 0 {
+		a.Printf("The topic gets these settings:\n")
+	}
 	for _, name := range slices.Sorted(maps.Keys(plan.Settings)) {
 		a.Printf("  %s=%s\n", name, plan.Settings[name])
 	}
-	if plan.Resumes {
+	if plan.Resumes && !plan.Ordinary {
 		a.Printf("An earlier restore has copied a part to %s, which is used.\n", plan.Target())
 	}
 	showMore(a, showSome(plan.Expired, func(e remote.Expired) {
@@ -231,6 +246,15 @@ func showPlan(a *app.App, plan *remote.Restore) {
 	showDamage(a, plan.Damage)
 }
 
+func showOffsets(a *app.App, ranges []remote.Range) {
+	table := app.NewTable(">PARTITION", ">START", ">END")
+	more := showSome(ranges, func(r remote.Range) {
+		table.Row(strconv.Itoa(int(r.Partition)), strconv.FormatInt(r.Start, 10), strconv.FormatInt(r.End, 10))
+	})
+	a.Print(table)
+	showMore(a, more)
+}
+
 func showWarnings(a *app.App, warnings []string) {
 	for _, warning := range warnings {
 		a.Printf("WARNING: %s\n", warning)
@@ -240,16 +264,15 @@ func showWarnings(a *app.App, warnings []string) {
 func apply(ctx context.Context, a *app.App, plan *remote.Restore, wait time.Duration) error {
 	shown := len(plan.Warnings)
 	what, again := "slices copied", "the same command goes on with the copy"
-	if plan.Point != nil { // "latest" may be another point by then
+	if plan.Ordinary {
+		what = "packs restored"
+	} else if plan.Point != nil { // "latest" may be another point by then
 		what = "slices and packs copied"
 		again = "to go on with the copy, restore " + plan.From() + " under the same name"
 	}
 	show, end := progress(a, what)
-	err := plan.Copy(ctx, show)
+	err := plan.Run(patiently(ctx, a), show)
 	end()
-	if err == nil {
-		err = plan.Create(ctx)
-	}
 	if err != nil {
 		return explainRestore(err, again)
 	}
@@ -266,6 +289,10 @@ func apply(ctx context.Context, a *app.App, plan *remote.Restore, wait time.Dura
 		},
 		Finding: "topic " + plan.Topic + " was created with " + words.Of(len(plan.Damage), "gap"),
 		Fix:     "it has all that was whole; if you can put the lost objects back, restore " + plan.From() + " again",
+	}
+	if len(plan.Uncommitted) > 0 && len(plan.Damage) == 0 {
+		ending.Finding = "topic " + plan.Topic + " was restored without the committed offsets of " + words.Of(len(plan.Uncommitted), "group")
+		ending.Fix = "set them with \"tidemark group reset\"; a plan with another name after --as lists them with --format json"
 	}
 	if len(served.Elsewhere) > 0 {
 		ending.Finding = "topic " + plan.Topic + " was created without the records of " + words.Of(len(served.Elsewhere), "partition") +
@@ -284,11 +311,19 @@ func showOutcome(a *app.App, plan *remote.Restore, served remote.Served, outcome
 			a.Printf("\nWARNING: No record was restored. Topic %s was created empty.\n", plan.Topic)
 			return
 		}
-		a.Printf("\nrestored topic %s in %s: its leaders show %s\n", plan.Topic, plan.Target(), words.Of(offsets, "offset"))
+		where := ""
+		if !plan.Ordinary {
+			where = " in " + plan.Target()
+		}
+		a.Printf("\nrestored topic %s%s: its leaders show %s\n", plan.Topic, where, words.Of(offsets, "offset"))
 		if offsets < copied {
 			a.Printf("WARNING: retention has deleted %s already. The source still has them.\n", words.Of(copied-offsets, "offset"))
 		}
 	case cover.Undecided:
+		if plan.Ordinary {
+			a.Printf("\ntopic %s has got its records, and some of its leaders do not answer now\n", plan.Topic)
+			return
+		}
 		a.Printf("\ntopic %s was created, and its leaders keep trying to read %s; see \"tidemark offsets %s\" and their logs\n",
 			plan.Topic, plan.Target(), words.Shell(plan.Topic))
 	case cover.Fail:

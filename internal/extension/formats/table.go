@@ -116,6 +116,7 @@ var table = []Format{
 	{Name: "QueueReport", Where: "tag 10050 of ListOffsets and DescribeShareGroupOffsets", Constant: "sharereport.Tag"},
 	{Name: "Readers", Where: "tag 10001 of ListOffsets and Fetch", Constant: "readerreport.Tag"},
 	{Name: "MirrorReport", Where: "tag 10090 of ListOffsets", Constant: "mirroring.Tag"},
+	{Name: "RestoreLoad", Where: "tag 10091 of WriteTxnMarkers", Constant: "mirroring.LoadTag"},
 	{Name: "TieringReport", Where: "tag 10100 of ListOffsets", Constant: "tiering.Tag"},
 	{Name: "Exposure", Where: "tag 10030 of DescribeCluster", Constant: "exposure.ReportTag"},
 	{Name: "CommittedSince", Where: "tag 10002 of OffsetFetch", Constant: "groupreport.CommittedSinceTag"},

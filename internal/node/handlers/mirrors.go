@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
+	"github.com/tidemark-io/tidemark/internal/node/network"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/security/acl"
@@ -75,4 +76,19 @@ func (b *Broker) addMirrorReports(who caller, asked map[types.TopicPartition]boo
 			p.UnknownTags.Set(mirroring.Tag, report.Encode())
 		}
 	}
+}
+
+// loadBatches answers mirroring.LoadTag. It needs the permission with which the topic was made a mirror.
+func (b *Broker) loadBatches(r *network.Request, load mirroring.Load) {
+	answer := func(loaded mirroring.Loaded, err error) {
+		if err != nil {
+			loaded = mirroring.Loaded{ErrorCode: code(err), Message: kerrors.MessageOf(err)}
+		}
+		b.dispatcher.respond(r, loaded.Response())
+	}
+	if denial := b.dispatcher.caller(r).denial(acl.Alter, acl.TheCluster); denial != kerrors.None {
+		answer(mirroring.Loaded{}, denial)
+		return
+	}
+	b.d.Replicas.Load(load, answer)
 }

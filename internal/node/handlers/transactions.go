@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/runtime"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/txn"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/txnservice"
@@ -155,6 +156,10 @@ func (b *Broker) endTxn(ctx context.Context, r *network.Request, req *kmsg.EndTx
 // writeTxnMarkers answers WriteTxnMarkers (27), versions 1 and 2. Version 2 names the transaction
 // version (KIP-1228). Our own tagged fields count only if they come from a broker.
 func (b *Broker) writeTxnMarkers(_ context.Context, r *network.Request, req *kmsg.WriteTxnMarkersRequest) {
+	if load, ok := mirroring.LoadIn(req); ok {
+		b.loadBatches(r, load)
+		return
+	}
 	byOperator := b.dispatcher.auth.Enforces() && !b.fromNode(r, Listing)
 	if byOperator {
 		for i := range req.Markers {

@@ -63,7 +63,7 @@ func Save(ctx context.Context, from *cluster.Reader, group string, specs []strin
 		if c.Err != nil {
 			return Saved{}, cluster.Failed(c.Err, "the commit of group %s in %s", group, c.TopicPartition)
 		}
-		s.Offsets = append(s.Offsets, SavedOffset{Topic: c.Topic, Partition: c.Partition, Committed: c.Offset, Metadata: lasting(c.Metadata)})
+		s.Offsets = append(s.Offsets, SavedOffset{Topic: c.Topic, Partition: c.Partition, Committed: c.Offset, Metadata: LastingMetadata(c.Metadata)})
 		topics = append(topics, c.Topic)
 	}
 	if len(specs) == 0 {
@@ -85,8 +85,8 @@ func Save(ctx context.Context, from *cluster.Reader, group string, specs []strin
 	return s.Only(specs)
 }
 
-// lasting returns the metadata of a commit, unless it is the report of a consumer that ran then.
-func lasting(metadata string) string {
+// LastingMetadata returns the metadata of a commit, unless it is the report of a consumer that ran then.
+func LastingMetadata(metadata string) string {
 	if _, err := beacon.Decode(metadata); err == nil {
 		return ""
 	}

@@ -103,7 +103,7 @@ func (f *savedFile) readJSON(name string, text []byte) error {
 	for i, o := range file.Offsets {
 		err := errors.New(`it needs "partition" and "committed"`)
 		if o.Partition != nil && o.Committed != nil {
-			err = f.add(file.Group, SavedOffset{o.Topic, o.TopicID, *o.Partition, *o.Committed, lasting(o.Metadata)})
+			err = f.add(file.Group, SavedOffset{o.Topic, o.TopicID, *o.Partition, *o.Committed, LastingMetadata(o.Metadata)})
 		}
 		if err != nil {
 			return fmt.Errorf("%s: entry %d of \"offsets\": %w", name, i+1, err)

@@ -117,7 +117,10 @@ func (l Log) Obstructed() bool { return l.Mirror != nil && MirrorObstacle(*l.Mir
 
 // MirrorObstacle returns "" while a copy runs. Otherwise it ends a sentence about the mirror, such as "is held as GONE 5".
 func MirrorObstacle(r mirroring.Report) string {
+	_, isRestoring := mirroring.Settings{Source: r.Source, State: r.State}.RestorePointMs()
 	switch {
+	case isRestoring:
+		return "waits for \"tidemark remote restore\" to finish"
 	case r.Hold != "":
 		return "is held as " + r.HoldText()
 	case r.State == mirroring.Stopped:

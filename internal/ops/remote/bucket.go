@@ -3,18 +3,20 @@ package remote
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
+	"github.com/tidemark-io/tidemark/internal/node/storage/points"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 const (
 	// atOnce bounds the requests of one loop that are under way together.
-	atOnce = 8
+	atOnce = 16
 	// tries is how often a request is sent. Each pause is four times as long as the one before.
 	tries      = 4
 	firstPause = 100 * time.Millisecond
@@ -62,10 +64,21 @@ func isDamage(err error) bool {
 	return errors.Is(err, objstore.ErrNotFound) || errors.Is(err, objstore.ErrTooLarge) || errors.Is(err, tier.ErrDamaged)
 }
 
+// Patiently returns the context for long work with a store that has answered. Requests then wait for minutes while it is
+// busy. tell gets the first such error.
+func Patiently(ctx context.Context, tell func(error)) context.Context {
+	var once sync.Once
+	return objstore.Patiently(ctx, func(err error) { once.Do(func() { tell(err) }) })
+}
+
+// retry repeats any request for two seconds, and one to a busy store for as long as ctx allows (Patiently).
 func (b *Bucket) retry(ctx context.Context, request func() error) error {
 	pause := b.pause
 	for try := 1; ; try++ {
 		err := request()
+		if objstore.IsPassing(err) {
+			return points.Retry(ctx, request)
+		}
 		if err == nil || isDamage(err) || try == tries || wait.Sleep(ctx, pause) != nil {
 			return err
 		}

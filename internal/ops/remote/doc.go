@@ -9,8 +9,9 @@
 //   - Whatever the bucket holds is untrusted. No text from it becomes a key unless it is a name from a listing or an
 //     id, and no number from it sizes a buffer.
 //   - An object that is missing counts as damage only if a manifest that was read afterwards still names it.
-//   - A restore writes only below a new id, and only while that has a restoreNote. It removes the note before it offers
-//     the id to the cluster, so it never writes to a prefix that a topic has or had.
+//   - Apart from its pin, a restore writes only below a new id, and only while that has a restoreNote. It removes the
+//     note before it offers the id to the cluster, so it never writes to a prefix that a topic has or had.
+//   - An ordinary topic takes no producer's record until all in-sync replicas have those of the point.
 //   - In a copy, a meta is written when its slice was read back, and the manifests when all metas are there.
 //   - A restore takes every block that is whole, and names every offset that it leaves out.
 //   - A copy has the records of one source only: its note names the prefix, or the restore point.

@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/extension/tiering"
+	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
 	"github.com/tidemark-io/tidemark/internal/node/storage/points"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
@@ -17,8 +19,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
-// This file lets a restore take its topic from a restore point. The slices that the point names are copied like those of
-// a prefix, and tail.go makes more slices of the pieces.
+// This file lets a restore take its topic from a restore point. An ordinary topic is loaded into its leaders (load.go). Of
+// a tiered one, the slices are copied like those of a prefix, and tail.go makes more slices of the pieces.
 
 // SourcePoint is the restore point from which a topic comes.
 type SourcePoint struct {
@@ -31,14 +33,15 @@ type SourcePoint struct {
 	from  points.Bucket
 	point *tier.Point
 	// rows and named are by partition. named has the slices that were tiered at the point, which may have gaps.
-	rows  []tier.Row
-	named []*tier.Manifest
-	// outcomes is read for the plan.
+	rows     []tier.Row
+	named    []*tier.Manifest
 	outcomes outcomes
+	// offsetsID is the id of __consumer_offsets.
+	offsetsID types.UUID
 }
 
-// PlanRestoreAt is PlanRestore for the newest restore point that will do and has the topic. It reads the packs with the
-// topic's records, and tells progress of them, unless that is nil.
+// PlanRestoreAt is PlanRestore for the newest restore point that will do and has the topic. For a tiered topic it
+// reads the packs, and tells progress of them, unless that is nil.
 func (b *Bucket) PlanRestoreAt(ctx context.Context, here *cluster.Reader, topic string, c PointChoice, o RestoreOptions,
 	progress func(done, total int64),
 ) (*Restore, error) {
@@ -50,26 +53,69 @@ func (b *Bucket) PlanRestoreAt(ctx context.Context, here *cluster.Reader, topic 
 	if c.Cluster == "" {
 		c.Cluster = clusterID
 	}
-	if err := r.readPoint(ctx, topic, c, o); err != nil {
-		return nil, err
-	}
-	if err := r.chooseTarget(ctx, clusterID, o.StartAt); err != nil {
-		return nil, err
-	}
-	inForce, err := r.fit(ctx, o, brokers) // before the packs are read, because the name may be taken
+	existing, err := r.existing(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if err := r.surveyPieces(ctx, progress); err != nil {
+	if err := r.readPoint(ctx, topic, c.continuing(existing.Mirror), o); err != nil {
 		return nil, err
 	}
-	r.warnOfRetention(inForce, time.Now().UnixMilli())
+	ctx = objstore.Patiently(ctx, nil)
+	isTiered, err := r.comesBackTiered(ctx)
+	if err == nil {
+		err = r.pinPoint(ctx, clusterID)
+	}
+	switch {
+	case err != nil:
+	case isTiered:
+		err = r.planCopy(ctx, clusterID, o, brokers, progress)
+	default:
+		err = r.planLoad(ctx, existing, o, brokers)
+	}
 	r.tell("Records that were written after the point are not restored, and new ones get their offsets.")
-	r.tell("The topic gets no commits or ACLs. \"tidemark group restore\" brings back commits that were saved.")
+	if err == nil {
+		err = r.planCommits(ctx, o.WithCommits)
+	}
+	r.isUnfinished = r.Resumes || existing.Mirror == r.Point.asMirror()
+	if err != nil {
+		r.Close(ctx)
+		return nil, err
+	}
 	return r, nil
 }
 
-// readPoint chooses the point, and finds the slices that it names.
+// comesBackTiered reports whether the topic was tiered, or has no other way into this cluster.
+func (r *Restore) comesBackTiered(ctx context.Context) (bool, error) {
+	if r.Source.ID != "" || slices.ContainsFunc(r.Point.rows, func(row tier.Row) bool { return row.HasSlices() }) {
+		return true, nil
+	}
+	why, err := r.whyNotLoaded(ctx)
+	if why != "" {
+		r.warn("The topic was not tiered, and comes back as a tiered one, because %s.", why)
+	}
+	return why != "", err
+}
+
+// planCopy plans a tiered topic.
+func (r *Restore) planCopy(ctx context.Context, clusterID string, o RestoreOptions, brokers int, progress func(done, total int64)) error {
+	if err := r.findSlicesOfPoint(ctx); err != nil {
+		return err
+	}
+	if err := r.chooseTarget(ctx, clusterID, o.StartAt); err != nil {
+		return err
+	}
+	inForce, err := r.fit(ctx, o, brokers) // before the packs are read, because the name may be taken
+	if err != nil {
+		return err
+	}
+	if err := r.surveyPieces(ctx, progress); err != nil {
+		return err
+	}
+	r.warnOfRetention(inForce, time.Now().UnixMilli())
+	return nil
+}
+
+// readPoint chooses the point, and takes the topic's rows from it.
 func (r *Restore) readPoint(ctx context.Context, topic string, c PointChoice, o RestoreOptions) error {
 	found, err := r.choosePoint(ctx, topic, c)
 	if err != nil {
@@ -79,19 +125,22 @@ func (r *Restore) readPoint(ctx context.Context, topic string, c PointChoice, o 
 	r.Point = &SourcePoint{
 		Name: name.String(), At: time.UnixMilli(name.TimeMs).UTC(), Partial: name.Partial, TopicID: found.topic.TopicID,
 		from: points.Bucket{Store: r.b.store, ClusterID: c.Cluster}, point: found.point, outcomes: newOutcomes(found.point, found.stateID),
+		offsetsID: found.offsetsID,
 	}
 	r.Source = &Prefix{
 		Cluster: c.Cluster, ID: found.topic.Settings[tiering.IDSetting], Topic: topic, Partitions: found.topic.Partitions, described: found.topic,
 	}
 	r.withExpired = true // the point has the slices that were dropped since, so their loss is a gap
-	if err := r.takeRows(found.id, o.StartAt); err != nil {
-		return err
-	}
+	return r.takeRows(found.id, o.StartAt)
+}
+
+// findSlicesOfPoint finds those that the point names.
+func (r *Restore) findSlicesOfPoint(ctx context.Context) error {
 	r.keepUncompacted()
 	r.partitions = make([]*partition, len(r.Point.rows))
 	gaps := make([][]Damage, len(r.partitions))
-	err = each(ctx, len(r.partitions), func(ctx context.Context, i int) (err error) {
-		r.partitions[i], gaps[i], err = r.b.slicesOfRow(ctx, c.Cluster, &r.Point.rows[i])
+	err := each(ctx, len(r.partitions), func(ctx context.Context, i int) (err error) {
+		r.partitions[i], gaps[i], err = r.b.slicesOfRow(ctx, r.Source.Cluster, &r.Point.rows[i])
 		return err
 	})
 	if err != nil {
@@ -151,14 +200,14 @@ func rowsOf(point *tier.Point, id types.UUID) (rows []tier.Row) {
 func (r *Restore) keepUncompacted() {
 	const policy = "cleanup.policy"
 	settings := r.Source.described.Settings
-	old := settings[policy]
+	old := cmp.Or(settings[policy], points.NotesOf(r.Point.point).Settings[brokerNames[policy]])
 	if !strings.Contains(old, "compact") {
 		return
 	}
 	maps.Copy(settings, map[string]string{policy: "delete", "retention.ms": "-1", "retention.bytes": "-1"})
 	r.warn("The topic was compacted, and the new one is not: it keeps every record, and grows without a limit. " +
 		"Turning its tiering off would lose the restored records.")
-	r.tell("A restored topic is tiered, and cannot be compacted. To get a compacted one, copy the records afterwards, with new offsets:")
+	r.tell("A tiered topic cannot be compacted. To get a compacted one, copy the records afterwards, with new offsets:")
 	r.tell("  tidemark topic create NAME --partitions %d --config %s", r.Source.Partitions, words.Shell(policy+"="+old))
 	r.tell("  tidemark consume %s --export | tidemark produce NAME --import --yes", words.Shell(r.Topic))
 }
@@ -223,7 +272,10 @@ func (b *Bucket) slicesUpTo(ctx context.Context, folder string, row *tier.Row) (
 // surveyPieces makes the slices of the pieces without writing them, so that the plan has their sizes, times and gaps.
 func (r *Restore) surveyPieces(ctx context.Context, progress func(done, total int64)) error {
 	all := r.newTails(func(context.Context, string, []byte) error { return nil })
-	walk := r.Point.outcomes.readAlong(all.walk(ctx))
+	if err := r.Point.readOutcomes(ctx); err != nil {
+		return err
+	}
+	walk := all.walk(ctx)
 	walk.Progress = progress
 	if err := r.cutTails(ctx, all, walk); err != nil {
 		return err
@@ -274,14 +326,7 @@ func (r *Restore) cutTails(ctx context.Context, all *tails, walk points.Walk) er
 	if err := each(ctx, len(all.tails), func(ctx context.Context, i int) error { return all.tails[i].finish(ctx, known) }); err != nil {
 		return err
 	}
-	why := "no pack of the point has them"
-	if len(lost.Objects) > 0 {
-		var objects []string
-		for _, object := range lost.Objects {
-			objects = append(objects, object.Key+": "+object.Why)
-		}
-		why = some(objects)
-	}
+	why := whyLost(lost)
 	for i, t := range all.tails {
 		for _, gap := range t.gaps {
 			r.Damage = append(r.Damage, Damage{Partition: int32(i), Start: gap.From, End: gap.End, Why: why})
@@ -292,6 +337,18 @@ func (r *Restore) cutTails(ctx context.Context, all *tails, walk points.Walk) er
 		r.epoch = max(r.epoch, t.sliceEpoch)
 	}
 	return nil
+}
+
+// whyLost names the objects that have caused the gaps of a walk.
+func whyLost(lost points.Damage) string {
+	if len(lost.Objects) == 0 {
+		return "no pack of the point has them"
+	}
+	var objects []string
+	for _, object := range lost.Objects {
+		objects = append(objects, object.Key+": "+object.Why)
+	}
+	return some(objects)
 }
 
 // packs returns how many packs have pieces of the topic.

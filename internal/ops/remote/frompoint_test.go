@@ -24,8 +24,9 @@ import (
 )
 
 var (
-	clicksID = types.UUID{7, 7}
-	statesID = types.UUID{8, 8}
+	clicksID  = types.UUID{7, 7}
+	statesID  = types.UUID{8, 8}
+	offsetsID = types.UUID{9, 8}
 )
 
 // pointWriter writes a restore point of the fixture's cluster. It has the two partitions of clicks, of which the first
@@ -89,7 +90,11 @@ func (w *pointWriter) write() string {
 		w.point.Metadata = append(w.point.Metadata, recordschema.AppendFrame(nil, r))
 	}
 	for _, row := range w.point.Rows {
-		if name := map[bool]string{false: "clicks", true: types.TransactionStateTopic}[row.Key.TopicID == statesID]; row.Key.Partition == 0 {
+		name, isInternal := map[types.UUID]string{statesID: types.TransactionStateTopic, offsetsID: types.ConsumerOffsetsTopic}[row.Key.TopicID]
+		if !isInternal {
+			name = "clicks"
+		}
+		if row.Key.Partition == 0 {
 			add(&recordschema.TopicRecord{Name: name, TopicID: row.Key.TopicID})
 		}
 		add(&recordschema.PartitionRecord{TopicID: row.Key.TopicID, PartitionID: row.Key.Partition, Replicas: []int32{1, 2}})
@@ -107,6 +112,9 @@ func planAt(ctx context.Context, b *Bucket, c PointChoice, startAt map[int32]int
 	c.Cluster = "old"
 	r := b.newRestore(nil, "clicks", RestoreOptions{})
 	err := r.readPoint(ctx, "clicks", c, RestoreOptions{StartAt: startAt})
+	if err == nil {
+		err = r.findSlicesOfPoint(ctx)
+	}
 	if err == nil {
 		err = r.chooseTarget(ctx, "new", startAt)
 	}

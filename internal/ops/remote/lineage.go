@@ -11,18 +11,21 @@ import (
 func (r *Restore) lineage() lineage.Lineage {
 	described := r.Source.described
 	id, err := types.ParseUUID(described.TopicID)
-	owner, ownerErr := types.ParseUUID(r.target.ID)
-	if err != nil || ownerErr != nil || id.IsZero() {
+	owner := r.topicID
+	if !r.Ordinary {
+		owner, _ = types.ParseUUID(r.target.ID)
+	}
+	if err != nil || owner.IsZero() || id.IsZero() {
 		return lineage.Lineage{}
 	}
 	parent := lineage.Predecessor{ID: id}
-	for _, p := range r.partitions {
-		shared := lineage.Shared{End: p.extent().End}
+	for number, restored := range r.Ranges {
+		shared := lineage.Shared{End: restored.End}
 		if r.Point != nil { // the markers beyond that end are the copy's own
-			shared.End = r.Point.rows[p.number].End
+			shared.End = r.Point.rows[number].End
 		}
 		for _, gap := range r.Damage {
-			if gap.Partition == p.number {
+			if gap.Partition == int32(number) {
 				shared.GapEnd = min(max(shared.GapEnd, gap.End), shared.End)
 			}
 		}

@@ -1,7 +1,7 @@
 package remote
 
 import (
-	"slices"
+	"context"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -17,6 +17,7 @@ type outcomes struct {
 	seen map[types.PartitionKey]points.Transactions
 	// inDoubt is set if the point lacks some of those records.
 	inDoubt bool
+	isRead  bool
 }
 
 // newOutcomes leaves out stale rows. What they have as committed may be an earlier transaction of the same producer.
@@ -33,30 +34,22 @@ func newOutcomes(point *tier.Point, stateID types.UUID) outcomes {
 	return o
 }
 
-// readAlong returns a walk that also fills in o, so that the packs are read once for both.
-func (o *outcomes) readAlong(walk points.Walk) points.Walk {
-	for _, row := range walk.Rows { // the topic is __transaction_state itself
-		delete(o.seen, row.Key)
+// readOutcomes reads __transaction_state, unless it has done so before.
+func (s *SourcePoint) readOutcomes(ctx context.Context) error {
+	o := &s.outcomes
+	if o.isRead {
+		return nil
 	}
-	if len(o.seen) == 0 {
-		return walk
+	walk := points.Walk{Rows: o.rows}
+	walk.Batches = func(row *tier.Row, batches []byte) error { return o.seen[row.Key].Read(batches) }
+	walk.Gap = func(row *tier.Row, _ points.Gap) error {
+		clear(o.seen[row.Key]) // the gap may have had later states
+		o.inDoubt = true
+		return nil
 	}
-	both := points.Walk{Rows: slices.Concat(walk.Rows, o.rows)}
-	both.Batches = func(row *tier.Row, batches []byte) error {
-		if seen := o.seen[row.Key]; seen != nil {
-			return seen.Read(batches)
-		}
-		return walk.Batches(row, batches)
-	}
-	both.Gap = func(row *tier.Row, gap points.Gap) error {
-		if seen := o.seen[row.Key]; seen != nil {
-			clear(seen) // the gap may have had later states
-			o.inDoubt = true
-			return nil
-		}
-		return walk.Gap(row, gap)
-	}
-	return both
+	_, err := s.from.Walk(ctx, s.point, walk)
+	o.isRead = err == nil
+	return err
 }
 
 // outcome is how a transaction ends that is open at a point.

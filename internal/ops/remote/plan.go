@@ -20,6 +20,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
@@ -33,16 +34,20 @@ type RestoreOptions struct {
 	StartAt map[int32]int64
 	// Expired also takes the records that retention has dropped, as far as the bucket still has them.
 	Expired bool
+	// WithCommits also restores the committed offsets that a point has.
+	WithCommits bool
 	// Timeout bounds one step at the cluster.
 	Timeout time.Duration
 }
 
-// Restore is the plan of a restore. Making it changes nothing.
+// Restore is the plan of a restore. Making it changes nothing, but pins its restore point until Close.
 type Restore struct {
 	// Source describes the old topic. If Point is set, it has an ID only if that was tiered.
 	Source *Prefix      `json:"source"`
 	Point  *SourcePoint `json:"point,omitempty"`
 	Topic  string       `json:"topic"`
+	// Ordinary is set if the records go to the brokers' disks. Otherwise the topic is tiered.
+	Ordinary bool `json:"ordinary,omitempty"`
 	// Resumes is set if an earlier restore has copied a part.
 	Resumes  bool              `json:"resumes"`
 	Replicas int16             `json:"replication_factor"`
@@ -52,6 +57,10 @@ type Restore struct {
 	Expired []Expired `json:"expired,omitempty"`
 	// Damage has the gaps: those that the listings show, and after Copy all.
 	Damage []Damage `json:"damage,omitempty"`
+	// Commits are those of the point. They are restored if WithCommits is set, but for the groups in Uncommitted.
+	Commits     []Commit `json:"commits,omitempty"`
+	WithCommits bool     `json:"with_commits,omitempty"`
+	Uncommitted []string `json:"uncommitted_groups,omitempty"`
 	// Notes and Warnings are sentences. A warning tells of harm.
 	Notes    []string `json:"notes"`
 	Warnings []string `json:"warnings"`
@@ -60,9 +69,13 @@ type Restore struct {
 	here        *cluster.Reader
 	timeout     time.Duration
 	partitions  []*partition
-	target      *Prefix
-	epoch       int32 // the highest that the source has
+	target      *Prefix    // of a tiered topic
+	topicID     types.UUID // of an ordinary topic, once it exists
+	epoch       int32      // the highest that the source has
 	withExpired bool
+	pin         *points.Pin
+	// isUnfinished is set while another run would find work to go on with.
+	isUnfinished bool
 }
 
 // DamageError means that a restore would drop what an earlier one has saved of a source that has lost it since.
@@ -237,6 +250,9 @@ func (r *Restore) fit(ctx context.Context, o RestoreOptions, brokers int) (inFor
 	if r.Settings, err = settingsFor(r.Source.described.Settings, o.Settings); err != nil {
 		return nil, err
 	}
+	if r.Ordinary {
+		delete(r.Settings, tiering.EnableSetting)
+	}
 	had := r.Source.described.ReplicationFactor
 	r.Replicas = cmp.Or(o.Replicas, int16(min(int(max(had, 0)), brokers)), -1)
 	got, err := r.create(ctx, true)
@@ -250,14 +266,18 @@ func (r *Restore) fit(ctx context.Context, o RestoreOptions, brokers int) (inFor
 	case o.Replicas == 0 && r.Replicas < had:
 		r.warn("The topic had %d replicas and gets %d, because this cluster has %s.", had, r.Replicas, words.Of(brokers, "broker"))
 	case r.Replicas == 1 && brokers > 1:
-		r.warn("With one replica, the loss of one disk loses the records that are not yet uploaded.")
+		r.warn("With one replica, the loss of one disk loses the records that the bucket does not have.")
 	}
 	needed, _ := strconv.Atoi(strings.TrimSpace(cmp.Or(got.Settings[minISR], r.Settings[minISR])))
 	if _, chosen := o.Settings.Set[minISR]; !chosen && r.Replicas > 0 && needed > int(r.Replicas) {
 		r.Settings[minISR] = strconv.Itoa(int(r.Replicas))
 		r.warn("%s is %d in place of %d, because the topic has no more replicas.", minISR, r.Replicas, needed)
 	}
-	return r.withBrokersRetention(ctx, got.Settings), nil
+	inForce = r.withBrokersRetention(ctx, got.Settings)
+	if r.Point != nil {
+		r.keepInherited(inForce, o.Settings)
+	}
+	return inForce, nil
 }
 
 // withBrokersRetention corrects the answer of CreateTopics, which has the defaults of the controller's file. The answer
@@ -310,11 +330,20 @@ func (r *Restore) create(ctx context.Context, dry bool) (admin.NewTopic, error) 
 	ctx, cancel := context.WithTimeout(ctx, r.timeout)
 	defer cancel()
 	t := admin.NewTopic{Name: r.Topic, Partitions: r.Source.Partitions, Replicas: r.Replicas, Settings: maps.Clone(r.Settings)}
-	t.Settings[tiering.RestoreSetting] = tiering.Restore{ID: r.target.ID, Epoch: r.epoch}.String()
+	needs := "tiered storage (docs/operations/tiered.md)"
+	if r.Ordinary {
+		needs = "to allow mirrors, because the topic is one until it has all records"
+		maps.Copy(t.Settings, r.Point.asMirror().Values())
+	} else {
+		t.Settings[tiering.RestoreSetting] = tiering.Restore{ID: r.target.ID, Epoch: r.epoch}.String()
+	}
 	if predecessors := r.lineage().String(); predecessors != "" {
 		t.Settings[lineage.Setting] = predecessors
 	}
-	got, _, err := admin.Create(ctx, r.here, t, dry)
+	got, id, err := admin.Create(ctx, r.here, t, dry)
+	if !dry {
+		r.topicID = id
+	}
 	if errors.Is(err, kerr.InvalidConfig) && t.Settings[lineage.Setting] != "" { // a controller of release 0.4.0 knows no lineage
 		delete(t.Settings, lineage.Setting)
 		got, _, err = admin.Create(ctx, r.here, t, dry)
@@ -323,7 +352,7 @@ func (r *Restore) create(ctx context.Context, dry bool) (admin.NewTopic, error) 
 		return got, &RefusedError{Why: "topic " + r.Topic + " exists in this cluster", Fix: "restore under another name with --as"}
 	}
 	if refused, ok := errors.AsType[*cluster.Error](err); ok && errors.Is(err, kerr.InvalidConfig) {
-		refused.Fix = "--config and --unset change the settings that the topic had; the cluster needs tiered storage (docs/operations/tiered.md)"
+		refused.Fix = "--config and --unset change the settings that the topic had; the cluster needs " + needs
 	}
 	return got, err
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/node/storage/points"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
@@ -37,9 +38,9 @@ type PointChoice struct {
 type sample struct {
 	index int // in pointSearch.listed
 	point *tier.Point
-	// id is zero if the point lacks the topic. stateID is that of __transaction_state.
-	id, stateID types.UUID
-	topic       tier.Topic
+	// id is zero if the point lacks the topic. stateID is that of __transaction_state, and offsetsID of __consumer_offsets.
+	id, stateID, offsetsID types.UUID
+	topic                  tier.Topic
 }
 
 func (s *sample) hasTopic() bool { return !s.id.IsZero() }
@@ -60,6 +61,9 @@ func sampleOf(point *tier.Point, name string) (*sample, error) {
 			if r.Name == types.TransactionStateTopic {
 				s.stateID = r.TopicID
 			}
+			if r.Name == types.ConsumerOffsetsTopic {
+				s.offsetsID = r.TopicID
+			}
 		case *recordschema.PartitionRecord:
 			if r.TopicID == s.id {
 				s.topic.Partitions++
@@ -70,6 +74,10 @@ func sampleOf(point *tier.Point, name string) (*sample, error) {
 				s.topic.Settings[r.Name] = *r.Value
 			}
 		}
+	}
+	mirror, _ := mirroring.ParseSettings(s.topic.Settings)
+	if _, isRestoring := mirror.RestorePointMs(); isRestoring { // an earlier point has all of it
+		s.id = types.UUID{}
 	}
 	return s, nil
 }

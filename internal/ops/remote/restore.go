@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
@@ -15,8 +16,38 @@ import (
 // pollInterval is the pause between two questions to the new leaders.
 const pollInterval = 200 * time.Millisecond
 
-// Target returns the new prefix. Unless the restore resumes, each plan has another.
-func (r *Restore) Target() string { return r.target.String() }
+// Target returns the new prefix, or "" for an ordinary topic. Unless the restore resumes, each plan has another.
+func (r *Restore) Target() string {
+	if r.Ordinary {
+		return ""
+	}
+	return r.target.String()
+}
+
+// Run carries the plan out. After an error, a new plan goes on where this one has ended. progress may be nil.
+func (r *Restore) Run(ctx context.Context, progress func(done, total int64)) error {
+	err := r.run(ctx, progress)
+	r.isUnfinished = err != nil
+	return err
+}
+
+func (r *Restore) run(ctx context.Context, progress func(done, total int64)) error {
+	if r.Ordinary {
+		if err := r.load(ctx, progress); err != nil {
+			return err
+		}
+		r.restoreCommits(ctx)
+		return r.storeLineage(ctx, mirroring.SettingNames())
+	}
+	if err := r.Copy(ctx, progress); err != nil {
+		return err
+	}
+	if err := r.Create(ctx); err != nil {
+		return err
+	}
+	r.restoreCommits(ctx)
+	return nil
+}
 
 // Create gives the finished copy to a new topic.
 func (r *Restore) Create(ctx context.Context) error {
@@ -90,9 +121,9 @@ func JudgeServed(r cover.Reading[Served]) cover.Verdict {
 	return cover.Judge(r, func(s Served) bool { return len(s.Elsewhere) > 0 })
 }
 
-// Judge passes if the copy has no gap, and every leader continues it.
+// Judge passes if the copy has no gap, every leader continues it, and no group has refused its commits.
 func (r *Restore) Judge(served cover.Reading[Served]) cover.Verdict {
-	if len(r.Damage) > 0 {
+	if len(r.Damage) > 0 || len(r.Uncommitted) > 0 {
 		return cover.Judge(served, func(Served) bool { return true })
 	}
 	return JudgeServed(served)
@@ -118,29 +149,32 @@ func (r *Restore) askLeaders(ctx context.Context, visited map[int32]bool) cover.
 	logs, _ := cover.Seen(r.here.Bounds(asking, r.Topic)) // Find has the same errors
 	served := Served{Ranges: []Range{}}
 	var gaps cover.Gaps
-	for _, p := range r.partitions {
-		want := p.extent()
-		start, err := logs.Find(logs.LogStart, r.Topic, p.number)
-		end, endErr := logs.Find(logs.HighWatermark, r.Topic, p.number)
+	for i, want := range r.Ranges {
+		needsVisit := want.End > 0 && !r.Ordinary
+		start, err := logs.Find(logs.LogStart, r.Topic, want.Partition)
+		end, endErr := logs.Find(logs.HighWatermark, r.Topic, want.Partition)
 		if err == nil {
 			err = endErr
 		}
-		if err == nil && want.End > 0 && !visited[p.number] {
+		if err == nil && needsVisit && !visited[want.Partition] {
 			var listing tier.Listing
-			listing, err = r.b.listing(ctx, tier.PartitionFolder(r.target.folder(), p.number))
-			_, visited[p.number] = listing.Fences(r.epoch)
+			listing, err = r.b.listing(ctx, tier.PartitionFolder(r.target.folder(), want.Partition))
+			_, visited[want.Partition] = listing.Fences(r.epoch)
 		}
-		what := "the leader of " + cluster.TopicPartition{Topic: r.Topic, Partition: p.number}.String()
+		what := "the leader of " + cluster.TopicPartition{Topic: r.Topic, Partition: want.Partition}.String()
 		switch {
 		case err != nil:
 			gaps = append(gaps, cluster.GapOf(what, err))
-		case want.End > 0 && !visited[p.number]:
-			served.Elsewhere = append(served.Elsewhere, p.number)
+		case needsVisit && !visited[want.Partition]:
+			served.Elsewhere = append(served.Elsewhere, want.Partition)
 		case end.Offset < want.End || start.Offset < want.Start:
 			why := fmt.Sprintf("its log is from %d to %d, and the copy from %d to %d", start.Offset, end.Offset, want.Start, want.End)
 			gaps = append(gaps, cover.Gap{Cause: cover.NotRead, What: what, Why: why})
+		case r.Ordinary:
+			want.Start = min(start.Offset, want.End)
+			served.Ranges = append(served.Ranges, want)
 		default:
-			left := partition{number: p.number, manifest: p.manifest.StartingAt(min(start.Offset, want.End))}
+			left := partition{number: want.Partition, manifest: r.partitions[i].manifest.StartingAt(min(start.Offset, want.End))}
 			served.Ranges = append(served.Ranges, left.extent())
 		}
 	}

@@ -57,11 +57,16 @@ type Step struct {
 	// start.
 	Batches []byte
 	Start   int64
+	// Loads marks a step of a restore (NextOfLoad).
+	Loads bool
 }
 
 // Fits reports whether the step may change the log now. The state may have changed while the source was asked, so the
 // caller holds the lock under which it changes, from before this call until the step is carried out.
 func (s Step) Fits(l Local) bool {
+	if s.Loads {
+		return l.State == mirroring.Stopped && l.End == s.End
+	}
 	if s.Action == StartAgain && l.State != mirroring.Starting {
 		return false
 	}

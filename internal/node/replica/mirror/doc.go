@@ -7,8 +7,8 @@
 //
 // Invariants:
 //   - Nothing is appended before the comparison, unless one side no longer has the batch.
-//   - A Step changes the log only if Step.Fits says so under the lock of the append. It never does in the state
-//     stopped.
+//   - A Step changes the log only if Step.Fits says so under the lock of the append. In the state stopped, only the
+//     load of a restore does.
 //   - Only StartAgain removes records, and only in the state starting. A copy that has been found ahead of the source,
 //     or different from it, never starts again. A new leader cannot know of that, so it starts again only after a
 //     comparison of its own, or when a person says so.

@@ -1,0 +1,37 @@
+package remote
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/points"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+)
+
+// brokerNames has the topic settings that decide which records stay or are accepted, with the names of their defaults.
+var brokerNames = map[string]string{
+	"cleanup.policy":         "log.cleanup.policy",
+	"delete.retention.ms":    "log.cleaner.delete.retention.ms",
+	"max.compaction.lag.ms":  "log.cleaner.max.compaction.lag.ms",
+	"max.message.bytes":      "message.max.bytes",
+	"message.timestamp.type": "log.message.timestamp.type",
+	"min.compaction.lag.ms":  "log.cleaner.min.compaction.lag.ms",
+	"retention.bytes":        "log.retention.bytes",
+	"retention.ms":           "log.retention.ms",
+}
+
+// keepInherited gives the topic the values that it had inherited at the point, where this cluster's defaults differ. It
+// puts them into inForce too.
+func (r *Restore) keepInherited(inForce map[string]string, change cluster.Change) {
+	old := points.NotesOf(r.Point.point).Settings
+	for _, name := range slices.Sorted(maps.Keys(brokerNames)) {
+		was, isKnown := old[brokerNames[name]]
+		_, isSet := r.Settings[name]
+		if !isKnown || isSet || was == inForce[name] || slices.Contains(change.Unset, name) {
+			continue
+		}
+		r.Settings[name] = was
+		inForce[name] = was
+		r.tell("The topic had %s=%s from its cluster, and gets it as its own setting.", name, was)
+	}
+}
