@@ -106,6 +106,7 @@ func (b *builder) buildPoints() []*template {
 	}
 	files, err := readTree(cluster.root, bucketDir)
 	b.must(err)
+	delete(files, path.Join(bucketDir, tier.RestoreFolder(rig.ClusterID), "broker-1")) // the second need not wait for that report
 	return []*template{taken, {where: restoring, size: 3, files: files, ledger: taken.ledger, history: h}}
 }
 

@@ -37,6 +37,12 @@ func (p *Progress) Done(n int64) {
 	fmt.Fprintf(p.a.Err, "\r%s\x1b[K", progressText(p.what, n, p.total, now.Sub(p.begin)))
 }
 
+// Text returns the line that Done shows, for a log.
+func (p *Progress) Text(n int64) string { return progressText(p.what, n, p.total, time.Since(p.begin)) }
+
+// SetTotal corrects the number of things.
+func (p *Progress) SetTotal(total int64) { p.total = total }
+
 // End removes the line from the terminal, until Done is called again.
 func (p *Progress) End() {
 	if !p.shown.IsZero() {

@@ -25,11 +25,12 @@ type Restorer interface {
 
 const restoreHelp = `Makes a new cluster from a restore point of CLUSTER, which "tidemark backup list" names. Run it on a stopped node with
 empty data directories, as the user of the server; then start the node with "tidemark server". The bucket is
-remote.log.storage.url of the node's settings. The objects of CLUSTER are only read, so it may still be running.
+remote.log.storage.url of the node's settings. CLUSTER may still be running, and keeps the point meanwhile. Stop the
+applications that would reach the new cluster first.
 
-Begin with the first controller that the settings list. There the command reads and checks the whole point, shows what
-is lost, and asks. It then prints the command for the other nodes, which carry out the same plan without a question.
-If a restore is interrupted, run it again.
+Begin with the first controller that the settings list. There the command shows what is lost, and asks. It then prints
+the command for the other nodes, which carry out the same plan at the same time, without a question. Each checks the
+records that it downloads. If a restore is interrupted, the same command goes on where it was.
 
 The new cluster gets a new id: that of --cluster-id, of the ` + FormatFile + ` from a new "tidemark cluster init", of the
 environment, or a random one. Users keep the passwords that they had at the point, except those of --add-scram and the
@@ -40,7 +41,7 @@ is restored, but damage in the bucket has cost records. See docs/operations/back
 
 // RestoreCommand returns the restore command of "tidemark backup".
 func RestoreCommand(a *app.App, node Restorer) *cobra.Command {
-	r := &restoreRun{a: a}
+	r := &restoreRun{a: a, progress: restoreProgress{a: a}}
 	var point app.PointFlags
 	var users []string
 	cmd := &cobra.Command{
@@ -53,6 +54,7 @@ func RestoreCommand(a *app.App, node Restorer) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			r.args.Source = args[0]
 			r.args.AllowPartial = point.AllowPartial
+			r.args.AskedAt = cmd.Flag("at").Value.String()
 			if r.args.At, err = point.At(); err != nil {
 				return err
 			}
@@ -69,6 +71,8 @@ func RestoreCommand(a *app.App, node Restorer) *cobra.Command {
 	point.Bind(cmd)
 	f := cmd.Flags()
 	f.StringVar(&r.src.Flags.DataDir, "data-dir", "", "`DIR` for all data (log.dirs), as for the server")
+	f.StringVar(&r.args.From, "from", "", "`URL` of another bucket that has CLUSTER, and may be read-only; with the keys of the AWS variables, or else the node's")
+	f.BoolVar(&r.args.Verify, "verify", false, "download and check all records for the plan, also the tiered ones, and leave damaged slices out")
 	f.Int32SliceVar(&r.args.Brokers, "brokers", nil, "`IDS` of all brokers of the new cluster; without it, a single node takes all, and a cluster has the brokers of the point")
 	f.StringVar(&r.args.Format.ClusterID, "cluster-id", "", "`ID` of the new cluster; the first controller prints it for the other nodes")
 	f.StringArrayVar(&users, "add-scram", nil, "a `USER` to add or to give a new password, as SCRAM-SHA-512=[name=N,password=P]; only on the first controller")
@@ -90,9 +94,10 @@ type restoreRun struct {
 	// isPlanned is set if this run has made the plan and shown it. declined is the error of the question.
 	isPlanned bool
 	declined  error
+	// shownGaps are those of that plan. The download may find more.
+	shownGaps []config.LostRange
 
-	step     string
-	progress *app.Progress
+	progress restoreProgress
 }
 
 // restored is the result of a restore, or its plan if Done is false.
@@ -105,9 +110,11 @@ type restored struct {
 func (r *restoreRun) run(ctx context.Context, node Restorer) error {
 	owners := r.dirsOfOtherUsers()
 	r.args.Confirm = r.confirm
-	r.args.Progress = r.showProgress
+	r.args.Progress = r.progress.show
+	r.args.Setback = r.progress.setback
+	r.args.Begins = r.begin
 	plan, err := node.Restore(ctx, r.cfg, r.args)
-	r.endProgress()
+	r.progress.end()
 	switch {
 	case r.declined != nil && r.a.JSON():
 		return errors.Join(r.a.Emit(restored{Restoration: plan}), r.declined)
@@ -130,8 +137,9 @@ func (r *restoreRun) run(ctx context.Context, node Restorer) error {
 }
 
 func (r *restoreRun) confirm(plan config.Restoration) error {
-	r.endProgress()
+	r.progress.end()
 	r.isPlanned = true
+	r.shownGaps = plan.Gaps
 	switch {
 	case !r.a.JSON():
 		printRestoration(r.a, plan, time.Now())
@@ -143,18 +151,14 @@ func (r *restoreRun) confirm(plan config.Restoration) error {
 	return r.declined
 }
 
-func (r *restoreRun) showProgress(what string, done, total int64) {
-	if what != r.step {
-		r.endProgress()
-		r.step = what
-		r.progress = r.a.Progress(what, total)
+// begin tells what a node that was not shown the plan must know, and that the others need not wait for the first.
+func (r *restoreRun) begin(plan config.Restoration) {
+	r.progress.end()
+	if !r.isPlanned || r.a.JSON() {
+		printWarnings(&app.App{Out: r.a.Err}, plan)
 	}
-	r.progress.Done(done)
-}
-
-func (r *restoreRun) endProgress() {
-	if r.progress != nil {
-		r.progress.End()
+	if plan.Founds && len(plan.Brokers) > 1 {
+		r.a.Note("the other nodes can begin now: %s", r.commandForOthers(plan))
 	}
 }
 

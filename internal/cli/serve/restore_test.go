@@ -158,3 +158,24 @@ func TestThePlanOfARestoreNamesEveryLossAndTheNextCommands(t *testing.T) {
 		}
 	}
 }
+
+func TestThePlanWarnsBeforeItAsks(t *testing.T) {
+	at := time.UnixMilli(1_700_000_000_007).UTC()
+	node := &fakeRestorer{plan: config.Restoration{
+		Origin: &config.RestoreOrigin{Source: givenID}, Expires: &at, BrokerBytes: map[int32]int64{0: 900, 1: 900}, FreeBytes: new(int64(800)),
+		Partial:  &config.PartialPoint{Stale: []string{"scratch-1"}, Written: []config.LostRange{{Topic: "orders", EndOffset: 900}}},
+		Settings: []config.RestoredSetting{{Name: "log.retention.ms", Was: "-1", Stored: true}, {Name: "other", Was: "1", Here: "2"}},
+	}}
+	out, _ := restoreIn(t, t.TempDir(), node, "--at", "2h")
+	for _, want := range []string{
+		"restored, from cluster " + givenID, "--allow-partial", "orders (900)", "scratch-1", "expires from 2023-11-14T22:13:20.007Z",
+		"have only 800 B free", "log.retention.ms=-1", "other was 1, and is 2",
+	} {
+		if !strings.Contains(out, want) || node.args.AskedAt != "2h" {
+			t.Errorf("the output for --at %s lacks %q:\n%s", node.args.AskedAt, want, out)
+		}
+	}
+	if out, _ := restoreIn(t, t.TempDir(), &fakeRestorer{}, "--yes"); strings.Contains(out, "warning") || !strings.Contains(out, "Stop the applications") {
+		t.Errorf("a plain restore says:\n%s", out)
+	}
+}

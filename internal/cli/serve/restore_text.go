@@ -34,9 +34,7 @@ func printRestoration(a *app.App, p config.Restoration, now time.Time) {
 	a.Printf("the restore point of cluster %s is of %s\n", p.Source, moment.Describe(p.At, now))
 	a.Printf("the new cluster gets %s with %s, on the brokers %s\n", words.Of(p.Topics, "topic"), words.Of(p.Partitions, "partition"), app.Ints(p.Brokers))
 	a.Printf("one replica of all partitions takes %s on the disks\n", words.Bytes(p.DownloadBytes))
-	if p.CopyBytes > 0 {
-		a.Printf("%s of tiered records are copied within the bucket\n", words.Bytes(p.CopyBytes))
-	}
+	printSizes(a, p)
 	a.Printf("\nwhat is lost:\n")
 	a.Printf("  - everything that was acknowledged after %s: records, commits, and changes of topics, users and ACLs\n", p.At.Format(moment.Layout))
 	if p.Later != nil && len(p.Later.Written) > 0 {
@@ -49,6 +47,56 @@ func printRestoration(a *app.App, p config.Restoration, now time.Time) {
 	a.Printf("  - the nodes' own files, which no point has: settings, certificates, keys, and the client files of mirrors\n")
 	printChanges(a, p)
 	a.Printf("\n")
+	printWarnings(a, p)
+}
+
+func printSizes(a *app.App, p config.Restoration) {
+	if len(p.BrokerBytes) > 1 {
+		var sizes []string
+		for _, id := range p.Brokers {
+			sizes = append(sizes, fmt.Sprintf("%s on broker %d", words.Bytes(p.BrokerBytes[id]), id))
+		}
+		a.Printf("all replicas take %s\n", someOf(sizes))
+	}
+	switch {
+	case p.CopyBytes > 0 && p.Verified:
+		a.Printf("%s of tiered records are copied\n", words.Bytes(p.CopyBytes))
+	case p.CopyBytes > 0:
+		a.Printf("%s of tiered records are copied as they are; --verify checks them first\n", words.Bytes(p.CopyBytes))
+	}
+}
+
+// printWarnings names the reasons to stop, and to choose another point, cluster or disk.
+func printWarnings(a *app.App, p config.Restoration) {
+	if o := p.Origin; o != nil && p.Founds {
+		a.Printf("warning: cluster %s was itself restored, from cluster %s as of %s. If it is a rehearsal, restore that one\n",
+			p.Source, o.Source, o.At.Format(moment.Layout))
+	}
+	if later := p.Partial; later != nil && p.Founds {
+		a.Printf("warning: --allow-partial takes a later point, of %s\n", later.At.Format(moment.Layout))
+		printList(a, "it has later offsets in", writtenByTopic(later.Written))
+		printList(a, "it lacks only the end of these partitions, so that their transactions may be torn", later.Stale)
+	}
+	if p.Expires != nil {
+		a.Printf("warning: the point cannot be pinned. If cluster %s still runs, it expires from %s on; raise backup.keep.ms there "+
+			"if the restore takes longer\n", p.Source, p.Expires.Format(moment.Layout))
+	}
+	if needed := p.BrokerBytes[p.NodeID]; p.FreeBytes != nil && needed > *p.FreeBytes-*p.FreeBytes/10 {
+		a.Printf("warning: the logs of node %d take %s, and its disks have only %s free\n", p.NodeID, words.Bytes(needed), words.Bytes(*p.FreeBytes))
+	}
+}
+
+func printRestoredSettings(a *app.App, p config.Restoration) {
+	if p.LacksSettings {
+		a.Printf("  - the point lacks the values of the old nodes' files: check defaults such as log.retention.ms before you end the hold\n")
+	}
+	for _, s := range p.Settings {
+		if s.Stored {
+			a.Printf("  - %s=%s, as in the old cluster, is stored for all brokers and wins over their files\n", s.Name, s.Was)
+		} else {
+			a.Printf("  - %s was %s, and is %s by the settings of this node\n", s.Name, s.Was, s.Here)
+		}
+	}
 }
 
 // writtenByTopic counts offsets, and not records: markers of transactions have offsets too.
@@ -83,7 +131,8 @@ func printDamage(a *app.App, p config.Restoration) {
 
 func printChanges(a *app.App, p config.Restoration) {
 	a.Printf("\nwhat else changes:\n")
-	a.Printf("  - the cluster has a new id, and transactional producers from before the point are fenced: restart the clients\n")
+	a.Printf("  - the cluster has a new id, and transactional producers from before the point are fenced\n")
+	printRestoredSettings(a, p)
 	printList(a, "these topics get fewer replicas than they had", p.FewerReplicas)
 	printList(a, "these users get the password that you have given, or that of "+FormatFile, p.NewPasswords)
 	if p.Later != nil {
@@ -99,6 +148,17 @@ type nextStep struct {
 	Command string `json:"command"`
 }
 
+func (r *restoreRun) commandForOthers(p config.Restoration) string {
+	command := "tidemark backup restore " + words.Shell(p.Source) + " --cluster-id " + words.Shell(p.ClusterID)
+	if r.args.From != "" {
+		command += " --from " + words.Shell(r.args.From)
+	}
+	if r.src.FileName != "" {
+		command += " --config FILE"
+	}
+	return command
+}
+
 func (r *restoreRun) nextSteps(p config.Restoration, owners []ownedDir) (steps []nextStep) {
 	for _, d := range owners {
 		steps = append(steps, nextStep{
@@ -108,16 +168,14 @@ func (r *restoreRun) nextSteps(p config.Restoration, owners []ownedDir) (steps [
 	}
 	isOnlyNode := r.cfg.Alone && slices.Equal(p.Brokers, []int32{p.NodeID})
 	if p.Founds && !isOnlyNode {
-		command := "tidemark backup restore " + words.Shell(p.Source) + " --cluster-id " + words.Shell(p.ClusterID)
-		if r.src.FileName != "" {
-			command += " --config FILE"
-		}
+		command := r.commandForOthers(p)
 		steps = append(steps, nextStep{What: "Restore each other broker and controller, with its own settings, before its first start", Command: command})
 	}
 	start := nextStep{What: "Start this node", Command: "tidemark server" + sourceFlags(r.src)}
 	if !isOnlyNode {
 		start.What = "Start this node, and each other one when it is restored"
 	}
+	start.What = "Stop the applications that would reach the new cluster first: a consumer that runs on may skip records.\n" + start.What
 	return append(steps, start, nextStep{
 		What: "Until you end the hold, retention, compaction, the expiry of committed offsets and mirrors stand still, and the disks fill.\n" +
 			"Afterwards, records that are older than their retention are deleted. Look at the cluster, and then end it",
@@ -127,7 +185,7 @@ func (r *restoreRun) nextSteps(p config.Restoration, owners []ownedDir) (steps [
 
 func (r *restoreRun) printResult(out restored) {
 	a := r.a
-	if !r.isPlanned && len(out.Gaps) > 0 {
+	if !slices.Equal(out.Gaps, r.shownGaps) {
 		a.Printf("what the bucket has lost:\n")
 		printDamage(a, out.Restoration)
 	}

@@ -6,8 +6,14 @@ import "time"
 type Restore struct {
 	// Source is the id of the cluster that has written the restore points.
 	Source string
+	// From is the URL of the bucket that has them, unless that is the node's own.
+	From string
 	// At is the latest instant that will do. The zero value means the newest point.
 	At time.Time
+	// AskedAt is At as it was typed. The same text means the same restore, also if it is an age.
+	AskedAt string
+	// Verify makes the plan download and check all records.
+	Verify bool
 	// AllowPartial lets a point count in which some partitions are stale.
 	AllowPartial bool
 	// Brokers are the ids of the new cluster's brokers. Without them, a single node takes all, and a cluster has those of the
@@ -20,6 +26,10 @@ type Restore struct {
 	Confirm func(Restoration) error
 	// Progress, unless it is nil, is told how far a long step has come.
 	Progress func(what string, done, total int64)
+	// Begins, unless it is nil, is told when the bucket has the plan and the node begins to fill its disks.
+	Begins func(Restoration)
+	// Setback, unless it is nil, is told why the restore waits or repeats work. It is called from many goroutines.
+	Setback func(error)
 }
 
 // Restoration is the plan of a restore. The first controller makes it, and the other nodes find it in the bucket.
@@ -30,12 +40,31 @@ type Restoration struct {
 	Point   string    `json:"point"`
 	At      time.Time `json:"at"`
 	Brokers []int32   `json:"brokers"`
+	// AskedAt and Verified are from the arguments.
+	AskedAt  string `json:"asked_at"`
+	Verified bool   `json:"verified"`
+	// Origin is nil unless the source was itself restored.
+	Origin *RestoreOrigin `json:"source_origin"`
+	// Expires is when a running source may delete the point. It is nil if a pin prevents that.
+	Expires *time.Time `json:"point_expires"`
+
+	// Generation is above that of every known restore, or 0 in the plan of an older release. Ids and epochs also jump over the
+	// SkippedGenerations between the source's and this one.
+	Generation         int32 `json:"generation"`
+	SkippedGenerations int32 `json:"skipped_generations"`
+	// LaterSchemaContexts are those in which the source has given ids up to its newest point.
+	LaterSchemaContexts []string `json:"later_schema_contexts"`
 
 	Topics     int `json:"topics"`
 	Partitions int `json:"partitions"`
 	// DownloadBytes is the size of one replica of all partitions on the disks. CopyBytes are copied within the bucket.
 	DownloadBytes int64 `json:"download_bytes"`
 	CopyBytes     int64 `json:"copy_bytes"`
+	// BrokerBytes is what each broker downloads.
+	BrokerBytes map[int32]int64 `json:"broker_bytes"`
+	// Settings come from the old nodes' files. LacksSettings is set if the point does not have those.
+	Settings      []RestoredSetting `json:"settings"`
+	LacksSettings bool              `json:"lacks_settings"`
 	// FewerReplicas are the topics that get fewer replicas than they had.
 	FewerReplicas []string `json:"topics_with_fewer_replicas"`
 	// NewPasswords are the users of Restore.Format.
@@ -50,10 +79,14 @@ type Restoration struct {
 	Gaps    []LostRange     `json:"gaps"`
 	// Later is nil unless the bucket has a later point.
 	Later *LaterPoint `json:"later_point"`
+	// Partial is nil unless Restore.AllowPartial would take a later point.
+	Partial *PartialPoint `json:"partial_point"`
 
 	// NodeID is the node on which the command runs. Founds is set if that is the first controller.
 	NodeID int32 `json:"node_id"`
 	Founds bool  `json:"founds"`
+	// FreeBytes is the room in its data directories before the restore, or nil if that is unknown.
+	FreeBytes *int64 `json:"free_bytes"`
 	// Replicas counts the logs that this node has got. Done means that it may start.
 	Replicas int  `json:"replicas"`
 	Done     bool `json:"done"`
@@ -83,4 +116,27 @@ type LaterPoint struct {
 	Topics []string `json:"returning_topics"`
 	Users  []string `json:"returning_users"`
 	ACLs   []string `json:"returning_acls"`
+}
+
+// PartialPoint is a later point that lacks the ends of the Stale partitions.
+type PartialPoint struct {
+	At time.Time `json:"at"`
+	// Written are the offsets that it has beyond the point of the plan.
+	Written []LostRange `json:"written"`
+	Stale   []string    `json:"stale_partitions"`
+}
+
+// RestoreOrigin is the point from which a cluster was restored.
+type RestoreOrigin struct {
+	Source string    `json:"source_cluster_id"`
+	At     time.Time `json:"at"`
+}
+
+// RestoredSetting is a broker setting whose value Was in force in the old cluster. The first controller's own settings give
+// it the value Here. If it is Stored, the new cluster gets the old value as its default.
+type RestoredSetting struct {
+	Name   string `json:"name"`
+	Was    string `json:"was"`
+	Here   string `json:"here"`
+	Stored bool   `json:"stored"`
 }

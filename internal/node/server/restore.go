@@ -17,10 +17,11 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum/membership"
 	"github.com/tidemark-io/tidemark/internal/node/network"
 	"github.com/tidemark-io/tidemark/internal/node/replica"
-	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
+	"github.com/tidemark-io/tidemark/internal/node/storage/points"
+	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
@@ -30,16 +31,22 @@ import (
 const restoringFile = "restoring"
 
 // Restore fills the empty directories of a node from a restore point. The first controller makes the plan, and must have
-// finished before the other nodes begin. An interrupted restore can be repeated.
+// stored it before the other nodes begin. An interrupted restore goes on when it is repeated.
 func Restore(ctx context.Context, cfg config.ServerConfig, args config.Restore) (config.Restoration, error) {
 	return newServer(cfg, Options{}).restore(ctx, args)
 }
 
 func (s *Server) restore(ctx context.Context, args config.Restore) (config.Restoration, error) {
 	cfg := s.cfg
+	if cfg.Alone && len(args.Brokers) == 0 {
+		args.Brokers = []int32{cfg.NodeID}
+	}
 	r := &restorer{Server: s, args: args, founds: cfg.Alone || len(cfg.Listed) > 0 && cfg.Listed[0].Own}
 	err := r.run(ctx)
-	if r.plan == nil {
+	if r.plan != nil {
+		r.plan.Close(ctx, r.hasBegun || r.repeats || !r.founds)
+	}
+	if !r.hasPlan {
 		return config.Restoration{}, err
 	}
 	return r.plan.Restoration, err
@@ -52,17 +59,25 @@ type restorer struct {
 	founds bool
 	// repeats is set if an earlier restore of this node was interrupted.
 	repeats bool
-	newID   string
-	store   objstore.Store
-	plan    *restore.Plan
-	// isStored is set if the bucket has the plan.
-	isStored bool
+	// continues is set if the logs of that restore stay. hasBegun is set once this one changes the disks.
+	continues, hasBegun bool
+	newID               string
+	store               objstore.Store
+	plan                *restore.Plan
+	// hasPlan is set once the plan is complete, and isStored if an earlier run or another node has stored it.
+	hasPlan, isStored bool
 }
 
 func (r *restorer) run(ctx context.Context) error {
-	for _, step := range []func(context.Context) error{
-		r.checkEmpty, r.chooseID, r.openBucket, r.findPlan, r.beginDirectories, r.storePlan, r.fillDirectories, r.finish,
-	} {
+	if err := runRestoreSteps(ctx, r.checkEmpty, r.chooseID, r.openBuckets); err != nil {
+		return err
+	}
+	patient := objstore.Patiently(ctx, r.args.Setback)
+	return runRestoreSteps(patient, r.findPlan, r.beginDirectories, r.storePlan, r.fillOrBeginAgain, r.finish)
+}
+
+func runRestoreSteps(ctx context.Context, steps ...func(context.Context) error) error {
+	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -86,6 +101,7 @@ func (r *restorer) checkEmpty(context.Context) error {
 		return unread.err
 	}
 	r.repeats = slices.Contains(found.metadata.names, restoringFile)
+	r.continues = r.repeats && slices.Contains(found.metadata.names, continuableFile)
 	isLeftOver := func(d dirContents) bool { return r.repeats && d.formatted }
 	if used, ok := found.find(func(d dirContents) bool { return (d.used || d.metadataLog) && !isLeftOver(d) }); ok {
 		return fmt.Errorf("%w: %s is not empty. A restore makes a new cluster, and overwrites nothing: "+
@@ -116,26 +132,52 @@ func (r *restorer) chooseID(context.Context) error {
 	return err
 }
 
-func (r *restorer) openBucket(context.Context) (err error) {
+// openBuckets asks each store once without patience, so that a wrong address fails at once.
+func (r *restorer) openBuckets(ctx context.Context) (err error) {
 	if r.cfg.Remote.URL == "" {
-		return fmt.Errorf("%w: the settings of this node lack %s, the bucket that has the restore points", config.ErrRefused, config.BucketSetting)
+		return fmt.Errorf("%w: the settings of this node lack %s, the bucket of the new cluster. Without --from, it must have the restore points", config.ErrRefused, config.BucketSetting)
 	}
-	r.store, err = r.newStore()
-	return err
+	if r.store, err = r.newStore(); err != nil {
+		return err
+	}
+	source := points.Bucket{Store: r.store, ClusterID: r.args.Source}
+	target := points.Bucket{Store: r.store, ClusterID: r.newID}
+	if r.args.From != "" {
+		if source.Store, err = r.openOtherBucket(); err != nil {
+			return fmt.Errorf("%w: --from: %w", config.ErrRefused, err)
+		}
+	}
+	for _, b := range []points.Bucket{source, target} {
+		err := objstore.Retry(ctx, func() error {
+			_, err := b.Store.List(ctx, tier.RestoreFolder(b.ClusterID))
+			return err
+		})
+		if err != nil && !errors.Is(err, objstore.ErrBusy) {
+			return err
+		}
+	}
+	r.plan = restore.New(source, target, r.cfg.Node, r.args)
+	return nil
+}
+
+// openOtherBucket takes the keys of the AWS variables, or else those of the node.
+func (r *restorer) openOtherBucket() (objstore.Store, error) {
+	if store, err := objstore.Open(objstore.Options{URL: r.args.From}); err == nil {
+		return store, nil
+	}
+	own := r.cfg.Remote
+	return objstore.Open(objstore.Options{URL: r.args.From, AccessKey: own.AccessKey, SecretKey: own.SecretKey, Role: own.Role})
 }
 
 // findPlan goes on with a plan that is stored, because other nodes may have carried it out.
 func (r *restorer) findPlan(ctx context.Context) (err error) {
-	if r.cfg.Alone && len(r.args.Brokers) == 0 {
-		r.args.Brokers = []int32{r.cfg.NodeID}
-	}
 	if r.founds {
 		if err := restore.CheckUnused(ctx, r.store, r.newID, r.repeats); err != nil {
 			return err
 		}
 	}
 	if !r.founds || r.repeats {
-		r.plan, err = restore.Load(ctx, r.store, r.newID, r.args)
+		err = r.plan.Load(ctx, r.founds || r.cfg.IsBroker)
 		r.isStored = err == nil
 	}
 	switch {
@@ -143,7 +185,7 @@ func (r *restorer) findPlan(ctx context.Context) (err error) {
 		return fmt.Errorf("%w: %w for cluster %s. Restore the first controller of the settings before this node, "+
 			"and check the cluster id and %s", config.ErrRefused, err, r.newID, config.BucketSetting)
 	case r.isStored:
-		r.plan.NodeID, r.plan.Founds = r.cfg.NodeID, r.founds
+		r.takePlan()
 		return nil
 	case err != nil && !errors.Is(err, restore.ErrNoPlan):
 		return err
@@ -152,8 +194,8 @@ func (r *restorer) findPlan(ctx context.Context) (err error) {
 }
 
 func (r *restorer) makePlan(ctx context.Context) error {
-	plan, err := restore.Make(ctx, r.store, r.newID, r.args)
-	if err != nil {
+	plan := r.plan
+	if err := plan.Make(ctx); err != nil {
 		return err
 	}
 	if r.cfg.IsBroker && !slices.Contains(plan.Brokers, r.cfg.NodeID) {
@@ -163,63 +205,46 @@ func (r *restorer) makePlan(ctx context.Context) error {
 	if err := unsupportedFeatures(plan.Image.Features); err != nil {
 		return fmt.Errorf("%w: the point is from a newer release: %w", config.ErrRefused, err)
 	}
-	r.plan = plan
-	r.plan.NodeID, r.plan.Founds = r.cfg.NodeID, true
+	r.takePlan()
 	return r.args.Confirm(r.plan.Restoration)
 }
 
-// beginDirectories leaves directories that are formatted and marked, and have nothing else.
-func (r *restorer) beginDirectories(context.Context) error {
-	return r.lockDirectories(r.directoryOptions(r.newID, true), func() error {
-		if !r.repeats {
-			return r.markRestoring()
-		}
-		for _, d := range r.dirs.Dirs {
-			if err := r.removeEarlierRestore(d); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}
-
-// markRestoring creates the file in one step. A temporary one would make the directory look used.
-func (r *restorer) markRestoring() error {
-	f, err := r.fs.Create(r.restoringPath())
-	if err != nil {
-		return err
+// takePlan adds what is about this node.
+func (r *restorer) takePlan() {
+	r.hasPlan = true
+	r.continues = r.continues && r.isStored
+	r.plan.NodeID, r.plan.Founds = r.cfg.NodeID, r.founds
+	r.plan.FreeBytes = nil
+	if !r.repeats {
+		r.plan.FreeBytes = r.freeBytes()
 	}
-	return errors.Join(f.Sync(), f.Close(), r.fs.SyncDir(r.cfg.MetadataDir))
-}
-
-func (r *restorer) removeEarlierRestore(d *logdir.Dir) error {
-	names, err := r.fs.List(d.Path)
-	if err != nil {
-		return err
-	}
-	for _, name := range names {
-		isRecord := name == logdir.RecordFile || name == logdir.RecordFile+checkpoint.TempSuffix // it lists the logs
-		holdsOtherDir := slices.ContainsFunc(r.directories(), func(path string) bool { return isWithin(path, d.Join(name)) })
-		if name == restoringFile || logdir.FromFormat(name) && !isRecord || holdsOtherDir {
-			continue
-		}
-		if err := r.fs.RemoveAll(d.Join(name)); err != nil {
-			return err
-		}
-	}
-	return r.fs.SyncDir(d.Path)
-}
-
-func isWithin(path, dir string) bool {
-	relative, err := filepath.Rel(dir, path)
-	return err == nil && filepath.IsLocal(relative)
 }
 
 func (r *restorer) storePlan(ctx context.Context) error {
 	if r.isStored {
 		return nil
 	}
-	return r.plan.Store(ctx, r.args)
+	err := r.plan.Store(ctx)
+	if errors.Is(err, objstore.ErrRefused) && r.args.From == "" {
+		return fmt.Errorf("%w. The new cluster writes to %s; name a bucket that may only be read with --from", err, config.BucketSetting)
+	}
+	return err
+}
+
+// fillOrBeginAgain gives up logs of an earlier run about which there is any doubt, since the bucket has all their records.
+func (r *restorer) fillOrBeginAgain(ctx context.Context) error {
+	if r.args.Begins != nil {
+		r.args.Begins(r.plan.Restoration)
+	}
+	err := r.fillDirectories(ctx)
+	if !r.continues || !errors.Is(err, restore.ErrOtherLogs) {
+		return err
+	}
+	if r.args.Setback != nil {
+		r.args.Setback(err)
+	}
+	r.continues = false
+	return runRestoreSteps(ctx, r.beginDirectories, r.fillDirectories)
 }
 
 // fillDirectories leaves them as a clean stop does.
@@ -243,20 +268,39 @@ func (r *restorer) fillDirectories(ctx context.Context) error {
 	})
 }
 
-func (r *restorer) writeLogs(ctx context.Context) error {
+func (r *restorer) openRestoredLogs() (*log.Manager, error) {
+	if !r.continues {
+		if err := r.createMark(r.continuablePath()); err != nil {
+			return nil, err
+		}
+	}
 	cfg := r.cfg.Log
 	cfg.JournalBytes = 0 // nobody waits for an fsync
 	logs, err := log.OpenManager(log.ManagerOptions{
 		FS: r.fs, Dirs: r.dataDirs(), Config: cfg, Defaults: r.cfg.TopicDefaults, Logger: r.log,
 		MaxOpenFiles: int(min(network.DescriptorLimit(), 1<<20)) / 4,
 	})
+	if !r.continues {
+		return logs, err
+	}
+	if err == nil {
+		if !logs.LostRecords().Any() && logs.Refusal() == nil && len(logs.Strays()) == 0 {
+			return logs, nil
+		}
+		_, err = logs.Close(false)
+	}
+	return nil, errors.Join(restore.ErrOtherLogs, err)
+}
+
+func (r *restorer) writeLogs(ctx context.Context) error {
+	logs, err := r.openRestoredLogs()
 	if err != nil {
 		return err
 	}
-	if r.plan.Replicas, err = r.plan.WriteLogs(ctx, logs, r.cfg.Node, r.args); err == nil {
+	if err = r.plan.WriteLogs(ctx, logs); err == nil {
 		err = replica.SaveHighWatermarks(r.dataDirs(), logs)
 	}
-	clean, closeErr := logs.Close(err == nil)
+	clean, closeErr := logs.Close(true) // also after an error, for the next run
 	if err = errors.Join(err, closeErr); err == nil && len(clean) < len(r.dataDirs()) {
 		err = errors.New("a data directory has failed")
 	}
@@ -286,14 +330,24 @@ func (r *restorer) writeMetadataLog() error {
 	if err != nil {
 		return err
 	}
-	return stopped.Refound(recovered(im, nil))
+	return stopped.Refound(func(yield func(recordschema.MetadataRecord) bool) {
+		for next := range recovered(im, nil) {
+			if p, ok := next.(*recordschema.PartitionRecord); ok {
+				p.LeaderEpoch += r.plan.SkippedGenerations * skippedLeaderEpochs
+			}
+			if !yield(next) {
+				return
+			}
+		}
+	})
 }
 
 // firstImage adds to the plan's metadata the users of the command, and the producer id at which recovered begins.
 func (r *restorer) firstImage() (*image.Image, error) {
-	im := r.plan.Image
+	im := new(*r.plan.Image)
+	im.ProducerIDs.Next = max(im.ProducerIDs.Next, 0) + int64(r.plan.SkippedGenerations)*skippedProducerIDs
 	state := image.NewState(im)
-	errs := []error{state.Replay(image.FirstProducerIDRecord(max(im.ProducerIDs.Next, 0) + skippedProducerIDs))}
+	errs := []error{state.Replay(image.FirstProducerIDRecord(im.ProducerIDs.Next + skippedProducerIDs))}
 	for _, record := range controller.BootstrapSnapshotRecords(controller.BootstrapInput{Scram: r.args.Format.Users}) {
 		if user, ok := record.(*recordschema.UserScramCredentialRecord); ok {
 			errs = append(errs, state.Replay(user))
@@ -303,7 +357,10 @@ func (r *restorer) firstImage() (*image.Image, error) {
 }
 
 func (r *restorer) finish(context.Context) error {
-	if err := errors.Join(r.fs.Remove(r.restoringPath()), r.fs.SyncDir(r.cfg.MetadataDir)); err != nil {
+	if err := r.removeMark(r.continuablePath()); err != nil {
+		return err
+	}
+	if err := r.removeMark(r.restoringPath()); err != nil {
 		return err
 	}
 	r.plan.Done = true

@@ -292,7 +292,15 @@ func TestARestoreThatIsInterruptedAnywhereKeepsTheNodeFromStartingAndCanBeRepeat
 		}
 		repeated = append(repeated, crashed)
 	}
-	c.disks[0] = repeated[len(repeated)-1]
+	const segment = "/data/orders-0/00000000000000000000.log"
+	want, err := vfs.ReadFile(repeated[0], segment)
+	old.must(err)
+	for i, disk := range repeated {
+		if got, err := vfs.ReadFile(disk, segment); err != nil || !slices.Equal(got, want) {
+			t.Errorf("repetition %d has left another log: %v", i, err)
+		}
+	}
+	c.disks[0] = repeated[len(repeated)-3] // it was interrupted after its metadata log
 	c.startAsSide(0).wantRecords("orders", valuesAt(0, 15, "order"), valuesAt(15, 16, "last"))
 }
 
@@ -406,6 +414,10 @@ func TestNoTransactionHangsInAPartitionThatAPartialPointHasFromEarlier(t *testin
 		return err
 	})
 
+	whole, err := restoreOnto(t.Context(), emptyCluster(t, bucket, 1).config(0), vfs.NewMem(), config.Restore{})
+	if err != nil || whole.Partial == nil || !slices.Equal(whole.Partial.Stale, []string{"payments-0"}) {
+		t.Errorf("the plan for the whole point offers %+v: %v", whole.Partial, err)
+	}
 	s, plan := emptyCluster(t, bucket, 1).restoreAll(config.Restore{AllowPartial: true})
 	if !slices.Equal(plan.Stale, []string{"payments-0"}) {
 		t.Errorf("the plan has the stale partitions %q", plan.Stale)

@@ -3,12 +3,14 @@ package restore
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
+	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
 	"github.com/tidemark-io/tidemark/internal/node/storage/points"
 	"github.com/tidemark-io/tidemark/internal/node/storage/producerstate"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
@@ -19,35 +21,79 @@ import (
 // nobody is the producer of a marker that only keeps the log end where it was. No cluster gives out its id.
 var nobody = record.Producer{ID: math.MaxInt64}
 
-// WriteLogs gives a broker the replicas that the plan places on it, and returns how many those are.
-func (p *Plan) WriteLogs(ctx context.Context, logs *log.Manager, node config.Node, args config.Restore) (int, error) {
-	logOf := map[types.PartitionKey]*log.Log{}
-	walk := points.Walk{Skip: p.gapsByKey(), Progress: progressOf(args, "packs restored")}
+// ErrOtherLogs means that the logs of an earlier run cannot be continued.
+var ErrOtherLogs = errors.New("the logs of the interrupted restore cannot be continued")
+
+// WriteLogs gives a broker the replicas that the plan places on it. It continues the logs that an earlier run of the same
+// plan has left, whose ends the recovery has verified.
+func (p *Plan) WriteLogs(ctx context.Context, logs *log.Manager) error {
+	var rows []*tier.Row
 	for _, row := range p.point.Rows {
-		if part, _ := p.Image.Topics.Partition(row.Key.TopicID, row.Key.Partition); !part.HasReplica(node.NodeID) {
-			continue
+		if slices.Contains(p.replicasOf(row.Key), p.NodeID) {
+			rows = append(rows, &row)
 		}
-		l, err := p.beginLog(ctx, logs, node, &row)
-		if err != nil {
-			return 0, fmt.Errorf("create %s: %w", p.nameOf(row.Key), err)
-		}
-		logOf[row.Key] = l
-		walk.Rows = append(walk.Rows, &row)
 	}
-	logs.SyncNames()
-	walk.Batches = func(row *tier.Row, batches []byte) error { return appendAll(logOf[row.Key], batches) }
-	walk.Gap = func(row *tier.Row, gap points.Gap) error { return p.closeGap(logOf[row.Key], gap) }
-	damage, err := p.source.Walk(ctx, p.point, walk)
-	if err = cmp.Or(err, p.requireNamed(damage)); err != nil {
-		return 0, err
+	logOf, err := p.openLogs(ctx, logs, rows)
+	if err != nil {
+		return err
+	}
+	if err := p.download(ctx, rows, logOf); err != nil {
+		return err
 	}
 	lacksStates := p.lacksTransactionStates()
-	for _, row := range walk.Rows {
+	for _, row := range rows {
 		if err := p.finishLog(logOf[row.Key], row, row.Stale || lacksStates); err != nil {
-			return 0, fmt.Errorf("finish %s: %w", p.nameOf(row.Key), err)
+			return fmt.Errorf("finish %s: %w", p.nameOf(row.Key), err)
 		}
 	}
-	return len(logOf), nil
+	p.Replicas = len(rows)
+	return p.reportFinished(ctx, rows)
+}
+
+func (p *Plan) openLogs(ctx context.Context, logs *log.Manager, rows []*tier.Row) (map[types.PartitionKey]*log.Log, error) {
+	if err := p.readReports(ctx); err != nil {
+		return nil, err
+	}
+	locals, err := p.readLocals(ctx, rows)
+	if err != nil {
+		return nil, err
+	}
+	logOf := make(map[types.PartitionKey]*log.Log, len(rows))
+	for i, row := range rows {
+		if logOf[row.Key], err = p.openLog(logs, row, locals[i]); err != nil {
+			return nil, fmt.Errorf("open %s: %w", p.nameOf(row.Key), err)
+		}
+	}
+	logs.SyncNames()
+	if !slices.Equal(p.Gaps, p.reports[p.NodeID].Gaps) {
+		return logOf, p.writeReport(ctx, false)
+	}
+	return logOf, nil
+}
+
+// download brings each log from its end to that of its row.
+func (p *Plan) download(ctx context.Context, rows []*tier.Row, logOf map[types.PartitionKey]*log.Log) error {
+	walk := points.Walk{Skip: p.gapsByKey()}
+	restored := meter{show: p.progress("MiB restored"), unit: mebibyte, total: cmp.Or(p.BrokerBytes[p.NodeID], p.DownloadBytes)}
+	for _, row := range rows {
+		l, rest := logOf[row.Key], *row
+		restored.add(l.SizeBytes(), false)
+		if rest.Start = l.LogEndOffset(); rest.Start < rest.End {
+			walk.Rows = append(walk.Rows, &rest)
+		}
+	}
+	var causes []points.DamagedObject
+	walk.Damaged = func(object points.DamagedObject) { causes = append(causes, object) }
+	walk.Sized = func(_ *tier.Row, sizeBytes int64) { restored.add(sizeBytes, true) }
+	walk.Batches = func(row *tier.Row, batches []byte) error { return appendAll(logOf[row.Key], batches) }
+	walk.Gap = func(row *tier.Row, gap points.Gap) error {
+		if err := p.acceptGap(ctx, gap, causes); err != nil {
+			return err
+		}
+		return p.closeGap(logOf[row.Key], gap)
+	}
+	_, err := p.source.Walk(ctx, p.point, walk)
+	return err
 }
 
 func (p *Plan) gapsByKey() (gaps []points.Gap) {
@@ -60,26 +106,46 @@ func (p *Plan) gapsByKey() (gaps []points.Gap) {
 	return gaps
 }
 
-// beginLog returns an empty log that goes on after the slices that were copied. It puts their end into the row.
-func (p *Plan) beginLog(ctx context.Context, logs *log.Manager, node config.Node, row *tier.Row) (*log.Log, error) {
+// readLocals returns what each log must know of the slices that were copied, or nil. It puts their end into the row.
+func (p *Plan) readLocals(ctx context.Context, rows []*tier.Row) ([]*tier.Local, error) {
+	locals := make([]*tier.Local, len(rows))
+	return locals, objstore.Each(ctx, len(rows), func(ctx context.Context, i int) error {
+		if !rows[i].HasSlices() {
+			return nil
+		}
+		key := p.localKey(rows[i])
+		data, err := readSealed(ctx, p.target, key)
+		if err != nil {
+			return err
+		}
+		if locals[i], err = tier.DecodeLocal(data); err != nil {
+			return fmt.Errorf("%s: %w", key, err)
+		}
+		rows[i].Tiered = locals[i].Last
+		return nil
+	})
+}
+
+// openLog returns a log that has all of its row up to its end.
+func (p *Plan) openLog(logs *log.Manager, row *tier.Row, local *tier.Local) (*log.Log, error) {
 	tp := p.nameOf(row.Key)
-	l, err := logs.Create(tp, row.Key.TopicID, config.ToTopicConfig(p.Image.Configs.Topic(node, tp.Topic)))
+	l, err := logs.Create(tp, row.Key.TopicID, config.ToTopicConfig(p.Image.Configs.Topic(p.node, tp.Topic)))
 	switch {
-	case err != nil || row.From() == 0:
-		return l, err
-	case !row.HasSlices():
-		return l, l.TruncateFullyAndStartAt(row.Start)
+	case err != nil:
+	case l.SizeBytes() > 0 || l.LogEndOffset() == row.From():
+	case local == nil:
+		err = l.TruncateFullyAndStartAt(row.Start)
+	default:
+		err = l.ContinueFromBucket(*local)
 	}
-	data, err := readSealed(ctx, p.source, p.localKey(row))
 	if err != nil {
 		return nil, err
 	}
-	local, err := tier.DecodeLocal(data)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", p.localKey(row), err)
+	end, sameBelow := l.LogEndOffset(), p.adoptGaps(row.Key)
+	if l.LogStartOffset() > row.Start || end < row.From() || end > sameBelow || l.CheckWhole() != nil {
+		return nil, ErrOtherLogs
 	}
-	row.Tiered = local.Last
-	return l, l.ContinueFromBucket(*local)
+	return l, nil
 }
 
 // appendAll goes on where the log takes only some of the batches, as it does at a wide hole.
@@ -139,7 +205,7 @@ func (p *Plan) finishLog(l *log.Log, row *tier.Row, abortsOpen bool) error {
 			return err
 		}
 	}
-	if end := l.SetHighWatermark(l.LogEndOffset()); end != row.End {
+	if end := l.SetHighWatermark(l.LogEndOffset()); end != row.End && !abortsOpen { // an earlier run may have aborted some
 		return fmt.Errorf("it ends at offset %d, and the point has %d", end, row.End)
 	}
 	if abortsOpen && !p.Image.Configs.IsMirror(l.TopicPartition().Topic) {

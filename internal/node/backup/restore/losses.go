@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -26,6 +27,9 @@ func (p *Plan) describe(survey *points.Survey, passed []points.DamagedObject) {
 	p.CopyBytes = survey.SliceBytes
 	p.OpenTransactions = append([]string{}, survey.Transactions.Open()...)
 	p.NewPasswords = []string{}
+	for _, user := range p.args.Format.Users {
+		p.NewPasswords = append(p.NewPasswords, user.User)
+	}
 	p.Damaged = []config.DamagedObject{}
 	for _, object := range slices.Concat(passed, survey.Damage.Objects) {
 		p.Damaged = append(p.Damaged, config.DamagedObject(object))
@@ -34,12 +38,7 @@ func (p *Plan) describe(survey *points.Survey, passed []points.DamagedObject) {
 	for _, gap := range survey.Damage.Gaps {
 		p.Gaps = append(p.Gaps, p.lostRange(gap))
 	}
-	p.Stale = []string{}
-	for i := range p.point.Rows {
-		if row := &p.point.Rows[i]; row.Stale {
-			p.Stale = append(p.Stale, p.nameOf(row.Key).String())
-		}
-	}
+	p.Stale = stalePartitions(p.point, p.old)
 	p.FewerReplicas = []string{}
 	for topic := range p.old.Topics.All() {
 		hasMore := func(part *image.Partition) bool {
@@ -56,25 +55,59 @@ func (p *Plan) lostRange(gap points.Gap) config.LostRange {
 	return config.LostRange{Topic: tp.Topic, Partition: tp.Partition, FirstOffset: gap.From, EndOffset: gap.End}
 }
 
-// compareWithNewest fills in Later.
-func (p *Plan) compareWithNewest(ctx context.Context, listed []tier.ListedPoint) error {
+func stalePartitions(point *tier.Point, im *image.Image) []string {
+	names := []string{}
+	for i := range point.Rows {
+		row := &point.Rows[i]
+		if topic, ok := im.Topics.ByID(row.Key.TopicID); ok && row.Stale {
+			names = append(names, types.TopicPartition{Topic: topic.Name, Partition: row.Key.Partition}.String())
+		}
+	}
+	return names
+}
+
+// laterPoint returns the newest point up to an instant, whole or not. That is the plan's own if none is later.
+func (p *Plan) laterPoint(ctx context.Context, listed []tier.ListedPoint, at time.Time) (*tier.Point, *image.Image, error) {
 	later := slices.DeleteFunc(slices.Clone(listed), func(l tier.ListedPoint) bool { return l.Compare(p.point.Name) <= 0 })
-	newest, _, err := p.source.Choose(ctx, later, points.Choice{AllowPartial: true})
+	point, _, err := p.source.Choose(ctx, later, points.Choice{At: at, AllowPartial: true})
 	if errors.Is(err, points.ErrNoPoint) {
+		return p.point, p.old, nil
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	im, err := imageOf(point)
+	return point, im, err
+}
+
+// compareWithLater fills in what the later points tell.
+func (p *Plan) compareWithLater(ctx context.Context, listed []tier.ListedPoint) error {
+	newest, im, err := p.laterPoint(ctx, listed, time.Time{})
+	if err != nil {
+		return err
+	}
+	if expiry := points.ExpiryOf(p.point.Name, listed, newest, time.Now()); p.pin == nil || p.pin.IsLate() || !expiry.HeedsPins {
+		p.Expires = &expiry.At
+	}
+	p.LaterSchemaContexts = append([]string{}, slices.Sorted(maps.Keys(im.Configs.HighestSchemaIDs()))...)
+	if newest == p.point {
 		return nil
-	}
-	if err != nil {
-		return err
-	}
-	im, err := imageOf(newest)
-	if err != nil {
-		return err
 	}
 	p.Later = &config.LaterPoint{
 		At: time.UnixMilli(newest.Name.TimeMs).UTC(), Written: written(p.point, newest, im),
 		Topics: returningTopics(p.old, im), Users: returningUsers(p.old, im), ACLs: returningACLs(p.old, im),
 	}
-	return nil
+	return p.offerPartial(ctx, listed)
+}
+
+func (p *Plan) offerPartial(ctx context.Context, listed []tier.ListedPoint) error {
+	best, im, err := p.laterPoint(ctx, listed, p.args.At)
+	if err == nil && best.Name.Partial && !p.args.AllowPartial {
+		p.Partial = &config.PartialPoint{
+			At: time.UnixMilli(best.Name.TimeMs).UTC(), Written: written(p.point, best, im), Stale: stalePartitions(best, im),
+		}
+	}
+	return err
 }
 
 func written(restored, later *tier.Point, im *image.Image) []config.LostRange {

@@ -43,14 +43,15 @@ func replay(records []recordschema.MetadataRecord, offset int64) (*image.Image, 
 	return state.Image(offset, 0), nil
 }
 
-// forBrokers returns the metadata of a point as it would be if these brokers had all its replicas in sync, and none of
-// the old nodes had ever run. It depends on nothing else, so every node comes to the same places.
-func forBrokers(old *image.Image, brokers []int32) (*image.Image, error) {
+// newMetadata returns that of the point as it would be if the new brokers had all its replicas in sync, and none of
+// the old nodes had ever run. It depends only on the plan, so every node comes to the same places.
+func (p *Plan) newMetadata() (*image.Image, error) {
+	old, brokers := p.old, p.Brokers
 	var records []recordschema.MetadataRecord
 	places := placer{brokers: brokers, keeps: slices.Equal(brokers, brokersWithReplicas(old))}
 	image.WriteRecords(old, func(r recordschema.MetadataRecord) bool {
-		if p, ok := r.(*recordschema.PartitionRecord); ok {
-			r = places.place(p)
+		if part, ok := r.(*recordschema.PartitionRecord); ok {
+			r = places.place(part)
 		}
 		if isRestored(r) {
 			records = append(records, r)
@@ -61,9 +62,12 @@ func forBrokers(old *image.Image, brokers []int32) (*image.Image, error) {
 		records = append(records, &recordschema.RegisterBrokerRecord{BrokerID: id, BrokerEpoch: BrokerEpoch, IncarnationID: types.UUID{1}, Fenced: true})
 	}
 	highest := old.Configs.HighestSchemaIDs()
-	highest[defaultSchemaContext] = max(highest[defaultSchemaContext], 0)
+	for _, context := range append([]string{defaultSchemaContext}, p.LaterSchemaContexts...) {
+		highest[context] = max(highest[context], 0)
+	}
 	for _, context := range slices.Sorted(maps.Keys(highest)) {
-		records = append(records, image.HighestSchemaIDRecord(context, min(highest[context], math.MaxInt32-2*skippedSchemaIDs)+skippedSchemaIDs))
+		taken := int64(highest[context]) + int64(p.SkippedGenerations)*skippedSchemaIDs
+		records = append(records, image.HighestSchemaIDRecord(context, int32(min(taken, math.MaxInt32-2*skippedSchemaIDs))+skippedSchemaIDs))
 	}
 	hold := &recordschema.ConfigRecord{ResourceType: int8(image.ResourceBroker), Name: backupreport.HoldSetting, Value: new("true")}
 	return replay(append(records, hold), old.Offset)

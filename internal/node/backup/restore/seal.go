@@ -3,10 +3,12 @@ package restore
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"hash/crc32"
 	"slices"
 
+	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/storage/points"
 )
 
@@ -21,7 +23,7 @@ func sealOf(key string, content []byte) []byte {
 }
 
 func writeSealed(ctx context.Context, b points.Bucket, key string, content []byte) error {
-	return b.WriteObject(ctx, key, slices.Concat(content, sealOf(key, content)))
+	return b.EnsureObject(ctx, key, slices.Concat(content, sealOf(key, content)))
 }
 
 func readSealed(ctx context.Context, b points.Bucket, key string) ([]byte, error) {
@@ -34,6 +36,22 @@ func readSealed(ctx context.Context, b points.Bucket, key string) ([]byte, error
 		return nil, damagedForGood(key)
 	}
 	return content, nil
+}
+
+func writeJSON[T config.Restoration | report](ctx context.Context, b points.Bucket, key string, value T) error {
+	data, err := json.MarshalIndent(value, "", "  ")
+	if err != nil {
+		return err
+	}
+	return writeSealed(ctx, b, key, append(data, '\n'))
+}
+
+func readJSON[T config.Restoration | report](ctx context.Context, b points.Bucket, key string, value *T) error {
+	data, err := readSealed(ctx, b, key)
+	if err == nil && json.Unmarshal(data, value) != nil {
+		return damagedForGood(key)
+	}
+	return err
 }
 
 func damagedForGood(key string) error {
