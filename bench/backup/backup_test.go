@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/tidemark-io/tidemark/bench/internal/load"
 	"github.com/tidemark-io/tidemark/internal/extension/backupreport"
@@ -19,6 +20,7 @@ import (
 
 var (
 	tiny    = flag.Bool("tiny", false, "make every row small, to see that it works")
+	outage  = flag.Duration("outage", time.Minute, "for how long the store answers 503 in the row Restore")
 	buckets = flag.String("buckets", "", "a directory on another disk for the buckets; empty: beside the data")
 )
 

@@ -12,8 +12,14 @@
 //     to be equal.
 //   - Memory: by how much a node grows during its first point, and the peak of "backup restore", with a log of 256 MiB and
 //     one of 2 GiB. Mapped files do not count. The two sizes are to need about the same.
+//   - Restore: "backup restore" of 256 MiB and of 2,560 MiB, from a store in memory that takes 30 ms for a request, gives a
+//     stream 90 MB/s, and answers each hundredth request with 503. The rate of the whole command is to be 0.7 of that of a bare
+//     download, which writes and fsyncs 32 packs at a time. A node with all partitions, one with a third, and the restore
+//     of one topic are to read at most 1.1 times what they need from the packs. A node is to read no tiered record. After a
+//     kill, and after 503 for -outage, it is to read again only what was under way, which is at most 128 MiB.
+//   - Cleaning: the share of ten minutes' packs that one check deletes from that store, at 14 and 140 MiB/s. It is to be 1.
 //
-// Run it on a quiet machine with 20 GiB of free disk:
+// Run it on a quiet machine with 20 GiB of free disk and 6 GiB of memory:
 //
 //	go test ./bench/backup -bench . -benchtime 1x
 //

@@ -293,10 +293,10 @@ func TestARestoreThatIsInterruptedAnywhereKeepsTheNodeFromStartingAndCanBeRepeat
 		repeated = append(repeated, crashed)
 	}
 	const segment = "/data/orders-0/00000000000000000000.log"
-	want, err := vfs.ReadFile(repeated[0], segment)
+	want, err := checkpoint.ReadFile(repeated[0], segment, 1<<20)
 	old.must(err)
 	for i, disk := range repeated {
-		if got, err := vfs.ReadFile(disk, segment); err != nil || !slices.Equal(got, want) {
+		if got, err := checkpoint.ReadFile(disk, segment, 1<<20); err != nil || !slices.Equal(got, want) {
 			t.Errorf("repetition %d has left another log: %v", i, err)
 		}
 	}
