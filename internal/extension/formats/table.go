@@ -62,6 +62,7 @@ var table = []Format{
 	{Name: "SpaceReserve", Where: "file `space-reserve`", Constant: "diskwatch.reserveFile"},
 	{Name: "ScrubPosition", Where: "file `scrub-position`", Constant: "replica.scrubFile"},
 	{Name: "Restoring", Where: "file `restoring`", Constant: "server.restoringFile"},
+	{Name: "RestoringLogs", Where: "file `restoring-logs`", Constant: "server.continuableFile"},
 	{Name: "Secured", Where: "file `secured`", Constant: "server.securedFile"},
 	{Name: "NodesLogIn", Where: "file `nodes-log-in`", Constant: "server.nodesLogInFile"},
 
