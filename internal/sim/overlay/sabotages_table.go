@@ -12,6 +12,11 @@ var sabotageTable = []struct {
 		edits: []edit{{"storage/log/scheduled.go", "case cfg.Durability == config.Replicated,", "case cfg.Durability == config.Replicated && !BROKEN,"}},
 	},
 	{
+		name: "clean-the-newest", kind: Rule, what: "compact the newest record of a key away",
+		needs: "theme=gentle single-node topic:table",
+		edits: []edit{{"storage/cleaner/round.go", "ok && k.Offset < newest {", "ok && (k.Offset < newest || BROKEN) {"}},
+	},
+	{
 		name: "keep-less", kind: Rule, what: "delete a segment that retention.bytes still needs",
 		needs: "topic:recent",
 		edits: []edit{{"storage/log/retention.go", "return excess >= 0, nil", "return excess >= 0 || excess+seg.Size() > 0 && BROKEN, nil"}},

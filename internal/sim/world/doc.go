@@ -5,7 +5,7 @@
 // truncation or an election (aim.go), because most losses have needed two or three steps in a row. Then the faults end,
 // and the cluster must serve again without a person (verdict.go).
 //
-// Three checks watch the run:
+// Four checks watch the run:
 //
 //   - The clients compare all that they are told with a model (model.go). Probes send raw requests, also wrong ones, and
 //     judge each answer when it comes (probes.go).
@@ -13,6 +13,7 @@
 //     remembers with its segments (audit.go).
 //   - Copies of the disks, as a power cut would leave them, go through the real recovery and are compared with the model
 //     (recovery.go). That finds a missing fsync without the rare crash of all replicas that would show it to a client.
+//   - Before a node removes or cuts a segment, some disk must have another copy of its records (lastcopies.go).
 //
 // Some runs take restore points, each of which is compared with the model (backups.go). Most of those then restore one, and
 // go on with the restored cluster (restore.go).

@@ -11,7 +11,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
@@ -23,6 +22,7 @@ import (
 // no record, so nothing is excused.
 var flips = []faultKind{
 	{name: flippedBits, percent: 10, work: flipBitsInSegments},
+	{name: pairOfFaults, percent: 10, work: harmTwoReplicas},
 	{name: "flipped-index-bits", percent: 8, work: flipBitsInIndexes},
 	{name: "flipped-metadata-bit", percent: 8, work: flipBitInMetadataLog},
 }
@@ -32,7 +32,7 @@ const flippedBits = "flipped-bits"
 // withoutLossOfSoundCopies keeps two things from a run that damages batches. A reassignment may leave only the replica
 // whose damage nobody has found yet. And once tiering is off, that batch may lie below the log start, where nobody reads it.
 func withoutLossOfSoundCopies(kinds []faultKind) []faultKind {
-	if !slices.ContainsFunc(kinds, func(k faultKind) bool { return k.name == flippedBits }) {
+	if !slices.ContainsFunc(kinds, func(k faultKind) bool { return k.name == flippedBits || k.name == pairOfFaults }) {
 		return kinds
 	}
 	return slices.DeleteFunc(kinds, func(k faultKind) bool { return strings.HasPrefix(k.name, "reassign") || k.name == "tiering-off-and-on" })
@@ -61,15 +61,18 @@ const (
 func flipBitsInSegments(w *world, f fault) {
 	w.slip(f, func(files *vfs.Mem) {
 		w.eachLog(files, f.node, func(p *partition, dir string, bases []int64) {
-			if !slices.Contains(w.topics, p.topic) || !p.topic.isStrict || p.topic.isPurged || p.topic.hasRetention || w.Chance(25) {
+			if !w.bearsDamage(p) || w.Chance(25) {
 				return
 			}
-			points, _ := checkpoint.ReadOffsets(files, filepath.Join(filepath.Dir(dir), checkpoint.RecoveryPointFile))
-			if old, _ := slices.BinarySearch(bases[1:], min(points[p.TopicPartition], p.committed)+1); old > 0 {
-				w.flipBitInBatch(files, filepath.Join(dir, segment.FileName(pick(w, bases[:old]...), segment.LogSuffix)), f.node, p)
+			if old := fsyncedSegments(files, p, dir, bases, p.committed); len(old) > 0 {
+				w.flipBitInBatch(files, filepath.Join(dir, segment.FileName(pick(w, old...), segment.LogSuffix)), f.node, p)
 			}
 		})
 	})
+}
+
+func (w *world) bearsDamage(p *partition) bool {
+	return slices.Contains(w.topics, p.topic) && p.topic.isStrict && !p.topic.isPurged && !p.topic.hasRetention
 }
 
 // flipBitInBatch prefers the fields by which a reader finds its batch.

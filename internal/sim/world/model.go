@@ -108,7 +108,8 @@ type write struct {
 	transaction *transaction
 	// mayRepeat is set if the producer is not idempotent, or if a log may have forgotten this write (repeats.go).
 	mayRepeat bool
-	// mayBeCompacted is set if a record that is lost may have replaced this one.
+	// mayBeCompacted is set if a record that is lost may have replaced this one, or if this is a tombstone in a log
+	// that may have been put together from the parts of two replicas.
 	mayBeCompacted bool
 	// sentAfterLosses is how many losses the partition had had when an idempotent producer got it.
 	sentAfterLosses int

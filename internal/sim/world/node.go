@@ -13,6 +13,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/server"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/sim/hooks"
 	"github.com/tidemark-io/tidemark/internal/sim/machine"
 	"github.com/tidemark-io/tidemark/internal/sim/promise"
@@ -42,8 +43,13 @@ type node struct {
 	whileDown func()
 	// onRefusal, unless it is nil, is what the operator does if the next start fails.
 	onRefusal func()
+	// beforeSlip has the files that the operator would then put back, or is nil. refusals counts how often that was done.
+	beforeSlip *vfs.Mem
+	refusals   int
 	// needsFormat is set while the node has a disk that is new, and needsJoin while all its disks are.
 	needsFormat, needsJoin bool
+	// awaitsMount is set while it may run without one of its disks.
+	awaitsMount bool
 	// needsRestart is set if the present process has started on a disk without any space, which took that disk offline.
 	// That is the one state of a node for which disks.md asks for a person.
 	needsRestart bool
@@ -132,6 +138,7 @@ func (n *node) start() {
 			if !process.IsDead() {
 				n.isServing = true
 				n.onRefusal = nil
+				n.beforeSlip = nil
 				w.happen(started, n, nil)
 			}
 		}})

@@ -56,6 +56,7 @@ type leadership struct {
 func (w *world) observe() {
 	for _, n := range w.nodes {
 		w.watchReports(n)
+		w.watchRemovals(n)
 	}
 	for {
 		time.Sleep(w.UpTo(lookEvery))

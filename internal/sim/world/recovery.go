@@ -29,7 +29,7 @@ type owedByCopy struct {
 // electable replica must have all that is committed, but for the newest records of a log that is not strict. The node
 // goes on, and notices nothing.
 func (w *world) checkRecovery(n *node, survivingPercent int) {
-	if n.onRefusal != nil || n.whileDown != nil || n.needsFormat || n.needsJoin {
+	if n.onRefusal != nil || n.whileDown != nil || n.needsFormat || n.needsJoin || n.awaitsMount {
 		return // its disk has had a slip, and it may refuse to start
 	}
 	w.count(run.Recoveries)

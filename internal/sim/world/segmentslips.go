@@ -21,10 +21,8 @@ func freeDisk(w *world, f fault) {
 		rubbish := pick(w, "nothing else", "*.deleted", "*.deleted", "all but the segments")
 		w.tell("the operator removes old segments on node %d, and %s", f.node.id, rubbish)
 		w.eachLog(files, f.node, func(p *partition, dir string, bases []int64) {
-			points, _ := checkpoint.ReadOffsets(files, filepath.Join(filepath.Dir(dir), checkpoint.RecoveryPointFile))
-			// Above these offsets, the removal would cost the log its end, or records that no other replica has.
-			safeEnd := min(points[p.TopicPartition], p.committed)
-			old, _ := slices.BinarySearch(bases[1:], safeEnd+1)
+			// The removal of any other would cost the log its end, or records that no other replica has.
+			old := len(fsyncedSegments(files, p, dir, bases, p.committed))
 			if old == 0 {
 				return
 			}
@@ -65,13 +63,24 @@ func loseEnds(w *world, f fault) {
 			removed := bases[1+w.Random.IntN(len(bases)-1):]
 			w.tell("  %v loses the segments %v", p, removed)
 			w.excuse(p, f.node)
-			for _, path := range w.filesBelow(files, dir) {
-				if base, _, isOfSegment := segment.ParseName(filepath.Base(path)); isOfSegment && slices.Contains(removed, base) {
-					w.must(files.Remove(path))
-				}
-			}
+			w.removeSegments(files, dir, removed)
 		})
 	})
+}
+
+// fsyncedSegments returns the first of bases, whose segments lie below both end and the recovery point.
+func fsyncedSegments(files *vfs.Mem, p *partition, dir string, bases []int64, end int64) []int64 {
+	points, _ := checkpoint.ReadOffsets(files, filepath.Join(filepath.Dir(dir), checkpoint.RecoveryPointFile))
+	count, _ := slices.BinarySearch(bases[1:], min(points[p.TopicPartition], end)+1)
+	return bases[:count]
+}
+
+func (w *world) removeSegments(files *vfs.Mem, dir string, bases []int64) {
+	for _, path := range w.filesBelow(files, dir) {
+		if base, _, isOfSegment := segment.ParseName(filepath.Base(path)); isOfSegment && slices.Contains(bases, base) {
+			w.must(files.Remove(path))
+		}
+	}
 }
 
 // copyInTwoPasses is "rsync -a" while the node runs, and again after its clean stop. Older files come back.

@@ -21,6 +21,7 @@ var slips = []faultKind{
 	{name: "slip:new-disk", percent: 8, work: replaceDisk},
 	{name: "slip:emptied-disks", percent: 10, work: emptyDisks},
 	{name: "slip:late-mount", percent: 4, work: mountLate},
+	{name: "slip:late-disk", percent: 8, work: mountAfterStart},
 	{name: "slip:old-copy", percent: 25, work: restoreOldCopy},
 	{name: "slip:freed-disk", percent: 15, work: freeDisk},
 	{name: "slip:lost-ends", percent: 20, target: leaderOfPartition, work: loseEnds},
@@ -33,16 +34,35 @@ func (w *world) slip(f fault, change func(files *vfs.Mem)) { w.slipAfter(f, func
 
 // slipAfter calls prepare while the node still runs.
 func (w *world) slipAfter(f fault, prepare func(), change func(files *vfs.Mem)) {
+	if !w.beginSlip(f) {
+		return
+	}
 	n := f.node
+	prepare()
+	w.changeWhileDown(n, change)
+	pick(w, n.stop, n.kill, n.kill)(w.UpTo(time.Second))
+	if w.Chance(50) {
+		w.takeDownReplicas(f.partition, n)
+	}
+	w.awaitStart(n)
+	w.endSlip()
+}
+
+// beginSlip returns false unless the cluster is whole, or soon becomes so.
+func (w *world) beginSlip(f fault) bool {
 	for until := machine.Now() + 2*time.Second; w.whole() != nil && machine.Now() < until; {
 		time.Sleep(20 * time.Millisecond)
 	}
 	if len(w.nodes) == 1 || w.isSlipping || w.whole() != nil {
-		return
+		return false
 	}
 	w.announce(f)
 	w.isSlipping = true
-	prepare()
+	return true
+}
+
+// changeWhileDown lets change work on the files of a node before its next start.
+func (w *world) changeWhileDown(n *node, change func(files *vfs.Mem)) {
 	n.whileDown = func() {
 		disk := n.host.Disk
 		before := disk.AfterPowerCut(100)
@@ -53,24 +73,30 @@ func (w *world) slipAfter(f fault, prepare func(), change func(files *vfs.Mem)) 
 				w.harmTo(p, n).mayLookDamaged = true
 			}
 		}
+		n.beforeSlip = before
 		disk.Files = files
 		machine.Alone(func() { change(files) })
 		disk.Files = disk.AfterPowerCut(100) // the operator's changes are durable
 		n.onRefusal = func() {
 			w.tell("the operator puts the files of node %d back", n.id)
+			n.refusals++
+			n.beforeSlip = nil
 			disk.Files = before
 		}
 	}
-	pick(w, n.stop, n.kill, n.kill)(w.UpTo(time.Second))
-	if w.Chance(50) {
-		w.takeDownReplicas(f.partition, n)
-	}
+}
+
+func (w *world) awaitStart(n *node) {
 	w.await(promise.Serves, func(context.Context) error {
 		if n.whileDown != nil || !n.isServing {
 			return fmt.Errorf("node %d does not start after a slip", n.id)
 		}
 		return nil
 	})
+}
+
+// endSlip allows the next slip as soon as the cluster is whole.
+func (w *world) endSlip() {
 	w.clientHost.Start(func() {
 		for w.whole() != nil {
 			time.Sleep(100 * time.Millisecond)
@@ -125,13 +151,8 @@ func replaceDisk(w *world, f fault) {
 	w.slip(f, func(files *vfs.Mem) {
 		dir := pick(w, f.node.config.DataDirs...)
 		w.tell("node %d gets a new disk at %s", f.node.id, dir)
-		w.must(files.RemoveAll(dir))
+		w.emptyDisk(files, f.node, dir)
 		f.node.needsFormat = true
-		for _, p := range w.partitions {
-			if !f.node.hasLog(files, p) {
-				w.excuseEnd(p, f.node)
-			}
-		}
 	})
 }
 
