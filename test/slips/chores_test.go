@@ -23,6 +23,7 @@ var chores = []chore{
 	{name: "find-empty", do: findDelete(isEmpty)},
 	{name: "find-old-segments", do: findDelete(isOldest)},
 	{name: "find-deleted-and-old-segments", do: findDelete(named("*.deleted"), isOldest)},
+	{name: "find-ranges-and-old-segments", do: findDelete(named("*"+rangesSuffix), isOldest)},
 	{name: "all-but-segments-in-partitions", do: findDelete(isBesideSegments)},
 	{name: "all-but-segments", do: findDelete(isNoSegment)},
 	{name: "all-but-newer-segments", do: findDelete(isBesideSegments, named("*-checkpoint"), isOldest)},
@@ -37,7 +38,7 @@ const nodeOneHome = "1"
 
 func choreCells(tpl *template) (cells []cell) {
 	for _, ch := range chores {
-		c := cell{template: tpl, slip: &fileSlip{name: "chore", apply: ch.apply}, kind: ch.name, candidates: [][]string{{nodeOneHome}}}
+		c := cellOfNodeOne(tpl, fileSlip{name: "chore", apply: ch.apply}, ch.name)
 		if _, changed := c.applySlip(); len(changed) > 0 && (tpl.size > 1 || !ch.needsPeers) {
 			cells = append(cells, c)
 		}

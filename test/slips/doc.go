@@ -4,7 +4,8 @@
 // A cell has four coordinates:
 //
 //   - where: a single node, a follower that later leads, or the leader of a cluster of three.
-//   - slip: a row of fileSlips or of wrongRuns, or "chore" for one of the chores, which touch many files at once.
+//   - slip: a row of fileSlips or of wrongRuns, or "chore" for one of the chores, which touch many files at once. In a
+//     cluster, "pair" harms segments of other replicas too, and "late-disk" may hide a topic that was made meanwhile.
 //   - what: a kind of file or directory of node 1, or of object in the bucket. The kinds are taken from the files that
 //     the cluster has written, so a new kind joins by itself. The slip hits that kind in all partitions at once. A chore
 //     has its name here.

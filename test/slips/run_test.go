@@ -99,20 +99,17 @@ func (r *run) playSteps() error {
 		}
 	}
 	refusing, err := r.serveOrRefuse(true)
+	switch {
+	case err != nil:
+	case r.hasSlip(pairSlip):
+		err = r.awaitAllMended()
+	case r.hasSlip(lateDiskSlip):
+		err = r.mountOverLoneTopic()
+	case len(refusing) > 0 || r.slip != nil && r.slip.endsByItself:
+		err = r.serveWithFilesBack(refusing)
+	}
 	if err != nil {
 		return err
-	}
-	if len(refusing) > 0 || r.slip != nil && r.slip.endsByItself {
-		r.step = "after the files were put back"
-		if err := r.putBack(refusing); err != nil {
-			return err
-		}
-		if err := r.mustServe(true); err != nil {
-			return err
-		}
-		if err := errors.Join(r.takeTurns(true), r.mustServe(true)); err != nil {
-			return err
-		}
 	}
 	if len(r.site.nodes) > 1 {
 		r.step = "on the healthy replicas"
@@ -122,6 +119,17 @@ func (r *run) playSteps() error {
 	}
 	r.step = "in the bucket"
 	return r.checkBucket()
+}
+
+func (r *run) serveWithFilesBack(refusing []string) error {
+	r.step = "after the files were put back"
+	if err := r.putBack(refusing); err != nil {
+		return err
+	}
+	if err := r.mustServe(true); err != nil {
+		return err
+	}
+	return errors.Join(r.takeTurns(true), r.mustServe(true))
 }
 
 // findDestroyed looks for the batches of which the slip has left no copy. A disk that is not mounted has destroyed
@@ -502,9 +510,10 @@ func (r *run) awaitRetention() error {
 	return nil
 }
 
-// awaitCleaner waits until node 1 has cleaned what the template has left, or has complained of the compacted topic.
+// awaitCleaner waits until node 1 has cleaned what the template has left, or has complained of the compacted topic. In a
+// pair, the cleaner nearly always meets damage, and then rests for a minute.
 func (r *run) awaitCleaner() error {
-	if r.lost[compacted] || !r.nodeOne().process.Running() {
+	if r.lost[compacted] || r.hasSlip(pairSlip) || !r.nodeOne().process.Running() {
 		return nil
 	}
 	return r.onLeader("the cleaner", compacted, func(*node) error {

@@ -52,6 +52,9 @@ func empty(files tree, path string, _ *template) []string {
 	return []string{path}
 }
 
+// rangesSuffix ends the name of a file with two slots, which are mostly padding.
+const rangesSuffix = ".ranges.deleted"
+
 // flipBit flips the lowest bit of a byte that the seed chooses, another one in each partition. In a text it takes the
 // next digit, which stays a digit, so that the file may still parse.
 func flipBit(files tree, path string, tpl *template) []string {
@@ -62,6 +65,9 @@ func flipBit(files tree, path string, tpl *template) []string {
 	at := int(crc32.ChecksumIEEE(fmt.Append(nil, tpl.seed, partitionOf(path), patternOf(path))) % uint32(len(data)))
 	if isText := !bytes.Contains(data, []byte{0}); isText {
 		at += max(0, bytes.IndexAny(data[at:], "0123456789"))
+	}
+	if strings.HasSuffix(path, rangesSuffix) {
+		at = max(0, len(bytes.TrimRight(data[:at+1], "\x00"))-1)
 	}
 	data[at] ^= 1
 	files[path] = entry{data: data}

@@ -51,6 +51,13 @@ func (c cell) String() string {
 	return strings.Join([]string{c.template.where, c.slip.name, c.kind, start}, "/")
 }
 
+// cellOfNodeOne is for a slip that chooses its files itself.
+func cellOfNodeOne(tpl *template, slip fileSlip, kind string) cell {
+	return cell{template: tpl, slip: &slip, kind: kind, candidates: [][]string{{nodeOneHome}}}
+}
+
+func (c cell) hasSlip(name string) bool { return c.slip != nil && c.slip.name == name }
+
 // applySlip returns the files of the template after the slip, and the paths that it has changed.
 func (c cell) applySlip() (files tree, changed []string) {
 	files = maps.Clone(c.template.files)
@@ -90,6 +97,9 @@ func cellsOf(tpl *template) []cell {
 	cells := cellsOfKinds(tpl, kinds, fileSlips)
 	if tpl.stopped == nil {
 		cells = append(cells, choreCells(tpl)...)
+	}
+	if tpl.stopped == nil && tpl.size > 1 {
+		cells = slices.Concat(cells, pairCells(tpl), lateDiskCells(tpl))
 	}
 	for i := range wrongRuns {
 		if tpl.stopped == nil {
