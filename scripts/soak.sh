@@ -128,6 +128,12 @@ part_operator() {
   step "the random operator" $GO test -count=1 -v -timeout 0 ./test/cluster -run '^TestRandomOperator$' -operator.for="${SOAK_OPERATOR:-1h}"
 }
 
+part_used() {
+  step "a used cluster" $GO test -count=1 -v -timeout 120m ./test/cluster -soak -used
+  step "the random operator on a used cluster" \
+    $GO test -count=1 -v -timeout 0 ./test/cluster -used -run '^TestRandomOperator$' -operator.for="${SOAK_OPERATOR:-1h}"
+}
+
 part_slips() {
   step "the whole table of slips" $GO test -count=1 -v -timeout 0 ./test/slips -cells .
 }
@@ -171,7 +177,7 @@ part_clients() {
     slow -p 1 -timeout 60m ./internal/testkit ./test/{conformance,logins,access,console,cases,groups,schemas}
 }
 
-all="simulator sabotages releases race apache-kafka properties logs fuzz faults cluster operator slips late"
+all="simulator sabotages releases race apache-kafka properties logs fuzz faults cluster operator used slips late"
 all+=" frameworks long tools mirrors tiered clients"
 if [ "${1:-}" = --parts ]; then
   echo "$all"

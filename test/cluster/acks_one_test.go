@@ -50,7 +50,7 @@ func cutLeaderOff(l *acksOneLoad, n *node, random *rand.Rand) {
 	direction := pick(random, out, in, both)
 	var heals []func()
 	l.atRest(func() {
-		for _, o := range l.others(n) {
+		for _, o := range l.peers(n) {
 			if direction != in {
 				heals = append(heals, n.host.dropTo(o.host))
 			}

@@ -20,7 +20,7 @@ import (
 func TestClientsKeepTheirRecords(t *testing.T) {
 	testkit.NeedMoreThanGo(t)
 	t.Parallel()
-	c := newCluster(t, layout{settings: "group.initial.rebalance.delay.ms=0"})
+	c := newCluster(t, layout{combined: true, settings: "group.initial.rebalance.delay.ms=0"})
 	apps := c.startClientApps()
 	c.count("the start", apps)
 

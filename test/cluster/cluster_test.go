@@ -24,6 +24,8 @@ import (
 
 const patience = testkit.Patience
 
+const brokerCount, controllerCount = 3, 3
+
 // layout says where the nodes of a cluster run, and what they keep where.
 type layout struct {
 	network    bool // each in a network namespace
@@ -31,6 +33,8 @@ type layout struct {
 	fileSystem testkit.FileSystem // of those disks
 	settings   string
 	registry   bool // each serves the schema registry
+	used       bool // also without -used
+	combined   bool // each broker is a controller, also in a used cluster
 }
 
 // diskUse says what is on a node's loop disk.
@@ -49,15 +53,15 @@ const impatient = "broker.session.timeout.ms=4000\nbroker.heartbeat.interval.ms=
 
 type node struct {
 	*testkit.Server
-	id   int32
-	host host
-	disk *testkit.Disk
-	dirs []string
+	id    int32
+	host  host
+	disks []*testkit.Disk // first that of the layout
+	dirs  []string
 
 	metadataDir string
 }
 
-// cluster is three nodes that are brokers and controllers.
+// cluster has three brokers, its nodes. They are the controllers too, unless a used cluster has separate ones.
 type cluster struct {
 	t       *testing.T
 	kit     *testkit.Cluster
@@ -65,6 +69,9 @@ type cluster struct {
 	clients host
 	cl      *kgo.Client
 	admin   *kadm.Client
+
+	separate  []*node
+	abandoned []*abandonedClient
 }
 
 var open = flag.Bool("open", false, "run the clusters without TLS, logins and ACLs")
@@ -78,9 +85,14 @@ const (
 
 func newCluster(t *testing.T, l layout) *cluster {
 	t.Helper()
-	hosts := slices.Repeat([]host{{ip: "127.0.0.1"}}, 4)
+	l.used = l.used || *used
+	machines := brokerCount
+	if l.used && !l.combined {
+		machines += controllerCount
+	}
+	hosts := slices.Repeat([]host{{ip: "127.0.0.1"}}, 1+machines)
 	if l.network {
-		hosts = newNetwork(t, 3)
+		hosts = newNetwork(t, machines)
 	}
 	spec := rig.Spec{
 		Listeners: []rig.Listener{{Protocol: rig.Plaintext}, {Name: outside, Protocol: rig.Plaintext}},
@@ -97,33 +109,55 @@ func newCluster(t *testing.T, l layout) *cluster {
 		spec.Listeners[0].Protocol, spec.Security = rig.SASLSSL, &rig.Security{Users: []string{loadUser}}
 	}
 	c := &cluster{t: t, clients: hosts[0]}
-	for i, h := range hosts[1:] {
-		n := &node{id: int32(i + 1), host: h}
-		c.nodes, spec.Nodes = append(c.nodes, n), append(spec.Nodes, n.describe(t, l))
+	for _, h := range hosts[1:] {
+		spec.Nodes = append(spec.Nodes, c.addMachine(h, l))
 	}
 	c.kit = testkit.Start(t, spec)
-	for i, n := range c.nodes {
+	for i, n := range c.machines() {
 		n.Server = c.kit.Nodes[i]
 	}
 	c.cl = c.client()
 	c.admin = kadm.NewClient(c.cl)
+	if l.used {
+		c.beginAbandoned()
+	}
 	return c
 }
 
-// describe gives the node its directories.
-func (n *node) describe(t *testing.T, l layout) rig.NodeSpec {
+func (c *cluster) addMachine(h host, l layout) rig.NodeSpec {
+	c.t.Helper()
+	n := &node{id: int32(len(c.machines()) + 1), host: h}
+	if n.id > brokerCount {
+		c.separate = append(c.separate, n)
+		return n.describeController(c.t, l)
+	}
+	c.nodes = append(c.nodes, n)
+	if l.used {
+		return n.describeUsed(c.t, l)
+	}
+	return n.describe(c.t, l, "data")
+}
+
+func (n *node) addDisk(t *testing.T, l layout) *testkit.Disk {
 	t.Helper()
-	n.metadataDir = filepath.Join(t.TempDir(), "data")
+	disk := testkit.NewDisk(t, l.fileSystem, 256)
+	n.disks = append(n.disks, disk)
+	return disk
+}
+
+// describe gives the node its directories.
+func (n *node) describe(t *testing.T, l layout, dirName string) rig.NodeSpec {
+	t.Helper()
+	n.metadataDir = filepath.Join(t.TempDir(), dirName)
 	n.dirs = []string{n.metadataDir}
 	if l.disks != noDisk {
-		n.disk = testkit.NewDisk(t, l.fileSystem, 256)
-		n.dirs = []string{filepath.Join(n.disk.Mount, "data")}
+		n.dirs = []string{filepath.Join(n.addDisk(t, l).Mount, dirName)}
 	}
 	if l.disks == everything {
 		n.metadataDir = n.dirs[0]
 	}
 	if l.disks == metadataApart {
-		n.metadataDir = filepath.Join(n.disk.Mount, "metadata")
+		n.metadataDir = filepath.Join(n.disks[0].Mount, "metadata")
 	}
 	if l.disks == somePartitions {
 		n.dirs = []string{n.metadataDir, n.dirs[0]}
@@ -155,8 +189,22 @@ func (c *cluster) start(nodes ...*node) {
 	}
 }
 
-func (c *cluster) others(n *node) []*node {
-	return slices.DeleteFunc(slices.Clone(c.nodes), func(o *node) bool { return o == n })
+// machines returns the brokers and the controllers, in the order of their ids.
+func (c *cluster) machines() []*node { return slices.Concat(c.nodes, c.separate) }
+
+func (c *cluster) controllers() []*node {
+	if len(c.separate) > 0 {
+		return c.separate
+	}
+	return c.nodes
+}
+
+// others returns the other brokers, and peers the controllers too.
+func (c *cluster) others(n *node) []*node { return allBut(c.nodes, n) }
+func (c *cluster) peers(n *node) []*node  { return allBut(c.machines(), n) }
+
+func allBut(nodes []*node, n *node) []*node {
+	return slices.DeleteFunc(slices.Clone(nodes), func(o *node) bool { return o == n })
 }
 
 func (c *cluster) client(opts ...kgo.Opt) *kgo.Client { return c.clientOf(testkit.Superuser, opts...) }
@@ -254,16 +302,21 @@ func (c *cluster) controller() (active *node) {
 			return cmp.Or(err, fmt.Errorf("%+v", resp))
 		}
 		p := resp.Topics[0].Partitions[0]
-		active = c.nodes[p.LeaderID-1]
+		active = c.machines()[p.LeaderID-1]
 		return kerr.ErrorForCode(p.ErrorCode)
 	})
 	return active
 }
 
 // segments returns the paths of a replica's segments, in order.
-func (n *node) segments(topic string, partition int32) (paths []string) {
+func (n *node) segments(topic string, partition int32) []string {
+	return n.glob(fmt.Sprintf("%s-%d/*.log", topic, partition))
+}
+
+// glob looks in all data directories.
+func (n *node) glob(pattern string) (paths []string) {
 	for _, dir := range n.dirs {
-		found, _ := filepath.Glob(filepath.Join(dir, fmt.Sprintf("%s-%d", topic, partition), "*.log"))
+		found, _ := filepath.Glob(filepath.Join(dir, pattern))
 		paths = append(paths, found...)
 	}
 	return paths

@@ -6,6 +6,10 @@
 // The clusters are secured: SASL_SSL for clients, mutual TLS between nodes, and ACLs. The load runs
 // as a user with only the rights that it needs. With -open there is none of that.
 //
+// With -used, each cluster is one that has been in use (used_test.go). Its controllers are separate, unless a test needs
+// combined nodes. Its brokers differ in settings and paths, and have a memory limit and two disks, one of them half full.
+// A week's clients have left their groups, transactional ids and producers, of which none may be forgotten.
+//
 // TestRandomOperator lets features meet. In a seeded order it moves partitions, changes topics, users
 // and ACLs and replaces disks, with kills and power cuts right after, and compares every node with a
 // model of what was acknowledged. A new feature adds a row to its steps.

@@ -100,7 +100,7 @@ func (c *cluster) watchLog(n *node, text string) (await func()) {
 }
 
 func rollingRestart(l *load, _ *node) {
-	for _, n := range l.nodes {
+	for _, n := range l.machines() {
 		n.Stop()
 		l.awaitAcks()
 		l.start(n)
@@ -114,7 +114,7 @@ func TestKills(t *testing.T) {
 		fault{"kill", killOne},
 		fault{"kill the controller", func(l *load, _ *node) { killOne(l, l.controller()) }},
 		fault{"kill two", func(l *load, n *node) { l.killAndStart(n, l.others(n)[0]) }},
-		fault{"kill all", func(l *load, _ *node) { l.killAndStart(l.nodes...) }},
+		fault{"kill all", func(l *load, _ *node) { l.killAndStart(l.machines()...) }},
 		fault{"kill during recovery", killRecovering},
 		fault{"pause", func(l *load, n *node) { n.Freeze(); l.awaitAcks(); n.Thaw() }},
 		fault{"rolling restart", rollingRestart},
@@ -146,7 +146,7 @@ func TestLeaderKills(t *testing.T) {
 func cutFromPeers(out, in bool) func(*load, *node) {
 	return func(l *load, n *node) {
 		var heals []func()
-		for _, o := range l.others(n) {
+		for _, o := range l.peers(n) {
 			if out {
 				heals = append(heals, n.host.dropTo(o.host))
 			}
@@ -189,7 +189,7 @@ func TestShortNetworkProblem(t *testing.T) {
 	onlySoak(t)
 	l := newLoad(newCluster(t, layout{network: true, settings: "broker.session.timeout.ms=180000\n"}))
 	l.suffer(5, fault{"short cut", func(l *load, n *node) {
-		for _, o := range l.others(n) {
+		for _, o := range l.peers(n) {
 			defer n.host.dropTo(o.host)()
 		}
 		time.Sleep(3 * time.Second) // the length of the fault: voters give their connections up
@@ -208,11 +208,15 @@ func cutPower(nodes ...*node) {
 		n.Freeze()
 	}
 	for _, n := range nodes {
-		n.disk.Cut()
+		for _, disk := range n.disks {
+			disk.Cut()
+		}
 	}
 	for _, n := range nodes {
 		n.Kill()
-		n.disk.Restore()
+		for _, disk := range n.disks {
+			disk.Restore()
+		}
 	}
 }
 
@@ -233,7 +237,7 @@ func testPowerCuts(t *testing.T, fs testkit.FileSystem) {
 			l.awaitAcks()
 			l.start(n)
 		}},
-		fault{"power cut of all", func(l *load, _ *node) { cutPower(l.nodes...); l.start(l.nodes...) }},
+		fault{"power cut of all", func(l *load, _ *node) { cutPower(l.machines()...); l.start(l.machines()...) }},
 		fault{"power cut while another is paused", func(l *load, n *node) {
 			paused := l.others(n)[0]
 			paused.Freeze()
@@ -251,8 +255,8 @@ func TestLeaderStaysAwayAfterPowerCut(t *testing.T) {
 	onlySoak(t)
 	newLoad(newCluster(t, layout{disks: everything, settings: impatient})).suffer(3, fault{"power cut of all, two return", func(l *load, n *node) {
 		time.Sleep(2 * time.Second)
-		cutPower(l.nodes...)
-		l.start(l.others(n)...)
+		cutPower(l.machines()...)
+		l.start(l.peers(n)...)
 		l.awaitAcks()
 		l.start(n)
 	}})
@@ -266,9 +270,20 @@ func onlySoak(t *testing.T) {
 	t.Parallel()
 }
 
-// fill takes all space of the node's disk, until the returned function is called.
+// fill takes all space of the node's disks, until the returned function is called.
 func (l *load) fill(n *node) (free func()) {
-	f, err := os.Create(filepath.Join(n.disk.Mount, "ballast"))
+	for _, disk := range n.disks {
+		l.fillWith(filepath.Join(disk.Mount, "ballast"))
+	}
+	return func() {
+		for _, disk := range n.disks {
+			l.must(os.Remove(filepath.Join(disk.Mount, "ballast")))
+		}
+	}
+}
+
+func (l *load) fillWith(path string) {
+	f, err := os.Create(path)
 	l.must(err)
 	defer f.Close()
 	for size, step := int64(0), int64(16<<20); step >= 1024; {
@@ -279,7 +294,6 @@ func (l *load) fill(n *node) (free func()) {
 			size += step
 		}
 	}
-	return func() { l.must(os.Remove(f.Name())) }
 }
 
 // TestFullDisks fills all disks and then moves the leader. When there is space again,
@@ -335,7 +349,7 @@ func TestFailedDirectory(t *testing.T) {
 		there, err := filepath.Glob(filepath.Join(n.dirs[1], "*"))
 		l.must(err)
 		n.Freeze()
-		n.disk.Cut()
+		n.disks[0].Cut()
 		n.Thaw()
 		l.awaitPartitions("offline replicas", l.nodes, func(topic string, p kmsg.MetadataResponseTopicPartition) bool {
 			lost := slices.Contains(there, filepath.Join(n.dirs[1], fmt.Sprintf("%s-%d", topic, p.Partition)))
@@ -343,7 +357,7 @@ func TestFailedDirectory(t *testing.T) {
 		})
 		l.awaitAcks()
 		n.Kill()
-		n.disk.Restore()
+		n.disks[0].Restore()
 		l.must(os.RemoveAll(filepath.Join(n.dirs[1], loadTopic+"-1"))) // if it was there, it must be copied again
 		l.start(n)
 	}})

@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -73,8 +72,7 @@ func oldCopyCommitsOtherRecords(c *cluster, producer *kgo.Client) {
 	c.awaitLeader("parted", c.nodes[1], 1)
 	c.start(leader)
 	c.checkPayments("parted")
-	aside, err := filepath.Glob(filepath.Join(leader.dirs[0], "parted-0.*-stray", "00000000000000000001.log"))
-	if err != nil || len(aside) != 1 {
-		c.t.Errorf("the old copy has set its own record aside in %v: %v", aside, err)
+	if aside := leader.glob("parted-0.*-stray/00000000000000000001.log"); len(aside) != 1 {
+		c.t.Errorf("the old copy has set its own record aside in %v", aside)
 	}
 }

@@ -174,6 +174,7 @@ func (l *load) check(faults int) {
 		}
 		return nil
 	})
+	l.checkAbandoned()
 	l.awaitEqualReplicas(loadTopic, loadPartitions)
 	l.awaitEqualReplicas("__consumer_offsets", 3)
 	l.t.Logf("checked: %s, %d faults, %d records, %d commits", l.t.Name(), faults, records, len(l.commits))

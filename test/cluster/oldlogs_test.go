@@ -41,20 +41,21 @@ func TestOldLogs(t *testing.T) {
 // copy in the replica's place. The recovery points go back with it, as they would in a snapshot of the volume.
 func (c *cluster) snapshotLog(n *node, topic string) (restore func()) {
 	saved, names := c.t.TempDir(), []string{topic + "-0"}
+	home := filepath.Dir(n.glob(names[0])[0])
 	n.Freeze()
 	for _, pattern := range []string{"*-checkpoint", "journal.*"} {
-		found, err := filepath.Glob(filepath.Join(n.dirs[0], pattern))
+		found, err := filepath.Glob(filepath.Join(home, pattern))
 		c.must(err)
 		for _, path := range found {
 			names = append(names, filepath.Base(path))
 		}
 	}
 	for _, name := range names {
-		testkit.Run(c.t, "cp", "-a", filepath.Join(n.dirs[0], name), saved)
+		testkit.Run(c.t, "cp", "-a", filepath.Join(home, name), saved)
 	}
 	n.Thaw()
 	return func() {
-		journals, err := filepath.Glob(filepath.Join(n.dirs[0], "journal.*"))
+		journals, err := filepath.Glob(filepath.Join(home, "journal.*"))
 		c.must(err)
 		for _, path := range journals {
 			c.must(os.Remove(path))
@@ -63,8 +64,8 @@ func (c *cluster) snapshotLog(n *node, topic string) (restore func()) {
 			c.must(os.RemoveAll(filepath.Join(dir, "node-record")))
 		}
 		for _, name := range names {
-			c.must(os.RemoveAll(filepath.Join(n.dirs[0], name)))
-			c.must(os.Rename(filepath.Join(saved, name), filepath.Join(n.dirs[0], name)))
+			c.must(os.RemoveAll(filepath.Join(home, name)))
+			c.must(os.Rename(filepath.Join(saved, name), filepath.Join(home, name)))
 		}
 	}
 }

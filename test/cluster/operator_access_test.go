@@ -243,7 +243,11 @@ func (o *operator) compareCertificate(ctx context.Context, n *node) error {
 	if want == nil {
 		return nil
 	}
-	for _, listener := range []string{n.Node.FirstListener().Name, rig.InternalListener, rig.ControllerListener} {
+	listeners := []string{n.Node.FirstListener().Name, rig.InternalListener}
+	if n.Node.Is(rig.Controller) {
+		listeners = append(listeners, rig.ControllerListener)
+	}
+	for _, listener := range listeners {
 		conn, err := o.kit.LoginAt(listener, testkit.Superuser).Dial(ctx, n.Node.Addr(listener))
 		if err != nil {
 			return err

@@ -62,7 +62,7 @@ func (o *operator) awaitPlacement(witnesses ...*node) {
 	o.t.Helper()
 	for _, n := range witnesses {
 		o.await("all replicas to be in place and in sync", func(ctx context.Context) error {
-			for _, n := range o.nodes {
+			for _, n := range o.machines() {
 				if !n.Running() {
 					o.t.Fatalf("node %d has ended by itself", n.id)
 				}

@@ -40,8 +40,12 @@ func transactionKey(name string) coordinatorKey { return coordinatorKey{name, 1}
 func (p *partitionModel) partitionID() partitionID { return partitionID{p.topic.id, p.index} }
 
 func (c *cluster) plainClient(user string) *plainClient {
+	return newPlainClient(c.clientOf(user, kgo.RequestTimeoutOverhead(20*time.Second), kgo.ProduceRequestTimeout(2*time.Second)))
+}
+
+func newPlainClient(cl *kgo.Client) *plainClient {
 	return &plainClient{
-		nodes:   c.clientOf(user, kgo.RequestTimeoutOverhead(20*time.Second), kgo.ProduceRequestTimeout(2*time.Second)).SeedBrokers(),
+		nodes:   cl.SeedBrokers(),
 		leaders: map[partitionID]int32{}, coordinators: map[coordinatorKey]int32{}, topicIDs: map[string][16]byte{},
 	}
 }
@@ -146,15 +150,26 @@ func (c *plainClient) produce(ctx context.Context, from producerIdentity, sequen
 }
 
 func (c *plainClient) commit(ctx context.Context, group string, p partitionID, offset int64) error {
+	return c.commitEach(ctx, group, p.topic, []int32{p.index}, offset)
+}
+
+func (c *plainClient) commitEach(ctx context.Context, group string, topicID [16]byte, partitions []int32, offset int64) error {
+	topic := kmsg.OffsetCommitRequestTopic{TopicID: topicID}
+	for _, index := range partitions {
+		topic.Partitions = append(topic.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: index, Offset: offset, LeaderEpoch: -1})
+	}
 	req := kmsg.NewPtrOffsetCommitRequest()
-	req.Group, req.Topics = group, []kmsg.OffsetCommitRequestTopic{{
-		TopicID: p.topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: p.index, Offset: offset, LeaderEpoch: -1}},
-	}}
+	req.Group, req.Topics = group, []kmsg.OffsetCommitRequestTopic{topic}
 	resp, err := c.toCoordinator(ctx, groupKey(group), req)
 	if err != nil {
 		return err
 	}
-	return c.code(resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode)
+	for _, answer := range resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions {
+		if answer.ErrorCode != 0 {
+			return c.code(answer.ErrorCode)
+		}
+	}
+	return nil
 }
 
 func (c *plainClient) commitInTransaction(ctx context.Context, from producerIdentity, group, topic string, offset int64) error {

@@ -5,43 +5,43 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
-	"strings"
+	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
+	"github.com/tidemark-io/tidemark/internal/testkit"
 	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
 // These are the operator's steps in which a disk is late, or has written pages out of order.
 
 // mountLate starts a node once without one of its disks, and with a cluster id in its environment, as in a
-// container. It must neither run nor leave anything below the mount point.
+// container. The node refuses, or goes on if the others have all that was there. The disk then hides what it has written.
 func mountLate(o *operator) *node {
-	const refusal = "because a disk that is not mounted"
 	n := o.anyNode()
-	late := pick(o.random, n.dirs[0], n.metadataDir)
+	late := pick(o.random, append(slices.Clone(n.dirs), n.metadataDir)...)
 	o.tell("end node %d, start it without %s, and then with it", n.id, late)
 	pick(o.random, n.Stop, n.Kill)()
 	o.must(os.Rename(late, late+".unmounted"))
 	o.must(os.Mkdir(late, 0o755))
 	n.Wrap = []string{"env", "TIDEMARK_CLUSTER_ID=" + rig.ClusterID}
+	asks := o.watchLog(n, "cannot start on its own word")
 	o.must(n.Spawn())
 	n.Wrap = nil
-	o.await("the node to refuse", func(context.Context) error {
-		if written, err := os.ReadDir(late); err != nil || len(written) > 0 {
-			o.t.Fatalf("node %d has written %v below the mount point (%v)", n.id, written, err)
-		}
-		if said := n.Tail(5); n.Running() || !strings.Contains(said, refusal) {
-			return fmt.Errorf("it says %s", said)
-		}
-		return nil
-	})
-	o.must(os.Remove(late))
+	asks()
+	if o.random.IntN(2) == 0 && late != n.metadataDir {
+		o.tell("wait until it has refused or serves")
+		testkit.Until(o.t, "its decision", func() bool { return !n.Running() || n.Node.Answers(time.Now().Add(time.Second)) })
+	}
+	n.Kill()
+	o.must(os.RemoveAll(late))
 	o.must(os.Rename(late+".unmounted", late))
+	o.dropCopy(n)
 	o.flush(n)
 	o.start(n)
+	o.awaitPlacement(o.nodes...) // until then it is no complete replica
 	return n
 }
 
@@ -107,7 +107,7 @@ func (o *operator) tearInPowerCut(topic string, nodes ...*node) {
 // expectSetAside shows that recovery has taken the torn page for damage.
 func (o *operator) expectSetAside(topic string, nodes ...*node) {
 	for _, n := range nodes {
-		if kept, _ := filepath.Glob(filepath.Join(n.dirs[0], topic+"-0.*-stray")); len(kept) == 0 {
+		if len(n.glob(topic+"-0.*-stray")) == 0 {
 			o.t.Fatalf("node %d has set nothing of %s-0 aside", n.id, topic)
 		}
 	}

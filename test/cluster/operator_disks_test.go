@@ -34,7 +34,7 @@ func replaceDataDisk(o *operator) *node {
 
 // replaceOnlyDisk takes a voter's metadata log too.
 func replaceOnlyDisk(o *operator) *node {
-	n := o.anyNode()
+	n := pick(o.random, o.machines()...)
 	o.replaceDisk(n, n.dirs[0], n.metadataDir)
 	o.votersShort = true
 	return n
@@ -47,7 +47,7 @@ func (n *node) catchingUp() string {
 
 func (o *operator) awaitVoters() {
 	o.t.Helper()
-	for _, n := range o.nodes {
+	for _, n := range o.controllers() {
 		o.await("all voters to count", func(context.Context) error {
 			if _, err := os.Stat(n.catchingUp()); !errors.Is(err, fs.ErrNotExist) {
 				return fmt.Errorf("node %d has not caught up: %v", n.id, err)
@@ -98,7 +98,7 @@ func restoreDataDisk(o *operator) *node {
 
 // restoreOnlyDisk sets a voter's metadata log back too, and marks it as the manual says.
 func restoreOnlyDisk(o *operator) *node {
-	n := o.anyNode()
+	n := pick(o.random, o.controllers()...)
 	o.restore(n, n.dirs[0], n.metadataDir)
 	o.must(os.WriteFile(n.catchingUp(), nil, 0o644))
 	o.flush(n)
@@ -128,7 +128,11 @@ func (o *operator) restore(n *node, dirs ...string) {
 }
 
 // flush keeps a power cut from undoing what the operator has done to a disk.
-func (o *operator) flush(n *node) { testkit.Run(o.t, "sync", "--file-system", n.disk.Mount) }
+func (o *operator) flush(n *node) {
+	for _, disk := range n.disks {
+		testkit.Run(o.t, "sync", "--file-system", disk.Mount)
+	}
+}
 
 func (o *operator) copyDisk(n *node) {
 	o.tell("copy the disk of node %d", n.id)
@@ -136,7 +140,7 @@ func (o *operator) copyDisk(n *node) {
 	o.copies[n] = filepath.Join(n.Node.Home, "copy")
 	n.Freeze()
 	defer n.Thaw()
-	o.await("a copy", func(ctx context.Context) error { return copyTree(ctx, n.disk.Mount, o.copies[n]) })
+	o.await("a copy", func(ctx context.Context) error { return copyTree(ctx, n.disks[0].Mount, o.copies[n]) })
 }
 
 func (o *operator) dropCopy(n *node) {

@@ -43,12 +43,12 @@ func moveSlowly(o *operator) *node {
 	return n
 }
 
-// borrowDisk gives a node a second data directory, moves all replicas there and back, and takes it away again.
+// borrowDisk gives a node one more data directory, moves all replicas there and back, and takes it away again.
 func borrowDisk(o *operator) *node {
 	n := o.anyNode()
-	own, borrowed := n.dirs[0], filepath.Join(n.disk.Mount, "borrowed")
-	o.setDirs(n, own, borrowed)
-	for _, to := range []string{borrowed, own} {
+	own, borrowed := n.dirs, filepath.Join(n.disks[0].Mount, "borrowed")
+	o.setDirs(n, append(slices.Clone(own), borrowed)...)
+	for _, to := range []string{borrowed, own[0]} {
 		o.setForBrokers("replication.move.rate", pick(o.random, "", "100000"))
 		o.tell("move the replicas of node %d to %s", n.id, to)
 		var req kadm.TopicsSet
@@ -70,7 +70,7 @@ func borrowDisk(o *operator) *node {
 		o.check()
 	}
 	o.setForBrokers("replication.move.rate", "")
-	o.setDirs(n, own)
+	o.setDirs(n, own...)
 	o.must(os.RemoveAll(borrowed))
 	o.flush(n)
 	return n

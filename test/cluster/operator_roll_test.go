@@ -21,7 +21,7 @@ func rollCluster(o *operator) *node {
 	o.changeLevel(command)
 	killed := o.anyNode()
 	testkit.StartRoll(o.t, "--command-config", config, "--accept").Finish(func(id int) {
-		n := o.nodes[id-1]
+		n := o.machines()[id-1]
 		o.tell("the roll restarts node %d", id)
 		if n == killed {
 			n.Kill()

@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/extension/report"
-	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
 // withoutReserve lets records fill a disk to its last block, for the tests of what happens then.
@@ -42,7 +41,7 @@ func fillDisk(o *operator) *node {
 	o.linger()
 	o.tell("free the disk")
 	free()
-	testkit.Run(o.t, "sync", "--file-system", n.disk.Mount) // or a power cut would bring the ballast back
+	o.flush(n) // or a power cut would bring the ballast back
 	return n
 }
 

@@ -94,6 +94,7 @@ func TestRandomOperator(t *testing.T) {
 		o.letLead(n)
 		o.check()
 	}
+	o.checkAbandoned()
 	t.Logf("checked: %s, seed %d, %d checks, %d kills and power cuts, %d records, %d transactions, %d commits, %d schemas",
 		t.Name(), seed, o.checks, o.strikes, o.model.writes, o.transactions.Load(), o.commits.Load(), len(o.registry.schemas))
 }
@@ -127,7 +128,7 @@ func newOperator(t *testing.T, seed uint64) *operator {
 		random: rand.New(rand.NewPCG(seed, 0)),
 		model:  model{topics: map[string]*topicModel{}}, placement: map[string][][]int32{}, copies: map[*node]string{},
 	}
-	for _, n := range o.nodes {
+	for _, n := range o.machines() {
 		n.LogLines = 300
 	}
 	t.Cleanup(func() {
@@ -141,6 +142,11 @@ func newOperator(t *testing.T, seed uint64) *operator {
 	o.await("a producer id", func(ctx context.Context) error { return o.reader.initProducer(ctx, &o.writer.identity) })
 	o.placement[witnessTopic] = [][]int32{{1, 2, 3}}
 	o.createPlaced(witnessTopic, o.placement[witnessTopic])
+	if len(o.abandoned) > 0 {
+		for range abandonedPartitions {
+			o.placement[abandonedTopic] = append(o.placement[abandonedTopic], o.anyReplicas(3))
+		}
+	}
 	o.createInternalTopics()
 	for _, kind := range topicKinds {
 		o.create(kind)
@@ -218,9 +224,9 @@ func (o *operator) shuffledSteps() (deck []step) {
 // strike kills nodes or cuts their power, and starts them again. It hits first and perhaps others.
 func (o *operator) strike(first *node) {
 	o.strikes++
-	rest := o.others(first)
+	rest := o.peers(first)
 	o.random.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
-	victims := append([]*node{first}, rest[:pick(o.random, 0, 0, 1, 2, 2)]...)
+	victims := append([]*node{first}, rest[:pick(o.random, 0, 0, 1, 2, len(rest))]...)
 	if o.random.IntN(2) == 0 {
 		o.tell("cut the power of %v", nodeIDs(victims))
 		cutPower(victims...)
@@ -257,8 +263,7 @@ func (o *operator) linger() { time.Sleep(time.Duration(o.random.IntN(2000)) * ti
 // removeStrays deletes the logs that brokers have set aside, which would fill the disks in a long run.
 func (o *operator) removeStrays() {
 	for _, n := range o.nodes {
-		strays, _ := filepath.Glob(filepath.Join(n.dirs[0], "*-stray"))
-		for _, dir := range strays {
+		for _, dir := range n.glob("*-stray") {
 			o.must(os.RemoveAll(dir))
 		}
 	}
@@ -322,16 +327,18 @@ func (o *operator) tell(format string, args ...any) {
 // report prints the seed and the steps; the ends of the nodes' logs follow. With -artifacts, the
 // whole logs, the disks and the bucket are kept.
 func (o *operator) report(seed uint64) {
-	o.t.Logf("go test ./test/cluster -run TestRandomOperator -artifacts -operator.seed=%d -operator.for=%v -operator.steps=%q takes the same steps:\n%s",
-		seed, *operateFor, *operateSteps, strings.Join(o.story, "\n"))
+	o.t.Logf("go test ./test/cluster -run TestRandomOperator -artifacts -used=%v -operator.seed=%d -operator.for=%v -operator.steps=%q takes the same steps:\n%s",
+		*used, seed, *operateFor, *operateSteps, strings.Join(o.story, "\n"))
 	if out, err := exec.Command("cp", "-a", filepath.Dir(o.bucket.dir), filepath.Join(o.t.ArtifactDir(), "bucket")).CombinedOutput(); err != nil {
 		o.t.Logf("the bucket is not kept: %v: %s", err, out)
 	}
-	for _, n := range o.nodes {
+	for _, n := range o.machines() {
 		n.Kill()
 		kept := filepath.Join(o.t.ArtifactDir(), fmt.Sprint("node-", n.id))
-		if out, err := exec.Command("cp", "-a", n.disk.Mount, kept).CombinedOutput(); err != nil {
-			o.t.Logf("the disk of node %d is not kept: %v: %s", n.id, err, out)
+		for i, disk := range n.disks {
+			if err := copyTree(context.Background(), disk.Mount, fmt.Sprint(kept, "-disk-", i+1)); err != nil {
+				o.t.Logf("a disk of node %d is not kept: %v", n.id, err)
+			}
 		}
 		o.must(os.WriteFile(kept+".log", []byte(n.Log()), 0o644))
 	}

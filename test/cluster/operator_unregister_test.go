@@ -9,7 +9,7 @@ import (
 
 // unregisterController does it twice. The second time needs a controller that has registered again.
 func unregisterController(o *operator) *node {
-	n := o.anyNode()
+	n := pick(o.random, o.controllers()...)
 	o.tell("unregister controller %d", n.id)
 	for range 2 {
 		o.await("a registered controller", func(ctx context.Context) error {

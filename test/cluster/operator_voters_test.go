@@ -37,7 +37,7 @@ func (o *operator) changeVoters(args ...string) {
 
 // upgradeVoters may kill nodes while the upgrade is under way.
 func (o *operator) upgradeVoters() {
-	o.whileStriking(o.anyNode(), "upgrade")
+	o.whileStriking(pick(o.random, o.controllers()...), "upgrade")
 	o.votersChange = true
 }
 
@@ -61,8 +61,8 @@ func (o *operator) whileStriking(n *node, args ...string) {
 // takeVotesAway leaves one or two voters. restoreVoters gives the votes back after the next check.
 func takeVotesAway(o *operator) *node {
 	o.upgradeVoters()
-	keeps := o.anyNode()
-	for _, n := range o.others(keeps)[o.random.IntN(2):] {
+	keeps := pick(o.random, o.controllers()...)
+	for _, n := range allBut(o.controllers(), keeps)[o.random.IntN(2):] {
 		o.whileStriking(n, "remove", fmt.Sprint(n.id))
 	}
 	o.votersShort = true
@@ -72,11 +72,13 @@ func takeVotesAway(o *operator) *node {
 // replaceNode returns before the new node has its vote, so a kill may hit it while it asks.
 func replaceNode(o *operator) *node {
 	o.upgradeVoters()
-	n := o.anyNode()
+	n := pick(o.random, o.machines()...)
 	o.duplicate(n)
 	o.tell("kill node %d, empty its disk, join --replace and start", n.id)
 	n.Kill()
-	o.must(os.RemoveAll(n.dirs[0]))
+	for _, dir := range n.dirs {
+		o.must(os.RemoveAll(dir))
+	}
 	o.must(os.RemoveAll(n.metadataDir))
 	o.dropCopy(n)
 	o.flush(n)
@@ -111,7 +113,7 @@ func (o *operator) restoreVoters() {
 	for _, v := range listed.Voters {
 		voters[v.NodeID] = v.Directory
 	}
-	for _, n := range o.nodes {
+	for _, n := range o.controllers() {
 		own, err := logdir.ReadMetaProperties(vfs.OS(), n.metadataDir)
 		o.must(err)
 		dir, isVoter := voters[n.id]
@@ -124,9 +126,9 @@ func (o *operator) restoreVoters() {
 		o.changeVoters("add", fmt.Sprint(n.id))
 	}
 	// A copy of a disk may name voters that are gone, and the manual does not let it be restored then.
-	for _, n := range o.nodes {
-		if o.voterDirectories[n.id] != voters[n.id] || len(voters) < len(o.nodes) {
-			for _, other := range o.nodes {
+	for _, n := range o.controllers() {
+		if o.voterDirectories[n.id] != voters[n.id] || len(voters) < len(o.controllers()) {
+			for _, other := range o.machines() {
 				o.dropCopy(other)
 			}
 		}

@@ -30,7 +30,7 @@ type rolled struct {
 
 func TestRolls(t *testing.T) {
 	t.Parallel()
-	r := &rolled{load: newLoad(newCluster(t, layout{settings: impatient}))}
+	r := &rolled{load: newLoad(newCluster(t, layout{combined: true, settings: impatient}))}
 	r.config = r.kit.ConfigOf(testkit.Superuser)
 	stopWriting := r.writeWithoutRetries()
 	r.twoAtOnce()

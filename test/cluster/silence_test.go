@@ -25,7 +25,7 @@ const (
 
 // logged counts a text in the logs of all nodes.
 func (c *cluster) logged(text string) (times int) {
-	for _, n := range c.nodes {
+	for _, n := range c.machines() {
 		times += strings.Count(n.Log(), text)
 	}
 	return times
@@ -75,14 +75,14 @@ func silences(name string, silence func(*load, *node) func(), meanwhile func(*lo
 // TestSilentMachine runs with the default timeouts.
 func TestSilentMachine(t *testing.T) {
 	t.Parallel()
-	newLoad(newCluster(t, layout{})).suffer(4, silences("pause", pause, (*load).awaitAcks)...)
+	newLoad(newCluster(t, layout{combined: true})).suffer(4, silences("pause", pause, (*load).awaitAcks)...)
 }
 
 // TestUnpluggedMachine prints how long a producer waits that gives a request up after a second. Only a fencing
 // takes a follower out of the ISR that soon, because the topics are not strict.
 func TestUnpluggedMachine(t *testing.T) {
 	onlySoak(t)
-	l := newLoad(newCluster(t, layout{network: true, settings: "durability=replicated"}))
+	l := newLoad(newCluster(t, layout{combined: true, network: true, settings: "durability=replicated"}))
 	l.createTopic("timed", 3)
 	producer := l.client(kgo.DefaultProduceTopic("timed"), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
 		kgo.ProduceRequestTimeout(500*time.Millisecond), kgo.RequestTimeoutOverhead(500*time.Millisecond), kgo.DialTimeout(500*time.Millisecond),
@@ -113,13 +113,13 @@ func TestOverloadFencesNobody(t *testing.T) {
 	for phase := range uint64(max(2, *overloadFor/time.Minute)) {
 		until := time.Now().Add(min(time.Minute, *overloadFor/2))
 		if phase%2 == 1 {
-			throttle(rand.New(rand.NewPCG(seed, phase)), until, func() time.Duration { return 4 * time.Second }, l.nodes...)
+			throttle(rand.New(rand.NewPCG(seed, phase)), until, func() time.Duration { return 4 * time.Second }, l.machines()...)
 			continue
 		}
 		// The overload builds up. A first long pause of one node is a silent machine for all that the others know.
 		longest := func() time.Duration { return min(400*time.Millisecond+time.Since(began)/30, 1500*time.Millisecond) }
 		var nodes sync.WaitGroup
-		for _, n := range l.nodes {
+		for _, n := range l.machines() {
 			nodes.Go(func() { throttle(rand.New(rand.NewPCG(seed, phase<<8|uint64(n.id))), until, longest, n) })
 		}
 		nodes.Wait()

@@ -15,7 +15,7 @@ import (
 func TestKafkaToolsThroughRollingRestart(t *testing.T) {
 	onlySoak(t)
 	testkit.NeedJava(t)
-	l := newLoad(newCluster(t, layout{settings: "auto.leader.rebalance.enable=false\n"}))
+	l := newLoad(newCluster(t, layout{combined: true, settings: "auto.leader.rebalance.enable=false\n"}))
 	l.createTopic("moved", 1)
 	l.suffer(0, fault{"rolling restart", func(l *load, _ *node) {
 		for _, n := range l.nodes {

@@ -19,7 +19,7 @@ import (
 // TestKafkasToolsChangeTheVoters (KIP-853) goes through a broker and straight to a controller, under load.
 func TestKafkasToolsChangeTheVoters(t *testing.T) {
 	onlySoak(t)
-	c := newCluster(t, layout{})
+	c := newCluster(t, layout{combined: true})
 	l := newLoad(c)
 	tool := func(want, name string, args ...string) {
 		t.Helper()
