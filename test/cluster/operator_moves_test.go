@@ -16,7 +16,8 @@ import (
 
 // moveSlowly has nodes die in the middle of throttled moves.
 func moveSlowly(o *operator) *node {
-	settings := [][2]string{{"replication.move.rate", "20000"}}
+	bytesPerSecond := 20_000 + 50*len(o.abandoned) // their commits must move too
+	settings := [][2]string{{"replication.move.rate", fmt.Sprint(bytesPerSecond)}}
 	lists := []string{"leader.replication.throttled.replicas", "follower.replication.throttled.replicas"}
 	if o.random.IntN(2) == 0 {
 		settings = append(settings, [2]string{"leader.replication.throttled.rate", "10000"}, [2]string{"follower.replication.throttled.rate", "5000"})

@@ -18,7 +18,7 @@ var usedBrokers = []struct {
 	firstDir, secondDir string
 	settings            []string
 }{
-	{"data", "data", []string{memoryLimit(128)}},
+	{"data", "data", []string{memoryLimit(128), "log.scrub.interval.ms=5000"}},
 	{"kafka-logs", "srv/kafka/logs-2", []string{memoryLimit(192), "log.index.interval.bytes=1024", "log.journal.bytes=0"}},
 	{"tidemark.d", "added later", []string{memoryLimit(256), "replica.fetch.max.bytes=65536", "log.cleaner.threads=2"}},
 }

@@ -141,7 +141,16 @@ func (w *world) clusterSettings() []string {
 		fmt.Sprint("replication.move.rate=", w.moveRate()),
 		fmt.Sprint("broker.replace.after.ms=", w.replaceAfterMs()),
 		fmt.Sprint("log.segment.delete.delay.ms=", w.deleteDelayMs()),
+		fmt.Sprint("log.scrub.interval.ms=", w.scrubIntervalMs()),
 	)
+}
+
+// scrubIntervalMs is longer than a run in most of them.
+func (w *world) scrubIntervalMs() int {
+	if w.has("scrub", 15) {
+		return 5000
+	}
+	return 3_600_000
 }
 
 // moveRate is the limit for new replicas in bytes a second, or 0.
