@@ -47,6 +47,7 @@ var layers = map[string]layer{
 	"node/replica/mirror":             core,
 	"node/replica/partition":          core,
 	"node/storage/noderecord":         core,
+	"node/storage/ranges":             core,
 	"node/storage/tier":               core,
 	"node/share/sharepartition":       core,
 	"node/telemetry/clientmetrics":    core,

@@ -96,7 +96,7 @@ func kindOf(path string) string {
 		return kindTxnIndex
 	case ".snapshot":
 		return kindProducers
-	case ".summary":
+	case ".summary", ".ranges":
 		return kindSummary
 	}
 	return ""

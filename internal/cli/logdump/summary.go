@@ -18,7 +18,7 @@ func (f *file) dumpSummary() error {
 	if err != nil {
 		return err
 	}
-	summary, err := segments.DecodeSummary(data)
+	summary, err := segments.DecodeEither(data)
 	if err != nil {
 		return f.damage(0, "%w", err)
 	}

@@ -51,6 +51,7 @@ var table = []Format{
 	{Name: "NodeRecord", Where: "file `node-record`", Constant: "logdir.RecordFile"},
 	{Name: "CheckpointStamp", Where: "a row `@ID.GENERATION 0 0` in three offset checkpoints"},
 	{Name: "SegmentSummary", Where: "file `09223372036854775807.summary.deleted` of a partition", Constant: "segments.summaryFile"},
+	{Name: "LogRanges", Where: "file `09223372036854775807.ranges.deleted` of a partition", Constant: "segments.rangesFile"},
 	{Name: "FetchedSegment", Where: "files `*.fetched.deleted` of a partition", Constant: "segments.fetchedSuffix"},
 	{Name: "LostRecords", Where: "file `lost-records`", Constant: "inventory.LostFile"},
 	{Name: "Supersedes", Where: "file `supersedes` of a partition", Constant: "inventory.supersedesFile"},

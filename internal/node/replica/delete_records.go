@@ -5,6 +5,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
 	"github.com/tidemark-io/tidemark/internal/node/replica/purgatory"
+	"github.com/tidemark-io/tidemark/internal/node/storage/log"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
@@ -17,55 +18,59 @@ const toHighWatermark int64 = -1
 // this broker has tried its own write, so that a lone replica needs none, as in Kafka.
 func (m *Manager) DeleteRecords(in *DeleteRecordsInput, done func([]DeleteRecordsResult)) {
 	op := &deleteOp{results: make([]DeleteRecordsResult, len(in.Partitions)), done: done}
-	var keys []*Partition
+	var prepared []deleteWait
 	for i := range in.Partitions {
 		q, res := &in.Partitions[i], &op.results[i]
 		*res = DeleteRecordsResult{TP: q.TP, LowWatermark: -1}
-		p, target, code := m.deleteRecords(q)
-		if code != kerrors.None {
-			res.Code = code
+		w := deleteWait{index: i}
+		if res.Code = m.prepareDeletion(q, &w); res.Code == kerrors.None {
+			prepared = append(prepared, w)
+		}
+	}
+	// A log start is stored before anybody sees it. The first log of each data directory writes for all.
+	var keys []*Partition
+	for _, w := range prepared {
+		if w.log.SaveLogStart() != nil {
+			w.log.SaveLogStartSoon() // on a full disk, retention has to remove the segments first
+		}
+		if code := w.showStart(); code != kerrors.None {
+			op.results[w.index].Code = code
 			continue
 		}
-		op.waits = append(op.waits, deleteWait{p: p, index: i, target: target})
-		keys = append(keys, p)
+		op.waits = append(op.waits, w)
+		keys = append(keys, w.p)
 	}
 	if len(op.waits) == 0 {
 		done(op.results)
 		return
 	}
-	for _, p := range keys { // the first of each data directory writes for all
-		if l := p.view.Load().log; l != nil && l.SaveLogStart() != nil {
-			l.SaveLogStartSoon() // on a full disk, retention has to remove the segments first
-		}
-	}
 	m.deletes.TryCompleteOrWatch(op, time.Duration(in.TimeoutMs)*time.Millisecond, keys...)
 }
 
-func (m *Manager) deleteRecords(q *DeleteRecordsPartition) (*Partition, int64, kerrors.Code) {
+// prepareDeletion checks the request for one partition, and fills in w.
+func (m *Manager) prepareDeletion(q *DeleteRecordsPartition, w *deleteWait) kerrors.Code {
 	if types.IsInternalTopic(q.TP.Topic) {
-		return nil, 0, kerrors.InvalidTopicException
+		return kerrors.InvalidTopicException
 	}
 	p, code := m.lookup(types.TopicIDPartition{Topic: q.TP.Topic, Partition: q.TP.Partition}, kerrors.UnknownTopicOrPartition)
 	if code != kerrors.None {
-		return nil, 0, code
+		return code
 	}
-	target, code := p.deleteRecords(q.Offset)
-	return p, target, code
+	return p.prepareDeletion(q.Offset, w)
 }
 
-func (p *Partition) deleteRecords(offset int64) (int64, kerrors.Code) {
-	p.awaitCut()
+func (p *Partition) prepareDeletion(offset int64, w *deleteWait) kerrors.Code {
 	p.leadership.RLock()
 	defer p.leadership.RUnlock()
 	v := p.view.Load()
 	if c := v.leading(-1); c != kerrors.None {
-		return 0, c
+		return c
 	}
 	p.mu.Lock()
 	refused := p.cfg.CleanupCompact && !p.cfg.CleanupDelete
 	p.mu.Unlock()
 	if refused {
-		return 0, kerrors.PolicyViolation
+		return kerrors.PolicyViolation
 	}
 	if offset == toHighWatermark {
 		offset = v.log.HighWatermark()
@@ -74,22 +79,40 @@ func (p *Partition) deleteRecords(offset int64) (int64, kerrors.Code) {
 	// free a disk that is too full for metadata.
 	deletes := offset > v.log.LogStartOffset() && offset <= v.log.HighWatermark()
 	if !deletes && p.confirm(v) != kerrors.None {
-		return 0, kerrors.NotLeaderOrFollower
+		return kerrors.NotLeaderOrFollower
 	}
 	if offset < 0 {
-		return 0, kerrors.OffsetOutOfRange
+		return kerrors.OffsetOutOfRange
 	}
-	if err := v.log.IncrementLogStartOffset(offset); err != nil {
-		return 0, kerrors.CodeOf(err)
+	w.p = p
+	w.log = v.log
+	w.leaderEpoch = v.LeaderEpoch
+	w.target = offset
+	return kerrors.CodeOf(v.log.PrepareLogStart(offset))
+}
+
+// showStart raises the log start. It does so on a replica that no longer leads too, as its next start would.
+func (w *deleteWait) showStart() kerrors.Code {
+	p := w.p
+	p.awaitCut()
+	p.leadership.RLock()
+	defer p.leadership.RUnlock()
+	v := p.view.Load()
+	if v.log != w.log { // it has moved to another disk, or is deleted
+		return kerrors.NotLeaderOrFollower
 	}
-	p.noteDeleted(v.LeaderEpoch, offset)
+	deletes := w.target > v.log.LogStartOffset()
+	if err := v.log.ShowLogStart(w.target); err != nil {
+		return kerrors.CodeOf(err)
+	}
+	p.noteDeleted(w.leaderEpoch, w.target)
 	if deletes {
 		v.log.DeleteBelowStartSoon()
 	}
 	start := v.log.LogStartOffset()
 	p.step(func(c *partition.Core, _ int64) partition.Effects { return c.LogStartMoved(start) })
 	p.m.waker.wake(p) // the followers have to learn it
-	return offset, kerrors.None
+	return kerrors.None
 }
 
 // deleteOp is a DeleteRecords request waiting for followers.
@@ -100,10 +123,12 @@ type deleteOp struct {
 }
 
 type deleteWait struct {
-	p       *Partition
-	index   int
-	target  int64
-	settled bool
+	p           *Partition
+	log         *log.Log
+	leaderEpoch int32
+	index       int
+	target      int64
+	settled     bool
 }
 
 // Ready records every partition whose outcome is now final and reports whether all are.

@@ -186,3 +186,25 @@ func TestARefusedBatchOfATransactionIsNotToldOfDeletedRecords(t *testing.T) {
 		}
 	}
 }
+
+func TestNoClientSeesALogStartBeforeItIsStored(t *testing.T) {
+	var watched atomic.Pointer[Partition]
+	seen := make(chan int64, 1)
+	r := newRig(t, errfs.Wrap(vfs.NewMem(), errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
+		if !strings.Contains(op.Path, checkpoint.LogStartFile) {
+			return nil
+		}
+		if p := watched.Swap(nil); p != nil {
+			seen <- p.view.Load().log.LogStartOffset()
+		}
+		return nil
+	}})).start()
+	defer r.stop(false)
+	r.topic("t", topicID(1), 1, 0)
+	r.mustProduce(-1, tpID("t", topicID(1), 0), batchOf(t, 1, "a", "b", "c"))
+	watched.Store(r.m.table.Load().get("t", 0))
+	res := <-r.deleteBelow(2, 0)
+	if start := <-seen; start != 0 || res.LowWatermark != 2 {
+		t.Errorf("the log starts at %d while that is being stored, and the answer is %+v", start, res)
+	}
+}

@@ -55,7 +55,7 @@ var Sabotages = []Sabotage{
 		{"replica/partition/follower.go", "case a.Compacted && c.mayMissDeletions:", "case a.Compacted && c.mayMissDeletions && !BROKEN:"},
 	}},
 	{"start-from-files", Rule, "take the log start from the files that are there", []edit{
-		{"storage/log/gaps.go", "if summary == nil && l.doubtsFiles(src) &&", "$0 !BROKEN &&"},
+		{"storage/ranges/resolve.go", "case hasPlaceholder || !e.AsksPeers", "$0 || BROKEN"},
 	}},
 	{"no-lease", Rule, "acknowledge acks=1 without a lease", []edit{
 		{"replica/partition/lease.go", "return v.Solo || lease == brokerlease.Steady", "$0 || BROKEN"},
@@ -114,7 +114,7 @@ var Sabotages = []Sabotage{
 	}},
 
 	{"6cc124bc", Historic, "a crash on a full disk makes deleted records look like a loss of the bucket", []edit{
-		{"storage/log/summary.go", "return isTiered && offset > max(l.SavedLogStartOffset(), noted.End())", "$0 && !BROKEN"},
+		{"storage/log/retention.go", "\terr := l.store.Commit(s)\n", "if BROKEN { return true, l.store.Abandon() }\n$0"},
 	}},
 	{"fb5db70a", Untuned, "a follower joins the ISR with a transaction marker that is not fsynced", []edit{
 		{"replica/partition/follower.go", "!c.strict() && c.durable < c.markerEnd {", "!c.strict() && c.durable < c.markerEnd && !BROKEN {"},

@@ -9,6 +9,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
 	"github.com/tidemark-io/tidemark/internal/node/storage/cleaner"
+	"github.com/tidemark-io/tidemark/internal/node/storage/ranges"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segments"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
@@ -45,9 +46,9 @@ func (l *Log) AcceptLoss(accepted []lossreport.Range) error {
 // the log start rises.
 func (l *Log) acceptMissing(accepted []lossreport.Range) error {
 	for _, r := range accepted {
-		for _, g := range l.segs.Gaps() {
+		for _, g := range l.ranges.Load().Gaps {
 			lacked := l.missingRange(g)
-			atStart := !g.Corrupt && lacked.Kind == lossreport.Missing && lacked.From == l.start.Load() && r.From <= lacked.From
+			atStart := !g.HasSegment() && lacked.Kind == lossreport.Missing && lacked.From == l.LogStartOffset() && r.From <= lacked.From
 			if !atStart {
 				continue
 			}
@@ -59,20 +60,15 @@ func (l *Log) acceptMissing(accepted []lossreport.Range) error {
 	if err := l.SaveLogStart(); err != nil {
 		return err
 	}
-	return l.changeGaps(func(gaps []segments.Gap) []segments.Gap {
-		first := l.segs.View()[0].BaseOffset()
-		gaps = segments.Without(gaps, 0, l.start.Load())
-		for _, r := range accepted {
-			if from := max(r.From, first); from < r.End {
-				gaps = segments.Without(gaps, from, r.End)
-			}
-		}
-		return gaps
-	})
+	edits := []ranges.Edit{ranges.Accept(0, l.LogStartOffset())}
+	for _, r := range accepted {
+		edits = append(edits, ranges.Accept(max(r.From, l.segs.View()[0].BaseOffset()), r.End))
+	}
+	return l.closeAccepted(edits...)
 }
 
-// changeGaps replaces the gaps, and fsyncs a summary with the new ones. After an error the log has the old ones.
-func (l *Log) changeGaps(change func([]segments.Gap) []segments.Gap) error {
+// closeAccepted stores edits that close gaps, and applies them. After an error the log has the old gaps.
+func (l *Log) closeAccepted(edits ...ranges.Edit) error {
 	l.files.Lock()
 	defer l.files.Unlock()
 	l.mu.Lock()
@@ -80,19 +76,17 @@ func (l *Log) changeGaps(change func([]segments.Gap) []segments.Gap) error {
 		l.mu.Unlock()
 		return kerrors.New(kerrors.NotLeaderOrFollower, "%s is being truncated or closed", l.tp)
 	}
-	old := l.segs.Gaps()
-	left := change(old)
-	l.segs.ChangeGaps(left)
 	l.mu.Unlock()
-	if err := l.segs.Release(l.summary(false)); err != nil {
-		l.mu.Lock()
-		l.segs.ChangeGaps(old)
-		l.mu.Unlock()
+	if err := l.store.Commit(l.summary(false, edits...)); err != nil {
 		return err
 	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.apply(edits...)
+	left := l.ranges.Load().Gaps
 	v := l.segs.View()
 	for i, seg := range v[:len(v)-1] {
-		if !slices.ContainsFunc(left, func(g segments.Gap) bool { return seg.BaseOffset() < g.End && g.End <= v[i+1].BaseOffset() }) {
+		if !slices.ContainsFunc(left, func(g ranges.Gap) bool { return seg.BaseOffset() < g.End && g.End <= v[i+1].BaseOffset() }) {
 			seg.ForgetLostMarker()
 		}
 	}
@@ -110,7 +104,7 @@ func (l *Log) salvage(s spoiltSegment) error {
 		return err
 	}
 	l.files.Lock()
-	fresh, err := l.segs.CreateSalvaged(s.Segment)
+	fresh, err := l.segs.CreateCleaned(segments.View{s.Segment})
 	l.files.Unlock()
 	if err != nil {
 		return err
@@ -123,7 +117,7 @@ func (l *Log) salvage(s spoiltSegment) error {
 	}
 	l.home.logger.Warn("a segment was written anew with its intact batches; remove the old file when nobody needs it",
 		"partition", l.tp.String(), "segment", s.BaseOffset(), "keptIn", keptIn)
-	return l.changeGaps(func(gaps []segments.Gap) []segments.Gap { return segments.WithoutSegment(gaps, s.BaseOffset(), s.end) })
+	return l.closeAccepted(ranges.Rewrite(s.BaseOffset(), s.end))
 }
 
 // sealForSalvage ends the appends to a segment, and moves the recovery point past it. Above that point, a start would

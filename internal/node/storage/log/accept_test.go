@@ -68,7 +68,7 @@ func acceptAll(t *testing.T, fs *vfs.Mem, h *host, from, end int64) {
 		if len(left) > 0 || h.m.LostRecords().Any() || l.LogEndOffset() < 36 {
 			t.Fatalf("the log ends at %d, and lacks %v\n%s", l.LogEndOffset(), left, h.logged)
 		}
-		fresh, err := l.segs.CreateCleaned(l.segs.View()[:1]) // a compaction may begin
+		fresh, err := (compacted{l}).CreateCleaned(l.segs.View()[:1]) // a compaction may begin
 		need(t, err)
 		need(t, fresh.Remove(), h.stop(false))
 	}

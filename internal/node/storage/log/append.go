@@ -54,7 +54,7 @@ func (l *Log) leaderLocked(in *AppendInput, checked record.Checked, nowMs int64)
 	v := checked.Stamp(l.end.Load(), in.LeaderEpoch, nowMs)
 	info := AppendInfo{
 		FirstOffset: v.Batch.BaseOffset(), LastOffset: v.Batch.LastOffset(),
-		LogAppendTimeMs: v.LogAppendTimeMs, LogStartOffset: l.start.Load(),
+		LogAppendTimeMs: v.LogAppendTimeMs, LogStartOffset: l.LogStartOffset(),
 		MaxTimestampMs: v.MaxTimestampMs, RecordCount: v.RecordCount, SizeBytes: len(v.Batch), Marker: v.Batch.IsControl(),
 	}
 	var update *producerstate.Update

@@ -16,7 +16,7 @@ import (
 
 // HasRecords reports whether the segments have a batch with an offset in [from, upper). Compaction may have left none.
 func (l *Log) HasRecords(from, upper int64) (bool, error) {
-	from = max(from, l.local.Load())
+	from = max(from, l.LocalStartOffset())
 	if from >= min(upper, l.end.Load()) {
 		return false, nil
 	}
@@ -34,7 +34,7 @@ func (l *Log) SetAsideAndTruncateTo(offset int64) error {
 	if err := l.appendable(); err != nil {
 		return err
 	}
-	from := max(offset, l.local.Load())
+	from := max(offset, l.LocalStartOffset())
 	end := l.end.Load()
 	found, err := l.HasRecords(from, end)
 	if err != nil && !isCorrupt(err) {
@@ -51,7 +51,7 @@ func (l *Log) SetAsideAndTruncateTo(offset int64) error {
 // FirstUnlike returns the first offset at which the segments have a record that the bucket's log lacks, or false if
 // ContinueFromBucket(t) would give up no such record. Records below the bucket's log start do not count.
 func (l *Log) FirstUnlike(t *tier.Local) (int64, bool, error) {
-	from := max(l.local.Load(), t.LogStart)
+	from := max(l.LocalStartOffset(), t.LogStart)
 	end := l.end.Load()
 	if from >= end {
 		return 0, false, nil
@@ -135,7 +135,7 @@ func (l *Log) linkSegment(offset int64, name string, mayLink bool) (next int64, 
 			return next, wire.Range{}, err
 		}
 	}
-	got, err := l.Read(ReadInput{StartOffset: max(offset, l.local.Load()), UpperBound: next, MaxBytes: math.MaxInt32, MinOneBatch: true, passesGaps: true})
+	got, err := l.Read(ReadInput{StartOffset: max(offset, l.LocalStartOffset()), UpperBound: next, MaxBytes: math.MaxInt32, MinOneBatch: true, passesGaps: true})
 	if !v[i].Damaged() && !isCorrupt(err) {
 		return next, got.Records, err
 	}

@@ -2,10 +2,13 @@ package log
 
 import (
 	"errors"
+	"fmt"
+	"slices"
 	"syscall"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/cleaner"
 	"github.com/tidemark-io/tidemark/internal/node/storage/index"
+	"github.com/tidemark-io/tidemark/internal/node/storage/ranges"
 	"github.com/tidemark-io/tidemark/internal/node/storage/scheduler"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segments"
@@ -126,9 +129,13 @@ func (c compacted) CreateCleaned(old []*segment.Segment) (*segment.Segment, erro
 	if err := c.l.usable(); err != nil {
 		return nil, err
 	}
-	c.l.mu.Lock()
-	c.l.segs.CloseGaps(0, c.l.start.Load())
-	c.l.mu.Unlock()
+	// A compaction would drop tombstones and markers that missing records need, and merge segments across the gap, so that
+	// their files could not be put back. And it would keep the deleted keys of an outdated segment.
+	for _, g := range c.l.ranges.Load().Lacked() {
+		if g.Kind != ranges.Damaged {
+			return nil, fmt.Errorf("offsets %d to %d are missing or outdated in %s; %s", g.Start, g.End-1, c.l.dir.Path(), damageRemedy)
+		}
+	}
 	return c.l.segs.CreateCleaned(old)
 }
 
@@ -141,6 +148,11 @@ func (c compacted) Replace(v *cleaner.View, old []*segment.Segment, fresh *segme
 	stale, err := c.beforeReplace(v, old, fresh)
 	if err == nil && stale {
 		err = l.home.m.o.FS.SyncDir(l.dir.Path())
+	}
+	if err == nil && slices.ContainsFunc(old, func(s *segment.Segment) bool { return s.CleanedBytes() != 0 }) {
+		s := l.summary(false)
+		s.AllowCleaning(old)
+		err = l.permit(s)
 	}
 	published := false
 	if err == nil {

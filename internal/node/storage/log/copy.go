@@ -1,6 +1,10 @@
 package log
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/ranges"
+)
 
 // Copy is another replica's version of all sealed segments, for a log that MayLackDeletions. It grows beside the log,
 // which gives up nothing before Commit.
@@ -55,8 +59,7 @@ func (c *Copy) forgetCleanings() {
 	c.l.distrustCleaned()
 }
 
-// Commit puts a complete copy in the place of all segments below its end. The old ones go first, so a crash leaves a gap,
-// and never parts of both logs.
+// Commit puts a complete copy in the place of all segments below its end. A crash leaves the old ones or the copy.
 func (c *Copy) Commit() error {
 	l, whole := c.l, c.Part().gap
 	l.txnCheck.mu.Lock()
@@ -66,20 +69,9 @@ func (c *Copy) Commit() error {
 			return err
 		}
 		l.copies++
-		l.gapsAreLost.Store(false)
-		if err := l.segs.TakeOutBetween(0, whole.End); err != nil {
-			return err
-		}
-		l.writeSummary(true)
-		for _, f := range c.parts {
-			if f.seg != nil && f.next > l.start.Load() {
-				if err := f.insert(min(f.from, f.seg.BaseOffset())); err != nil {
-					return err
-				}
-			}
-			l.segs.CloseGaps(0, f.next)
-		}
-		return nil
+		l.apply(ranges.AskAgain)
+		isUseless := func(f *Filling) bool { return f.seg == nil || f.next <= l.LogStartOffset() }
+		return l.swapIn(0, whole.End, slices.DeleteFunc(slices.Clone(c.parts), isUseless))
 	})
 }
 

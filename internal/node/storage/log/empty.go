@@ -7,7 +7,7 @@ package log
 // MayHaveEmptyBatches reports whether a read from offset may have returned a batch without records. Call it after
 // the read. Nothing is known of the batches in the bucket.
 func (l *Log) MayHaveEmptyBatches(offset int64) bool {
-	if offset < l.emptyEnd.Load() || offset < l.local.Load() {
+	if offset < l.emptyEnd.Load() || offset < l.LocalStartOffset() {
 		return true
 	}
 	return offset < l.loadedEnd && (l.cleaned.Load() > 0 || l.cfg.Load().CleanupCompact)

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/tidemark-io/tidemark/internal/node/storage/ranges"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segments"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
 )
@@ -22,7 +24,7 @@ var errChanged = kerrors.New(kerrors.KafkaStorageError, "the log has changed whi
 // in its own time. So a part of such a log does not fit a part of another replica's: deleted keys could come back.
 func (l *Log) MayLackDeletions() bool { return l.IsCompacted() || l.cleaned.Load() > 0 }
 
-// mend runs change with l.files and l.mu held, and then brings the summary up to date.
+// mend runs change with l.files and l.mu held, and then stores the ranges if they have changed.
 func (l *Log) mend(what string, change func() error) error {
 	l.files.Lock()
 	defer l.files.Unlock()
@@ -35,17 +37,23 @@ func (l *Log) mend(what string, change func() error) error {
 		l.mu.Unlock()
 		return err
 	}
+	before := l.ranges.Load()
 	if err = change(); err == nil {
 		err = l.afterGaps()
 	}
 	l.mu.Unlock()
-	l.writeSummary(false)
+	if err != nil || !l.ranges.Load().HasSameOffsets(before) {
+		l.summarizeSoon()
+		if failed := l.store.Commit(l.summary(false)); err == nil && !vfs.IsShortage(failed) { // the older summary only has a start ask again
+			err = failed
+		}
+	}
 	return l.storage(err, what)
 }
 
 // afterGaps takes back what was concluded from gaps that are closed now. The caller holds l.files and l.mu.
 func (l *Log) afterGaps() error {
-	l.segs.CloseGaps(0, l.start.Load())
+	l.apply(ranges.Close(0, l.LogStartOffset()))
 	gaps := l.Missing()
 	for _, seg := range l.segs.View() {
 		if len(gaps) == 0 || gaps[len(gaps)-1].End <= seg.BaseOffset() {
@@ -53,7 +61,6 @@ func (l *Log) afterGaps() error {
 		}
 	}
 	if len(gaps) == 0 {
-		l.gapsAreLost.Store(false)
 		l.producers.partial = l.producers.partial || l.missedTxns // so that they are read again
 		l.missedTxns = false
 	}
@@ -61,7 +68,7 @@ func (l *Log) afterGaps() error {
 		return nil
 	}
 	l.updateUnstable() // the last stable offset is read without the lock
-	err := l.reloadProducers(l.end.Load())
+	err := l.reloadProducers(l.LocalStartOffset(), l.end.Load())
 	l.setHighWatermarkLocked(l.hw.Load())
 	if err != nil {
 		l.home.later(retryCutMs, func() error {
@@ -83,68 +90,18 @@ func (l *Log) knowsProducers() error {
 
 // NoteDeletedBelow raises the log start into a gap, because a leader has deleted the records below offset.
 func (l *Log) NoteDeletedBelow(offset int64) error {
-	err := l.mend("raise the log start", func() error { return l.raiseStartOverGap(offset) })
+	err := l.mend("raise the log start", func() error {
+		l.apply(ranges.DeleteBelow(min(offset, l.end.Load()))) // the high watermark may be gone with the segments
+		return nil
+	})
 	l.home.checkpointWithin(startDelayMs)
-	return err
-}
-
-// raiseStartOverGap needs no high watermark, whose checkpoint may be gone with the segments. The caller holds l.mu.
-func (l *Log) raiseStartOverGap(offset int64) error {
-	offset = min(offset, l.end.Load())
-	l.setHighWatermarkLocked(max(l.hw.Load(), offset))
-	_, err := l.raiseStart(offset)
 	return err
 }
 
 // NoteInBucketBelow raises the local start into a gap, because tiered storage has the records below offset.
 func (l *Log) NoteInBucketBelow(offset int64) error {
-	return l.mend("raise the local start", func() error { l.raiseLocalOverGap(offset); return nil })
-}
-
-// raiseLocalOverGap leaves a log that DoubtsTiered, if its file "tiered" is gone. The caller holds l.files and l.mu.
-func (l *Log) raiseLocalOverGap(offset int64) {
-	offset = min(offset, l.end.Load())
-	if t := l.Tiered(); t.End() < offset {
-		l.tiered.Store(&tier.Local{LogStart: t.LogStart, RestartedAt: t.RestartedAt})
-	}
-	l.local.Store(max(l.local.Load(), offset))
-	l.setHighWatermarkLocked(l.hw.Load())
-	l.segs.CloseGaps(0, offset)
-}
-
-// GiveUpGaps is called when no other replica has the missing records either. That settles all doubts. The other gaps stay
-// until a person accepts the loss, and consumers skip them.
-func (l *Log) GiveUpGaps() error {
-	if !l.AwaitsPeers() {
-		return nil
-	}
-	defer l.home.checkpointWithin(startDelayMs)
-	return l.mend("give up the gaps", func() error {
-		for _, g := range l.Missing() {
-			isHead := g.End <= l.segs.View()[0].BaseOffset()
-			switch {
-			case g.Unlisted && isHead && l.cfg.Load().RemoteLogID != "" && l.tiered.Load() == nil:
-				l.raiseLocalOverGap(g.End)
-			case g.LeftToBucket, g.Doubted && isHead && l.tiered.Load() != nil: // a higher log start would delete what the bucket has
-				l.raiseLocalOverGap(g.End)
-			case g.Doubted && isHead:
-				l.home.logger.Warn("no replica has the oldest records of a log, and nothing says why; its log start rises",
-					"partition", l.tp.String(), "firstOffset", g.Start, "lastOffset", g.End-1)
-				if err := l.raiseStartOverGap(g.End); err != nil {
-					return err
-				}
-			case g.Doubted:
-				if !l.MayLackDeletions() {
-					l.home.logger.Warn("no replica has a segment for some offsets of a log, and nothing says why; consumers skip them",
-						"partition", l.tp.String(), "firstOffset", g.Start, "lastOffset", g.End-1)
-				}
-				l.segs.CloseGaps(g.Start, g.End)
-			default:
-				l.home.logger.Error("records are missing or damaged, and no other replica has them; stop the broker and put the files back, "+
-					"or give them up with \"tidemark cluster accept-loss\"", "partition", l.tp.String(), "firstOffset", g.Start, "lastOffset", g.End-1)
-			}
-		}
-		l.gapsAreLost.Store(true)
+	return l.mend("raise the local start", func() error {
+		l.apply(ranges.LeaveToBucket(min(offset, l.end.Load())))
 		return nil
 	})
 }
@@ -156,7 +113,7 @@ func (l *Log) SealAll() error {
 
 // SealDamaged ends the appends to a damaged segment, and extends its gap to all that it has got since the start.
 func (l *Log) SealDamaged() error {
-	if !slices.ContainsFunc(l.Missing(), func(g segments.Gap) bool { return g.Corrupt }) {
+	if !slices.ContainsFunc(l.Missing(), func(g Gap) bool { return g.Corrupt }) {
 		return nil
 	}
 	return l.mend("roll a segment", func() error {
@@ -165,13 +122,13 @@ func (l *Log) SealDamaged() error {
 				continue
 			}
 			v, end := l.segs.View(), l.end.Load()
-			last := v[v.Floor(g.End-1)]
-			if last == l.segs.Active() {
+			last := v.Floor(g.End - 1)
+			if v[last] == l.segs.Active() {
 				if err := l.roll(end); err != nil {
 					return err
 				}
 			}
-			l.segs.NoteDamaged(last, end)
+			l.apply(ranges.Lose(v.DamagedGap(last, end)))
 		}
 		return nil
 	})
@@ -192,7 +149,7 @@ func (l *Log) saveRecoveryPoint() error {
 // Filling is a segment for a gap, while its records are being fetched.
 type Filling struct {
 	l          *Log
-	gap        segments.Gap
+	gap        Gap
 	generation uint64
 	// The segment has all records from offset from to next. seg is nil until the first one has come.
 	from, next int64
@@ -203,7 +160,7 @@ type Filling struct {
 }
 
 // Fill begins a segment at an offset in one of the gaps that Missing returns. Call Discard in the end.
-func (l *Log) Fill(g segments.Gap, from int64) *Filling {
+func (l *Log) Fill(g Gap, from int64) *Filling {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return &Filling{l: l, gap: g, generation: l.segs.Generation(), from: from, next: from}
@@ -265,7 +222,7 @@ const maxFillBytes = 1<<31 - 1
 // begin checks that a batch goes on at next, and creates the segment for the first one. That may begin below the log start.
 func (f *Filling) begin(b record.Batch, next int64) (err error) {
 	l := f.l
-	straddlesStart := f.seg == nil && next == l.start.Load()
+	straddlesStart := f.seg == nil && next == l.LogStartOffset()
 	if b.BaseOffset() < next && !straddlesStart || b.NextOffset() <= next || b.NextOffset() > f.gap.End {
 		return kerrors.New(kerrors.CorruptMessage, "a fetched batch of %s has the offsets %d to %d, which do not fit the gap from %d to %d",
 			l.tp, b.BaseOffset(), b.LastOffset(), next, f.gap.End-1)
@@ -346,27 +303,31 @@ func (f *Filling) Commit() error {
 		if f.gap.Corrupt {
 			from = f.gap.Start
 		}
-		isOpen := slices.ContainsFunc(l.Missing(), func(g segments.Gap) bool { return g.Start <= from && f.next <= g.End })
+		isOpen := slices.ContainsFunc(l.Missing(), func(g Gap) bool { return g.Start <= from && f.next <= g.End })
 		endsWithSegment := !f.gap.Corrupt || l.segs.View().Has(f.next)
 		if !isOpen || !endsWithSegment || l.segs.Generation() != f.generation {
 			return errChanged
 		}
-		var err error
-		if f.seg != nil {
-			err = f.insert(min(from, f.seg.BaseOffset()))
-		} else if f.gap.Corrupt {
-			err = l.segs.TakeOutBetween(from, f.next)
+		switch {
+		case f.seg != nil:
+			return l.swapIn(min(from, f.seg.BaseOffset()), f.next, []*Filling{f})
+		case f.gap.Corrupt:
+			return l.swapIn(from, f.next, nil)
 		}
-		if err == nil {
-			l.segs.CloseGaps(from, f.next)
-		}
-		return err
+		l.apply(ranges.Close(from, f.next))
+		return nil
 	})
 }
 
-// insert takes the steps in an order in which a crash leaves nothing that a start would trust wrongly.
-func (f *Filling) insert(from int64) error {
-	l := f.l
+// first returns the offset from which on the segment stands for the log.
+func (f *Filling) first() int64 { return min(f.from, f.seg.BaseOffset()) }
+
+// prepare takes back what a start must not trust once the segment is in the log.
+func (f *Filling) prepare() error {
+	l, from := f.l, f.first()
+	if _, err := l.home.m.o.FS.Stat(f.seg.LogPath()); err != nil {
+		return f.failed(err, "fill a gap")
+	}
 	if err := f.addEpochs(); err != nil {
 		return err
 	}
@@ -384,15 +345,19 @@ func (f *Filling) insert(from int64) error {
 	}
 	l.distrustCleaned()
 	f.seg.DoubtAborted(segment.AbortedSum{}, f.next)
+	return nil
+}
+
+func (f *Filling) insert() error {
+	l, from := f.l, f.first()
 	if v := l.segs.View(); v[0].BaseOffset() < from { // the check of the index before must end where the new segment begins
 		before := v[v.Floor(from-1)]
 		before.DoubtAborted(before.AbortedSum(from), from)
 	}
-	if err := l.segs.Insert(f.seg, from, f.next); err != nil {
+	if err := l.segs.Insert(f.seg); err != nil {
 		return err
 	}
 	f.seg = nil
-	l.local.Store(max(l.start.Load(), min(l.local.Load(), f.from))) // that of a tiered log lies behind its first gap
 	return nil
 }
 
@@ -406,7 +371,7 @@ func (f *Filling) addEpochs() error {
 		return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.StartOffset, b.StartOffset))
 	})
 	f.l.epochs.replace(slices.CompactFunc(all, func(a, b tier.Epoch) bool { return a.Epoch == b.Epoch }))
-	f.l.epochs.TruncateFromStart(f.l.start.Load())
+	f.l.epochs.TruncateFromStart(f.l.LogStartOffset())
 	return f.l.epochs.catchUp()
 }
 

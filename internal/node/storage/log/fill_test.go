@@ -283,8 +283,8 @@ func TestASegmentThatIsGoneWithTheSummaryIsReadFromTheBucket(t *testing.T) {
 	}
 }
 
-// Only another replica has said that the bucket has the hole, and the log has no file that keeps this.
-func TestATieredLogWithoutItsNoteDoubtsAHoleAgainAfterARestart(t *testing.T) {
+// Only another replica has said that the bucket has the hole, and only the summary keeps this.
+func TestATieredLogWithoutItsNoteRemembersThatAHoleIsInTheBucket(t *testing.T) {
 	const gone, next = 12, 18
 	fs := vfs.NewMem()
 	tieredLog{lineage: committed, noted: 30, end: 40, keepBytes: 1 << 20}.on(t, fs).crash()
@@ -294,7 +294,9 @@ func TestATieredLogWithoutItsNoteDoubtsAHoleAgainAfterARestart(t *testing.T) {
 	for start := range 2 {
 		d, err := startDisksWith(fs, func(*Log) {}, "/a", "/b")
 		need(t, err)
-		if missing, lacksAny := d.l.FirstMissing(); !lacksAny || missing != gone {
+		missing, lacksAny := d.l.FirstMissing()
+		remembers := !lacksAny && d.l.LocalStartOffset() == next && d.l.DoubtsTiered()
+		if start == 0 && missing != gone || start == 1 && !remembers {
 			t.Errorf("at start %d, its segments serve from %d on, and it lacks %+v", start, d.l.LocalStartOffset(), d.l.Missing())
 		}
 		need(t, d.l.NoteInBucketBelow(next))

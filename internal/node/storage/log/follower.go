@@ -22,7 +22,7 @@ func (l *Log) AppendAsFollower(records []byte, leaderEpoch int32) (AppendInfo, e
 	if err := l.appendable(); err != nil {
 		return AppendInfo{}, err
 	}
-	if end := l.end.Load(); end == l.start.Load() {
+	if end := l.end.Load(); end == l.LogStartOffset() {
 		b, err := record.Parse(records)
 		if err == nil && b.BaseOffset() < end && end < b.NextOffset() {
 			if err := l.TruncateFullyAndStartAt(b.BaseOffset()); err != nil {
@@ -62,7 +62,7 @@ func (l *Log) followerLocked(records []byte, leaderEpoch int32) (AppendInfo, err
 	nowMs := l.home.m.o.Now()
 	update := l.producers.Prepare(record.OriginReplication, nowMs)
 	info, err := survey(records, l.tp, l.end.Load(), leaderEpoch, update)
-	info.LogStartOffset = l.start.Load()
+	info.LogStartOffset = l.LogStartOffset()
 	if err != nil || info.SizeBytes == 0 {
 		return info, err
 	}

@@ -15,7 +15,11 @@ import (
 
 // withoutSpace refuses all that may need a new block, for the paths for which isFull is true.
 func withoutSpace(disk *vfs.Mem, isFull func(path string) bool) vfs.FS {
-	return errfs.Wrap(disk, errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
+	return errfs.Wrap(disk, refusingGrowth(disk, isFull))
+}
+
+func refusingGrowth(disk *vfs.Mem, isFull func(path string) bool) errfs.Hooks {
+	return errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
 		if !op.Kind.Changes() || !isFull(op.Path) {
 			return nil
 		}
@@ -26,7 +30,7 @@ func withoutSpace(disk *vfs.Mem, isFull func(path string) bool) vfs.FS {
 			return &errfs.Fault{Err: syscall.ENOSPC}
 		}
 		return nil
-	}})
+	}}
 }
 
 // allDeletedAt is the end of the log that fillThreeSegments writes.

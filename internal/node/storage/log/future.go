@@ -166,7 +166,7 @@ func (f *Future) Copy(maxBytes int) (Copied, error) {
 		err = l.skipTo(upTo) // the source ends with a hole
 	}
 	if err == nil {
-		start := f.source.start.Load()
+		start := f.source.LogStartOffset()
 		err = l.IncrementLogStartOffset(min(start, l.SetHighWatermark(max(start, f.source.hw.Load()))))
 	}
 	end := l.end.Load()
@@ -195,8 +195,8 @@ func (f *Future) follow() error {
 	}
 	f.source.mu.Lock() // a truncation notes itself and changes the offsets in one go
 	at := f.cutAt.Swap(notCut)
-	start := f.source.start.Load()
-	local := f.source.local.Load()
+	start := f.source.LogStartOffset()
+	local := f.source.LocalStartOffset()
 	f.source.mu.Unlock()
 	var err error
 	if at != emptied && at < l.end.Load() {

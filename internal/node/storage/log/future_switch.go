@@ -22,7 +22,7 @@ const (
 // Prepare does the slow part of a Switch beforehand, while the source is in use: it fsyncs what is copied,
 // and writes the checkpoint that has its recovery point and its log start.
 func (f *Future) Prepare() error {
-	start := f.log.start.Load()
+	start := f.log.LogStartOffset()
 	if err := f.log.syncNow(); err != nil {
 		return err
 	}
@@ -124,7 +124,7 @@ func (f *Future) complete() error {
 		}
 		all = copied.All
 	}
-	if f.log.start.Load() != f.knownFrom { // deleted records must not come back after a crash
+	if f.log.LogStartOffset() != f.knownFrom { // deleted records must not come back after a crash
 		if err := f.Prepare(); err != nil {
 			return err
 		}
@@ -221,7 +221,7 @@ func (f *Future) openCopy() (*Log, error) {
 	end := f.log.end.Load()
 	src := source{
 		tp: old.tp, topicID: old.TopicID(), path: f.log.dir.Path(), cfg: *old.cfg.Load(), clean: true,
-		recoveryPoint: end, logStart: f.log.start.Load(), holesFrom: end,
+		recoveryPoint: end, logStart: f.log.LogStartOffset(), holesFrom: end,
 	}
 	l, err := open(d, src)
 	if err != nil {

@@ -3,125 +3,41 @@ package log
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/producerstate"
+	"github.com/tidemark-io/tidemark/internal/node/storage/ranges"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
-	"github.com/tidemark-io/tidemark/internal/node/storage/segments"
-	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 )
 
 // This file has what a log does about records that are missing or damaged before its end. It keeps its start and its
 // end, and serves the rest. Its owner copies the records from other replicas (fill.go).
 
-// Gap is a range of offsets that a log lacks.
-type Gap = segments.Gap
+// Gap is a range of offsets that a log lacks, as its owner sees it.
+type Gap struct {
+	Start, End int64
+	// Corrupt is set if the segment of these offsets is there. It is Outdated, or has a damaged batch.
+	Corrupt, Outdated bool
+}
 
-const damageRemedy = segments.GapRemedy
+const damageRemedy = "the broker copies them from another replica by itself; if none has them, " +
+	"stop the broker and put the files back, or give them up with \"tidemark cluster accept-loss\""
 
 // isMended reports whether somebody asks other replicas for what the log lacks.
 func (l *Log) isMended() bool { return l.home.m.o.OnGap != nil }
 
-// starts says where a log that is being opened begins.
-type starts struct {
-	start, local int64
-	// segmentsFrom is the offset from which on segments should have the records.
-	segmentsFrom int64
-	// unlistedEnd is where the segments begin, if no summary explains why that is above start. Otherwise it is 0.
-	unlistedEnd int64
-	// tiered is what the log knows of the bucket, or nil.
-	tiered *tier.Local
-}
-
-// startsOf decides where a log begins whose first segment has the base offset first. t and summary may be nil.
-//
-// The checkpoint with the log start is written after retention has removed segments. So after a crash the first
-// segment may lie above it, and the log start has to follow. But if a segment is only missing, a log start that rose
-// would have the other replicas and the bucket delete their records. The summary tells the two cases apart. Without
-// one, findGaps leaves that to the other replicas.
-func startsOf(src *source, t *tier.Local, summary *segments.Summary, first int64) starts {
-	s := starts{start: src.logStart, tiered: t}
-	switch {
-	case summary != nil:
-		s.start = max(s.start, min(summary.LogStart, first))
-		s.segmentsFrom = summary.LocalStart
-		if t == nil && s.start < min(summary.LocalStart, first) { // the file "tiered" is gone
-			s.tiered = &tier.Local{}
-		}
-	case t == nil, !src.clean && t.End() > 0 && t.End() < first:
-		s.start = max(s.start, first)
-	case t.End() == 0:
-		s.segmentsFrom = first
-	}
-	if t = s.tiered; t == nil {
-		s.local, s.segmentsFrom = s.start, max(s.segmentsFrom, s.start)
-		return s
-	}
-	s.start = max(s.start, t.LogStart)
-	s.local = max(s.start, t.RestartedAt, first)
-	s.segmentsFrom = max(s.segmentsFrom, s.start, t.RestartedAt, t.End())
-	if s.start < s.local && 0 < t.End() && t.End() < s.local { // the file is older than the segments, so ask the bucket
-		s.tiered = &tier.Local{LogStart: t.LogStart, RestartedAt: t.RestartedAt}
-	}
-	return s
-}
-
-// doubtsFiles reports whether a log without a summary keeps its recorded start, and takes no hole for granted, until
-// other replicas have been asked. The copy of a move has no others, and Apache Kafka records less.
-func (l *Log) doubtsFiles(src *source) bool {
-	return l.isMended() && !l.home.offsetFiles.foreign && !strings.HasSuffix(src.path, futureSuffix)
-}
-
-// findGaps is the step of open that decides where the log begins, and what it lacks. t and summary may be nil.
-func (l *Log) findGaps(src *source, t *tier.Local, summary *segments.Summary, opened *segments.Opened) (starts, error) {
-	want := segments.Expected{Summary: summary, End: opened.End, RecoveryPoint: src.recoveryPoint, DoubtsHoles: l.doubtsFiles(src)}
-	at := startsOf(src, t, summary, opened.First)
-	v := l.segs.View()
-	hasPlaceholder := opened.First > v[0].BaseOffset() // which says that the records before it were deleted
-	if summary == nil && l.doubtsFiles(src) && !hasPlaceholder && at.start > startsOf(src, t, nil, 0).start {
-		at = startsOf(src, t, &segments.Summary{}, opened.First)
-		startIsExact := src.clean && l.home.offsetFiles.startsRecorded && src.recoveryPoint > 0
-		want.Head = segments.Gap{Unlisted: true, Doubted: !startIsExact}
-		at.unlistedEnd = opened.First
-	}
-	if summary != nil && at.tiered != nil && summary.LocalStart <= at.tiered.End() && v.Has(summary.LocalStart) {
-		at.local = max(at.local, summary.LocalStart) // older segments that have come back need not reach up to here
-	}
-	want.Start = at.segmentsFrom
-	want.ReadFrom = at.local
-	if err := l.segs.FindGaps(want); err != nil {
-		return at, err
-	}
-	at.passGapsInBucket(l.segs.Gaps())
-	return at, nil
-}
-
-// passGapsInBucket raises the local start above the gaps whose records the bucket has.
-func (s *starts) passGapsInBucket(gaps []segments.Gap) {
-	for _, g := range gaps {
-		if s.tiered != nil && g.End <= s.tiered.End() && !g.Corrupt {
-			s.local = max(s.local, g.End)
-		}
-	}
-}
-
-// lacks reports whether the log needs the records of a gap, and does not know that the bucket has them.
-func (l *Log) lacks(g segments.Gap) bool {
-	t := l.tiered.Load()
-	inBucket := t != nil && g.End <= min(l.local.Load(), t.End())
-	return g.End > l.start.Load() && !inBucket
-}
-
 // Missing returns the gaps whose records the log needs, lowest first. They may begin below the log start.
-func (l *Log) Missing() []segments.Gap {
-	return slices.DeleteFunc(slices.Clone(l.segs.Gaps()), func(g segments.Gap) bool { return !l.lacks(g) })
+func (l *Log) Missing() (gaps []Gap) {
+	for _, g := range l.ranges.Load().Lacked() {
+		gaps = append(gaps, Gap{Start: g.Start, End: g.End, Corrupt: g.HasSegment(), Outdated: g.Kind == ranges.Outdated})
+	}
+	return gaps
 }
 
 // AwaitsPeers reports whether the log has a gap that another replica may yet fill.
 func (l *Log) AwaitsPeers() bool {
-	_, missing := l.FirstMissing()
-	return missing && l.isMended() && !l.gapsAreLost.Load()
+	set := l.ranges.Load()
+	return len(set.Lacked()) > 0 && l.isMended() && !set.GivenUp
 }
 
 // MayHideEpoch reports whether a leader epoch that the log does not know may be in a gap that is yet to be filled. If no
@@ -131,28 +47,21 @@ func (l *Log) MayHideEpoch(epoch int32) bool {
 	if found < 0 || found == epoch || !l.AwaitsPeers() {
 		return false
 	}
-	return slices.ContainsFunc(l.Missing(), func(g segments.Gap) bool { return g.Unlisted && !g.Corrupt && g.Start < end && end <= g.End })
+	return l.ranges.Load().LacksAny(func(g ranges.Gap) bool { return g.Unlisted && !g.HasSegment() && g.Start < end && end <= g.End })
 }
 
 // MayHideEpochsFrom reports whether such a gap has all offsets from offset to the log end. The latest epoch that the log
 // knows need not be that of its last offset then.
 func (l *Log) MayHideEpochsFrom(offset int64) bool {
 	end := l.end.Load()
-	reachesEnd := func(g segments.Gap) bool { return g.Unlisted && !g.Corrupt && g.Start <= offset && g.End == end }
-	return slices.ContainsFunc(l.Missing(), reachesEnd)
-}
-
-// awaitsRecordsAfterOldest reports whether such a gap lies between the first two segments.
-func (l *Log) awaitsRecordsAfterOldest() bool {
-	v := l.segs.View()
-	return len(v) > 1 && l.AwaitsPeers() && slices.ContainsFunc(l.Missing(), func(g segments.Gap) bool { return !g.Corrupt && g.End == v[1].BaseOffset() })
+	reachesEnd := func(g ranges.Gap) bool { return g.Unlisted && !g.HasSegment() && g.Start <= offset && g.End == end }
+	return l.ranges.Load().LacksAny(reachesEnd)
 }
 
 // FirstMissing reports whether records before the log end are missing or damaged. The offset may lie below the log start.
 func (l *Log) FirstMissing() (offset int64, ok bool) {
-	gaps := l.segs.Gaps()
-	if i := slices.IndexFunc(gaps, l.lacks); i >= 0 {
-		return gaps[i].Start, true
+	if gaps := l.ranges.Load().Lacked(); len(gaps) > 0 {
+		return gaps[0].Start, true
 	}
 	return 0, false
 }
@@ -160,13 +69,13 @@ func (l *Log) FirstMissing() (offset int64, ok bool) {
 // CheckWhole returns an error, with the remedy, if the start or a read has found records missing or damaged.
 func (l *Log) CheckWhole() error {
 	end := l.end.Load()
-	if err := l.refuseGaps(l.start.Load(), end); err != nil {
+	if err := l.refuseGaps(l.LogStartOffset(), end); err != nil {
 		return err
 	}
 	v := l.segs.View()
 	for i, seg := range v {
-		g := segments.Gap{Start: seg.BaseOffset(), End: v.EndOf(i, end)}
-		if seg.Damaged() && l.lacks(g) && isCorrupt(seg.Verify()) { // a truncation may have removed the damage
+		g := ranges.Gap{Start: seg.BaseOffset(), End: v.EndOf(i, end)}
+		if seg.Damaged() && l.ranges.Load().Needs(g.End) && isCorrupt(seg.Verify()) { // a truncation may have removed the damage
 			return kerrors.New(kerrors.KafkaStorageError, "some of the offsets %d to %d of %s are damaged; %s", g.Start, g.End-1, l.tp, damageRemedy)
 		}
 	}
@@ -176,46 +85,36 @@ func (l *Log) CheckWhole() error {
 // refuseGaps returns an error if records from offset from to upper are missing. A copy of them would pass for a
 // whole one.
 func (l *Log) refuseGaps(from, upper int64) error {
-	for _, g := range l.segs.Gaps() {
-		if l.lacks(g) && from < g.End && g.Start < upper {
+	for _, g := range l.ranges.Load().Lacked() {
+		if from < g.End && g.Start < upper {
 			return l.errGap(g)
 		}
 	}
 	return nil
 }
 
-func (l *Log) errGap(g segments.Gap) error {
+func (l *Log) errGap(g ranges.Gap) error {
 	return kerrors.New(kerrors.KafkaStorageError, "offsets %d to %d of %s are missing or damaged; %s", g.Start, g.End-1, l.tp, damageRemedy)
 }
 
-// belowDamage returns where to truncate in place of offset. A damaged segment can only be emptied.
-func (l *Log) belowDamage(offset int64) int64 {
-	for _, g := range l.segs.Gaps() {
-		if g.Corrupt && g.Start < offset && offset < g.End {
-			return g.Start
-		}
-	}
-	return offset
-}
-
-func (l *Log) logGap(g segments.Gap) {
+func (l *Log) logGap(g ranges.Gap) {
 	logger := l.home.logger.With("partition", l.tp.String(), "directory", l.dir.Path(), "firstOffset", g.Start, "lastOffset", g.End-1)
-	switch {
-	case g.Doubted:
+	switch g.Kind {
+	case ranges.Unknown:
 		logger.Info("nothing here says why a log has no segment for some offsets; the other replicas decide")
-	case g.Outdated:
+	case ranges.Outdated:
 		logger.Error("a segment of a log is not the file that the last compaction has left, or the summary of the segments is an older copy; " + damageRemedy)
-	case g.Corrupt:
+	case ranges.Damaged:
 		logger.Error("a segment of a log has damaged records; " + damageRemedy)
 	default:
 		logger.Error("records are missing in a log, because a segment is gone or cut short; " + damageRemedy)
 	}
 }
 
-// reportGaps is the last step of open. A replica with a gap still has its end, so it makes no other replica truncate,
+// reportGaps is a step of open. A replica with a gap still has its end, so it makes no other replica truncate,
 // and the controller need not know. With damage in the active segment, the end itself may be wrong.
 func (l *Log) reportGaps() error {
-	for _, g := range l.Missing() {
+	for _, g := range l.ranges.Load().Lacked() {
 		l.logGap(g)
 		if !l.isMended() || g.End > l.segs.Active().BaseOffset() {
 			if err := l.home.markLoss(l.tp); err != nil {
@@ -241,7 +140,7 @@ func (l *Log) reportOpenTransaction() {
 }
 
 // hideUndecidedBefore keeps read_committed consumers from the transactions that are open where a gap begins.
-func (l *Log) hideUndecidedBefore(g segments.Gap) error {
+func (l *Log) hideUndecidedBefore(g ranges.Gap) error {
 	v := l.segs.View()
 	open, err := l.replayTxns(g.Start, g.Start, func(producerstate.AbortedTxn) error { return nil })
 	if isCorrupt(err) {
@@ -275,14 +174,13 @@ func (m *Manager) lookForRemovedSegments() {
 
 // lookForGapsSoon has the segments that are gone or damaged become gaps. The caller may hold any lock.
 func (l *Log) lookForGapsSoon() {
-	if !l.isMended() || l.looksForGaps.Swap(true) {
+	if !l.isMended() {
 		return
 	}
-	l.home.later(0, func() error {
-		l.looksForGaps.Store(false)
-		before := l.Missing()
+	l.soon(lookingForGaps, 0, func() error {
+		before := l.ranges.Load().Lacked()
 		err := l.lookForGaps()
-		found := slices.DeleteFunc(l.Missing(), func(g segments.Gap) bool { return slices.Contains(before, g) })
+		found := slices.DeleteFunc(l.ranges.Load().Lacked(), func(g ranges.Gap) bool { return slices.Contains(before, g) })
 		for _, g := range found {
 			l.logGap(g)
 		}
@@ -300,7 +198,7 @@ func (l *Log) lookForGapsSoon() {
 func (l *Log) lookForGaps() error {
 	var damaged []*segment.Segment
 	for _, seg := range l.segs.View() {
-		isKnown := slices.ContainsFunc(l.segs.Gaps(), func(g segments.Gap) bool { return g.Corrupt && g.Start == seg.BaseOffset() })
+		isKnown := slices.ContainsFunc(l.ranges.Load().Gaps, func(g ranges.Gap) bool { return g.HasSegment() && g.Start == seg.BaseOffset() })
 		if seg.Damaged() && !isKnown && isCorrupt(seg.Verify()) { // a truncation may have removed the damage
 			damaged = append(damaged, seg)
 		}
@@ -312,12 +210,21 @@ func (l *Log) lookForGaps() error {
 		if err := l.segs.CheckActive(); err != nil { // the end of the log is lost, which is for a start to report
 			return err
 		}
-		wereLost := l.gapsAreLost.Swap(false)
-		found, err := l.segs.TakeOutVanished()
-		for _, seg := range damaged {
-			found = l.segs.NoteDamaged(seg, l.end.Load()) || found
+		before := l.Missing()
+		vanished := l.segs.Vanished()
+		if len(vanished) > 0 {
+			l.apply(ranges.AskAgain) // first, or consumers would skip the new gap
 		}
-		l.gapsAreLost.Store(wereLost && !found)
+		err := l.takeOut(vanished)
+		v := l.segs.View()
+		for i, seg := range v {
+			if slices.Contains(damaged, seg) {
+				l.apply(ranges.Lose(v.DamagedGap(i, l.end.Load())))
+			}
+		}
+		if !slices.Equal(before, l.Missing()) {
+			l.apply(ranges.AskAgain)
+		}
 		return err
 	})
 }

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/extension/lossreport"
+	"github.com/tidemark-io/tidemark/internal/node/storage/ranges"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
-	"github.com/tidemark-io/tidemark/internal/node/storage/segments"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
 )
 
@@ -25,9 +25,9 @@ func (l *Log) Lacks() ([]lossreport.Range, error) {
 	for _, s := range spoilt {
 		all = append(all, s.lacks...)
 	}
-	for _, g := range l.segs.Gaps() {
+	for _, g := range l.ranges.Load().Lacked() {
 		r := l.missingRange(g)
-		if !g.Corrupt && l.lacks(g) && !isCovered(r, all) {
+		if !g.HasSegment() && !isCovered(r, all) {
 			all = append(all, r)
 		}
 	}
@@ -55,10 +55,10 @@ func isCovered(r lossreport.Range, by []lossreport.Range) bool {
 	return slices.ContainsFunc(by, func(wide lossreport.Range) bool { return wide.Covers(r) })
 }
 
-func (l *Log) missingRange(g segments.Gap) lossreport.Range {
-	start, v := l.start.Load(), l.segs.View()
+func (l *Log) missingRange(g ranges.Gap) lossreport.Range {
+	start, v := l.LogStartOffset(), l.segs.View()
 	r := lossreport.Range{From: max(g.Start, start), End: g.End, Kind: lossreport.Missing}
-	if g.End <= v[0].BaseOffset() && (l.DoubtsTiered() || start < l.local.Load()) {
+	if g.End <= v[0].BaseOffset() && (l.DoubtsTiered() || start < l.LocalStartOffset()) {
 		r.Kind = lossreport.MaybeTiered
 	}
 	r.MayHaveAbort = g.MayHaveAborts && v[v.Floor(g.Start-1)].HasLostMarker()
@@ -78,10 +78,10 @@ func (l *Log) spoiltSegments() (all []spoiltSegment, err error) {
 	l.mu.Unlock()
 	for i, seg := range v {
 		s := spoiltSegment{Segment: seg, end: v.EndOf(i, logEnd)}
-		whole := segments.Gap{Start: seg.BaseOffset(), End: s.end}
-		foundAtStart := slices.ContainsFunc(l.segs.Gaps(), func(g segments.Gap) bool { return g.Corrupt && !g.Outdated && g.Start == whole.Start })
+		whole := ranges.Gap{Start: seg.BaseOffset(), End: s.end}
+		foundAtStart := slices.ContainsFunc(l.ranges.Load().Gaps, func(g ranges.Gap) bool { return g.Kind == ranges.Damaged && g.Start == whole.Start })
 		switch {
-		case !l.lacks(whole) || i > 0 && repeatsOffsets(seg, v[i-1]):
+		case !l.ranges.Load().Needs(whole.End) || i > 0 && repeatsOffsets(seg, v[i-1]):
 		case seg.Outdated():
 			s.lacks = []lossreport.Range{{From: whole.Start, End: whole.End, Kind: lossreport.Outdated}}
 		case foundAtStart || seg.Damaged() && isCorrupt(seg.Verify()): // a truncation may have removed the damage
@@ -105,7 +105,7 @@ func repeatsOffsets(seg, before *segment.Segment) bool {
 	return err == nil && next > seg.BaseOffset()
 }
 
-func damagedRanges(seg *segment.Segment, end int64) (ranges []lossreport.Range, err error) {
+func damagedRanges(seg *segment.Segment, end int64) (all []lossreport.Range, err error) {
 	lastAborted, indexErr := seg.LastAborted()
 	transactional := indexErr != nil || lastAborted >= 0
 	holes, err := seg.Salvage(end, func(b record.Batch) error {
@@ -113,9 +113,9 @@ func damagedRanges(seg *segment.Segment, end int64) (ranges []lossreport.Range, 
 		return nil
 	})
 	for _, h := range holes {
-		ranges = append(ranges, lossreport.Range{From: h.Start, End: h.End, Kind: lossreport.Damaged, MayHaveAbort: transactional})
+		all = append(all, lossreport.Range{From: h.Start, End: h.End, Kind: lossreport.Damaged, MayHaveAbort: transactional})
 	}
-	return ranges, err
+	return all, err
 }
 
 // MayHold reports whether the log may have a record in r. lacks is the result of Lacks.
@@ -123,7 +123,7 @@ func (l *Log) MayHold(r lossreport.Range, lacks []lossreport.Range) bool {
 	if r.From == r.End || isCovered(r, lacks) {
 		return false
 	}
-	if inBucket := max(r.From, l.start.Load()) < min(r.End, l.local.Load()); inBucket {
+	if inBucket := max(r.From, l.LogStartOffset()) < min(r.End, l.LocalStartOffset()); inBucket {
 		return true
 	}
 	found, err := l.HasRecords(r.From, r.End)

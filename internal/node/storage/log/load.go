@@ -1,13 +1,16 @@
 package log
 
 import (
+	"errors"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
 	"github.com/tidemark-io/tidemark/internal/node/storage/journal"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
+	"github.com/tidemark-io/tidemark/internal/node/storage/ranges"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segments"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
@@ -61,15 +64,16 @@ func open(home *dataDir, src source) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	summary, err := l.readSummary(names, src.clean)
+	l.store = segments.NewStore(fs, l.dir)
+	summary, err := src.loadSummary(home, &l.store, names)
 	if err != nil {
 		return nil, err
 	}
-	lowest := startsOf(&src, tiered, nil, 0).local
+	evidence := src.evidence(home, tiered)
 	var opened segments.Opened
 	options := func() segment.Options { return l.home.segmentOptions(l.dir, l.cfg.Load()) }
 	l.segs, opened, err = segments.Open(options, segments.Start{
-		Offset: lowest, Clean: src.clean, RecoveryPoint: src.recoveryPoint, HolesFrom: src.holesFrom, Visit: l.epochs.Visit, Tails: src.tails(),
+		Offset: evidence.Lowest(), Clean: src.clean, RecoveryPoint: src.recoveryPoint, HolesFrom: src.holesFrom, Visit: l.epochs.Visit, Tails: src.tails(),
 		OnLoss: func() error { return home.markLoss(src.tp) }, New: src.isNew, Names: names, Summary: summary,
 		RemoveReplaced: home.removeSegment,
 	})
@@ -85,45 +89,77 @@ func open(home *dataDir, src source) (*Log, error) {
 	if opened.Lost {
 		l.epochs.Clear()
 	}
-	at, err := l.findGaps(&src, tiered, summary, &opened)
+	evidence.Found, err = l.segs.FindGaps(segments.Expected{
+		Summary: summary, Start: evidence.Lowest(), End: opened.End, RecoveryPoint: src.recoveryPoint, DoubtsHoles: evidence.AsksPeers,
+	})
 	if err != nil {
 		return nil, err
 	}
-	start, local := at.start, at.local
-	if at.tiered == nil { // the log may have begun again there, so older epochs and producers do not count
-		start, local = max(start, at.unlistedEnd), max(local, at.unlistedEnd)
-	}
+	evidence.Stored = summary.Stored()
+	evidence.FirstBase = l.segs.View()[0].BaseOffset()
+	evidence.First = opened.First
+	evidence.End = opened.End
 	l.cleaned.Store(src.cleaned)
-	l.start.Store(start)
-	l.local.Store(local)
 	l.savedStart.Store(src.logStart)
-	l.end.Store(opened.End)
-	l.loadedEnd = opened.End
-	l.durable.Store(opened.End)
-	l.synced.Store(opened.End)
-	l.hw.Store(local)
-	if err := l.epochs.settle(l.segs, summary, start, local, opened.End); err != nil {
-		return nil, err
+	if err := l.loadState(&evidence, summary, opened.Names); err != nil || src.isNew {
+		return l, err
 	}
-	if at.tiered != nil {
-		if err := l.loadTiered(at.tiered); err != nil {
-			return nil, err
-		}
-	}
-	if err := l.loadProducers(opened.Names); err != nil {
-		return nil, err
-	}
-	if src.isNew {
-		return l, nil
-	}
-	l.start.Store(at.start)
-	l.local.Store(at.local)
-	l.hw.Store(at.local)
 	if err := l.doubtTxns(summary); err != nil {
 		return nil, err
 	}
-	l.summaryBehind = l.summaryIsBehind(summary)
-	return l, l.reportGaps()
+	if err := l.reportGaps(); err != nil {
+		return nil, err
+	}
+	return l, l.renewSummary(summary)
+}
+
+// loadSummary returns nil if the directory has no summary, or a damaged one.
+func (s *source) loadSummary(home *dataDir, store *segments.Store, names []string) (*segments.Summary, error) {
+	summary, err := store.Load(names, func(found *segments.Summary) bool {
+		return found.Partition == s.tp.Partition && found.TopicID.MayBe(s.topicID)
+	})
+	if !errors.Is(err, segments.ErrBadSummary) {
+		return summary, err
+	}
+	if s.clean { // a new file is not fsynced, so a power cut may spoil it
+		home.logger.Warn("the summary of a log's segments is damaged; it is made again from the files", "directory", s.path, "error", err)
+	}
+	return nil, nil
+}
+
+// evidence returns what is known before the segments are opened. The copy of a move has no peers, and after Apache Kafka
+// there would be too many doubts, because it records less.
+func (s *source) evidence(home *dataDir, note *tier.Local) ranges.Evidence {
+	return ranges.Evidence{
+		Checkpoint: s.logStart, Clean: s.clean, Note: note,
+		CheckpointIsExact: s.clean && home.offsetFiles.startsRecorded && s.recoveryPoint > 0,
+		AsksPeers:         home.m.o.OnGap != nil && !home.offsetFiles.foreign && !strings.HasSuffix(s.path, futureSuffix),
+	}
+}
+
+// loadState is the step of open that sets the offsets, the epochs and the producers.
+func (l *Log) loadState(e *ranges.Evidence, summary *segments.Summary, names []string) error {
+	set := ranges.Resolve(*e)
+	l.ranges.Store(set)
+	l.end.Store(e.End)
+	l.loadedEnd = e.End
+	l.durable.Store(e.End)
+	l.synced.Store(e.End)
+	l.hw.Store(set.Local)
+	known := set
+	if set.Bucket == nil && set.LacksAny(func(g ranges.Gap) bool { return g.Unlisted && g.End <= e.First }) {
+		known = set.With(ranges.DeleteBelow(e.First)) // the log may have begun again there, so older epochs and producers do not count
+	}
+	if err := l.epochs.settle(l.segs, summary, known.Start, known.Local, e.End); err != nil {
+		return err
+	}
+	if e.Note != nil && e.Note.Last == set.Bucket.Last {
+		l.loadTieredEpochs(e.Note)
+	}
+	if err := l.lowerTiered(e.End); err != nil { // the disk may have lost records
+		return err
+	}
+	return l.loadProducers(names, known.Local)
 }
 
 // listFiles returns the names in the partition directory, and what the file "tiered" says if there is one.
@@ -143,7 +179,7 @@ func (l *Log) listFiles(isNew bool) (names []string, tiered *tier.Local, err err
 }
 
 // loadProducers is a step of open. names are the files of the partition directory.
-func (l *Log) loadProducers(names []string) (err error) {
+func (l *Log) loadProducers(names []string, from int64) (err error) {
 	m := l.home.m
 	l.producers, err = openProducers(m.o.FS, l.segs, names, l.tp, m.cfg.Load().ProducerIDExpirationMs, l.home.logger)
 	if err != nil {
@@ -155,7 +191,7 @@ func (l *Log) loadProducers(names []string) (err error) {
 			return err
 		}
 	}
-	if err := l.reloadProducers(l.end.Load()); err != nil {
+	if err := l.reloadProducers(from, l.end.Load()); err != nil {
 		return err
 	}
 	l.updateUnstable()
@@ -170,14 +206,5 @@ func (l *Log) settle() error {
 		}
 		l.newID = false
 	}
-	if err := l.segs.Settle(); err != nil {
-		return err
-	}
-	if err := l.prepareAppends(); err != nil {
-		return err
-	}
-	if l.summaryBehind {
-		l.summarizeSoon()
-	}
-	return nil
+	return l.segs.Settle()
 }

@@ -8,10 +8,10 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
+	"github.com/tidemark-io/tidemark/internal/node/storage/ranges"
 	"github.com/tidemark-io/tidemark/internal/node/storage/scheduler"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segments"
-	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
@@ -60,7 +60,7 @@ const none int64 = -1
 //  1. cutMu is held during a truncation, until its checkpoint is written.
 //  2. syncMu is held during an fsync, and while a truncation cuts the files. A checkpoint
 //     may take it.
-//  3. files is held while the epoch file or producer snapshots are written. That happens
+//  3. files is held while the summary, the epoch file or producer snapshots are written. That happens
 //     without mu, because appends must not wait for it. Truncating, closing and deleting
 //     the log take files too: otherwise a late write could bring back state that was cut
 //     off, or end up in the directory of a new partition with the same name.
@@ -89,8 +89,7 @@ type Log struct {
 
 	// The offsets, as explained above. Anyone may read them. Changing one takes mu,
 	// except in SetHighWatermark while no transaction is open.
-	start    atomic.Int64
-	local    atomic.Int64
+	ranges   atomic.Pointer[ranges.Set] // has start, local and the gaps; see apply
 	end      atomic.Int64
 	hw       atomic.Int64
 	unstable atomic.Int64 // none if no transaction is undecided
@@ -106,9 +105,6 @@ type Log struct {
 	// records that may have been written since then. See MayHaveEmptyBatches.
 	loadedEnd int64
 	emptyEnd  atomic.Int64
-
-	// tiered is the summary of the file "tiered", or nil without one. Changing it takes files.
-	tiered atomic.Pointer[tier.Local]
 
 	// Bytes appended since the log was opened, and how many of them are durable.
 	appendedBytes, durableBytes atomic.Int64
@@ -127,12 +123,8 @@ type Log struct {
 	future atomic.Pointer[Future]
 	// dirty is set while the log is on its data directory's list for the next checkpoint.
 	dirty atomic.Bool
-	// savesStart is set while SaveLogStartSoon has work scheduled.
-	savesStart atomic.Bool
-	// summarizes is set while summarizeSoon has work scheduled.
-	summarizes atomic.Bool
-	// looksForGaps is set while lookForGapsSoon has work scheduled. gapsAreLost: see GiveUpGaps.
-	looksForGaps, gapsAreLost atomic.Bool
+	// chores has the bit of each chore that is scheduled.
+	chores atomic.Uint32
 	// entry is the log's record in the scheduler of its disk. journaled is the end of the tail that a round of the
 	// journal has copied; only that round uses it.
 	entry     scheduler.Entry
@@ -156,15 +148,13 @@ type Log struct {
 	// pointAhead is set while the recovery point on disk or the journal may be from before a
 	// truncation. Changing it takes cutMu.
 	pointAhead atomic.Bool
-	retriesCut atomic.Bool // a try to finish a truncation is scheduled
 
 	syncMu  sync.Mutex
 	syncErr error // of the first fsync that failed; guarded by syncMu
 	files   sync.Mutex
-	// summarizedBytes is appendedBytes when the summary was last written. files guards it.
+	// store has the summary. summarizedBytes is appendedBytes when that was last written. files guards both.
+	store           segments.Store
 	summarizedBytes int64
-	// summaryBehind is set if open has found segments that the summary does not list.
-	summaryBehind bool
 	// missedTxns is set if a filled gap had transactions, until the producers are read again. files guards it.
 	missedTxns bool
 
@@ -203,7 +193,7 @@ func (l *Log) storage(err error, what string) error {
 func isCorrupt(err error) bool { return errors.Is(err, segment.ErrCorrupt) }
 
 // LogStartOffset returns the first offset that may be read.
-func (l *Log) LogStartOffset() int64 { return l.start.Load() }
+func (l *Log) LogStartOffset() int64 { return l.ranges.Load().Start }
 
 // LogEndOffset returns the offset that the next record gets.
 func (l *Log) LogEndOffset() int64 { return l.end.Load() }
@@ -248,7 +238,7 @@ func (l *Log) LastStableOffset() int64 {
 // store.
 func (l *Log) SetHighWatermark(offset int64) int64 {
 	if l.unstable.Load() == none {
-		hw := max(min(offset, l.end.Load()), l.local.Load())
+		hw := max(min(offset, l.end.Load()), l.LocalStartOffset())
 		l.hw.Store(hw)
 		if l.unstable.Load() == none && hw <= l.end.Load() {
 			return hw
@@ -260,7 +250,7 @@ func (l *Log) SetHighWatermark(offset int64) int64 {
 }
 
 func (l *Log) setHighWatermarkLocked(offset int64) int64 {
-	hw := max(min(offset, l.end.Load()), l.local.Load())
+	hw := max(min(offset, l.end.Load()), l.LocalStartOffset())
 	l.hw.Store(hw)
 	l.producers.OnHighWatermark(hw)
 	l.updateUnstable()
@@ -271,10 +261,10 @@ func (l *Log) setHighWatermarkLocked(offset int64) int64 {
 func (l *Log) updateUnstable() {
 	u := none
 	if first, ok := l.producers.FirstUnstableOffset(); ok {
-		u = max(first, l.start.Load())
+		u = max(first, l.LogStartOffset())
 	}
 	if l.producers.partial { // any transaction may be open
-		u = l.start.Load()
+		u = l.LogStartOffset()
 	}
 	l.unstable.Store(u)
 }

@@ -310,7 +310,7 @@ func (d *dataDir) identify(l *Log, id types.UUID) error {
 	l.mu.Lock()
 	l.segs.NamesChanged()
 	l.mu.Unlock()
-	if l.end.Load() > l.start.Load() {
+	if l.end.Load() > l.LogStartOffset() {
 		d.disk.Sync(&l.entry) // there may be no append for a long time
 	}
 	return nil

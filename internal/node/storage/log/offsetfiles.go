@@ -146,7 +146,7 @@ func (d *dataDir) setRows(logs []*Log, gone []types.TopicPartition) []int64 {
 	starts := make([]int64, len(logs))
 	for i, l := range logs {
 		point := l.recoveryPoint()
-		starts[i] = l.start.Load()
+		starts[i] = l.ranges.Load().StartToStore()
 		f.set(l.tp, noderecord.Partition{TopicID: l.TopicID(), LogStart: starts[i], RecoveryPoint: point, Cleaned: l.cleaned.Load()})
 		l.savedStart.Store(min(l.savedStart.Load(), starts[i])) // a write that fails may still reach the disk
 		if point != l.end.Load() {

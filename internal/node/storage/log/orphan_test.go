@@ -1,16 +1,14 @@
 package log
 
-import (
-	"path/filepath"
-	"testing"
-)
+import "testing"
 
 // A compaction removes the summary before it replaces segments, so a crash may leave none.
 func TestAnIndexShowsItsMissingSegmentWithoutASummary(t *testing.T) {
 	s := newSlipScene(t, 600, true)
 	fs := s.copy()
 	lost := segmentPath(s.bases[1])
-	need(t, fs.Remove(lost), fs.Remove(filepath.Join(filepath.Dir(lost), "09223372036854775807.summary.deleted")))
+	need(t, fs.Remove(lost))
+	removeSummary(t, fs)
 	for start := range 2 {
 		h := mustStart(t, fs, testConfig())
 		if offset, missing := h.log(t).FirstMissing(); !missing || offset != s.bases[1] || !h.m.LostRecords().Any() {

@@ -1,6 +1,7 @@
 package log
 
 import (
+	"github.com/tidemark-io/tidemark/internal/node/storage/ranges"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segments"
 	"github.com/tidemark-io/tidemark/internal/node/wire"
@@ -47,21 +48,21 @@ func (l *Log) readUpToGap(in ReadInput, v segments.View) (ReadResult, error) {
 }
 
 // gapFor returns the first missing records that a read must not pass over.
-func (l *Log) gapFor(in *ReadInput) (segments.Gap, bool) {
+func (l *Log) gapFor(in *ReadInput) (ranges.Gap, bool) {
 	if in.passesGaps || !in.ForCopy && !l.AwaitsPeers() {
-		return segments.Gap{}, false
+		return ranges.Gap{}, false
 	}
-	for _, g := range l.Missing() {
-		if !g.Corrupt && in.StartOffset < min(g.End, in.UpperBound) && g.Start < in.UpperBound {
+	for _, g := range l.ranges.Load().Lacked() {
+		if !g.HasSegment() && in.StartOffset < min(g.End, in.UpperBound) && g.Start < in.UpperBound {
 			return g, true
 		}
 	}
-	return segments.Gap{}, false
+	return ranges.Gap{}, false
 }
 
 func (l *Log) read(in *ReadInput, v segments.View) (ReadResult, error) {
-	local := l.local.Load() // first, because the log start rises before it
-	r := ReadResult{LogStartOffset: l.start.Load()}
+	set := l.ranges.Load()
+	r := ReadResult{LogStartOffset: set.Start}
 	if in.IncludeAborted {
 		r.Aborted = []wire.AbortedTransaction{}
 	}
@@ -69,7 +70,7 @@ func (l *Log) read(in *ReadInput, v segments.View) (ReadResult, error) {
 	if in.StartOffset < r.LogStartOffset || in.StartOffset > end {
 		return r, kerrors.New(kerrors.OffsetOutOfRange, "offset %d of %s is outside [%d, %d]", in.StartOffset, l.tp, r.LogStartOffset, end)
 	}
-	if in.StartOffset < local {
+	if in.StartOffset < set.Local {
 		return r, kerrors.OffsetMovedToTieredStorage
 	}
 	upper := min(in.UpperBound, end)
@@ -105,10 +106,10 @@ func (l *Log) read(in *ReadInput, v segments.View) (ReadResult, error) {
 // C049).
 func (l *Log) OffsetForTimestamp(ts, upper int64) (TimestampOffset, bool, error) {
 	f, ok, err := l.find("look up a time in the log", func(v segments.View) (segment.Found, bool, error) {
-		return v.FirstSince(ts, l.local.Load(), upper)
+		return v.FirstSince(ts, l.LocalStartOffset(), upper)
 	})
 	if err == nil && ok && l.AwaitsPeers() { // the first such record may be a missing one
-		err = l.refuseGaps(l.start.Load(), f.Offset)
+		err = l.refuseGaps(l.LogStartOffset(), f.Offset)
 	}
 	return f, ok && f.Offset < upper, err
 }

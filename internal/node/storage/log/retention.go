@@ -1,7 +1,10 @@
 package log
 
 import (
+	"slices"
+
 	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/storage/ranges"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segments"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
@@ -14,16 +17,28 @@ import (
 // current log start, nothing changes. The new log start is in the checkpoint file within
 // a second; see SaveLogStart.
 func (l *Log) IncrementLogStartOffset(offset int64) error {
+	if offset <= l.LogStartOffset() {
+		return l.usable()
+	}
+	return l.editStart(offset, ranges.DeleteBelow(offset))
+}
+
+// editStart applies an edit of the log start, if the high watermark has reached committed.
+func (l *Log) editStart(committed int64, edit ranges.Edit) error {
 	if err := l.usable(); err != nil {
 		return err
 	}
 	l.mu.Lock()
-	changed, err := l.raiseStart(offset)
-	l.mu.Unlock()
-	if err != nil || !changed {
-		return err
+	defer l.mu.Unlock()
+	if hw := l.hw.Load(); committed > hw {
+		return kerrors.New(kerrors.OffsetOutOfRange, "cannot raise the log start of %s to %d, above the high watermark %d", l.tp, committed, hw)
 	}
-	l.home.checkpointWithin(startDelayMs)
+	before := l.ranges.Load().StartToStore()
+	l.apply(edit)
+	if l.ranges.Load().StartToStore() > before {
+		l.home.noteChanged(l.tp)
+		l.home.checkpointWithin(startDelayMs)
+	}
 	return nil
 }
 
@@ -35,7 +50,7 @@ func (l *Log) DeleteBelowStartSoon() {
 	if len(v) > 1 {
 		firstEnd = v[1].BaseOffset()
 	}
-	if l.start.Load() < firstEnd {
+	if l.LogStartOffset() < firstEnd {
 		return
 	}
 	l.home.later(startDelayMs, func() error {
@@ -45,27 +60,6 @@ func (l *Log) DeleteBelowStartSoon() {
 		_, err := l.deleteWhile(startRule, l.home.m.o.Now())
 		return l.storage(err, "retention")
 	})
-}
-
-// raiseStart does the work of IncrementLogStartOffset, and reports whether the log start
-// changed. The caller holds l.mu.
-func (l *Log) raiseStart(offset int64) (bool, error) {
-	if hw := l.hw.Load(); offset > hw {
-		return false, kerrors.New(kerrors.OffsetOutOfRange, "cannot raise the log start of %s to %d, above the high watermark %d", l.tp, offset, hw)
-	}
-	if offset <= l.start.Load() {
-		return false, nil
-	}
-	l.start.Store(offset)
-	l.local.Store(max(l.local.Load(), offset))
-	if l.durable.Load() < offset {
-		l.durable.Store(offset) // records below the log start need no fsync any more
-	}
-	l.epochs.TruncateFromStart(offset)
-	l.producers.OnLogStartOffset(offset)
-	l.updateUnstable()
-	l.home.noteChanged(l.tp)
-	return true, nil
 }
 
 // DeleteOldSegments deletes the segments that the topic's retention no longer keeps, and
@@ -150,8 +144,9 @@ type retained struct {
 	generation uint64
 	cfg        *config.TopicConfig
 	tiered     *tier.Local
-	moving     bool // to another data directory
-	full       bool // the data directory of a tiered log takes no records
+	awaited    []Gap // what another replica may yet fill
+	moving     bool  // to another data directory
+	full       bool  // the data directory of a tiered log takes no records
 	nowMs      int64
 	keepsStart bool // see rule
 }
@@ -160,9 +155,14 @@ func (l *Log) retainedAt(nowMs int64) *retained {
 	full := l.cfg.Load().RemoteLogID != "" && l.home.m.o.Admit(l.home.dir.Path) != nil
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	var awaited []Gap
+	if l.AwaitsPeers() {
+		awaited = l.Missing()
+	}
 	return &retained{
-		segs: l.segs.View(), start: l.start.Load(), local: l.local.Load(), end: l.end.Load(), generation: l.segs.Generation(),
-		cfg: l.cfg.Load(), tiered: l.tiered.Load(), moving: l.future.Load() != nil, full: full, nowMs: nowMs,
+		segs: l.segs.View(), start: l.LogStartOffset(), local: l.LocalStartOffset(), end: l.end.Load(), generation: l.segs.Generation(),
+		cfg: l.cfg.Load(), tiered: l.ranges.Load().Bucket, moving: l.future.Load() != nil, full: full, nowMs: nowMs,
+		awaited: awaited, keepsStart: true,
 	}
 }
 
@@ -172,6 +172,11 @@ func (r *retained) upperOf(next *segment.Segment) int64 {
 		return r.end
 	}
 	return next.BaseOffset()
+}
+
+// awaitsRecordsBelow reports whether a gap that may yet be filled ends where next begins. next may be nil.
+func (r *retained) awaitsRecordsBelow(next *segment.Segment) bool {
+	return next != nil && slices.ContainsFunc(r.awaited, func(g Gap) bool { return !g.Corrupt && g.End == next.BaseOffset() })
 }
 
 // deletesRecords reports whether retention.bytes and retention.ms apply to the segments. The oldest records go first,
@@ -242,7 +247,7 @@ func (l *Log) deleteWhile(rule rule, nowMs int64) (int, error) {
 	deleted, err := l.deleteHead(r, n)
 	if deleted > 0 {
 		l.home.logger.Info("deleting segments", "partition", l.tp.String(), "reason", rule.reason,
-			"segments", deleted, "logStartOffset", l.start.Load())
+			"segments", deleted, "logStartOffset", l.LogStartOffset())
 	}
 	return deleted, err
 }
@@ -257,6 +262,9 @@ func (l *Log) countDue(r *retained, isDue due) (int, error) {
 		if l.hw.Load() < r.upperOf(next) || next == nil && seg.Size() == 0 {
 			return n, nil
 		}
+		if !r.keepsStart && r.awaitsRecordsBelow(next) {
+			return n, nil // the log start would pass them, and other replicas may have to keep them
+		}
 		ok, err := isDue(seg, next)
 		if segments.Vanished(err) && l.segs.Changed(r.segs) {
 			return 0, nil // somebody else deleted the segment; the next pass decides again
@@ -268,11 +276,20 @@ func (l *Log) countDue(r *retained, isDue due) (int, error) {
 	return len(r.segs), nil
 }
 
-// deleteHead deletes the n oldest segments of r, as long as r describes the log.
+// deleteHead deletes the n oldest segments of r, as long as r describes the log. All sealed ones are one edit. The active
+// one is another, because its successor may need their room.
 func (l *Log) deleteHead(r *retained, n int) (deleted int, err error) {
+	sealed := len(r.segs) - 1
 	for ; deleted < n; deleted++ {
-		ok, err := l.deleteOldest(r, deleted)
-		if vfs.IsFull(err) && deleted+1 == len(r.segs) && r.start == r.end {
+		releases := 0
+		switch deleted {
+		case sealed:
+			releases = 1
+		case 0:
+			releases = min(n, sealed)
+		}
+		ok, err := l.deleteOldest(r, deleted, releases)
+		if vfs.IsFull(err) && deleted == sealed && r.start == r.end {
 			return deleted, l.emptyWithoutRoom(r.end)
 		}
 		if !ok || err != nil {
@@ -285,15 +302,12 @@ func (l *Log) deleteHead(r *retained, n int) (deleted int, err error) {
 // emptyWithoutRoom deletes the active segment of a log that starts and ends at end, on a disk that has no room for the
 // next segment. The log keeps its epochs and producers.
 func (l *Log) emptyWithoutRoom(end int64) error {
-	if l.mustExplain(end) {
-		l.SaveLogStartSoon() // restartSegments waits for it
-	}
-	if l.mustExplain(l.segs.Active().BaseOffset()) {
-		return nil // the summary would go before the placeholder is written, and only it explains the earlier segments
-	}
 	return l.cut(func() error {
-		if l.start.Load() != end || l.end.Load() != end {
+		if l.LogStartOffset() != end || l.end.Load() != end {
 			return nil
+		}
+		if ok, err := l.releaseOldest(l.summary(true), end); !ok {
+			return err
 		}
 		producers := l.producers.Producers()
 		epochs := l.Epochs()
@@ -303,19 +317,20 @@ func (l *Log) emptyWithoutRoom(end int64) error {
 	})
 }
 
-// deleteOldest deletes segment i of r, if that is the oldest one now.
+// deleteOldest deletes segment i of r, if that is the oldest one now. It first takes the next releases segments out of
+// the ranges.
 //
 // A power cut may undo any change of a name that was not fsynced. If it brought back one segment
 // and not the next, deleted keys could return, and recovery might end the log at that hole. If it
 // took away a new active segment, the offsets would begin again. So the names are fsynced first.
-func (l *Log) deleteOldest(r *retained, i int) (bool, error) {
+func (l *Log) deleteOldest(r *retained, i, releases int) (bool, error) {
 	l.files.Lock() // the cleaner may be replacing segments
 	defer l.files.Unlock()
 	if l.keepsOldSegments() {
 		return false, nil
 	}
 	l.mu.Lock()
-	ok, err := l.confirm(r, i)
+	ok, err := l.confirm(r, i, max(releases, 1))
 	unsynced := l.segs.NamesUnsynced()
 	l.mu.Unlock()
 	if ok && err == nil && unsynced {
@@ -324,35 +339,56 @@ func (l *Log) deleteOldest(r *retained, i int) (bool, error) {
 	if ok && err == nil {
 		err = l.keepProducersOfOldest()
 	}
-	if ok && err == nil {
-		ok, err = l.releaseOldest(r.keepsStart)
-	}
 	if !ok || err != nil {
 		return false, err
 	}
+	var edits []ranges.Edit
+	if releases > 0 {
+		first := l.segs.View()[releases].BaseOffset()
+		edits = append(edits, ranges.DropBelow(first))
+		if !r.keepsStart {
+			edits = append(edits, ranges.DeleteBelow(first))
+		}
+		if ok, err := l.releaseOldest(l.summary(false, edits...), first); !ok {
+			return false, err
+		}
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	next := l.segs.View()[1].BaseOffset()
-	if r.keepsStart {
-		l.local.Store(max(l.local.Load(), next))
-	} else if _, err := l.raiseStart(next); err != nil {
-		return false, err
-	}
+	l.apply(edits...)
 	gone, err := l.segs.DropOldest(1)
 	l.discard(gone, l.cfg.Load().FileDeleteDelayMs)
 	return true, err
 }
 
-// confirm reports whether segment i of r is the oldest one and may still go. A log needs an
+// releaseOldest stores s, which lets the segments below first go. It reports false if they must wait for room. The
+// caller holds l.files.
+//
+// A tiered log cannot do without its summary, as permit would have it. A start would take the offsets that the bucket
+// never had for objects that it has lost. So that log removes only what the checkpoint or its note has let go.
+func (l *Log) releaseOldest(s *segments.Summary, first int64) (bool, error) {
+	isTiered := l.cfg.Load().RemoteLogID != "" || l.ranges.Load().Bucket != nil // a start has no settings of the topic yet
+	if !isTiered {
+		err := l.permit(s)
+		return err == nil, err
+	}
+	err := l.store.Commit(s)
+	if vfs.IsShortage(err) {
+		return first <= max(l.SavedLogStartOffset(), l.Tiered().Last.End), nil
+	}
+	return err == nil, err
+}
+
+// confirm reports whether n segments of r, from i on, are the oldest ones and may still go. A log needs an
 // active segment, so confirm adds one if necessary. The caller holds l.files and l.mu.
-func (l *Log) confirm(r *retained, i int) (bool, error) {
+func (l *Log) confirm(r *retained, i, n int) (bool, error) {
 	now := l.segs.View()
 	switch {
 	case l.gone.Load() || l.cutting != nil || l.segs.Generation() != r.generation || l.cfg.Load() != r.cfg || now[0] != r.segs[i]:
 		return false, nil
-	case !r.keepsStart && l.awaitsRecordsAfterOldest():
-		return false, nil // the log start would pass them, and other replicas may have to keep them
-	case l.tiered.Load() != r.tiered:
+	case !l.segs.Holds(r.segs[i:min(i+n+1, len(r.segs))]):
+		return false, nil // the cleaner or a mender has been at work
+	case l.ranges.Load().Bucket != r.tiered:
 		return false, nil // what the bucket is known to have has changed
 	case i+1 == len(r.segs) && (l.end.Load() != r.end || l.hw.Load() < r.end):
 		return false, nil // the active segment got records since

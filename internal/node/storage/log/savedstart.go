@@ -1,5 +1,7 @@
 package log
 
+import "github.com/tidemark-io/tidemark/internal/node/storage/ranges"
+
 const (
 	// saveStartMs is how long SaveLogStartSoon waits, so that many logs share a write.
 	saveStartMs = 20
@@ -8,12 +10,21 @@ const (
 )
 
 // SavedLogStartOffset returns an offset below which no record comes back after a power cut.
-func (l *Log) SavedLogStartOffset() int64 { return min(l.savedStart.Load(), l.start.Load()) }
+func (l *Log) SavedLogStartOffset() int64 { return min(l.savedStart.Load(), l.LogStartOffset()) }
+
+// PrepareLogStart has SaveLogStart store a log start that nobody sees yet, so that no crash takes back what a client has
+// seen. Call ShowLogStart afterwards. Errors are as for IncrementLogStartOffset.
+func (l *Log) PrepareLogStart(offset int64) error {
+	return l.editStart(offset, ranges.PrepareStart(offset))
+}
+
+// ShowLogStart raises the log start to a prepared offset, or to what a truncation has left of it.
+func (l *Log) ShowLogStart(offset int64) error { return l.editStart(0, ranges.ShowStart(offset)) }
 
 // SaveLogStart makes the log start durable, with those of all other logs in the data directory. It writes
 // only their file and the node's record, and leaves the rest to the next checkpoint.
 func (l *Log) SaveLogStart() error {
-	start, d := l.start.Load(), l.home
+	start, d := l.ranges.Load().StartToStore(), l.home
 	if l.savedStart.Load() >= start {
 		return nil
 	}
@@ -32,11 +43,7 @@ func (l *Log) SaveLogStart() error {
 func (l *Log) SaveLogStartSoon() { l.saveStartAfter(saveStartMs) }
 
 func (l *Log) saveStartAfter(delayMs int64) {
-	if l.savesStart.Swap(true) {
-		return
-	}
-	l.home.later(delayMs, func() error {
-		l.savesStart.Store(false)
+	l.soon(savingStart, delayMs, func() error {
 		if l.SaveLogStart() == nil {
 			l.onDurable()
 		} else if l.usable() == nil { // a shortage, which is logged

@@ -235,7 +235,7 @@ func TestTransactionWhoseMarkerIsMissingIsNotServedAsCommitted(t *testing.T) {
 	need(t, err)
 	_, err = l.AbortedTxns(0, open+1)
 	wantCode(t, err, kerrors.CorruptMessage)
-	if _, err := l.segs.CreateCleaned(l.segs.View()[:1]); err == nil {
+	if _, err := (compacted{l}).CreateCleaned(l.segs.View()[:1]); err == nil {
 		t.Error("a compaction may begin")
 	}
 }
@@ -360,7 +360,7 @@ func TestSegmentFromBeforeACompactionIsNotServed(t *testing.T) {
 			l := h.log(t)
 			_, err := l.Read(ReadInput{StartOffset: seg.BaseOffset, MaxBytes: 1, UpperBound: l.LogEndOffset(), MinOneBatch: true})
 			wantCode(t, err, kerrors.CorruptMessage)
-			_, compactionErr := l.segs.CreateCleaned(l.segs.View()[:1])
+			_, compactionErr := (compacted{l}).CreateCleaned(l.segs.View()[:1])
 			if offset, missing := l.FirstMissing(); !missing || !cleaned.Has(offset) || compactionErr == nil || !h.m.LostRecords().Any() {
 				t.Fatalf("segment %d: missing %t, a compaction gets %v\n%s", seg.BaseOffset, missing, compactionErr, h.logged)
 			}

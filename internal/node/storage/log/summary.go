@@ -1,15 +1,22 @@
 package log
 
 import (
-	"errors"
 	"slices"
 
+	"github.com/tidemark-io/tidemark/internal/node/storage/ranges"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segments"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 )
 
-// This file keeps the segments.Summary of a log up to date. It is written in the background after a roll or a
-// compaction, before retention deletes a segment, and when the log is closed.
+// This file changes the ranges of a log, and stores them with the list of its segments as a segments.Summary. Whoever
+// removes or replaces a segment takes three steps:
+//
+//  1. permit fsyncs a summary that explains what is about to happen.
+//  2. apply shows the edit to readers.
+//  3. The files change.
+//
+// Appends and rolls need no explanation, so the summary follows them in the background, without an fsync. A truncation
+// removes the newest segments first, which leaves no gap. It stores its result before the next append.
 
 const (
 	// unsummarizedBytes is the size up to which a log of one segment has no summary. Reading all of it costs little,
@@ -20,25 +27,35 @@ const (
 	summaryBytes = 32 << 20
 )
 
-// readSummary returns nil if the directory has no summary, or a damaged one.
-func (l *Log) readSummary(names []string, clean bool) (*segments.Summary, error) {
-	summary, err := segments.ReadSummary(l.home.m.o.FS, l.dir.Path(), names)
-	if !errors.Is(err, segments.ErrBadSummary) {
-		return summary, err
+// apply is the only way to change the ranges of an open log. What depends on the starts follows them. The caller holds
+// l.mu, and l.files too unless only the log start rises.
+func (l *Log) apply(edits ...ranges.Edit) {
+	old := l.ranges.Load()
+	now := old.With(edits...)
+	if l.hw.Load() < now.Local {
+		l.setHighWatermarkLocked(now.Local)
 	}
-	if clean { // it is not fsynced, so a power cut may spoil it
-		l.home.logger.Warn("the summary of a log's segments is damaged; it is made again from the files", "directory", l.dir.Path(), "error", err)
+	l.ranges.Store(now)
+	if now.Start <= old.Start {
+		return
 	}
-	return nil, nil
+	l.durable.Store(max(l.durable.Load(), now.Start)) // records below the log start need no fsync any more
+	l.epochs.TruncateFromStart(now.Start)
+	l.producers.OnLogStartOffset(now.Start)
+	l.updateUnstable()
+	l.home.noteChanged(l.tp)
 }
 
-// summary describes the log as it is. The caller holds l.files. With locked it holds l.mu too.
-func (l *Log) summary(locked bool) *segments.Summary {
+// summary describes the log as it would be after edits. The caller holds l.files. With locked it holds l.mu too.
+func (l *Log) summary(locked bool, edits ...ranges.Edit) *segments.Summary {
 	if !locked {
 		l.mu.Lock()
 	}
-	v, end := l.segs.View(), l.end.Load()
-	s := &segments.Summary{LogStart: l.start.Load(), LocalStart: l.local.Load(), EpochsCRC: l.epochs.crcBelow(end)}
+	v, end, set := l.segs.View(), l.end.Load(), l.ranges.Load().With(edits...)
+	s := &segments.Summary{
+		TopicID: l.TopicID(), Partition: l.tp.Partition, EpochsCRC: l.epochs.crcBelow(end),
+		LogStart: set.Start, LocalStart: set.SegmentsFrom(v[0].BaseOffset()), Gaps: set.Lacked(),
+	}
 	active := l.segs.Describe(v[len(v)-1], end)
 	if !locked {
 		l.mu.Unlock() // appends need not wait for a long list
@@ -47,51 +64,51 @@ func (l *Log) summary(locked bool) *segments.Summary {
 		s.Segments = append(s.Segments, l.segs.Describe(seg, v.EndOf(i, end)))
 	}
 	s.Segments = append(s.Segments, active)
-	for _, g := range l.segs.Gaps() {
-		switch {
-		case g.Corrupt: // its segment says so
-		case g.End > v[0].BaseOffset():
-			s.Gaps = append(s.Gaps, g)
-		case l.lacks(g):
-			s.LocalStart = min(s.LocalStart, g.Start)
-		}
-	}
 	return s
 }
 
-// needsSummary reports whether a start could miss something without a summary. The caller holds l.files.
+// needsSummary reports whether a start could miss something without one. A tiered log has one from its first record on,
+// because it cannot do without on a full disk (releaseOldest). The caller holds l.files.
 func (l *Log) needsSummary() bool {
-	v := l.segs.View()
-	if slices.ContainsFunc(l.Missing(), func(g segments.Gap) bool { return g.Unlisted }) {
-		return false // the next start would take the doubt for settled
-	}
-	return l.segs.HasSummary() || len(v) > 1 || v[0].Size() > unsummarizedBytes || v[0].Damaged() ||
-		l.start.Load() < l.local.Load() || len(l.segs.Gaps()) > 0
+	v, set := l.segs.View(), l.ranges.Load()
+	isSmall := len(v) == 1 && v[0].Size() <= unsummarizedBytes
+	isTiered := set.Start < set.Local || l.cfg.Load().RemoteLogID != "" && v[0].Size() > 0
+	return l.store.Exists() || !isSmall || isTiered || v[0].Damaged() || len(set.Gaps) > 0
 }
 
-// writeSummary brings the file up to date. A failure is only logged, because the older file stays true. The caller
-// holds l.files. With locked it holds l.mu too.
-func (l *Log) writeSummary(locked bool) {
+// permit fsyncs s. That needs space only if the disk was full before the file was made, or if the file system copies on
+// write. Such a disk must still be freed, so the log then does without a summary. The caller holds l.files.
+func (l *Log) permit(s *segments.Summary) error {
+	if !l.needsSummary() {
+		return nil
+	}
+	err := l.store.Commit(s)
+	if vfs.IsFull(err) {
+		return l.store.Abandon()
+	}
+	return err
+}
+
+// writeSummary lets the file catch up. A failure is only logged, because what it has stays true. The caller holds
+// l.files. If it closes the log, it holds l.mu too.
+func (l *Log) writeSummary(closes bool) {
 	if !l.needsSummary() {
 		return
 	}
 	l.summarizedBytes = l.appendedBytes.Load()
-	write := l.segs.WriteSummary
-	if l.mustExplain(max(l.segs.View()[0].BaseOffset(), l.local.Load())) {
-		write = l.segs.Release // without an fsync, a power cut could leave neither the old file nor the new one
+	s := l.summary(closes)
+	err := l.store.Refresh(s)
+	if err == nil && closes {
+		err = l.store.Export(s)
 	}
-	if err := write(l.summary(locked)); err != nil && !vfs.IsShortage(err) {
+	if err != nil && !vfs.IsShortage(err) {
 		l.home.logger.Warn("the summary of a log's segments was not written", "partition", l.tp.String(), "error", err)
 	}
 }
 
 // summarizeSoon has the summary written in the background.
 func (l *Log) summarizeSoon() {
-	if l.summarizes.Swap(true) {
-		return
-	}
-	l.home.later(0, func() error {
-		l.summarizes.Store(false)
+	l.soon(summarizing, 0, func() error {
 		l.files.Lock()
 		defer l.files.Unlock()
 		l.mu.Lock()
@@ -104,61 +121,18 @@ func (l *Log) summarizeSoon() {
 	})
 }
 
-// prepareAppends ends a start or a truncation. The caller holds l.files, or is opening the log.
-func (l *Log) prepareAppends() error {
-	dropped, err := l.segs.PrepareAppends()
-	if dropped {
+// renewSummary is the last step of open. found may be nil.
+func (l *Log) renewSummary(found *segments.Summary) error {
+	if !l.needsSummary() {
+		return nil
+	}
+	now := l.summary(false)
+	if found != nil && found.Contradicts(now) {
+		return l.permit(now)
+	}
+	sameBase := func(a, b segments.SegmentSummary) bool { return a.Base == b.Base }
+	if found == nil || !l.store.HasRoom() || !slices.EqualFunc(found.Segments, now.Segments, sameBase) {
 		l.summarizeSoon()
 	}
-	return err
-}
-
-// summarizeGrowth follows a new producer snapshot. A check of the transaction index can then begin at that snapshot.
-// The caller holds l.files and l.mu.
-func (l *Log) summarizeGrowth() {
-	hasAborts := l.segs.Active().AbortedSum(l.end.Load()).Count > 0
-	if hasAborts || l.appendedBytes.Load()-l.summarizedBytes >= summaryBytes {
-		l.summarizeSoon()
-	}
-}
-
-// releaseOldest durably says that the oldest segment may go, so that no start takes that for a loss. It reports false if
-// the segment must wait for room. With keepsStart, the log start stays where it is. The caller holds l.files and not
-// l.mu, and the log has a second segment.
-func (l *Log) releaseOldest(keepsStart bool) (bool, error) {
-	s := l.summary(false)
-	first := s.Segments[0].Base
-	next := s.Segments[1].Base
-	s.LocalStart = max(l.local.Load(), next)
-	if !keepsStart {
-		s.LogStart = max(s.LogStart, next)
-	}
-	err := l.segs.Release(s)
-	if vfs.IsShortage(err) && !l.mustExplain(next) {
-		return true, nil // DropOldest removes the summary, which needs no space
-	}
-	if vfs.IsShortage(err) && !l.mustExplain(first) {
-		err = l.segs.ReleaseAnew(s)
-	}
-	if vfs.IsShortage(err) {
-		return false, nil
-	}
-	return err == nil, err
-}
-
-// mustExplain reports whether a start needs a summary or a placeholder to accept that the segments begin at offset.
-// Any other log then raises its start. A tiered log must not do that on a guess, because its slices would be deleted. It
-// would take the offsets that the bucket never had for objects that the bucket has lost, and wait for a person.
-func (l *Log) mustExplain(offset int64) bool {
-	isTiered := l.cfg.Load().RemoteLogID != "" || l.tiered.Load() != nil // a start has no settings of the topic yet
-	noted := l.Tiered()
-	return isTiered && offset > max(l.SavedLogStartOffset(), noted.End())
-}
-
-// summaryIsBehind reports whether a log that has just been opened has segments that its summary does not list.
-func (l *Log) summaryIsBehind(found *segments.Summary) bool {
-	if found == nil {
-		return l.needsSummary()
-	}
-	return !slices.EqualFunc(found.Segments, l.summary(false).Segments, func(a, b segments.SegmentSummary) bool { return a.Base == b.Base })
+	return nil
 }

@@ -157,6 +157,9 @@ func (l *Log) prepareCheckpoint() {
 	}
 	due, inside := l.producers.dueSnapshots()
 	l.mu.Unlock()
+	if !l.store.HasRoom() && !l.gone.Load() {
+		l.writeSummary(false)
+	}
 	if len(due) == 0 || l.gone.Load() {
 		return
 	}
@@ -175,7 +178,10 @@ func (l *Log) prepareCheckpoint() {
 		return
 	}
 	l.producers.written(due, inside)
-	l.summarizeGrowth()
+	hasAborts := l.segs.Active().AbortedSum(l.end.Load()).Count > 0
+	if hasAborts || l.appendedBytes.Load()-l.summarizedBytes >= summaryBytes {
+		l.summarizeSoon() // a check of the transaction index can then begin at the new snapshot
+	}
 }
 
 // close fsyncs the log, writes what a clean start relies on, and closes the files. After

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
 	"github.com/tidemark-io/tidemark/internal/node/storage/producerstate"
+	"github.com/tidemark-io/tidemark/internal/node/storage/ranges"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
@@ -16,7 +17,7 @@ import (
 
 // This file has what a log keeps about its tiered part. The file "tiered" is written before anything relies on it, and
 // its claim is lowered before a truncation can make it false. A start does not raise the log start to the first
-// segment, even if the file is gone (startsOf). That would let the leader delete the slices below it.
+// segment, even if the file is gone (ranges.Resolve). That would let the leader delete the slices below it.
 
 // tieredFile is the name of the file with a tier.Local, in a partition directory.
 const tieredFile = "tiered"
@@ -26,11 +27,11 @@ var ErrBehindBucket = errors.New("the log does not have the last batch of the ma
 
 // LocalStartOffset returns the first offset that Read serves. The records from the log start to here are only in the
 // bucket.
-func (l *Log) LocalStartOffset() int64 { return l.local.Load() }
+func (l *Log) LocalStartOffset() int64 { return l.ranges.Load().Local }
 
 // Tiered returns what the log knows of the bucket, without epochs and producers. It is zero if that is nothing.
 func (l *Log) Tiered() tier.Local {
-	if t := l.tiered.Load(); t != nil {
+	if t := l.ranges.Load().Bucket; t != nil {
 		return *t
 	}
 	return tier.Local{}
@@ -39,7 +40,7 @@ func (l *Log) Tiered() tier.Local {
 // DoubtsTiered reports whether the log has had a tiered part, and no longer knows where that ends. It may have lost
 // records that the bucket has. That lasts, also over a restart, until it has seen a manifest that agrees.
 func (l *Log) DoubtsTiered() bool {
-	t := l.tiered.Load()
+	t := l.ranges.Load().Bucket
 	return t != nil && t.End() == 0
 }
 
@@ -52,26 +53,23 @@ func (l *Log) NoteTiered(t tier.Local) error {
 	if err != nil {
 		return err
 	}
-	t.LogStart = l.start.Load()
+	t.LogStart = l.LogStartOffset()
 	if t.End() > t.LogStart && (!has || t.End() > l.durable.Load() || l.pointAhead.Load()) {
 		return ErrBehindBucket
 	}
 	old := l.Tiered()
-	if local := l.local.Load(); t.ID == old.ID && t.End() < old.End() || t.LogStart < local && t.End() < local {
+	if local := l.LocalStartOffset(); t.ID == old.ID && t.End() < old.End() || t.LogStart < local && t.End() < local {
 		return ErrBehindBucket // a start would take the second case for a log start that has risen
 	}
 	t.RestartedAt = old.RestartedAt
-	return l.saveTiered(&t)
-}
-
-// saveTiered writes the file, and then lets retention see it. The caller holds l.cutMu.
-func (l *Log) saveTiered(t *tier.Local) error {
 	l.files.Lock()
 	defer l.files.Unlock()
-	if err := l.writeTiered(t); err != nil {
+	if err := l.writeTiered(&t); err != nil {
 		return err
 	}
-	l.tiered.Store(summaryOf(t))
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.apply(ranges.NoteBucket(t))
 	return nil
 }
 
@@ -88,14 +86,6 @@ func (l *Log) writeTiered(t *tier.Local) error {
 
 func (l *Log) tieredPath() string { return filepath.Join(l.dir.Path(), tieredFile) }
 
-// summaryOf leaves out what is large, and is needed only at a start or a truncation.
-func summaryOf(t *tier.Local) *tier.Local {
-	summary := *t
-	summary.Epochs = nil
-	summary.Producers = nil
-	return &summary
-}
-
 func (l *Log) readTiered() (*tier.Local, error) {
 	b, err := checkpoint.ReadFile(l.home.m.o.FS, l.tieredPath(), tier.MaxObjectBytes)
 	if err != nil {
@@ -109,7 +99,7 @@ func isSpoilt(err error) bool {
 	return errors.Is(err, tier.ErrDamaged) || errors.Is(err, checkpoint.ErrCorrupt) || errors.Is(err, fs.ErrNotExist)
 }
 
-// wholeTiered returns a copy of l.tiered, which must not be nil, with the epochs and producers of the file. It goes
+// wholeTiered returns what Tiered does, with the epochs and producers of the file. It goes
 // without them if the file is spoilt, or is from a write that was reported as failed.
 func (l *Log) wholeTiered() (*tier.Local, error) {
 	whole := l.Tiered()
@@ -125,11 +115,10 @@ func (l *Log) wholeTiered() (*tier.Local, error) {
 	return &whole, nil
 }
 
-// loadTiered gives a log that is being opened the epochs of its tiered part. They win over those of the epoch file,
+// loadTieredEpochs gives a log that is being opened the epochs of its tiered part. They win over those of the epoch file,
 // which may be from before ContinueFromBucket.
-func (l *Log) loadTiered(t *tier.Local) error {
-	l.tiered.Store(summaryOf(t))
-	start, local, end := l.start.Load(), l.local.Load(), l.end.Load()
+func (l *Log) loadTieredEpochs(t *tier.Local) {
+	start, local, end := l.LogStartOffset(), l.LocalStartOffset(), l.end.Load()
 	if older := tier.EpochsBelow(t.Epochs, local); start < local && len(older) > 0 {
 		have := l.Epochs()
 		want := epochsFrom(older, start)
@@ -142,7 +131,6 @@ func (l *Log) loadTiered(t *tier.Local) error {
 			l.epochs.replace(want)
 		}
 	}
-	return l.lowerTiered(end) // the disk may have lost records
 }
 
 // epochsFrom returns a copy of the epochs that begins at offset.
@@ -156,23 +144,23 @@ func epochsFrom(epochs []tier.Epoch, offset int64) []tier.Epoch {
 }
 
 // lowerTiered takes back what the file says about offset and those above it, because the log is about to end there.
-// The caller holds l.files, or is opening the log.
+// The caller holds l.files and l.mu, or is opening the log.
 func (l *Log) lowerTiered(offset int64) error {
-	old := l.tiered.Load()
+	old := l.ranges.Load().Bucket
 	if old == nil || offset >= max(old.End(), old.RestartedAt, old.LogStart) {
 		return nil
 	}
-	return l.rewriteTiered(offset, min(l.start.Load(), offset), min(old.RestartedAt, offset))
+	return l.rewriteTiered(offset, min(l.LogStartOffset(), offset), min(old.RestartedAt, offset))
 }
 
 // pinTiered is lowerTiered for a log that is about to begin again at offset. Until the file is removed, a start keeps
 // both starts. Otherwise a new segment below the old ones would make their gap look like records that never were.
 func (l *Log) pinTiered(offset int64) error {
-	old := l.tiered.Load()
-	if old == nil || offset >= max(old.End(), l.local.Load()) {
+	old := l.ranges.Load().Bucket
+	if old == nil || offset >= max(old.End(), l.LocalStartOffset()) {
 		return nil
 	}
-	return l.rewriteTiered(offset, l.start.Load(), l.local.Load())
+	return l.rewriteTiered(offset, l.LogStartOffset(), l.LocalStartOffset())
 }
 
 // rewriteTiered leaves the file with what it knows of the records below end, and with these starts.
@@ -190,7 +178,7 @@ func (l *Log) rewriteTiered(end, logStart, restartedAt int64) error {
 	if err := checkpoint.WriteFile(l.home.m.o.FS, l.tieredPath(), t.Encode()); err != nil {
 		return err
 	}
-	l.tiered.Store(summaryOf(t))
+	l.apply(ranges.NoteBucket(*t))
 	return nil
 }
 
@@ -222,16 +210,16 @@ func producersBelow(entries []producerstate.Entry, offset int64) []byte {
 }
 
 // reloadProducers reads the producers again after a truncation. The caller holds l.files and l.mu.
-func (l *Log) reloadProducers(end int64) error {
+func (l *Log) reloadProducers(local, end int64) error {
 	var tiered []producerstate.Entry
-	if l.tiered.Load() != nil {
+	if l.ranges.Load().Bucket != nil {
 		t, err := l.wholeTiered()
 		if err != nil {
 			return err
 		}
 		tiered = l.producersOf(t)
 	}
-	return l.producers.reload(l.local.Load(), end, l.home.m.o.Now(), tiered)
+	return l.producers.reload(local, end, l.home.m.o.Now(), tiered)
 }
 
 // ContinueFromBucket removes all local records. The log goes on at t.End, with the epochs and producers of t, and the
@@ -241,7 +229,7 @@ func (l *Log) reloadProducers(end int64) error {
 // The file decides: a start that finds it, and a log that ends below t.End, drops all segments. So the log is first
 // made to end there.
 func (l *Log) ContinueFromBucket(t tier.Local) error {
-	t.LogStart = max(t.LogStart, l.start.Load())
+	t.LogStart = max(t.LogStart, l.LogStartOffset())
 	t.RestartedAt = t.End()
 	if t.LogStart >= t.End() {
 		return l.TruncateFullyAndStartAt(t.LogStart)
@@ -252,7 +240,7 @@ func (l *Log) ContinueFromBucket(t tier.Local) error {
 		}
 	}
 	err := l.restartFrom(&t)
-	if keep := max(l.local.Load(), l.Tiered().Last.End); vfs.IsFull(err) && keep < l.end.Load() {
+	if keep := max(l.LocalStartOffset(), l.Tiered().Last.End); vfs.IsFull(err) && keep < l.end.Load() {
 		// There is no room even for the file. What the file does not mention can go without it.
 		return errors.Join(err, l.TruncateTo(keep))
 	}
@@ -267,7 +255,7 @@ func (l *Log) restartFrom(t *tier.Local) error {
 		if refused = l.writeTiered(t); refused != nil {
 			return nil // nothing has changed, and the error has been dealt with
 		}
-		l.tiered.Store(summaryOf(t))
+		l.apply(ranges.NoteBucket(*t))
 		l.beginRestart(restart)
 		l.epochs.replace(epochsFrom(t.Epochs, t.LogStart))
 		return nil
@@ -276,10 +264,10 @@ func (l *Log) restartFrom(t *tier.Local) error {
 }
 
 // KeepTiered is told the topic's remote.log.id, which is "" if it has none. If the log's tiered part belongs to another
-// id, tiering has been turned off, and the log start rises to startWithoutBucket. Call it only with current metadata.
+// id, tiering has been turned off, and the log start passes that part. Call it only with current metadata.
 func (l *Log) KeepTiered(id string) error {
 	isOld := func() bool {
-		t := l.tiered.Load()
+		t := l.ranges.Load().Bucket
 		return t != nil && (id == "" || t.ID != id && t.ID != "")
 	}
 	if !isOld() {
@@ -295,8 +283,8 @@ func (l *Log) KeepTiered(id string) error {
 		})
 	}
 	err := whileOld(func() error {
-		_, err := l.raiseStart(l.startWithoutBucket())
-		return err
+		l.apply(ranges.DeleteBelow(l.ranges.Load().SegmentsFrom(l.segs.View()[0].BaseOffset())))
+		return nil
 	})
 	if err == nil {
 		err = l.SaveLogStart() // first, because only the file hides the segments that a crash has left below the local start
@@ -307,22 +295,10 @@ func (l *Log) KeepTiered(id string) error {
 	return l.storage(whileOld(l.forgetTiered), "turn off the tiering")
 }
 
-// startWithoutBucket returns the first offset that the log has not left to the bucket. That is the local start, unless
-// the oldest segments are missing. The local start then lies behind their gap.
-func (l *Log) startWithoutBucket() int64 {
-	start, first := l.local.Load(), l.segs.View()[0].BaseOffset()
-	for _, g := range l.Missing() {
-		if g.End <= first && !g.LeftToBucket {
-			start = min(start, g.Start)
-		}
-	}
-	return max(start, l.start.Load())
-}
-
-// forgetTiered removes the file of a log that starts at startWithoutBucket. After an error it may be called again. The
-// caller holds l.files.
+// forgetTiered removes the file of a log that needs nothing of the bucket. After an error it may be called again. The
+// caller holds l.files and l.mu.
 func (l *Log) forgetTiered() error {
-	if l.tiered.Load() == nil {
+	if l.ranges.Load().Bucket == nil {
 		return nil
 	}
 	if err := l.home.m.o.FS.Remove(l.tieredPath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -331,8 +307,7 @@ func (l *Log) forgetTiered() error {
 	if err := l.segs.SyncNames(); err != nil {
 		return err
 	}
-	l.local.Store(l.startWithoutBucket())
-	l.tiered.Store(nil)
+	l.apply(ranges.ForgetBucket(l.segs.View()[0].BaseOffset()))
 	return nil
 }
 
@@ -340,7 +315,7 @@ func (l *Log) forgetTiered() error {
 func (l *Log) copyTieredTo(future *Log) error {
 	l.files.Lock()
 	defer l.files.Unlock()
-	if l.tiered.Load() == nil {
+	if l.ranges.Load().Bucket == nil {
 		return nil
 	}
 	t, err := l.wholeTiered()

@@ -30,7 +30,7 @@ func TestNoCrashOnAFullDiskLetsDeletedRecordsLookLikeALossOfTheBucket(t *testing
 	const end = 40
 	cases := []struct {
 		uploadedEnd, deletedEnd int64
-		summaryFits             bool
+		snapshotFits            bool
 	}{
 		{0, 26, false}, {0, end, false}, {18, 32, false}, {18, end, false}, {36, end, false},
 		{0, end, true}, {18, end, true}, {36, end, true},
@@ -49,7 +49,7 @@ func TestNoCrashOnAFullDiskLetsDeletedRecordsLookLikeALossOfTheBucket(t *testing
 				}
 			}
 			isFull := func(path string) bool {
-				fits := c.summaryFits && (strings.Contains(path, ".summary") || strings.Contains(path, ".snapshot"))
+				fits := c.snapshotFits && strings.Contains(path, ".snapshot")
 				return full.Load() && !fits
 			}
 			disk := errfs.Wrap(withoutSpace(mem, isFull), errfs.Hooks{After: crashAfter})
@@ -76,15 +76,10 @@ func TestNoCrashOnAFullDiskLetsDeletedRecordsLookLikeALossOfTheBucket(t *testing
 	}
 }
 
-func TestTheRoomOfItsOldSummaryLetsATieredLogFreeAFullDisk(t *testing.T) {
+func TestTheRoomOfItsSummaryLetsATieredLogFreeAFullDisk(t *testing.T) {
 	var full atomic.Bool
-	freeOnRemoval := errfs.Hooks{After: func(op errfs.Op, err error) {
-		if err == nil && op.Kind == errfs.Remove && strings.HasSuffix(op.Path, ".summary.deleted") {
-			full.Store(false)
-		}
-	}}
 	mem := vfs.NewMem()
-	disk := errfs.Wrap(withoutSpace(mem, func(string) bool { return full.Load() }), freeOnRemoval)
+	disk := withoutSpace(mem, func(string) bool { return full.Load() })
 	d := tieredLog{lineage: committed, noted: 18, end: 40}.on(t, disk)
 	defer d.crash()
 	full.Store(true)

@@ -18,7 +18,7 @@ func (l *Log) HasBatch(m tier.Mark) (bool, error) {
 	if l.Tiered().Last == m {
 		return true, nil
 	}
-	if local := l.local.Load(); l.DoubtsTiered() && m.End == local && l.start.Load() < local {
+	if local := l.LocalStartOffset(); l.DoubtsTiered() && m.End == local && l.LogStartOffset() < local {
 		epoch, known := l.EpochForOffset(local - 1) // that is all that is left of the batch
 		return known && epoch == m.Epoch, nil
 	}

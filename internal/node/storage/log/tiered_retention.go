@@ -1,6 +1,7 @@
 package log
 
 import (
+	"github.com/tidemark-io/tidemark/internal/node/storage/ranges"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segments"
 )
@@ -82,24 +83,24 @@ func (l *Log) ApplyRetention() { l.home.m.deleteOldSegments([]*Log{l}) }
 // needs no store, so retention still limits the disk while the store is down.
 func (l *Log) expireTiered(nowMs int64) error {
 	cfg := l.cfg.Load()
-	if l.tiered.Load() == nil || !cfg.CleanupDelete {
+	if l.ranges.Load().Bucket == nil || !cfg.CleanupDelete {
 		return nil
 	}
 	limits := l.LimitsInForce(nowMs, cfg)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	t := l.tiered.Load()
-	if t == nil || l.start.Load() == l.local.Load() || l.cfg.Load() != cfg || l.cutting != nil {
+	t := l.ranges.Load().Bucket
+	if t == nil || l.LogStartOffset() == l.LocalStartOffset() || l.cfg.Load() != cfg || l.cutting != nil {
 		return nil
 	}
-	tooLarge := limits.Bytes >= 0 && countedBytes(l.segs.View(), l.local.Load()) >= limits.Bytes
+	tooLarge := limits.Bytes >= 0 && countedBytes(l.segs.View(), l.LocalStartOffset()) >= limits.Bytes
 	tooOld := limits.Ms >= 0 && t.End() > 0 && nowMs-t.NewestMs > limits.Ms
 	if !tooLarge && !tooOld {
 		return nil
 	}
-	_, err := l.raiseStart(l.local.Load())
+	l.apply(ranges.DeleteBelow(l.LocalStartOffset()))
 	l.home.checkpointWithin(startDelayMs)
-	return err
+	return nil
 }
 
 // countedBytes leaves out the segments that a crash has left below the local start.

@@ -1,12 +1,10 @@
 package log
 
 import (
-	"cmp"
 	"errors"
-	"fmt"
-	"syscall"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/producerstate"
+	"github.com/tidemark-io/tidemark/internal/node/storage/ranges"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
@@ -29,7 +27,7 @@ func (l *Log) TruncateTo(offset int64) error {
 	if offset < 0 {
 		return kerrors.New(kerrors.InvalidRequest, "truncate %s to offset %d", l.tp, offset)
 	}
-	if local := l.local.Load(); offset < local && l.start.Load() < local && local < l.end.Load() {
+	if local := l.LocalStartOffset(); offset < local && l.LogStartOffset() < local && local < l.end.Load() {
 		if err := l.TruncateTo(local); err != nil {
 			return err
 		}
@@ -38,8 +36,8 @@ func (l *Log) TruncateTo(offset int64) error {
 		if offset >= l.end.Load() {
 			return l.epochs.truncate(l.end.Load())
 		}
-		offset = l.belowDamage(offset)
-		if start := l.start.Load(); start < l.local.Load() && offset < l.local.Load() {
+		offset = l.ranges.Load().BelowDamage(offset)
+		if start := l.LogStartOffset(); start < l.LocalStartOffset() && offset < l.LocalStartOffset() {
 			return l.beginAnew(unfinishedCut{end: min(start, offset)})
 		}
 		if l.segs.View()[0].BaseOffset() > offset {
@@ -77,7 +75,13 @@ func (l *Log) restartAt(offset, start int64) error {
 	if l.end.Load() == offset {
 		whole.needsRoom = true
 		whole.forgets = true
-		return l.cut(func() error { l.beginRestart(whole); return nil })
+		return l.cut(func() error {
+			if err := l.permitRestart(whole); err != nil {
+				return err
+			}
+			l.beginRestart(whole)
+			return nil
+		})
 	}
 	if l.end.Load() < offset {
 		if err = restart(unfinishedCut{end: base, tieredOffsets: max(0, base-start), needsRoom: true}); err == nil || vfs.IsFull(err) {
@@ -127,7 +131,7 @@ type unfinishedCut struct {
 //  3. fsync covers the partition directory and the cut segment. Without that, a power cut
 //     could undo the renames. An old segment that happens to begin where the new records
 //     end would then continue them, and the log would mix records of two leaders. If both
-//     have the same epoch, nothing would detect it. Then the epoch file is written.
+//     have the same epoch, nothing would detect it. Then the summary and the epoch file are written.
 //  4. The checkpoint is written with the lower recovery point. Recovery trusts everything
 //     below the recovery point. With the old one it would also trust new records that
 //     were never fsynced. The checkpoint also drops the removed records from the journal.
@@ -177,11 +181,10 @@ const retryCutMs = 500
 // retryCut makes sure that a truncation is finished even if nobody appends. The caller holds
 // l.cutMu.
 func (l *Log) retryCut() {
-	if !l.pointAhead.Load() || l.retriesCut.Swap(true) {
+	if !l.pointAhead.Load() {
 		return
 	}
-	l.home.later(retryCutMs, func() error {
-		l.retriesCut.Store(false)
+	l.soon(finishingCut, retryCutMs, func() error {
 		_ = l.appendable() // another shortage leads here again, and other errors are logged
 		return nil
 	})
@@ -223,6 +226,9 @@ func (l *Log) cutFiles(begin func() error) error {
 				return err
 			}
 		}
+		if err := l.permit(l.summary(true)); err != nil {
+			return err
+		}
 		l.cutting = nil
 		return l.epochs.catchUp()
 	})
@@ -249,8 +255,7 @@ func (l *Log) beginCut(c unfinishedCut) {
 		l.updateUnstable()
 	}
 	l.end.Store(c.end)
-	l.start.Store(min(l.start.Load(), c.end))
-	l.local.Store(min(l.local.Load(), c.end))
+	l.apply(ranges.Truncate(c.end))
 	l.hw.Store(min(l.hw.Load(), c.end))
 	l.synced.Store(min(l.synced.Load(), c.end))
 	l.durable.Store(min(l.durable.Load(), c.end))
@@ -267,11 +272,14 @@ func (l *Log) beginAnew(c unfinishedCut) error {
 	if err := l.pinTiered(c.end); err != nil {
 		return err
 	}
+	if err := l.permitRestart(c); err != nil {
+		return err
+	}
 	if !l.segs.View().Has(c.end) {
 		gone, err := l.segs.RestartAt(c.end)
 		l.discard(gone, l.cfg.Load().FileDeleteDelayMs)
 		if err != nil {
-			return err
+			return l.revokeRestart(err)
 		}
 	}
 	c.forgets = true
@@ -279,22 +287,32 @@ func (l *Log) beginAnew(c unfinishedCut) error {
 	return nil
 }
 
+// permitRestart stores the log start of a restart, so that the segments below it may go in any order.
+func (l *Log) permitRestart(c unfinishedCut) error {
+	return l.revokeRestart(l.permit(l.summary(true, ranges.DeleteBelow(c.end-c.tieredOffsets))))
+}
+
+// revokeRestart returns err. After a shortage the log goes on as it was, so a stored start must not hide its next
+// records. If that cannot be taken back now, appends wait as for a truncation.
+func (l *Log) revokeRestart(err error) error {
+	if vfs.IsShortage(err) && l.permit(l.summary(true)) != nil {
+		l.beginCut(unfinishedCut{end: l.end.Load()})
+	}
+	return err
+}
+
 // beginRestart is like beginCut, and empties the log.
 func (l *Log) beginRestart(c unfinishedCut) {
 	c.all = true
 	l.beginCut(c)
-	l.start.Store(c.end - c.tieredOffsets)
-	l.local.Store(c.end)
 	l.hw.Store(c.end)
+	l.apply(ranges.Restart(c.end-c.tieredOffsets, c.end))
 	l.durable.Store(c.end)
 	l.epochs.drop(0)
 }
 
 // restartSegments replaces all segments by an empty one at offset. If that needs space, the old records go first.
 func (l *Log) restartSegments(offset int64) ([]*segment.Segment, error) {
-	if !l.cutting.forgets && l.cutting.needsRoom && l.mustExplain(offset) {
-		return nil, cmp.Or(l.makeRoomForSegment(offset), errStartUnsaved)
-	}
 	gone, err := l.segs.RestartAt(offset)
 	if !vfs.IsFull(err) || l.segs.View().Has(offset) {
 		return gone, err
@@ -340,9 +358,6 @@ func (l *Log) cutSegments(c *unfinishedCut) (err error) {
 	} else {
 		l.discard(gone, l.cfg.Load().FileDeleteDelayMs)
 	}
-	if err == nil {
-		err = l.prepareAppends()
-	}
 	if err != nil {
 		return err
 	}
@@ -352,7 +367,7 @@ func (l *Log) cutSegments(c *unfinishedCut) (err error) {
 		l.producers.AddMissing(c.producers)
 		l.producers.partial = false // an empty log has nothing to read them from
 	} else {
-		err = l.reloadProducers(c.end)
+		err = l.reloadProducers(l.LocalStartOffset(), c.end)
 	}
 	l.setHighWatermarkLocked(l.hw.Load())
 	return err
@@ -360,9 +375,6 @@ func (l *Log) cutSegments(c *unfinishedCut) (err error) {
 
 // errCutting is the error of work that has to wait for an unfinished truncation.
 var errCutting = errors.New("a truncation waits for space or descriptors")
-
-// errStartUnsaved delays a truncation like any other lack of space.
-var errStartUnsaved = fmt.Errorf("the placeholder stays until the log start is saved: %w", syscall.ENOSPC)
 
 // discard removes the producer snapshots of segments that left the log, and their files after
 // delayMs. With none it removes them now. The caller holds l.mu.

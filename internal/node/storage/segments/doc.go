@@ -12,7 +12,7 @@
 //     segment, the active one, is appended to.
 //   - A View never changes. Whatever changes the list publishes a new one.
 //   - A segment leaves the list before its files are renamed or removed.
-//   - The oldest segments go only when the summary durably allows it, or is gone (summary.go).
+//   - A List does not know why offsets are absent. The owner keeps that in a Store, before it removes a segment.
 //   - The directory, the sealed segments and the active one are fsynced in that order.
 //     Recovery relies on it, because it stops at the first damage.
 //

@@ -6,12 +6,14 @@ import (
 	"io/fs"
 	"slices"
 
+	"github.com/tidemark-io/tidemark/internal/node/storage/ranges"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 )
 
-// This file changes the gaps of a log that is in service. The caller holds the owner's lock and the one for WriteSummary.
+// This file exchanges sealed segments of a log in service. The caller holds the owner's lock and the one for Replace.
 
-// fetchedSuffix follows the names of a segment that is being copied from another replica. Every start removes such files.
+// fetchedSuffix follows the names of a segment that is being copied from another replica. A start removes such files,
+// unless they belong to a Swap.
 const fetchedSuffix = ".fetched" + segment.DeletedSuffix
 
 // CreateFetched creates a segment for up to about sizeBytes of records that the log lacks. Insert puts it into the list.
@@ -22,14 +24,16 @@ func (l *List) CreateFetched(base, sizeBytes int64) (*segment.Segment, error) {
 	return segment.Create(base, o)
 }
 
-// Insert puts fresh, which is sealed and fsynced, in the place of the segments that begin in [from, end). Those are
-// damaged or empty, and not active. The gaps stay until CloseGaps.
-//
-// A crash leaves the old segments, the new one, or a gap. After a shortage, the old segments may be gone.
-func (l *List) Insert(fresh *segment.Segment, from, end int64) error {
-	if err := l.TakeOutBetween(from, end); err != nil {
+// PrepareSwap comes before a Swap is stored.
+func (l *List) PrepareSwap() error {
+	if err := l.finishReplace(); err != nil { // it has yet to remove files whose names may be used again
 		return err
 	}
+	return l.SyncNames()
+}
+
+// Insert durably adds fresh, which is sealed and fsynced. No other segment has its offsets.
+func (l *List) Insert(fresh *segment.Segment) error {
 	if err := fresh.Rename(""); err != nil {
 		return err
 	}
@@ -39,25 +43,13 @@ func (l *List) Insert(fresh *segment.Segment, from, end int64) error {
 	v := append(slices.Clone(l.View()), fresh)
 	slices.SortFunc(v, func(a, b *segment.Segment) int { return cmp.Compare(a.BaseOffset(), b.BaseOffset()) })
 	l.publish(v)
-	l.summary.released = 0
 	return nil
 }
 
-// TakeOutBetween durably removes the sealed segments that begin in [from, end), which leaves a gap.
-func (l *List) TakeOutBetween(from, end int64) error {
-	if err := l.finishReplace(); err != nil { // it has yet to remove files whose names may be used again
-		return err
-	}
-	if err := l.dropSummaryIfCleanedFrom(from); err != nil {
-		return err
-	}
-	return l.takeOut(func(s *segment.Segment) bool { return from <= s.BaseOffset() && s.BaseOffset() < end })
-}
-
-// TakeOutVanished turns the segments into gaps whose .log somebody has removed, and reports whether there were any.
-func (l *List) TakeOutVanished() (bool, error) {
-	vanished := l.Vanished()
-	return len(vanished) > 0, l.takeOut(func(s *segment.Segment) bool { return slices.Contains(vanished, s) })
+// SealedBetween returns the sealed segments that begin in [from, end).
+func (v View) SealedBetween(from, end int64) View {
+	isOutside := func(s *segment.Segment) bool { return s.BaseOffset() < from || s.BaseOffset() >= end }
+	return slices.DeleteFunc(slices.Clone(v[:len(v)-1]), isOutside)
 }
 
 // Vanished returns the sealed segments whose .log is gone. It returns none if the directory is gone too, as that of a
@@ -84,13 +76,13 @@ func (l *List) CheckActive() error {
 	return nil
 }
 
-// takeOut durably removes sealed segments, and makes their offsets a gap. The gap comes first, so that no reader passes
-// over them. The files go at once, because their names are needed for the copy.
-func (l *List) takeOut(goes func(*segment.Segment) bool) error {
+// TakeOut durably removes sealed segments. It first calls lose with the gap of each. The files go at once, because
+// their names are needed for the copy.
+func (l *List) TakeOut(gone View, lose func(Gap)) error {
 	v := l.View()
-	var kept, gone View
+	var kept View
 	for i, s := range v {
-		if i == len(v)-1 || !goes(s) {
+		if !slices.Contains(gone, s) {
 			kept = append(kept, s)
 			continue
 		}
@@ -100,10 +92,9 @@ func (l *List) takeOut(goes func(*segment.Segment) bool) error {
 		if g.MayHaveAborts && len(kept) > 0 {
 			kept[len(kept)-1].NoteLostMarker(kept[0].BaseOffset())
 		}
-		l.addGap(g)
+		lose(g)
 		l.forget(s)
-		delete(l.summary.ends, s.BaseOffset())
-		gone = append(gone, s)
+		delete(l.listedEnds, s.BaseOffset())
 	}
 	if len(gone) == 0 {
 		return nil
@@ -117,56 +108,7 @@ func (l *List) takeOut(goes func(*segment.Segment) bool) error {
 	return l.SyncNames()
 }
 
-// NoteDamaged makes the offsets of a segment a gap, unless they are in one, and reports whether that is news.
-func (l *List) NoteDamaged(seg *segment.Segment, logEnd int64) bool {
-	v := l.View()
-	i := slices.Index(v, seg)
-	if i < 0 {
-		return false
-	}
-	g := Gap{Start: seg.BaseOffset(), End: v.EndOf(i, logEnd), Corrupt: true}
-	if slices.ContainsFunc(l.Gaps(), func(old Gap) bool { return old.Corrupt && old.Start <= g.Start && g.End <= old.End }) {
-		return false
-	}
-	l.addGap(g)
-	return true
-}
-
-// addGap joins g with the gaps that it overlaps, and with missing offsets that it touches.
-func (l *List) addGap(g Gap) {
-	var gaps []Gap
-	for _, old := range l.Gaps() {
-		touches := !g.Corrupt && !old.Corrupt && (old.End == g.Start || g.End == old.Start)
-		if !touches && (!old.overlaps(g) || g.Corrupt && !old.Corrupt) {
-			gaps = append(gaps, old)
-			continue
-		}
-		g.Start, g.End = min(g.Start, old.Start), max(g.End, old.End)
-		g.MayHaveAborts = g.MayHaveAborts || old.MayHaveAborts
-		g.Outdated = g.Corrupt && (g.Outdated || old.Outdated)
-		g.Unlisted = g.Unlisted || old.Unlisted && !old.Corrupt // its epochs stay unknown
-	}
-	gaps = append(gaps, g)
-	slices.SortFunc(gaps, func(a, b Gap) int { return cmp.Compare(a.Start, b.Start) })
-	l.setGaps(gaps)
-}
-
-// CloseGaps notes that the log lacks nothing in [from, end). A damaged segment counts only as a whole.
-func (l *List) CloseGaps(from, end int64) {
-	var left []Gap
-	for _, g := range l.Gaps() {
-		if g.Corrupt && (g.Start < from || end < g.End) {
-			left = append(left, g)
-			continue
-		}
-		before, after := g, g
-		before.End = min(g.End, from)
-		after.Start = max(g.Start, end)
-		for _, part := range []Gap{before, after} {
-			if part.Start < part.End {
-				left = append(left, part)
-			}
-		}
-	}
-	l.setGaps(left)
+// DamagedGap returns the gap of segment i, if that is damaged.
+func (v View) DamagedGap(i int, logEnd int64) Gap {
+	return Gap{Start: v[i].BaseOffset(), End: v.EndOf(i, logEnd), Kind: ranges.Damaged}
 }

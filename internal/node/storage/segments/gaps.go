@@ -2,78 +2,50 @@ package segments
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
+	"github.com/tidemark-io/tidemark/internal/node/storage/ranges"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 )
 
-// Gap is a range of offsets whose records a log had, and has lost through damage. View.Read passes over missing records,
-// as it does after a compaction. A gap ends when the files are put back, or the records are copied again (fill.go).
-type Gap struct {
-	Start, End int64
-	// Corrupt is set if the segment of these offsets is there, and has a damaged batch or is outdated.
-	Corrupt bool
-	// Outdated goes with Corrupt. A file is not the one that the last compaction has left.
-	Outdated bool
-	// MayHaveAborts is set unless the missing records are known to have had no abort marker.
-	MayHaveAborts bool
-	// Unlisted is set if no summary says that this directory had the records. A tiered log may have them in its bucket.
-	Unlisted bool
-	// Doubted goes with Unlisted. Retention or a compaction may have removed the records, and only other replicas can tell.
-	Doubted bool
-	// LeftToBucket goes with Doubted. The summary says that the local start had risen above the gap.
-	LeftToBucket bool
-}
-
-// GapRemedy ends the messages about missing and damaged records.
-const GapRemedy = "the broker copies them from another replica by itself; if none has them, " +
-	"stop the broker and put the files back, or give them up with \"tidemark cluster accept-loss\""
+// Gap is a range of offsets that a log cannot serve. View.Read passes over absent records, as after a compaction.
+type Gap = ranges.Gap
 
 // Expected is what the owner knows about a log that it has just opened.
 type Expected struct {
 	// Summary may be nil.
 	Summary *Summary
-	// Start is the offset from which on the segments should have the records. End is the log end.
+	// Start is an offset below which holes do not matter. End is the log end.
 	Start, End int64
-	// ReadFrom is the offset from which on reads go to the segments. In a tiered log it may lie below Start.
-	ReadFrom int64
 	// RecoveryPoint is where a batch ended when the last checkpoint was written.
 	RecoveryPoint int64
-	// Head has the flags for the gap before the first segment, if there is one.
-	Head Gap
-	// DoubtsHoles makes each hole between two segments a doubted gap, unless the summary vouches for it.
+	// DoubtsHoles makes each hole between two segments an Unknown gap, unless the summary vouches for it.
 	DoubtsHoles bool
 }
 
 // FindGaps compares the segments with what is expected, and has their first reads verified. It reads only segments
 // that differ from the summary, or that it calls damaged, and with DoubtsHoles the end of each. Records that are missing
 // at the end of the log make no gap: the recovery point shows those.
-func (l *List) FindGaps(want Expected) error {
+func (l *List) FindGaps(want Expected) ([]Gap, error) {
 	v, s := l.View(), want.Summary
 	var gaps []Gap
-	if first := v[0].BaseOffset(); want.Start < first {
-		gaps = append(gaps, Gap{Start: want.Start, End: first, MayHaveAborts: true, Unlisted: want.Head.Unlisted, Doubted: want.Head.Doubted})
-	}
 	l.noteSummary(s)
-	holesFrom := min(want.Start, want.ReadFrom)
 	for i, seg := range v {
 		end := v.EndOf(i, want.End)
 		seg.VerifyReads(end)
 		if seg.Outdated() {
-			gaps = append(gaps, Gap{Start: v.mergedInto(i).BaseOffset(), End: end, Corrupt: true, Outdated: true})
+			gaps = append(gaps, Gap{Start: v.mergedInto(i).BaseOffset(), End: end, Kind: ranges.Outdated})
 			continue
 		}
 		gap, err := gapOf(s, seg, end, i == len(v)-1)
-		if err == nil && gap.Start >= gap.End && i < len(v)-1 {
-			gap, err = l.gapAtOrphan(seg, end, holesFrom)
-			if err == nil && gap.Start >= gap.End && !s.vouchesBelow(end) && want.DoubtsHoles && end > holesFrom {
+		if err == nil && gap.IsEmpty() && i < len(v)-1 {
+			gap, err = l.gapAtOrphan(seg, end, want.Start)
+			if err == nil && gap.IsEmpty() && !s.vouchesBelow(end) && want.DoubtsHoles && end > want.Start {
 				gap, err = holeAfter(seg, end)
-				gap.LeftToBucket = gap.Doubted && s != nil
 			}
 		}
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if gap.End = min(gap.End, want.End); gap.Start < gap.End {
 			gaps = append(gaps, gap)
@@ -83,10 +55,9 @@ func (l *List) FindGaps(want Expected) error {
 	active := l.Active()
 	if skipped := active.LastBatch().SkippedOffsets; skipped > 0 && want.End-skipped == want.RecoveryPoint {
 		active.VerifyReads(want.RecoveryPoint)
-		gaps = append(gaps, Gap{Start: active.BaseOffset(), End: want.End, Corrupt: true})
+		gaps = append(gaps, Gap{Start: active.BaseOffset(), End: want.End, Kind: ranges.Damaged})
 	}
-	l.setGaps(gaps)
-	return nil
+	return gaps, nil
 }
 
 // mergedInto returns the segment to which the cleaner has given the offsets of segment i. A truncation at the base offset
@@ -103,16 +74,13 @@ func (l *List) noteSummary(s *Summary) {
 	if s == nil {
 		return
 	}
-	l.summary.crc = crcOf(s.Encode())
-	l.summary.hasCRC = true
-	l.summary.ends = map[int64]int64{}
-	l.summary.noteCleaned(s)
+	l.listedEnds = map[int64]int64{}
 	for _, seg := range l.View() {
 		if seg != l.Active() {
 			seg.SetCleanedBytes(s.cleanedBytesOf(seg.BaseOffset()))
 		}
 		if at, ok := s.find(seg); ok {
-			l.summary.ends[seg.BaseOffset()] = s.Segments[at].End
+			l.listedEnds[seg.BaseOffset()] = s.Segments[at].End
 		}
 	}
 }
@@ -122,14 +90,14 @@ func gapOf(s *Summary, seg *segment.Segment, end int64, active bool) (Gap, error
 	if s == nil {
 		return Gap{}, nil
 	}
-	whole := Gap{Start: seg.BaseOffset(), End: end, Corrupt: true}
+	whole := Gap{Start: seg.BaseOffset(), End: end, Kind: ranges.Damaged}
 	at, listed := s.find(seg)
 	if listed && s.Segments[at].Damaged {
 		if err := seg.Verify(); err != nil {
 			return whole, unlessCorrupt(err)
 		}
 	}
-	unchanged := listed && at+1 < len(s.Segments) && s.Segments[at+1].Base == end && !slices.ContainsFunc(s.Gaps, whole.overlaps)
+	unchanged := listed && at+1 < len(s.Segments) && s.Segments[at+1].Base == end && !slices.ContainsFunc(s.Gaps, whole.Overlaps)
 	if active || unchanged {
 		return Gap{}, nil
 	}
@@ -144,7 +112,7 @@ func gapOf(s *Summary, seg *segment.Segment, end int64, active bool) (Gap, error
 }
 
 // gapAtOrphan returns the hole between seg and end, if an index without its segment has lain there. That shows a lost
-// segment also while a compaction has removed the summary, or a crash has kept it from being written.
+// segment also without a summary.
 func (l *List) gapAtOrphan(seg *segment.Segment, end, start int64) (Gap, error) {
 	var last int64
 	for _, base := range l.orphanBases {
@@ -169,18 +137,18 @@ func holeAfter(seg *segment.Segment, end int64) (Gap, error) {
 		err = seg.Verify() // damage to the last offset of a batch looks the same, and no batch would fit that hole
 	}
 	if err != nil {
-		return Gap{Start: seg.BaseOffset(), End: end, Corrupt: true}, unlessCorrupt(err)
+		return Gap{Start: seg.BaseOffset(), End: end, Kind: ranges.Damaged}, unlessCorrupt(err)
 	}
 	if next > end {
 		return overlap(seg, next), nil
 	}
-	return Gap{Start: next, End: end, MayHaveAborts: true, Unlisted: true, Doubted: true}, nil
+	return Gap{Start: next, End: end, MayHaveAborts: true, Unlisted: true, Kind: ranges.Unknown}, nil
 }
 
 // overlap is the gap of a segment that reaches up to next, beyond the beginning of a later one. Nothing says which of
 // them is from before a compaction or a truncation.
 func overlap(seg *segment.Segment, next int64) Gap {
-	return Gap{Start: seg.BaseOffset(), End: next, Corrupt: true, Outdated: true, Unlisted: true}
+	return Gap{Start: seg.BaseOffset(), End: next, Kind: ranges.Outdated, Unlisted: true}
 }
 
 func unlessCorrupt(err error) error {
@@ -190,12 +158,10 @@ func unlessCorrupt(err error) error {
 	return err
 }
 
-func (g Gap) overlaps(other Gap) bool { return max(g.Start, other.Start) < min(g.End, other.End) }
-
 // vouchesBelow reports whether the summary, which may be nil, would know of a loss right before an offset. It knows
-// nothing of the records that it leaves to the bucket.
+// nothing of later rolls.
 func (s *Summary) vouchesBelow(offset int64) bool {
-	return s != nil && (offset > s.LocalStart || s.LogStart >= s.LocalStart)
+	return s != nil && len(s.Segments) > 0 && offset <= s.Segments[len(s.Segments)-1].Base
 }
 
 // lostPart returns hole if the summary has records in it, and otherwise an empty Gap. Apache Kafka's compaction
@@ -203,63 +169,37 @@ func (s *Summary) vouchesBelow(offset int64) bool {
 func (s *Summary) lostPart(hole Gap) Gap {
 	lost := false
 	for i, e := range s.Segments {
-		if hole.overlaps(Gap{Start: e.Base, End: e.End}) {
+		if hole.Overlaps(Gap{Start: e.Base, End: e.End}) {
 			lost = true
 			proven := i+1 < len(s.Segments) && e.Aborted.End >= s.Segments[i+1].Base
 			hole.MayHaveAborts = hole.MayHaveAborts || e.Aborted.Count > 0 || !proven
 		}
 	}
+	doubted := false
 	for _, g := range s.gapsWithHead() {
-		if hole.overlaps(g) {
-			lost = true
+		if hole.Overlaps(g) && !g.HasSegment() {
+			lost = lost || g.Kind == ranges.Missing
+			doubted = doubted || g.Kind == ranges.Unknown
 			hole.MayHaveAborts = hole.MayHaveAborts || g.MayHaveAborts
+			hole.Unlisted = hole.Unlisted || g.Unlisted
 		}
 	}
-	if !lost {
-		return Gap{}
+	switch {
+	case lost:
+		return hole
+	case doubted:
+		hole.Kind = ranges.Unknown
+		return hole
 	}
-	return hole
+	return Gap{}
 }
 
-// gapsWithHead adds the gap before the first segment, which the file shows only by its LocalStart. A fill may have put
-// a segment into the beginning of that gap since.
+// gapsWithHead adds the gap before the first segment, which the older format shows only by its LocalStart. A fill may
+// have put a segment into the beginning of that gap since.
 func (s *Summary) gapsWithHead() []Gap {
-	if len(s.Segments) == 0 {
+	if !s.IsOlderFormat || len(s.Segments) == 0 {
 		return s.Gaps
 	}
 	head := Gap{Start: s.LocalStart, End: s.Segments[0].Base, MayHaveAborts: true}
 	return append([]Gap{head}, s.Gaps...)
-}
-
-// Gaps returns what FindGaps has found, lowest first, without what has left the log since. It needs no lock.
-func (l *List) Gaps() []Gap {
-	if gaps := l.gaps.Load(); gaps != nil {
-		return *gaps
-	}
-	return nil
-}
-
-func (l *List) setGaps(gaps []Gap) {
-	if len(gaps) == 0 {
-		l.gaps.Store(nil)
-		return
-	}
-	l.gaps.Store(&gaps)
-}
-
-// dropGaps forgets the gaps for which gone returns true. The caller holds the owner's lock.
-func (l *List) dropGaps(gone func(Gap) bool) {
-	l.setGaps(slices.DeleteFunc(slices.Clone(l.Gaps()), gone))
-}
-
-// refuseWithMissingSegments stops a compaction. It would drop tombstones and markers that the missing records need,
-// and merge segments across the gap, so that their files could not be put back. And it would keep the deleted keys of
-// an outdated segment.
-func (l *List) refuseWithMissingSegments() error {
-	for _, g := range l.Gaps() {
-		if !g.Corrupt || g.Outdated {
-			return fmt.Errorf("offsets %d to %d are missing or outdated in %s; %s", g.Start, g.End-1, l.dir.Path(), GapRemedy)
-		}
-	}
-	return nil
 }

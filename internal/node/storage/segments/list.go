@@ -30,7 +30,6 @@ type List struct {
 	orphanBases []int64
 
 	view atomic.Pointer[View]
-	gaps atomic.Pointer[[]Gap]
 	// syncingMore is set while a Sync has names or sealed segments to cover.
 	syncingMore atomic.Bool
 	// firstNames is set from the creation of a log at offset 0 until its names are durable. A start
@@ -61,7 +60,8 @@ type List struct {
 	// hasCompacted is set once CreateCleaned has fsynced the directory. The same lock guards it.
 	hasCompacted bool
 
-	summary summaryState
+	// listedEnds has the End of the segments in the summary that the start has found, by base offset. The same lock guards it.
+	listedEnds map[int64]int64
 
 	// Recovery kept these, and Settle has to make them durable.
 	unsettled      []unsettled

@@ -140,7 +140,7 @@ func (l *List) dropStaleSwaps(left *leftovers, s *Summary) error {
 }
 
 // isStaleSwap reports whether a cleaned segment is there as the summary lists it, and has all offsets of a .swap file.
-// A compaction that replaces a cleaned segment removes the summary first.
+// A compaction that replaces a cleaned segment first takes its size out of the summary.
 func (l *List) isStaleSwap(name string, base int64, s *Summary) (bool, error) {
 	i, found := s.search(base)
 	if !found {

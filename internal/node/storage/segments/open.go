@@ -22,7 +22,7 @@ type Start struct {
 	New bool
 	// Names are the files in the directory, sorted, if the owner has listed them already.
 	Names []string
-	// Summary tells which files are obsolete. May be nil.
+	// Summary tells which files are obsolete. Open finishes its Swap. May be nil.
 	Summary *Summary
 	// RecoveryPoint is the offset below which everything was fsynced.
 	RecoveryPoint int64
@@ -149,6 +149,9 @@ func (l *List) names(from *Start) (names []string, err error) {
 		if names, err = l.fs.List(l.dir.Path()); err != nil {
 			return nil, err
 		}
+	}
+	if names, err = l.finishFetchedSwap(names, from.Summary); err != nil {
+		return nil, err
 	}
 	names, err = l.sweep(names, from.Summary)
 	return append([]string{}, names...), err

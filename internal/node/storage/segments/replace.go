@@ -20,13 +20,6 @@ func (l *List) Holds(part []*segment.Segment) bool {
 // CreateCleaned creates the segment that will replace old, with the suffix .cleaned. The
 // owner holds the lock that Replace needs, but not mu.
 func (l *List) CreateCleaned(old []*segment.Segment) (*segment.Segment, error) {
-	if err := l.refuseWithMissingSegments(); err != nil {
-		return nil, err
-	}
-	return l.createReplacement(old)
-}
-
-func (l *List) createReplacement(old []*segment.Segment) (*segment.Segment, error) {
 	// If a start finds a .cleaned file, it deletes the .swap files with the same or a higher
 	// base offset, because it takes them for part of an unfinished compaction (undoSwap). So
 	// the last replacement must have no .swap file left when the .cleaned file is created.
@@ -83,11 +76,6 @@ func indexBytesFor(sizeBytes int64, o *segment.Options) int {
 // but not mu. Appends, which need mu, go on. After an error the list is unchanged if
 // published is false. Otherwise memory and files may disagree.
 func (l *List) Replace(mu sync.Locker, old []*segment.Segment, fresh *segment.Segment) (published bool, err error) {
-	if slices.ContainsFunc(old, func(s *segment.Segment) bool { return s.CleanedBytes() != 0 }) {
-		if err := l.dropSummary(); err != nil {
-			return false, err
-		}
-	}
 	for _, s := range old { // even after an error, a crash may complete the replacement
 		s.SetCleanedBytes(0)
 	}

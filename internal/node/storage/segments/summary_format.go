@@ -9,19 +9,27 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // Summary says what a partition directory held. With it a start can tell a file that is gone or wrong from one that
 // never was. docs/formats/partition-directory.md has its bytes.
 type Summary struct {
+	// TopicID and Partition name the log. The older format has neither.
+	TopicID   types.UUID
+	Partition int32
 	// LogStart is how far the log start may have risen. LocalStart is the offset below which segments may be gone.
 	// The records between the two are in tiered storage.
 	LogStart, LocalStart int64
 	// EpochsCRC is the checksum of the leader epochs.
 	EpochsCRC uint32
 	Segments  []SegmentSummary
-	// Gaps are those between segments that an earlier start has found.
+	// Gaps are those that the log lacks. The older format has only the Missing ones between segments.
 	Gaps []Gap
+	// Swap is zero unless one has begun.
+	Swap Swap
+	// IsOlderFormat is set by DecodeSummary.
+	IsOlderFormat bool
 }
 
 // SegmentSummary describes one segment.
@@ -42,18 +50,22 @@ var ErrBadSummary = errors.New("damaged summary")
 const (
 	summaryMagic = "TMSS\x00\x00" // with the version
 	crcBytes     = 4
+	// segmentBytes is the size of an encoded SegmentSummary.
+	segmentBytes = 49
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Encode returns the content of the file.
-func (s *Summary) Encode() []byte {
-	b := []byte(summaryMagic)
+func (s *Summary) appendStartsAndSegments(b []byte) []byte {
 	b = kbin.AppendInt64(b, s.LogStart)
 	b = kbin.AppendInt64(b, s.LocalStart)
 	b = kbin.AppendUint32(b, s.EpochsCRC)
-	b = kbin.AppendArrayLen(b, len(s.Segments))
-	for _, e := range s.Segments {
+	return appendSegments(b, s.Segments)
+}
+
+func appendSegments(b []byte, list []SegmentSummary) []byte {
+	b = kbin.AppendArrayLen(b, len(list))
+	for _, e := range list {
 		b = kbin.AppendInt64(b, e.Base)
 		b = kbin.AppendInt64(b, e.End)
 		b = kbin.AppendInt64(b, e.SizeBytes)
@@ -63,6 +75,28 @@ func (s *Summary) Encode() []byte {
 		b = kbin.AppendInt32(b, e.Aborted.Count)
 		b = kbin.AppendUint32(b, e.Aborted.CRC)
 	}
+	return b
+}
+
+func (s *Summary) readStartsAndSegments(r *kbin.Reader) {
+	s.LogStart = r.Int64()
+	s.LocalStart = r.Int64()
+	s.EpochsCRC = r.Uint32()
+	s.Segments = readSegments(r)
+}
+
+func readSegments(r *kbin.Reader) (list []SegmentSummary) {
+	for n := r.ArrayLen(); n > 0 && r.Ok(); n-- {
+		e := SegmentSummary{Base: r.Int64(), End: r.Int64(), SizeBytes: r.Int64(), CleanedBytes: r.Int64(), Damaged: r.Bool()}
+		e.Aborted = segment.AbortedSum{End: r.Int64(), Count: r.Int32(), CRC: r.Uint32()}
+		list = append(list, e)
+	}
+	return list
+}
+
+// Encode returns the summary in the format of older releases.
+func (s *Summary) Encode() []byte {
+	b := s.appendStartsAndSegments([]byte(summaryMagic))
 	b = kbin.AppendArrayLen(b, len(s.Gaps))
 	for _, g := range s.Gaps {
 		b = kbin.AppendInt64(b, g.Start)
@@ -81,13 +115,9 @@ func DecodeSummary(b []byte) (*Summary, error) {
 	if crc32.Checksum(body, castagnoli) != crcOf(b) {
 		return nil, fmt.Errorf("%w: its checksum is wrong", ErrBadSummary)
 	}
-	r := kbin.Reader{Src: body[len(summaryMagic):]}
-	s := &Summary{LogStart: r.Int64(), LocalStart: r.Int64(), EpochsCRC: r.Uint32()}
-	for n := r.ArrayLen(); n > 0 && r.Ok(); n-- {
-		e := SegmentSummary{Base: r.Int64(), End: r.Int64(), SizeBytes: r.Int64(), CleanedBytes: r.Int64(), Damaged: r.Bool()}
-		e.Aborted = segment.AbortedSum{End: r.Int64(), Count: r.Int32(), CRC: r.Uint32()}
-		s.Segments = append(s.Segments, e)
-	}
+	r := &kbin.Reader{Src: body[len(summaryMagic):]}
+	s := &Summary{IsOlderFormat: true}
+	s.readStartsAndSegments(r)
 	for n := r.ArrayLen(); n > 0 && r.Ok(); n-- {
 		s.Gaps = append(s.Gaps, Gap{Start: r.Int64(), End: r.Int64(), MayHaveAborts: r.Bool()})
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 var exampleSummary = segments.Summary{
-	LogStart: 1, LocalStart: 2, EpochsCRC: 3,
+	LogStart: 1, LocalStart: 2, EpochsCRC: 3, IsOlderFormat: true,
 	Segments: []segments.SegmentSummary{{Base: 4, End: 5, SizeBytes: 6, CleanedBytes: 12, Damaged: true, Aborted: segment.AbortedSum{End: 7, Count: 8, CRC: 9}}},
 	Gaps:     []segments.Gap{{Start: 10, End: 11, MayHaveAborts: true}},
 }

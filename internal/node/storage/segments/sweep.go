@@ -40,9 +40,8 @@ func (l *List) sweep(names []string, summary *Summary) ([]string, error) {
 	for _, name := range names {
 		base, suffix, ok := segment.ParseName(name)
 		switch {
-		case name == summaryFile:
-			l.summary.exists = true
-		case name == summaryFile+checkpoint.TempSuffix:
+		case name == summaryFile, name == rangesFile:
+		case name == summaryFile+checkpoint.TempSuffix, name == rangesFile+checkpoint.TempSuffix:
 			// The next summary must get a new file. It is not fsynced, so a power cut could bring back what this one has.
 			left.deleted = append(left.deleted, name)
 		case ok && strings.HasSuffix(suffix, segment.DeletedSuffix):

@@ -35,7 +35,6 @@ func (l *List) TruncateTo(offset int64) (end int64, gone []*segment.Segment, err
 	}
 	l.generation++
 	l.newNames = true
-	l.summary.released = 0
 	for {
 		if l.cutUnsynced {
 			if err := l.SyncNames(); err != nil {
@@ -48,9 +47,6 @@ func (l *List) TruncateTo(offset int64) (end int64, gone []*segment.Segment, err
 		if len(v) == 1 || last.BaseOffset() <= offset {
 			l.forget(last) // it is the active segment now
 			end, err = last.TruncateTo(offset)
-			if err == nil {
-				l.dropGaps(func(g Gap) bool { return g.Start >= end || !g.Corrupt && g.End > end })
-			}
 			return end, gone, err
 		}
 		l.publish(slices.Clone(v[:len(v)-1]))
@@ -68,12 +64,6 @@ func (l *List) TruncateTo(offset int64) (end int64, gone []*segment.Segment, err
 // If a segment begins at offset, that one is emptied, which needs no space. Otherwise a
 // shortage means that nothing has changed.
 func (l *List) RestartAt(offset int64) (gone []*segment.Segment, err error) {
-	// A log that begins again to close a gap keeps its summary. After a crash in between, the gap must show again.
-	if len(l.Gaps()) == 0 || offset > l.View()[0].BaseOffset() {
-		if err := l.dropSummary(); err != nil {
-			return nil, err
-		}
-	}
 	if l.View().Has(offset) {
 		if _, gone, err = l.TruncateTo(offset); err != nil {
 			return gone, err
@@ -92,10 +82,13 @@ func (l *List) RestartAt(offset int64) (gone []*segment.Segment, err error) {
 	gone = l.View()
 	l.generation++
 	l.newNames = true
-	l.summary.released = 0
 	l.publish(View{fresh})
-	l.setGaps(nil)
 	if keepsEnd {
+		return gone, l.retireInOrder(gone)
+	}
+	if offset < gone[0].BaseOffset() { // as in a truncation, so that a crash leaves no gap
+		gone = slices.Clone(gone)
+		slices.Reverse(gone)
 		return gone, l.retireInOrder(gone)
 	}
 	// The oldest goes first. If we are killed in between and the new segment begins after
@@ -111,12 +104,8 @@ func (l *List) EndsAt(offset int64) bool {
 
 // KeepOnlyActive durably removes all other segments, in such a way that no power cut lowers the end of the log.
 func (l *List) KeepOnlyActive() (gone []*segment.Segment, err error) {
-	if err := l.dropSummary(); err != nil {
-		return nil, err
-	}
 	v := l.View()
 	gone = v[:len(v)-1]
-	l.dropGaps(func(g Gap) bool { return g.End <= l.Active().BaseOffset() })
 	l.publish(View{l.Active()})
 	if err := l.retireInOrder(gone); err != nil || !l.NamesUnsynced() {
 		return gone, err
@@ -124,7 +113,7 @@ func (l *List) KeepOnlyActive() (gone []*segment.Segment, err error) {
 	return gone, l.SyncNames()
 }
 
-// retireInOrder is retire for the oldest segments of a log that must keep its end. A power cut may undo changes of names
+// retireInOrder is retire for a log that must keep its end, or must get no gap. A power cut may undo changes of names
 // in any order. If it left a hole, or took the newest segment, recovery would end the log earlier. So the directory is
 // fsynced before each step, if there are descriptors for it.
 func (l *List) retireInOrder(segs []*segment.Segment) error {
@@ -141,16 +130,9 @@ func (l *List) retireInOrder(segs []*segment.Segment) error {
 }
 
 // DropOldest removes the n oldest segments. The active one must not be among them. The
-// caller holds the owner's lock. Unless it has called Release, the summary is removed first.
+// caller holds the owner's lock.
 func (l *List) DropOldest(n int) (gone []*segment.Segment, err error) {
 	v := l.View()
-	first := v[n].BaseOffset()
-	if n > 0 && l.summary.released < first {
-		if err := l.dropSummary(); err != nil {
-			return nil, err
-		}
-	}
-	l.dropGaps(func(g Gap) bool { return g.End <= first })
 	l.publish(slices.Clone(v[n:]))
 	l.newNames = l.newNames || n > 0
 	return v[:n], l.retire(v[:n]...)
