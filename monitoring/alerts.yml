@@ -45,6 +45,21 @@ groups:
         annotations:
           summary: "a partition has another result for a transaction than its coordinator"
           description: "Consumers may have seen only a part of it. Look at the log of {{ $labels.instance }}."
+      - alert: MemoryFillsUp
+        expr: |
+          topk without (use) (1, tidemark_state_memory_bytes)
+          and ignoring (use) (sum without (use) (tidemark_state_memory_bytes) / tidemark_state_memory_max_bytes > 0.75)
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is short of memory, and {{ $labels.use }} take the largest part"
+          description: "It will soon refuse what is new. `tidemark cluster describe` and the node's log say who uses the memory, and how to make room without a restart."
+      - alert: MemoryIsUsedUp
+        expr: increase(tidemark_state_memory_refusals_total[10m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses new {{ $labels.use }} for lack of memory"
+          description: "`tidemark cluster describe` says who uses the memory, and how to make room without a restart."
       - alert: DiskFillsUp
         expr: tidemark_disk_free_bytes / tidemark_disk_size_bytes < 0.1
         for: 5m

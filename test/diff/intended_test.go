@@ -69,11 +69,12 @@ func (s *side) tidy(req kmsg.Request, resp kmsg.Response) {
 }
 
 // ownSetting reports whether a setting can be compared. It returns false if the two
-// set-ups differ in it, if Tidemark reads it only at start, or if only Tidemark has it.
+// set-ups differ in it, if one broker reads it only at start, or if only Tidemark has it.
 func ownSetting(name string) bool {
 	switch name {
 	case "default.replication.factor", "inter.broker.listener.name", "listeners", "advertised.listeners", "log.dir", "log.dirs", "metadata.log.dir", "controller.quorum.bootstrap.servers", "controller.quorum.voters",
-		"listener.security.protocol.map", "controller.listener.names", "process.roles", "num.recovery.threads.per.data.dir", "config.providers":
+		"listener.security.protocol.map", "controller.listener.names", "process.roles", "num.recovery.threads.per.data.dir", "config.providers",
+		"offsets.retention.minutes", "transactional.id.expiration.ms":
 		return false
 	}
 	for _, scope := range []config.Scope{config.ScopeBroker, config.ScopeTopic, config.ScopeGroup} {

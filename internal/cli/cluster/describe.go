@@ -42,6 +42,8 @@ type description struct {
 	BucketFaults []cluster.BucketFault `json:"bucket_faults,omitempty"`
 	// Differences are the clocks and defaults by which brokers delete nothing, because the majority has others.
 	Differences []cluster.Difference `json:"broker_differences,omitempty"`
+	// Shortages are the brokers that refuse what is new for lack of memory, or soon will.
+	Shortages []cluster.MemoryShortage `json:"memory_shortages,omitempty"`
 	// Logs are the partitions that are damaged or held, whose bucket fails, or whose copy or uploads do not go on.
 	Logs []troubledLog `json:"troubled_logs,omitempty"`
 	// Backups is nil unless a broker tells of restore points, or of the hold after a restore.
@@ -149,6 +151,7 @@ func askBrokers(parent context.Context, a *app.App, from *cluster.Reader) (*desc
 	d.Unserved = reports.Unserved
 	d.BucketFaults = reports.BucketFaults
 	d.Differences = reports.Differences
+	d.Shortages = reports.Shortages
 	d.Gaps = slices.Concat(gaps, d.Health.gaps, ofMoves, ofBackups)
 	if len(d.Health.gaps) == 0 { // else the same brokers are missing
 		d.Gaps = append(d.Gaps, ofReports...)

@@ -63,6 +63,9 @@ func (d *description) problems(nowMs int64) []string {
 	for _, b := range d.Fenced {
 		add("broker %d is down", b.ID)
 	}
+	for _, short := range d.Shortages {
+		add("broker %d %v", short.Broker, short.Shortage)
+	}
 	for _, b := range d.Lagging {
 		add("the metadata of broker %d stays behind by %s, so it misleads clients: look at its log, and at its way to the controllers",
 			b.Broker, words.Of(b.MissingRecords, "record"))

@@ -131,6 +131,7 @@ var table = []Format{
 	{Name: "ClientMetrics", Where: "tag 10070 of DescribeCluster", Constant: "report.Tag"},
 	{Name: "RestorePoints", Where: "tag 10130 of DescribeCluster", Constant: "backupreport.Tag"},
 	{Name: "Differences", Where: "tag 10061 of DescribeLogDirs", Constant: "strayreport.DifferencesTag"},
+	{Name: "MemoryShortage", Where: "tag 10067 of DescribeLogDirs", Constant: "memoryreport.Tag"},
 	{Name: "Strays", Where: "tag 10040 of DescribeLogDirs", Constant: "strayreport.Tag"},
 	{Name: "KeptRecords", Where: "tag 10041 of DescribeLogDirs", Constant: "strayreport.KeptTag"},
 	{Name: "UnservedReplicas", Where: "tag 10042 of DescribeLogDirs", Constant: "strayreport.UnservedTag"},

@@ -32,6 +32,8 @@ type History struct {
 	Rebalances []Rebalance `json:"list"`
 	// Classic has the first members of a classic group.
 	Classic []ClassicMember `json:"classic_members,omitempty"`
+	// NoMemory is set while the coordinator has no memory for another member of the group.
+	NoMemory bool `json:"no_memory,omitempty"`
 }
 
 // Rebalance lasts from an event that calls for a new assignment until the group is stable or empty. Both rounds

@@ -1,6 +1,9 @@
 package config
 
 import (
+	"cmp"
+	"errors"
+	"io/fs"
 	"path"
 	"slices"
 	"strconv"
@@ -9,6 +12,26 @@ import (
 
 // noMemoryLimit is more than any real limit. Version 1 of control groups writes "none" as a number near 2^63.
 const noMemoryLimit = 1 << 56
+
+// controlGroup is that of a running node.
+type controlGroup struct {
+	readFile func(path string) ([]byte, error)
+}
+
+// limit returns noMemoryLimit if there is none any more. ok is false if a file could not be read, as when descriptors
+// are short, because that file may have the limit.
+func (g *controlGroup) limit() (limitBytes int64, ok bool) {
+	ok = true
+	l := newLoader(ServerSources{ReadFile: func(path string) ([]byte, error) {
+		text, err := g.readFile(path)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			ok = false
+		}
+		return text, err
+	}})
+	limitBytes = cmp.Or(l.controlGroupLimit(), noMemoryLimit)
+	return limitBytes, ok
+}
 
 // controlGroupLimit returns the smallest limit of memory that applies to this process, or 0 if none does. It may be
 // that of a group further up, such as a slice of systemd or a pod.

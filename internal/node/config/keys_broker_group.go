@@ -28,7 +28,7 @@ var brokerGroupRows = []row{
 	{"offsets.commit.timeout.ms", TypeInt, "5000", readOnly, into("Offsets.CommitTimeoutMs"), atLeast(1), "An offset commit fails when the replicas did not take it within this time, in ms."},
 	{"offsets.load.buffer.size", TypeInt, "5242880", readOnly, into("Offsets.LoadBufferSize"), atLeast(1), "Bytes read at once while a partition of the offsets topic is loaded."},
 	{"offsets.retention.check.interval.ms", TypeLong, "600000", readOnly, into("Offsets.RetentionCheckIntervalMs"), atLeast(1), "How often expired offsets are looked for, in ms."},
-	{"offsets.retention.minutes", TypeInt, "10080", readOnly, into("Offsets.RetentionMs", inMs), atLeast(1), "Minutes that committed offsets of an empty group, or of a client without a group, are kept."},
+	{"offsets.retention.minutes", TypeInt, "10080", clusterWide, into("Offsets.RetentionMs", inMs), atLeast(1), "Minutes that committed offsets of an empty group, or of a client without a group, are kept."},
 	{"offsets.topic.compression.codec", TypeInt, "0", readOnly, into("Offsets.TopicCompressionCodec"), codecID, "Codec id of batches in the offsets topic: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd."},
 	{"offsets.topic.num.partitions", TypeInt, "50", readOnly, into("Offsets.TopicPartitions"), atLeast(1), "Partitions of the offsets topic; fixed once it exists."},
 	{"offsets.topic.replication.factor", TypeShort, "3", readOnly, into("Offsets.TopicReplicationFactor"), atLeast(1), "Replicas of the offsets topic. A single-node cluster uses 1 when this is not set."},

@@ -14,5 +14,5 @@ var brokerTxnRows = []row{
 	{"transaction.state.log.replication.factor", TypeShort, "3", readOnly, into("Transactions.TopicReplicationFactor"), atLeast(1), "Replicas of the transaction topic. A single-node cluster uses 1 when this is not set."},
 	{"transaction.state.log.segment.bytes", TypeInt, "104857600", readOnly, into("Transactions.TopicSegmentBytes"), atLeast(1), "Size of a segment of the transaction topic at which the next one is started."},
 	{"transaction.two.phase.commit.enable", TypeBool, "false", readOnly, needsTwoPhase, free, "Allow transactions that an outside coordinator commits (KIP-939)."},
-	{"transactional.id.expiration.ms", TypeInt, "604800000", readOnly, into("Transactions.IDExpirationMs"), atLeast(1), "A transactional id without activity for this long, in ms, is forgotten."},
+	{"transactional.id.expiration.ms", TypeInt, "604800000", clusterWide, into("Transactions.IDExpirationMs"), atLeast(1), "A transactional id without activity for this long, in ms, is forgotten."},
 }

@@ -23,6 +23,10 @@ const (
 	minRequestBytes = 10 << 20
 	// minBatchBytes has room for the default of max.message.bytes.
 	minBatchBytes = 2 << 20
+	// idleHeapBytes is the part of Go's soft limit that a node takes without any state.
+	idleHeapBytes = 16 << 20
+
+	fromControlGroup = "the limit of its control group"
 )
 
 var memorySize = limit{words: "at least 67108864, or -1", check: func(v string) error {
@@ -38,9 +42,14 @@ type Memory struct {
 	LimitBytes int64
 	// Origin says where the limit comes from, for people.
 	Origin string
+	// controlGroup is nil unless the limit comes from there.
+	controlGroup     *controlGroup
+	outsideHeapBytes int64
 
 	// HeapBytes is Go's soft limit. The cleaner's map and the cache of tiered storage lie outside the heap.
 	HeapBytes int64
+	// StateBytes is for all that the node must remember (package memory).
+	StateBytes int64
 	// RequestBytes is for all requests, unless queued.max.request.bytes is set.
 	RequestBytes int64
 	// DecodedRequestBytes is the most that decoding one request may take.
@@ -60,10 +69,7 @@ type Memory struct {
 	ReceiveBufferBytes int
 
 	// The budgets of what the node must remember refuse only what is new. What is stored always loads.
-	PartitionBytes       int64 // the node's replicas, and the metadata of all partitions
-	GroupBytes           int64 // the groups that it coordinates, with their members and offsets
-	TransactionalIDBytes int64 // the transactional ids that it coordinates
-	ProducerBytes        int64 // the producer ids that its replicas remember
+	ProducerBytes int64 // the producer ids that its replicas remember
 }
 
 // fitMemory finds the memory that the node may use, and lowers the defaults of the settings that are budgets.
@@ -76,7 +82,7 @@ func (l *loader) fitMemory() error {
 		l.warn("the control group allows only %d MiB of memory, and a node under load needs %d MiB", limitBytes>>20, minMemoryBytes>>20)
 	}
 	total := max(limitBytes, minMemoryBytes)
-	// Partitions and large batches must fit beside all other budgets, so they get a part of what a small node has left.
+	// A stored batch must fit beside all other budgets whenever it is copied or cleaned, however much is free now.
 	spare := max(total-minMemoryBytes, total/4)
 	cleaners := Effective(ScopeBroker, l.static()).Long("log.cleaner.threads")
 	l.lowerDefault("log.cleaner.dedupe.buffer.size", max(total/8, cleaners*(2<<20)))
@@ -85,9 +91,8 @@ func (l *loader) fitMemory() error {
 	l.lowerDefault("replica.fetch.response.max.bytes", total/64)
 	l.lowerDefault("max.connections", total/bytesPerConnection)
 	l.memory = Memory{
-		LimitBytes:             limitBytes,
 		Origin:                 origin,
-		HeapBytes:              max(total/4*3-l.bytesOutsideHeap(), total/2),
+		outsideHeapBytes:       l.bytesOutsideHeap(),
 		RequestBytes:           total / 8,
 		DecodedRequestBytes:    total / 4,
 		ResponseBytes:          total / 16,
@@ -95,15 +100,37 @@ func (l *loader) fitMemory() error {
 		HeldBytes:              total / 16,
 		DecompressedBatchBytes: max(spare/16, minBatchBytes),
 		Decompressions:         int(max(total/bytesPerDecompression, 2)),
-		PartitionBytes:         spare / 4,
-		GroupBytes:             total / 16,
-		TransactionalIDBytes:   total / 32,
 		ProducerBytes:          total / 32,
+	}.limitedTo(limitBytes)
+	if origin == fromControlGroup {
+		l.memory.controlGroup = &controlGroup{l.src.ReadFile}
 	}
 	if total < growingSocketsFromBytes && l.unset("socket.receive.buffer.bytes") {
 		l.memory.ReceiveBufferBytes = int(total / 2048)
 	}
 	return nil
+}
+
+// limitedTo sets the limit, and the parts that can follow it while the node runs.
+func (m Memory) limitedTo(limitBytes int64) Memory {
+	total := max(limitBytes, minMemoryBytes)
+	m.LimitBytes = limitBytes
+	m.HeapBytes = max(total/4*3-m.outsideHeapBytes, total/2)
+	m.StateBytes = (m.HeapBytes - idleHeapBytes) / 4 * 3
+	return m
+}
+
+// Reread returns m with HeapBytes and StateBytes for the limit that the control group has now. It returns m itself if
+// the limit is a setting, or cannot be read.
+func (m Memory) Reread() Memory {
+	if m.controlGroup == nil {
+		return m
+	}
+	limitBytes, ok := m.controlGroup.limit()
+	if !ok {
+		return m
+	}
+	return m.limitedTo(limitBytes)
 }
 
 // memoryLimit returns 0 if the node has no limit. Who turns Go's soft limit off does not want the control group's.
@@ -114,7 +141,7 @@ func (l *loader) memoryLimit() (limitBytes int64, origin string) {
 	if l.getenv("GOMEMLIMIT") == "off" {
 		return 0, ""
 	}
-	return l.controlGroupLimit(), "the limit of its control group"
+	return l.controlGroupLimit(), fromControlGroup
 }
 
 // lowerDefault gives a value to a setting that has none, unless its default is smaller.

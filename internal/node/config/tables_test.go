@@ -37,6 +37,9 @@ var kafkaDefault = map[string]string{
 // fixedHere lists settings that can change at run time in Kafka, but need a restart here.
 var fixedHere = []string{"config.providers", "listeners", "listener.security.protocol.map", "num.recovery.threads.per.data.dir"}
 
+// dynamicHere lists settings that need a restart in Kafka, but not here.
+var dynamicHere = []string{"offsets.retention.minutes", "transactional.id.expiration.ms"}
+
 // TestTablesMatchKafka compares every key with DescribeConfigs of Apache Kafka 4.4.0:
 // name, type, default, update mode, and synonyms in order.
 func TestTablesMatchKafka(t *testing.T) {
@@ -53,6 +56,9 @@ func TestTablesMatchKafka(t *testing.T) {
 				}
 				if scope == ScopeBroker && slices.Contains(fixedHere, name) {
 					row.Update = "read-only"
+				}
+				if scope == ScopeBroker && slices.Contains(dynamicHere, name) {
+					row.Update = "dynamic"
 				}
 				if diff := cmp.Diff(row, describeAsRow(scope, k, row)); diff != "" {
 					t.Errorf("%s (-kafka +ours):\n%s", name, diff)

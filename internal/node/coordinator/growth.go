@@ -11,7 +11,7 @@ type Growth struct {
 
 // The measured memory of what all kinds of group have, without its texts.
 const (
-	GroupBytes      = 1536
+	GroupBytes      = 512
 	MembershipBytes = 3584 // what a group needs more if its coordinator assigns the partitions
 	MemberBytes     = 1536
 	// AssignedBytes is for each partition or task that a member has.

@@ -11,6 +11,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/shareservice"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/txnservice"
+	"github.com/tidemark-io/tidemark/internal/node/memory"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/network"
 	"github.com/tidemark-io/tidemark/internal/node/registry/registryservice"
@@ -69,6 +70,8 @@ type BrokerDeps struct {
 	CheckKeys func(stored, proposed map[string]string) error
 	// Differences returns why this broker deletes nothing. It may be nil.
 	Differences func() []strayreport.Difference
+	// Memory is the node's budget, or nil.
+	Memory *memory.Budget
 	// KRaftVersion is the quorum's kraft.version.
 	KRaftVersion func() int16
 	// StoredLevel is the highest tidemark.version that a start of this node would read.

@@ -100,6 +100,7 @@ func (b *Broker) describeLogDirs(_ context.Context, _ *network.Request, req *kms
 		resp.Dirs = append(resp.Dirs, dir)
 	}
 	b.tellDifferences(req, resp)
+	b.tellShortage(req, resp)
 	b.tellStrays(req, resp)
 	b.tellEphemeral(req, resp)
 	return resp

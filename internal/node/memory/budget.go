@@ -1,6 +1,9 @@
 package memory
 
-import "sync"
+import (
+	"math"
+	"sync"
+)
 
 // Use is a kind of thing that takes memory.
 type Use int
@@ -41,16 +44,6 @@ type account struct {
 	drawnBytes int64
 	refusals   int64
 	holders    func() []Holder
-}
-
-// BudgetBytes returns the budget of a node that may use limitBytes, or 0 if that is 0. It is half of what an idle node
-// leaves. The other half is for buffers and garbage.
-func BudgetBytes(limitBytes int64) int64 {
-	const idleBytes = 32 << 20
-	if limitBytes == 0 {
-		return 0
-	}
-	return max(limitBytes-idleBytes, idleBytes) / 2
 }
 
 // NewBudget returns nil if maxBytes is 0.
@@ -104,7 +97,7 @@ func (b *Budget) take(u Use, sizeBytes int64, mayDraw bool) bool {
 	switch {
 	case a.usedBytes+sizeBytes <= b.allowance(u):
 		a.drawnBytes = 0
-	case mayDraw && a.drawnBytes+sizeBytes <= b.maxBytes/8:
+	case mayDraw && sizeBytes <= b.reserve(u):
 		a.drawnBytes += sizeBytes
 	default:
 		a.refusals++
@@ -138,6 +131,19 @@ func (b *Budget) AllowanceBytes(u Use) int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.allowance(u)
+}
+
+// reserve returns what is left of a use's reserve.
+func (b *Budget) reserve(u Use) int64 { return b.maxBytes/8 - b.accounts[u].drawnBytes }
+
+// Room returns the most that Admit would take now, and the most that Grow would take from the reserve.
+func (b *Budget) Room(u Use) (freeBytes, reserveBytes int64) {
+	if b == nil {
+		return math.MaxInt64, 0
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return max(b.allowance(u)-b.accounts[u].usedBytes, 0), b.reserve(u)
 }
 
 // IsShort reports whether three quarters of the budget are used. From then on the node warns, and what is idle should

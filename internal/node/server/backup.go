@@ -52,8 +52,3 @@ func (b *brokerRole) configureBackups(cfg config.BackupConfig) {
 	b.mirrors.SetHeld(cfg.RestoreHold)
 	b.backups.Reconfigure(cfg)
 }
-
-// unlessHeld returns a function like mayExpire, which is false while restore.hold is set.
-func (b *brokerRole) unlessHeld(mayExpire func(nowMs int64) bool) func(nowMs int64) bool {
-	return func(nowMs int64) bool { return !b.restoreHold.Load() && mayExpire(nowMs) }
-}

@@ -181,7 +181,7 @@ func (b *brokerRole) openLifecycle() {
 		PreviousBrokerEpoch: b.dirs.PreviousBrokerEpoch(b.dataDirs()), Config: b.cfg.Lifecycle, Static: b.cfg.Static,
 		Alone:         func() bool { return b.cfg.Alone && b.loader.Image().Cluster.Len() < 2 },
 		RecordedEpoch: b.dirs.RecordedBrokerEpoch, OnRegistered: b.recordRegistration,
-		LostRecords: b.lostRecords, PartitionBytes: b.cfg.Memory.PartitionBytes,
+		LostRecords: b.lostRecords, Memory: b.memory,
 		MetadataOffset: func() int64 { return b.loader.Image().Offset }, AwaitMetadata: b.loader.AwaitOffset, Logger: b.log,
 		Registration: b.registeredIncarnation, MetadataCurrent: b.loader.Current, Agreement: b.agreement,
 		OnLeaseRenewed: func() { b.replicas.LeaseRenewed() }, // the replicas are opened later
@@ -320,6 +320,7 @@ func (b *brokerRole) deps() handlers.BrokerDeps {
 		Image:         func() *image.Image { return b.loader.Image() },
 		Replicas:      b.replicas,
 		Differences:   b.agreement.Differences,
+		Memory:        b.memory,
 		CheckKeys:     b.checkKeys,
 		Mirrors:       b.mirrors,
 		Sessions:      fetchsession.NewCache(fetchsession.Options{MaxSessions: b.cfg.Requests.FetchSessionCacheSlots, Random: rand2.Uint32}),

@@ -13,7 +13,6 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/group/streams"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/groupservice"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
-	"github.com/tidemark-io/tidemark/internal/node/metadata/majority"
 	"github.com/tidemark-io/tidemark/internal/node/telemetry"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
@@ -25,7 +24,7 @@ func (b *brokerRole) openGroups() {
 	isAlone := func() bool { voters, _ := b.node.Voters(); return len(voters) == 1 }
 	wasAlone := isAlone()
 	b.groups = groupservice.New(groupservice.Options{
-		Log: b.replicas, Group: group.NewConfig(b.cfg.Sections), Logger: b.log, MemoryBytes: b.cfg.Memory.GroupBytes,
+		Log: b.replicas, Group: group.NewConfig(b.cfg.Sections), Logger: b.log, Memory: b.memory,
 		GroupConfig:         b.configOfGroup,
 		ConsumerProtocolOff: b.consumerProtocolOff,
 		ShareConfig: func(im *image.Image, id string) share.GroupConfig {
@@ -36,7 +35,7 @@ func (b *brokerRole) openGroups() {
 		},
 		QueueStates: func() groupservice.QueueStates { return b.shares.state },
 		InDoubt:     b.replicas.InDoubt, NodeID: b.cfg.NodeID,
-		MayExpire:     b.unlessHeld(b.agreement.MayExpireBy(majority.OffsetsRetention)),
+		Expiry:        b.offsetsExpiry,
 		MayHaveStrays: func() bool { return wasAlone || isAlone() },
 		Send: func(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
 			return b.brokers.Try(ctx, broker, req)

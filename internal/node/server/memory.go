@@ -2,17 +2,13 @@ package server
 
 import (
 	"cmp"
-	"context"
 	"fmt"
-	"os"
-	"runtime/debug"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/network"
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
 	"github.com/tidemark-io/tidemark/internal/text/words"
-	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // This file hands the parts of config.Memory to the budgets. Without a limit they are 0, which means the usual default.
@@ -20,33 +16,6 @@ import (
 // scarceSlowLook is network.Options.SlowLook with little memory. Waiting for memory is usual then, so a hiccup of a
 // client, or of the node itself, must not cost a connection.
 const scarceSlowLook = 10 * time.Second
-
-// heapLook is how often a node with a limit looks at its heap.
-const heapLook = 5 * time.Second
-
-// limitHeap sets Go's soft limit, unless the operator has set GOMEMLIMIT, and watches the heap until ctx ends.
-func (s *base) limitHeap(ctx context.Context) {
-	if s.cfg.Memory.HeapBytes == 0 || os.Getenv("GOMEMLIMIT") != "" {
-		return
-	}
-	debug.SetMemoryLimit(s.cfg.Memory.HeapBytes)
-	go s.warnOfFullHeap(ctx, liveHeapBytes)
-}
-
-// warnOfFullHeap tells the operator when the heap stays nearly full. Buffers come and go, so that is state which no
-// budget can give back.
-func (s *base) warnOfFullHeap(ctx context.Context, liveBytes func() uint64) {
-	const looksInARow = 3
-	for fullLooks := 0; wait.Sleep(ctx, heapLook) == nil; {
-		live := int64(liveBytes())
-		if live < s.cfg.Memory.HeapBytes/10*9 {
-			fullLooks = 0
-		} else if fullLooks++; fullLooks == looksInARow {
-			s.log.Warn("the node's memory is nearly used up, so it is slow and may be killed; give it more, or fewer partitions, groups and producers",
-				"in_use", words.Bytes(live), "memory", memoryInWords(s.cfg.Memory))
-		}
-	}
-}
 
 // requestMemoryBytes returns the memory for all requests of one network.Server.
 func (s *base) requestMemoryBytes() int64 {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/tidemark-io/tidemark/internal/node/memory"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/loader"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum"
@@ -98,8 +99,9 @@ func (s *Server) followMetadata(context.Context) error {
 	publishers := []loader.Publisher{
 		publisher{"authorizer.mode", s.followMode()}, publisher{"ACLs", s.authorizer.OnMetadata}, publisher{"features", s.checkFeatures}, publisher{"credentials", s.followCredentials},
 		publisher{"transition", s.followTransition}, publisher{"logins of nodes", s.followNodeLogins}, publisher{"quotas", s.quotas.OnMetadata},
-		publisher{"overruled settings", s.warnOfOverruledSettings()},
+		publisher{"overruled settings", s.warnOfOverruledSettings()}, publisher{"memory", s.chargePartitions},
 	}
+	s.memory.SetHolders(memory.Partitions, s.partitionHolders)
 	listeners := []quorum.Listener{s.loader}
 	if s.broker != nil {
 		publishers = append(publishers, s.broker.publishers()...)

@@ -123,7 +123,7 @@ func runOnce(ctx context.Context, cfg config.ServerConfig, o Options) error {
 	watching, stopWatching := context.WithCancel(context.Background())
 	defer stopWatching()
 	go s.fs.Run(watching)
-	s.limitHeap(watching)
+	s.watchMemory(watching)
 	for _, w := range cfg.Warnings {
 		s.log.Warn(w)
 	}
@@ -152,7 +152,7 @@ func runOnce(ctx context.Context, cfg config.ServerConfig, o Options) error {
 func newServer(cfg config.ServerConfig, o Options) *Server {
 	cfg = lockOwnController(cfg)
 	s := &Server{base: &base{cfg: &cfg, opts: o, log: o.Logger, fatal: make(chan error, 1)}}
-	s.memory = memory.NewBudget(memory.BudgetBytes(cfg.Memory.LimitBytes))
+	s.memory = memory.NewBudget(cfg.Memory.StateBytes)
 	s.authorizer = handlers.NewAuthorizer(cfg.Authorizer)
 	s.quotas = handlers.NewQuotas(cfg.Quotas, monotonicMs())
 	if cfg.IsController {

@@ -38,6 +38,7 @@ func (b *brokerRole) followSettings(d *image.Delta, im *image.Image) {
 	if !reflect.DeepEqual(now.Network, b.inForce.Network) || !maps.Equal(now.MaxConnections, b.inForce.MaxConnections) { // other changes must not repeat the host name lookups
 		b.clients.SetLimits(b.connectionLimits(now))
 	}
+	b.expireSooner(&b.inForce, &now)
 	b.inForce = now
 }
 

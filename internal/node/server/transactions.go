@@ -6,7 +6,6 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/txnservice"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
-	"github.com/tidemark-io/tidemark/internal/node/metadata/majority"
 	"github.com/tidemark-io/tidemark/internal/node/peer"
 	"github.com/tidemark-io/tidemark/internal/node/telemetry"
 )
@@ -27,7 +26,7 @@ func (b *brokerRole) openTransactions() {
 	b.transactions = txnservice.New(txnservice.Options{
 		NodeID: b.cfg.NodeID, Config: b.cfg.Transactions, Replicas: b.replicas, Groups: b.groups, ProducerIDs: b.producers,
 		Image: func() *image.Image { return b.loader.Image() }, Send: b.brokers.Try, InDoubt: b.replicas.InDoubt, Logger: b.log,
-		MayExpire: b.agreement.MayExpireBy(majority.TransactionalIDExpiration), MemoryBytes: b.cfg.Memory.TransactionalIDBytes,
+		Expiry: b.transactionalIDExpiry, Memory: b.memory,
 	})
 	b.onStop(stopServices, infallible(b.transactions.Close))
 	b.collect(func(m *telemetry.Registry) { m.CollectTransactions(b.transactionSample) })

@@ -87,6 +87,10 @@ var (
 	txnTorn     = define("tidemark_transactions_torn_total", counter, "Transaction markers that were refused because the partition already has the opposite result (commit or abort) for that transaction. It should stay 0.")
 	txnHanging  = define("tidemark_hanging_transaction_offset", gauge, "First offset of a transaction that no coordinator will end. Consumers with read_committed stop there.", "topic", "partition", "producer")
 
+	stateMax      = define("tidemark_state_memory_max_bytes", gauge, "The budget for what the node must remember. Beyond it, what is new is refused. Only with a limit of memory.")
+	stateUsed     = define("tidemark_state_memory_bytes", gauge, "Estimated use of that budget by partitions, groups, transactional_ids, producers and connections.", "use")
+	stateRefusals = define("tidemark_state_memory_refusals_total", counter, "Times that this budget had no room. Partitions are refused by the controller, and not counted.", "use")
+
 	setAside = define("tidemark_recovery_set_aside_batches", gauge, "Intact batches that the last start found after a damaged part of a log, and moved to files beside the log. They may have been acknowledged.")
 
 	cleanerRatio   = define("tidemark_cleaner_dirtiest_ratio", gauge, "Share of the dirtiest compacted partition that could be cleaned, 0 to 1.")

@@ -22,6 +22,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
+	"github.com/tidemark-io/tidemark/internal/node/memory"
 	"github.com/tidemark-io/tidemark/internal/node/telemetry/clientmetrics"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
@@ -58,6 +59,7 @@ func filled() *Registry {
 		return []DiskSample{{Dir: "/data", TotalBytes: 1000, FreeBytes: 400, OldestSync: 7 * time.Second}}
 	})
 	r.CollectTransactions(func() TransactionSample { return TransactionSample{Hanging: []HangingTransaction{{Topic: "t"}}} })
+	r.CollectMemory(memory.NewBudget(1))
 	r.CollectCleaner(func() CleanerSample {
 		return CleanerSample{
 			DirtiestRatio: 0.25, Overdue: time.Second, SinceLook: 2 * time.Second, Failed: 1, FailedBytes: 77, LongestRun: 3 * time.Second, FullestMap: 0.5,

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/memoryreport"
 	"github.com/tidemark-io/tidemark/internal/extension/strayreport"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/protocol/apis"
@@ -52,6 +53,12 @@ type Difference struct {
 	strayreport.Difference
 }
 
+// MemoryShortage tells who uses the memory of Broker, which has little left.
+type MemoryShortage struct {
+	Broker int32 `json:"broker"`
+	memoryreport.Shortage
+}
+
 // BrokerReports is what brokers tell about records that they do not serve. Apache Kafka tells none of it.
 type BrokerReports struct {
 	Strays       []Strays
@@ -60,12 +67,13 @@ type BrokerReports struct {
 	BucketFaults []BucketFault
 	Ephemeral    []EphemeralDir
 	Differences  []Difference
+	Shortages    []MemoryShortage
 }
 
 // BrokerReports asks each of some brokers once for all its reports.
 func (r *Reader) BrokerReports(ctx context.Context, brokers []int32) cover.Reading[BrokerReports] {
 	return r.brokerReports(ctx, brokers, strayreport.Tag, strayreport.KeptTag, strayreport.UnservedTag, strayreport.BucketTag,
-		strayreport.EphemeralTag, strayreport.DifferencesTag)
+		strayreport.EphemeralTag, strayreport.DifferencesTag, memoryreport.Tag)
 }
 
 // brokerReports asks only for the reports with some tags.
@@ -105,6 +113,9 @@ func (all *BrokerReports) add(broker int32, resp *kmsg.DescribeLogDirsResponse) 
 	}
 	if fault, told := reportIn(&resp.UnknownTags, strayreport.BucketTag, strayreport.ParseBucketFault, &err); told {
 		all.BucketFaults = append(all.BucketFaults, BucketFault{broker, fault})
+	}
+	if shortage, told := reportIn(&resp.UnknownTags, memoryreport.Tag, memoryreport.Parse, &err); told {
+		all.Shortages = append(all.Shortages, MemoryShortage{broker, shortage})
 	}
 	ephemeral, _ := reportIn(&resp.UnknownTags, strayreport.EphemeralTag, strayreport.ParseEphemeral, &err)
 	for _, e := range ephemeral {

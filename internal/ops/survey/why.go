@@ -75,10 +75,15 @@ type NoLineError struct {
 	Topic     string
 	Partition int32
 	Have      []string // some partitions that the group has, as TOPIC/PARTITION
+	// IsRefused is set if the coordinator has no memory for a member of the group.
+	IsRefused bool
 }
 
 // Error implements error.
 func (e *NoLineError) Error() string {
+	if e.IsRefused {
+		return fmt.Sprintf("group %s has no offsets, and %s", e.Group, line.NoMemory)
+	}
 	if len(e.Have) == 0 {
 		return fmt.Sprintf("group %s has no offsets and no members", e.Group)
 	}
@@ -109,6 +114,10 @@ func (s *Surveyor) Why(ctx context.Context, group, topic string, partition int32
 		obstacle = fmt.Sprintf("the streams group %s does not run: %s", group, v.Obstacle)
 	}
 	if err != nil && len(v.Gaps) == 0 && (obstacle == "" || topic != "") {
+		var none *NoLineError
+		if errors.As(err, &none) && len(none.Have) == 0 {
+			none.IsRefused = s.isRefused(ctx, group)
+		}
 		return Answer{}, err
 	}
 	if err != nil {
@@ -117,6 +126,9 @@ func (s *Surveyor) Why(ctx context.Context, group, topic string, partition int32
 	l, whole := v.Lines[i], v
 	if topic != "" {
 		v.Lines = v.Lines[i : i+1]
+	}
+	if l.Stopped() || l.State == "" {
+		l.Refused = s.isRefused(ctx, group)
 	}
 	answer := Answer{Line: l, Moves: l.Moves(), Verdict: v.Verdict(), Elsewhere: v.Gaps, Obstacle: obstacle}
 	trouble := line.TroubleOf(l.Tier)
@@ -139,6 +151,14 @@ func (s *Surveyor) Why(ctx context.Context, group, topic string, partition int32
 		answer.Account = l.Queue.Account(first, v.AtMs)
 	}
 	return answer, nil
+}
+
+// isRefused reports whether the coordinator says that it has no memory for another member of a group.
+func (s *Surveyor) isRefused(ctx context.Context, group string) bool {
+	ctx, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+	history, err := s.from.Rebalances(ctx, group)
+	return err == nil && history != nil && history.NoMemory
 }
 
 // movesOfObstacle replaces the advice for a consumer that is slow or hangs. That about lost records stays.

@@ -171,6 +171,9 @@ func (s *Shard) Expire(now coordinator.Now, maxRecords int) coordinator.Result[i
 	return out
 }
 
+// SetRetention changes offsets.retention.minutes for the next calls of Expire.
+func (s *Shard) SetRetention(retentionMs int64) { s.cfg.Offsets.RetentionMs = retentionMs }
+
 // expiry is the rule by which the offsets of one group expire.
 type expiry struct {
 	earliestMs int64 // the retention time starts at the commit of each offset, but not before this

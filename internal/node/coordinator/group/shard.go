@@ -191,7 +191,7 @@ func (s *Shard) group(id string, asOf int64) (*groupState, bool) { return s.grou
 
 func (s *Shard) newGroup() *groupState {
 	return &groupState{
-		offsets: timeline.NewMap[types.TopicPartition, Offset](s.reg),
+		offsets: timeline.NewCompactMap[types.TopicPartition, Offset](s.reg, comparePartitions),
 		open:    timeline.NewMap[types.TopicPartition, []int64](s.reg),
 		classic: timeline.NewMap[struct{}, *kmsg.GroupMetadataValue](s.reg),
 	}

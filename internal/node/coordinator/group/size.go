@@ -12,26 +12,44 @@ import (
 
 const (
 	// offsetBytes is the measured memory of a committed offset, without its texts.
-	offsetBytes = 620
+	offsetBytes = 170
+	// pendingOffsetBytes is that of an offset in an open transaction.
+	pendingOffsetBytes = 480
+	// classicBytes is that of a classic group without its members.
+	classicBytes = 1024
+	// largeMemberBytes is more than nearly every member needs.
+	largeMemberBytes = 16 << 10
 	// metadataSlackBytes is how much longer the metadata of an offset may get without counting as growth. That of Kafka
 	// Streams and Connect varies, and a consumer that runs must be able to commit.
 	metadataSlackBytes = 256
 )
 
-// SizeBytes estimates the memory of the shard.
-func (s *Shard) SizeBytes() int64 {
-	sum := s.shares.SizeBytes() + offsetBytes*s.pendingOffsets.Len()
+// Sizes tells the estimated memory of each group.
+func (s *Shard) Sizes(tell func(id string, sizeBytes int)) {
+	s.shares.Sizes(tell)
 	for id, g := range s.groups.All(latest) {
-		sum += len(id) + g.sizeBytes()
+		tell(id, len(id)+g.sizeBytes()+s.liveBytes(id))
 	}
-	for id, c := range s.live {
-		sum += coordinator.GroupBytes/2 + len(id) + c.SizeBytes()
+	for id := range s.live {
+		if _, isStored := s.group(id, latest); !isStored {
+			tell(id, s.liveBytes(id))
+		}
 	}
-	return int64(sum)
+}
+
+func (s *Shard) liveBytes(id string) int {
+	c := s.live[id]
+	if c == nil {
+		return 0
+	}
+	return classicBytes + len(id) + c.SizeBytes()
 }
 
 func (g *groupState) sizeBytes() int {
 	sum := coordinator.GroupBytes
+	for _, producers := range g.open.All(latest) {
+		sum += pendingOffsetBytes * len(producers)
+	}
 	for tp, o := range g.offsets.All(latest) {
 		sum += offsetBytes + len(tp.Topic) + len(o.Metadata)
 	}
@@ -56,6 +74,9 @@ type Joiner struct {
 	instance  *string
 	sizeBytes int
 }
+
+// NextJoiner stands for whoever joins a group next.
+func NextJoiner(group string) Joiner { return Joiner{Group: group, sizeBytes: largeMemberBytes} }
 
 // ClassicJoiner returns the sender of a JoinGroup.
 func ClassicJoiner(req *kmsg.JoinGroupRequest) Joiner {

@@ -276,7 +276,9 @@ func (s *Service) DescribeGroup(ctx context.Context, id string, version int16) k
 // Rebalances returns the last rebalances of a group of any type.
 func (s *Service) Rebalances(ctx context.Context, id string) (groupreport.History, error) {
 	return read(ctx, s, id, func(g *group.Shard, _ int64) (groupreport.History, error) {
-		return g.Rebalances(s.runtime.Now(), id), nil
+		h := g.Rebalances(s.runtime.Now(), id)
+		h.NoMemory = s.refusesMembers(g, id)
+		return h, nil
 	})
 }
 

@@ -10,12 +10,12 @@ import (
 
 func TestNoOffsetExpiresOnABrokerThatDiffersFromTheMajority(t *testing.T) {
 	var agrees atomic.Bool
-	n := startNodeWith(t, vfs.NewMem(), 0, func(o *Options) { o.MayExpire = func(int64) bool { return agrees.Load() } })
+	n := startNodeWith(t, vfs.NewMem(), 0, func(o *Options) { o.Expiry = func(int64) (int64, bool) { return 86_400_000, agrees.Load() } })
 	defer n.stop(true)
 	if code := n.commit("g", "u", 0, 9); code != kerrors.None {
 		t.Fatal(code)
 	}
-	n.now.Add(8 * 86_400_000)
+	n.now.Add(86_400_000) // less than the retention at the start
 	for _, want := range []int64{9, -1} {
 		n.s.Expire()
 		if got := n.fetch("g", "u", 0, true); got != want {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/node/memory"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
@@ -17,7 +18,7 @@ import (
 func startWithMemory(t *testing.T, fs vfs.FS, epoch int32, memoryBytes int64) *node {
 	id, one := types.UUID{9}, []int32{1}
 	defer synctest.Wait() // until the shards are loaded
-	return startNodeWith(t, fs, epoch, func(o *Options) { o.MemoryBytes = memoryBytes },
+	return startNodeWith(t, fs, epoch, func(o *Options) { o.Memory = memory.NewBudget(memoryBytes) },
 		&recordschema.TopicRecord{Name: "sized", TopicID: id},
 		&recordschema.PartitionRecord{TopicID: id, Replicas: one, ISR: one, Leader: 2, Directories: make([]types.UUID, 1)})
 }
@@ -39,7 +40,7 @@ func untilRefused(t *testing.T, want kerrors.Code, try func(name string) kerrors
 func TestAFloodOfGroupsLeavesRoomForThoseThatExist(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewMem()
-		n := startWithMemory(t, fs, 0, 64<<10)
+		n := startWithMemory(t, fs, 0, 512<<10)
 		expect := func(what string, got, want kerrors.Code) {
 			t.Helper()
 			if got != want {
@@ -54,7 +55,7 @@ func TestAFloodOfGroupsLeavesRoomForThoseThatExist(t *testing.T) {
 			return kerrors.Code(n.s.ConsumerHeartbeat(t.Context(), req, "c", "/h", nil).ErrorCode)
 		}
 		expect("the first member", join("old", "first"), kerrors.None)
-		if groups := untilRefused(t, kerrors.PolicyViolation, commit); groups < 10 {
+		if groups := untilRefused(t, kerrors.PolicyViolation, commit); groups < 500 {
 			t.Errorf("only %d groups fit", groups)
 		}
 		expect("a member of a new group", join("other", "m"), kerrors.GroupMaxSizeReached)
@@ -68,13 +69,22 @@ func TestAFloodOfGroupsLeavesRoomForThoseThatExist(t *testing.T) {
 		expect("a member after others have gone", join("old", "late"), kerrors.None)
 
 		n.stop(true)
-		n = startWithMemory(t, fs, 1, 16<<10)
+		if usage := n.s.opts.Memory.Usage(); usage.UsedBytes != 0 {
+			t.Errorf("shards that are closed keep %+v", usage)
+		}
+		n = startWithMemory(t, fs, 1, 256<<10)
 		defer n.stop(true)
 		if got := n.fetch("new9", "sized", 0, false); got != 7 {
 			t.Errorf("with less memory than the groups need, the offset is %d", got)
 		}
 		expect("a commit that replaces one", commit("new9"), kerrors.None)
 		expect("a new group", commit("another"), kerrors.PolicyViolation)
+		expect("a member of a stored group", join("new8", "m"), kerrors.None)
+		for id, want := range map[string]bool{"new7": false, "another": true} {
+			if h, err := n.s.Rebalances(t.Context(), id); err != nil || h.NoMemory != want {
+				t.Errorf("%s is told %+v, %v", id, h, err)
+			}
+		}
 	})
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/group/share"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/group/streams"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/runtime"
+	"github.com/tidemark-io/tidemark/internal/node/memory"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
@@ -46,10 +47,10 @@ type Options struct {
 	StreamsConfig func(im *image.Image, group string) streams.GroupConfig
 	// InDoubt is that of runtime.Options.
 	InDoubt func(tp types.TopicPartition) bool
-	// MemoryBytes is the budget of the groups, with their members and offsets. Default: no limit.
-	MemoryBytes int64
-	// MayExpire reports whether offsets may expire by the time nowMs and this broker's settings. Default: they may.
-	MayExpire func(nowMs int64) bool
+	// Memory is the node's budget. Default: no limit.
+	Memory *memory.Budget
+	// Expiry is that of committed offsets. Default: that of Group.
+	Expiry coordinator.Expiry
 	// MayHaveStrays reports whether release 0.1.0 may have stored groups in this cluster. Default:
 	// it has not. Send and NodeID are needed then, to read partitions that other brokers lead.
 	MayHaveStrays func() bool
@@ -87,6 +88,9 @@ func New(o Options) *Service {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
+	if o.Expiry == nil {
+		o.Expiry = func(int64) (int64, bool) { return o.Group.Offsets.RetentionMs, true }
+	}
 	s := &Service{
 		opts: o, resolving: make(chan struct{}, maxResolving), matchPatience: matchPatience,
 		moves: moves{of: map[int32]move{}}, partnerReads: make(chan struct{}, maxPartnerReads), strayPatience: strayPatience,
@@ -111,10 +115,10 @@ func New(o Options) *Service {
 	s.runtime = runtime.New(runtime.Options[*group.Shard]{
 		Topic: types.ConsumerOffsetsTopic, Log: o.Log, NowMs: o.NowMs, LingerMs: int(offsets.AppendLingerMs), WriteTimeout: time.Duration(offsets.CommitTimeoutMs) * time.Millisecond,
 		LoadBufferBytes: offsets.LoadBufferSize, Codec: record.Codec(offsets.TopicCompressionCodec), Logger: o.Logger,
-		InDoubt: o.InDoubt, Proof: group.Proof(), MemoryBytes: o.MemoryBytes, SizeBytes: (*group.Shard).SizeBytes,
+		InDoubt: o.InDoubt, Proof: group.Proof(), Memory: o.Memory, MemoryUse: memory.Groups, Sizes: (*group.Shard).Sizes,
 		NewShard: func(tp types.TopicPartition, _ int32) *group.Shard {
 			cfg := o.Group
-			cfg.HistoryBytes = int(o.MemoryBytes/4) / max(1, o.Partitions())
+			cfg.HistoryBytes = int(o.Memory.Usage().MaxBytes/24) / max(1, o.Partitions())
 			if s.mayHaveStrays() {
 				cfg.IsStray = func(id string) bool { return isStrayIn(tp.Partition, id, o.Partitions()) }
 			}
@@ -187,9 +191,11 @@ func (s *Service) onTopicsDeleted(d *image.Delta) {
 func (s *Service) Expire() {
 	s.everywhere("expire offsets", func(g *group.Shard) coordinator.Result[int] {
 		now := s.runtime.Now()
-		if s.opts.MayExpire != nil && !s.opts.MayExpire(now.WallMs) {
+		retentionMs, mayExpire := s.opts.Expiry(now.WallMs)
+		if !mayExpire {
 			return coordinator.Result[int]{}
 		}
+		g.SetRetention(retentionMs)
 		return g.Expire(now, expireBatch)
 	})
 }

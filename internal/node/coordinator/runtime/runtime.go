@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/coordinator"
+	"github.com/tidemark-io/tidemark/internal/node/memory"
 	"github.com/tidemark-io/tidemark/internal/node/replica"
 	"github.com/tidemark-io/tidemark/internal/node/wire"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
@@ -82,10 +83,11 @@ type Options[S Shard] struct {
 	// MaxQueued bounds the queued requests of one shard, and separately the responses
 	// that wait for the high watermark. Default 10000 each.
 	MaxQueued int
-	// MemoryBytes is the budget of all shards together, and SizeBytes estimates what one core holds (memory.go).
-	// Default: no limit.
-	MemoryBytes int64
-	SizeBytes   func(S) int64
+	// Memory is the node's budget, to which the shards are charged as MemoryUse. Sizes tells the estimated memory of each
+	// entry of a core (memory.go). Default: no limit.
+	Memory    *memory.Budget
+	MemoryUse memory.Use
+	Sizes     func(core S, tell func(name string, sizeBytes int))
 	// InDoubt reports whether another broker may lead a partition without this one knowing it.
 	// Default: never. Proof is a record that changes nothing; reads commit it while in doubt.
 	InDoubt func(tp types.TopicPartition) bool
@@ -131,7 +133,7 @@ type Runtime[S Shard] struct {
 	closed bool
 	wg     sync.WaitGroup
 
-	memory memory
+	nextCount *time.Timer // guarded by mu
 }
 
 // New returns a runtime without shards. Register it for leadership changes with
@@ -139,7 +141,8 @@ type Runtime[S Shard] struct {
 func New[S Shard](opts Options[S]) *Runtime[S] {
 	r := &Runtime[S]{opts: opts.withDefaults(), shards: map[int32]*shard[S]{}}
 	r.loading = make(chan struct{}, r.opts.Loaders)
-	if r.opts.MemoryBytes > 0 {
+	if r.opts.Memory != nil {
+		r.opts.Memory.SetHolders(r.opts.MemoryUse, r.holders)
 		r.countLater()
 	}
 	return r
@@ -292,8 +295,8 @@ func (r *Runtime[S]) OnResigned(tp types.TopicPartition) {
 func (r *Runtime[S]) Close() {
 	r.mu.Lock()
 	r.closed = true
-	if r.memory.nextCount != nil {
-		r.memory.nextCount.Stop()
+	if r.nextCount != nil {
+		r.nextCount.Stop()
 	}
 	var answers []func()
 	for _, s := range r.shards {

@@ -58,7 +58,7 @@ type shard[S Shard] struct {
 	// highWatermark is the one that the log reported last. The owner acts on it.
 	highWatermark atomic.Int64
 	parkedCount   atomic.Int32
-	sizeBytes     atomic.Int64 // see memory.go
+	sizeBytes     atomic.Int64 // changed under mu; see memory.go
 
 	// owned
 	core        S
@@ -325,6 +325,7 @@ func (s *shard[S]) armTimer() {
 func (s *shard[S]) detach(err error) (answer func()) {
 	s.mu.Lock()
 	s.state = closed
+	s.chargeLocked(0)
 	idle := !s.running
 	s.running = true
 	events := s.queue

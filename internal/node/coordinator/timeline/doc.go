@@ -10,7 +10,7 @@
 //   - Each change has the offset of the record that made it. Changes come in offset
 //     order.
 //   - A committed change cannot be reverted.
-//   - Old values are kept for uncommitted changes only.
+//   - Old values are kept for uncommitted changes only, and a map that shrinks gives its memory back.
 //
 // This is a pure core. The caller must not use a Registry and its maps from several
 // goroutines at once.

@@ -70,8 +70,9 @@ type Map[K comparable, V any] interface {
 
 type versionedMap[K comparable, V any] struct {
 	reg     *Registry
-	current map[K]V
-	history map[K][]version[V] // the value before each uncommitted change, oldest first
+	compare func(K, K) int // may be nil
+	current table[K, V]
+	history table[K, []version[V]] // the value before each uncommitted change, oldest first
 }
 
 type version[V any] struct {
@@ -82,80 +83,92 @@ type version[V any] struct {
 
 // NewMap returns an empty map that belongs to reg.
 func NewMap[K comparable, V any](reg *Registry) Map[K, V] {
-	return &versionedMap[K, V]{reg: reg, current: map[K]V{}, history: map[K][]version[V]{}}
+	return &versionedMap[K, V]{reg: reg}
+}
+
+// NewCompactMap is NewMap for keys that have an order. Up to a few hundred entries take less memory.
+func NewCompactMap[K comparable, V any](reg *Registry, compare func(K, K) int) Map[K, V] {
+	return &versionedMap[K, V]{reg: reg, compare: compare}
 }
 
 func (m *versionedMap[K, V]) Set(offset int64, k K, v V) {
 	m.keep(offset, k)
-	m.current[k] = v
+	m.current.set(m.compare, k, v)
 }
 
 func (m *versionedMap[K, V]) Delete(offset int64, k K) {
-	if _, ok := m.current[k]; !ok {
+	if _, ok := m.current.get(m.compare, k); !ok {
 		return
 	}
 	m.keep(offset, k)
-	delete(m.current, k)
+	m.current.remove(m.compare, k)
 }
 
 func (m *versionedMap[K, V]) keep(offset int64, k K) {
-	old, ok := m.current[k]
-	m.history[k] = append(m.history[k], version[V]{offset: offset, value: old, present: ok})
+	old, ok := m.current.get(m.compare, k)
+	m.setVersions(k, append(m.versions(k), version[V]{offset: offset, value: old, present: ok}))
 	m.reg.changes = append(m.reg.changes, change{offset: offset, target: m, key: k})
 }
 
-func (m *versionedMap[K, V]) Get(k K, asOf int64) (V, bool) {
-	for _, h := range m.history[k] {
+func (m *versionedMap[K, V]) versions(k K) []version[V] {
+	h, _ := m.history.get(nil, k)
+	return h
+}
+
+func (m *versionedMap[K, V]) setVersions(k K, h []version[V]) {
+	if len(h) == 0 {
+		m.history.remove(nil, k)
+		return
+	}
+	m.history.set(nil, k, h)
+}
+
+// replaced returns what k had at asOf, if it was changed since.
+func (m *versionedMap[K, V]) replaced(k K, asOf int64) (old version[V], isChanged bool) {
+	for _, h := range m.versions(k) {
 		if h.offset >= asOf {
-			return h.value, h.present
+			return h, true
 		}
 	}
-	v, ok := m.current[k]
-	return v, ok
+	return old, false
+}
+
+func (m *versionedMap[K, V]) Get(k K, asOf int64) (V, bool) {
+	if old, isChanged := m.replaced(k, asOf); isChanged {
+		return old.value, old.present
+	}
+	return m.current.get(m.compare, k)
 }
 
 func (m *versionedMap[K, V]) All(asOf int64) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
-		for k := range m.current {
-			if v, ok := m.Get(k, asOf); ok && !yield(k, v) {
+		for k, v := range m.current.all {
+			if _, isChanged := m.replaced(k, asOf); !isChanged && !yield(k, v) {
 				return
 			}
 		}
-		for k := range m.history {
-			if _, ok := m.current[k]; ok {
-				continue
-			}
-			if v, ok := m.Get(k, asOf); ok && !yield(k, v) {
+		for k := range m.history.all {
+			if old, _ := m.replaced(k, asOf); old.present && !yield(k, old.value) {
 				return
 			}
 		}
 	}
 }
 
-func (m *versionedMap[K, V]) Len() int { return len(m.current) }
+func (m *versionedMap[K, V]) Len() int { return m.current.size() }
 
 func (m *versionedMap[K, V]) forget(key any) {
 	k := key.(K)
-	h := m.history[k]
-	if len(h) <= 1 {
-		delete(m.history, k)
-		return
-	}
-	m.history[k] = h[1:]
+	m.setVersions(k, m.versions(k)[1:])
 }
 
 func (m *versionedMap[K, V]) undo(key any) {
 	k := key.(K)
-	h := m.history[k]
-	last := h[len(h)-1]
-	if last.present {
-		m.current[k] = last.value
+	h := m.versions(k)
+	if last := h[len(h)-1]; last.present {
+		m.current.set(m.compare, k, last.value)
 	} else {
-		delete(m.current, k)
+		m.current.remove(m.compare, k)
 	}
-	if len(h) == 1 {
-		delete(m.history, k)
-		return
-	}
-	m.history[k] = h[:len(h)-1]
+	m.setVersions(k, h[:len(h)-1])
 }

@@ -50,7 +50,7 @@ func TestMapAgainstCopies(t *testing.T) {
 				if d := cmp.Diff(copies[len(copies)-1], maps.Collect(m.All(Latest))); d != "" {
 					t.Fatalf("latest:\n%s", d)
 				}
-				if committed == int64(len(copies)-1) && (reg.Pending() != 0 || len(m.history) != 0) {
+				if committed == int64(len(copies)-1) && (reg.Pending() != 0 || m.history.size() != 0) {
 					t.Fatal("history is kept for committed changes")
 				}
 			},

@@ -10,7 +10,7 @@ func TestNoIDExpiresOnABrokerThatDiffersFromTheMajority(t *testing.T) {
 	r := newRig(t)
 	r.init(record.NoProducer)
 	for _, agrees := range []bool{false, true} {
-		r.env.MayExpire = func(int64) bool { return agrees }
+		r.env.Expiry = func(int64) (int64, bool) { return r.env.Config.IDExpirationMs, agrees }
 		r.pass(r.env.Config.IDExpirationMs)
 		_, isKnown := r.latest(id)
 		want(r, "the id is forgotten", !isKnown, agrees)

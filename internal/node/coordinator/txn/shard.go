@@ -26,8 +26,8 @@ type Env struct {
 	// Send sends markers. Pass what becomes of them to Marked, later.
 	Send    func(Dispatch)
 	Observe func(Event)
-	// MayExpire reports whether ids may expire by the time nowMs and this broker's settings. Nil means that they may.
-	MayExpire func(nowMs int64) bool
+	// Expiry is that of idle ids. Nil means that of Config.
+	Expiry coordinator.Expiry
 }
 
 // Event is something to count, or to tell the operator.

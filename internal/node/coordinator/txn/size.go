@@ -7,17 +7,16 @@ import (
 
 const (
 	// idBytes is the measured memory of a transactional id, without its text.
-	idBytes = 480
+	idBytes = 320
 	// partitionBytes is for each partition of a transaction that is not complete.
 	partitionBytes = 64
 )
 
-// SizeBytes estimates the memory of the shard.
-func (s *Shard) SizeBytes() (sum int64) {
+// Sizes tells the estimated memory of each id.
+func (s *Shard) Sizes(tell func(id string, sizeBytes int)) {
 	for id, st := range s.states.All(timeline.Latest) {
-		sum += int64(idBytes + len(id) + partitionBytes*len(st.Partitions))
+		tell(id, idBytes+len(id)+partitionBytes*len(st.Partitions))
 	}
-	return sum
 }
 
 // GrowthOfInit returns what Init would add.

@@ -130,14 +130,19 @@ func (s *Shard) timeOut(now coordinator.Now, id string) coordinator.Output {
 // expireBatch bounds the tombstones of one turn.
 const expireBatch = 10_000
 
+// ExpireNow brings the next check for expired ids forward.
+func (s *Shard) ExpireNow(now coordinator.Now) { s.timers.Set(timer{task: expireIDs}, now.TickMs) }
+
 // expireIDs forgets the ids that were not used for transactional.id.expiration.ms.
 func (s *Shard) expireIDs(now coordinator.Now) coordinator.Output {
-	ids := s.idsWhere(func(st State) bool {
-		return st.Status != Ongoing && !st.ending() && now.WallMs-st.updatedMs >= s.env.Config.IDExpirationMs
-	})
-	if s.env.MayExpire != nil && !s.env.MayExpire(now.WallMs) {
-		ids = nil
+	afterMs, mayExpire := s.env.Config.IDExpirationMs, true
+	if s.env.Expiry != nil {
+		afterMs, mayExpire = s.env.Expiry(now.WallMs)
 	}
+	ids := s.idsWhere(func(st State) bool {
+		isIdle := st.Status != Ongoing && !st.ending()
+		return mayExpire && isIdle && now.WallMs-st.updatedMs >= afterMs
+	})
 	pauseMs := s.env.Config.IDCheckIntervalMs
 	if len(ids) > expireBatch {
 		ids, pauseMs = ids[:expireBatch], writePauseMs

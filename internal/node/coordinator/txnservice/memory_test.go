@@ -5,6 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/tidemark-io/tidemark/internal/node/memory"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
@@ -17,7 +18,7 @@ func TestOnlyNewTransactionalIDsAreRefusedForMemory(t *testing.T) {
 		tail, err := n.opts.Replicas.Tail(tp)
 		n.must(err)
 		small := n.opts
-		small.MemoryBytes = 1
+		small.Memory = memory.NewBudget(1)
 		n.Close()
 		n.Service = New(small)
 		n.Leadership().OnElected(tp, tail.LeaderEpoch)

@@ -14,6 +14,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/coordinator"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/runtime"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/txn"
+	"github.com/tidemark-io/tidemark/internal/node/memory"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/replica"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
@@ -47,13 +48,13 @@ type Options struct {
 	ProducerIDs ProducerIDs
 	// Send makes one attempt to get an answer from another broker, within a limited time.
 	Send func(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error)
-	// MayExpire is that of txn.Env.
-	MayExpire func(nowMs int64) bool
+	// Expiry is that of txn.Env.
+	Expiry coordinator.Expiry
 	// InDoubt is that of runtime.Options.
 	InDoubt func(tp types.TopicPartition) bool
-	// MemoryBytes is the budget of the transactional ids. Default: no limit.
-	MemoryBytes int64
-	Logger      *slog.Logger
+	// Memory is the node's budget. Default: no limit.
+	Memory *memory.Budget
+	Logger *slog.Logger
 }
 
 // Service is safe for concurrent use.
@@ -76,11 +77,11 @@ func New(o Options) *Service {
 	s.hanging.Store(new([]replica.OpenTransaction))
 	s.runtime = runtime.New(runtime.Options[*txn.Shard]{
 		Topic: types.TransactionStateTopic, Log: o.Replicas, WriteTimeout: writeTimeout, LoadBufferBytes: o.Config.LoadBufferSize, Logger: o.Logger,
-		InDoubt: o.InDoubt, Proof: txn.Proof(), MemoryBytes: o.MemoryBytes, SizeBytes: (*txn.Shard).SizeBytes,
+		InDoubt: o.InDoubt, Proof: txn.Proof(), Memory: o.Memory, MemoryUse: memory.TransactionalIDs, Sizes: (*txn.Shard).Sizes,
 		NewShard: func(tp types.TopicPartition, epoch int32) *txn.Shard {
 			return txn.NewShard(txn.Env{
 				Config: o.Config, Epoch: epoch, Image: o.Image, NewProducerID: o.ProducerIDs.TryNext, Observe: s.observe,
-				Send: func(d txn.Dispatch) { go s.dispatch(tp, d) }, MayExpire: o.MayExpire,
+				Send: func(d txn.Dispatch) { go s.dispatch(tp, d) }, Expiry: o.Expiry,
 			})
 		},
 	})
@@ -96,6 +97,16 @@ func (s *Service) Close() {
 	s.halt()
 	s.runtime.Close()
 	s.watching.Wait()
+}
+
+// Expire has all loaded shards look for expired ids now.
+func (s *Service) Expire() {
+	for _, tp := range s.runtime.Active() {
+		runtime.Write(s.runtime, tp, func(sh *txn.Shard) (coordinator.Result[struct{}], error) {
+			sh.ExpireNow(s.runtime.Now())
+			return coordinator.Result[struct{}]{}, nil
+		}, func(struct{}, error) {})
+	}
 }
 
 // shardOf returns the partition of __transaction_state that holds an id, and its leader.

@@ -46,8 +46,8 @@ type Options struct {
 	// Voters are the ids of the quorum's voters. A feature level may be raised only when
 	// all of them have registered. Empty means only this node.
 	Voters []int32
-	// PartitionBytes is that of this node's config.Memory.
-	PartitionBytes int64
+	// PartitionBytes returns what all partitions may take on this node now. Nil or 0 means no limit.
+	PartitionBytes func() int64
 }
 
 // Limits for one command, as in Kafka.

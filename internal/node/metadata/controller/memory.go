@@ -10,7 +10,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
-// PartitionBytesTag is set on the BrokerHeartbeat of a broker with a limit of memory. It is its budget for partitions.
+// PartitionBytesTag is set on the BrokerHeartbeat of a broker with a limit of memory. It is what all else leaves of
+// its budget.
 const PartitionBytesTag apis.Number = 10_031
 
 // The measured memory that a node needs.
@@ -34,8 +35,8 @@ func (c *Core) partitionMemory() *partitionMemory {
 			free[id] = pr.partitionBytes
 		}
 	}
-	if c.opts.PartitionBytes > 0 {
-		free[c.opts.NodeID] = c.opts.PartitionBytes
+	if own := c.opts.PartitionBytes; own != nil && own() > 0 {
+		free[c.opts.NodeID] = own()
 	}
 	if len(free) == 0 {
 		return nil
@@ -53,9 +54,9 @@ func (m *partitionMemory) admit(topic string, parts []*image.Partition) *kerrors
 		return nil
 	}
 	for _, id := range m.nodes {
-		if need := bytesOn(id, parts); need > m.freeBytes[id] {
+		if need := BytesOn(id, parts); need > m.freeBytes[id] {
 			return kerrors.New(kerrors.PolicyViolation, "Node %d has too little memory for %d more partition(s): they need %d KiB there, and %d KiB are left "+
-				"for partitions. Delete topics, or raise its node.memory.bytes.", id, len(parts), need>>10, max(m.freeBytes[id], 0)>>10)
+				"for partitions. Delete topics or unused groups, or give it more memory.", id, len(parts), need>>10, max(m.freeBytes[id], 0)>>10)
 		}
 	}
 	m.take(parts)
@@ -64,12 +65,12 @@ func (m *partitionMemory) admit(topic string, parts []*image.Partition) *kerrors
 
 func (m *partitionMemory) take(parts []*image.Partition) {
 	for _, id := range m.nodes {
-		m.freeBytes[id] -= bytesOn(id, parts)
+		m.freeBytes[id] -= BytesOn(id, parts)
 	}
 }
 
-// bytesOn returns what a topic with these partitions takes on a node.
-func bytesOn(node int32, parts []*image.Partition) int64 {
+// BytesOn returns what a topic with these partitions takes on a node.
+func BytesOn(node int32, parts []*image.Partition) int64 {
 	sum := int64(topicBytes + partitionBytes*len(parts))
 	for _, p := range parts {
 		if slices.Contains(p.Replicas, node) {

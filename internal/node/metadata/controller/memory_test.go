@@ -11,7 +11,7 @@ import (
 
 func TestPartitionsAreRefusedForTheNodeThatLacksMemory(t *testing.T) {
 	opts := testOptions(9)
-	opts.PartitionBytes = 200 << 10
+	opts.PartitionBytes = func() int64 { return 200 << 10 }
 	r := newRoom(2, opts)
 	r.pass(5000, allBut())
 	beat := kmsg.NewPtrBrokerHeartbeatRequest()

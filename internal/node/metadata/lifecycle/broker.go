@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/memory"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/brokerlease"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/controller"
 	"github.com/tidemark-io/tidemark/internal/node/peer"
@@ -70,8 +71,8 @@ type BrokerOptions struct {
 	Alone func() bool
 	// Agreement travels with the heartbeats. It may be nil.
 	Agreement *Agreement
-	// PartitionBytes is that of config.Memory. The heartbeats tell it to the controller.
-	PartitionBytes int64
+	// Memory is the node's budget. The heartbeats tell the controller how much of it partitions may take.
+	Memory *memory.Budget
 	// MetadataOffset returns the last offset of the newest metadata image that the
 	// broker has published.
 	MetadataOffset func() int64
@@ -450,8 +451,8 @@ func (b *Broker) heartbeat() (*kmsg.BrokerHeartbeatResponse, *kmsg.BrokerHeartbe
 	b.mu.Unlock()
 	b.promise(req)
 	b.askForLease(req)
-	if b.opts.PartitionBytes > 0 {
-		controller.PartitionBytesTag.Set(&req.UnknownTags, b.opts.PartitionBytes)
+	if b.opts.Memory != nil {
+		controller.PartitionBytesTag.Set(&req.UnknownTags, b.opts.Memory.AllowanceBytes(memory.Partitions))
 	}
 	if b.opts.Agreement != nil {
 		b.opts.Agreement.report(req)

@@ -254,6 +254,8 @@ type Line struct {
 	// Unowned and NotFetched are those of the reading.
 	Unowned    bool `json:"unowned,omitempty"`
 	NotFetched bool `json:"not_fetched,omitempty"`
+	// Refused is true if the coordinator has no memory for a member of the group. Only Why asks for that.
+	Refused bool `json:"refused,omitempty"`
 
 	LogStart      Offset `json:"log_start"`
 	Committed     Offset `json:"committed"`

@@ -67,6 +67,9 @@ func (l *Line) move(f Finding) string {
 	if f.Word == Remote {
 		return "the group gets no record from the bucket, and skips none, until the leader can read it again"
 	}
+	if l.Refused && slices.Contains([]Word{Deserted, Stalled, TooSlow, Unread, Uncommitted}, f.Word) {
+		return "no consumer can join the group, because " + NoMemory
+	}
 	if l.Queue != nil {
 		if text := l.moveInQueue(f); text != "" {
 			return text
@@ -127,6 +130,9 @@ func (l *Line) move(f Finding) string {
 	}
 	return "nothing has to move: everything is read, done and committed"
 }
+
+// NoMemory is the cause and the remedy for a group that is refused.
+const NoMemory = `its coordinator has no memory left for a new member: "tidemark cluster describe" says what uses it, and how to make room`
 
 // evicted names the setting, because a client that hangs leaves its group by itself, and the broker sees no fault.
 const evicted = "If it runs, it has not polled within max.poll.interval.ms and has lost its membership"

@@ -112,6 +112,19 @@ tests:
       - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="TransactionTorn"}', value: 1}]}
   - interval: 1m
     input_series:
+      - {series: 'tidemark_state_memory_max_bytes', values: 100x20}
+      - {series: 'tidemark_state_memory_bytes{use="groups"}', values: 60x20}
+      - {series: 'tidemark_state_memory_bytes{use="producers"}', values: 10x10 20x9}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 10m, exp_samples: []}
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="MemoryFillsUp"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'tidemark_state_memory_refusals_total{use="groups"}', values: 0x15 1x4}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="MemoryIsUsedUp"}', value: 1}]}
+  - interval: 1m
+    input_series:
       - {series: 'tidemark_disk_free_bytes{dir="/data"}', values: 5x20}
       - {series: 'tidemark_disk_size_bytes{dir="/data"}', values: 100x20}
     promql_expr_test:

@@ -5,10 +5,10 @@ import "github.com/tidemark-io/tidemark/internal/node/coordinator"
 // queueBytes is for each partition that a group reads: its state at the share coordinator, and at its leader.
 const queueBytes = 1024
 
-// SizeBytes estimates the memory of all groups.
-func (gs *Groups) SizeBytes() (sum int) {
+// Sizes tells the estimated memory of each group.
+func (gs *Groups) Sizes(tell func(id string, sizeBytes int)) {
 	for id, g := range gs.all.All(latest) {
-		sum += coordinator.MembershipBytes + len(id)
+		sum := coordinator.MembershipBytes + len(id)
 		for id, m := range g.members.All(latest) {
 			sum += coordinator.MemberBytes + len(id) + coordinator.NamesBytes(m.SubscribedTopicNames)
 		}
@@ -17,8 +17,8 @@ func (gs *Groups) SizeBytes() (sum int) {
 				sum += queueBytes * len(t.Partitions)
 			}
 		}
+		tell(id, sum)
 	}
-	return sum
 }
 
 // HasMember reports whether a group has this member.
