@@ -92,6 +92,20 @@ func TestAChangeOfSettingsWarnsIfItCostsRestorePointsOrEndsAHold(t *testing.T) {
 	s.says(0, "", "config set --cluster backup.enable=false", "warning: No more restore points")
 }
 
+func TestTheEndOfAHoldCountsWhatItDeletesAndNamesWhatItCompacts(t *testing.T) {
+	t.Parallel()
+	s := shellOnNode(t, nil)
+	s.says(0, "", "config set --cluster restore.hold=true")
+	for topic, setting := range map[string]string{"old": "retention.ms=1", "large": "retention.bytes=1", "kept": "retention.ms=-1"} {
+		s.says(0, "", "topic create "+topic+" --config "+setting)
+		s.says(0, "a\nb\n", "produce "+topic)
+	}
+	s.says(0, "", "topic create table --config cleanup.policy=compact")
+	for _, flags := range []string{" --dry-run", ""} {
+		s.says(0, "", "config unset --cluster restore.hold"+flags, "in 1 topic (old: 2 records)", "in 1 topic (large: ", "in 1 topic (table)")
+	}
+}
+
 func TestAnOldRestorePointFailsTheCheckAndAHoldDoesNot(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

@@ -16,7 +16,7 @@ func (e edit) backupConsequence() string {
 	ends := cluster.IsTrue(e.before) && !cluster.IsTrue(e.after)
 	before, after, numeric := e.limits()
 	switch {
-	case e.name == backupreport.HoldSetting && ends:
+	case e.endsHold():
 		return "Retention, compaction and mirrors go on. Records and committed offsets that have expired since the restore point will be deleted."
 	case e.name == backupreport.EnableSetting && ends:
 		return "No more restore points are taken. The present ones stay in the bucket, but tiered records are no longer kept for them."

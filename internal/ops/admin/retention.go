@@ -184,6 +184,9 @@ func (p *Plan) weighBrokers(ctx context.Context, r *cluster.Reader, whose string
 		if text := e.backupConsequence(); text != "" {
 			p.warn("%s", text)
 		}
+		if e.endsHold() && p.weighEndOfHold(ctx, r) {
+			p.Typed = whose
+		}
 	}
 	edits = slices.DeleteFunc(edits, func(e edit) bool { return topicNames[e.name] == "" })
 	if len(edits) == 0 {
