@@ -171,6 +171,19 @@ groups:
         annotations:
           summary: "there has been no whole restore point for {{ $value | humanizeDuration }}"
           description: "A restore would lose all that was written since. `tidemark cluster describe` has the reason."
+      - alert: RestorePointsPileUp
+        expr: max by (cluster) (tidemark_backup_backlog_seconds > tidemark_backup_age_limit_seconds + 3600)
+        labels: {severity: warning}
+        annotations:
+          summary: "expired restore points have waited {{ $value | humanizeDuration }} for their deletion"
+          description: "The bucket grows, and keeps erased records. `tidemark cluster describe` has the reason."
+      - alert: RestoreHoldForgotten
+        expr: max by (cluster) (tidemark_restore_hold) == 1
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: "restore.hold has stopped retention, compaction and mirrors for hours"
+          description: "The disks fill. `tidemark config unset --cluster restore.hold --dry-run` shows what its end deletes."
       - alert: RestorePointsNotTaken
         expr: count by (cluster) (tidemark_backup_age_limit_seconds) unless count by (cluster) (tidemark_backup_age_seconds)
         for: 10m

@@ -59,7 +59,24 @@ type Answer struct {
 	Ended     int64 `json:"ended,omitempty"`
 	Succeeded int64 `json:"succeeded,omitempty"`
 	// Process differs after each start of the broker, with which the numbers begin again.
-	Process uint32 `json:"process,omitempty"`
+	Process uint32  `json:"process,omitempty"`
+	Left    Left    `json:"left,omitzero"`
+	Backlog Backlog `json:"backlog,omitzero"`
+}
+
+// Left is what a long upload still has to do for a whole point. Both are estimates.
+type Left struct {
+	SizeBytes int64 `json:"size_bytes"`
+	TimeMs    int64 `json:"time_ms"`
+}
+
+// Backlog is about the objects that have expired, and are not deleted yet.
+type Backlog struct {
+	// AgeMs is for how long the broker has been at it without getting done.
+	AgeMs int64 `json:"age_ms"`
+	// SizeBytes is that of the packs that it has found so far.
+	SizeBytes int64  `json:"size_bytes"`
+	Failure   string `json:"failure,omitempty"`
 }
 
 // Point is a restore point.

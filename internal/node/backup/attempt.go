@@ -2,7 +2,6 @@ package backup
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -16,22 +15,20 @@ import (
 	"github.com/tidemark-io/tidemark/internal/extension/backupreport"
 	"github.com/tidemark-io/tidemark/internal/node/backup/inforce"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
 	"github.com/tidemark-io/tidemark/internal/node/storage/points"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 	"github.com/tidemark-io/tidemark/internal/node/wire"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 const (
-	// pointsPerCheck is how often the packs are listed, to delete old ones and to notice lost ones.
-	pointsPerCheck = 10
 	// metadataTimeout bounds the wait for the controller, and endTimeout that for the end of an attempt that has failed.
 	metadataTimeout = 10 * time.Second
 	endTimeout      = time.Second
-	// tidyTimeout bounds the deletions of one check, so that they do not hold up the points. The next check goes on.
-	tidyTimeout = 30 * time.Second
 )
 
 var errNotTaking = errors.New("another broker takes the points now")
@@ -49,15 +46,33 @@ type attempt struct {
 	seenOffset int64
 	// settings are those of the brokers that have told theirs.
 	settings inforce.Values
+	// bases are the unfinished ones: those of the parent, and after the uploads those of the point.
+	bases []tier.Row
+	// left is what the brokers have had no time for.
+	left backupreport.Left
 }
 
-// takePoint returns nil if it has written a whole point.
+// takePoint returns nil if it has written a whole point. A long upload keeps its work in partial points on the way there.
 func (s *Service) takePoint(ctx context.Context) error {
+	for {
+		a := &attempt{s: s, settings: inforce.Values{}}
+		err := a.run(ctx)
+		if !errors.Is(err, errOutOfTime) {
+			return err
+		}
+		s.noteLeft(a.left)
+		if err := wait.Sleep(ctx, firstPause); err != nil {
+			return err
+		}
+	}
+}
+
+func (a *attempt) run(ctx context.Context) error {
+	s := a.s
 	// The parent and its packs stay for a window. Half of that allows for a request that is carried out late.
-	ctx, cancel := context.WithTimeoutCause(ctx, time.Duration(s.Config().KeepMs/2)*time.Millisecond,
+	ctx, cancel := context.WithTimeoutCause(ctx, s.window()/2,
 		errors.New("the upload has taken longer than half of backup.keep.ms"))
 	defer cancel()
-	a := &attempt{s: s, settings: inforce.Values{}}
 	a.name.Random = max(1, rand.Uint64())
 	if err := a.prepare(ctx); err != nil {
 		return err
@@ -66,11 +81,15 @@ func (s *Service) takePoint(ctx context.Context) error {
 	if err != nil {
 		return causeOr(ctx, err)
 	}
+	ctx = objstore.Patiently(ctx, func(err error) { s.noteTrouble(s.opts.NodeID, err.Error()) })
 	if err := s.opts.Bucket.WriteObject(ctx, s.opts.Bucket.Key(point.Name), point.Encode()); err != nil {
 		return fmt.Errorf("write the point: %w", err)
 	}
-	s.checkIn--
+	s.sweepIn--
 	s.noteWhole(point.Name)
+	if a.left.SizeBytes > 0 {
+		return errOutOfTime
+	}
 	return staleness(point)
 }
 
@@ -95,6 +114,9 @@ func (a *attempt) prepare(ctx context.Context) (err error) {
 	if err := a.readParent(ctx, im); err != nil {
 		return err
 	}
+	if err := a.checkPacks(ctx); err != nil {
+		return err
+	}
 	a.brokers = liveBrokers(s.opts.Image())
 	return nil
 }
@@ -114,17 +136,9 @@ func (a *attempt) newestImage(ctx context.Context) (*image.Image, error) {
 	return im, err
 }
 
-// readParent reads the newest point that is not damaged. Now and then it also deletes what has expired, and leaves out
-// the rows whose packs are lost, so that those get a new base.
-func (a *attempt) readParent(ctx context.Context, im *image.Image) (err error) {
+// readParent reads the newest point that is not damaged.
+func (a *attempt) readParent(ctx context.Context, im *image.Image) error {
 	s, bucket := a.s, a.s.opts.Bucket
-	checks := s.checkIn <= 0
-	var packs points.Packs
-	if checks {
-		if packs, err = bucket.ListPacks(ctx); err != nil {
-			return err
-		}
-	}
 	listed, err := bucket.List(ctx)
 	if err != nil {
 		return err
@@ -145,14 +159,25 @@ func (a *attempt) readParent(ctx context.Context, im *image.Image) (err error) {
 		s.noteWhole(p.PointName)
 	}
 	a.name.Parent = a.parent.Name.Random
-	if !checks {
+	a.bases = decodeBases(points.NotesOf(a.parent).Bases)
+	return nil
+}
+
+// checkPacks orders a sweep now and then. If packs may be lost, it leaves out their rows, so that those get a new base.
+func (a *attempt) checkPacks(ctx context.Context) error {
+	s := a.s
+	if s.sweepIn <= 0 {
+		s.sweepIn = pointsPerSweep
+		s.orderSweep(a.parent.Uploads)
+	}
+	if s.trustsPacks.Swap(true) {
 		return nil
 	}
-	a.prune(ctx, packs, listed)
-	if !a.dropRowsOf(packs.Incomplete(a.parent.Uploads)) {
-		s.checkIn = pointsPerCheck // otherwise this attempt may fail, and the next must know of the loss too
+	packs, err := s.opts.Bucket.ListPacks(ctx)
+	if err != nil || a.dropRowsOf(packs.Incomplete(a.parent.Uploads)) {
+		s.trustsPacks.Store(false) // this attempt may fail, and the next must know of the loss too
 	}
-	return nil
+	return err
 }
 
 // findOwner refuses the points of another cluster with this id. A cluster that has lost its disks, and starts again empty, would
@@ -178,15 +203,6 @@ func (a *attempt) findOwner(ctx context.Context, im *image.Image) error {
 	return a.s.opts.AddOwner(ctx, a.owner)
 }
 
-func (a *attempt) prune(ctx context.Context, packs points.Packs, listed []tier.ListedPoint) {
-	bounded, cancel := context.WithTimeout(ctx, tidyTimeout)
-	defer cancel()
-	err := a.s.opts.Bucket.Prune(bounded, packs, listed, a.s.Config().KeepMs, time.Now().UnixMilli())
-	if err != nil && bounded.Err() == nil {
-		a.s.opts.Logger.Warn("cannot delete old restore points; it tries again later", "error", err)
-	}
-}
-
 // dropRowsOf reports whether there were any uploads.
 func (a *attempt) dropRowsOf(lost []tier.Upload) bool {
 	if len(lost) == 0 {
@@ -194,9 +210,11 @@ func (a *attempt) dropRowsOf(lost []tier.Upload) bool {
 	}
 	a.s.opts.Logger.Warn("the bucket has lost packs of the newest restore point; the next point gets their records again",
 		"folder", tier.PackFolder(a.s.opts.Bucket.ClusterID), "attempt", lost[0].Attempt.String(), "broker", lost[0].Broker)
-	a.parent.Rows = slices.DeleteFunc(a.parent.Rows, func(row tier.Row) bool {
+	isLost := func(row tier.Row) bool {
 		return slices.ContainsFunc(lost, func(u tier.Upload) bool { return row.Needs(u.Sequence) })
-	})
+	}
+	a.parent.Rows = slices.DeleteFunc(a.parent.Rows, isLost)
+	a.bases = slices.DeleteFunc(a.bases, isLost)
 	return true
 }
 
@@ -210,11 +228,11 @@ func (a *attempt) collect(ctx context.Context) (*tier.Point, error) {
 	point, shares := a.divide(im)
 	if err := a.upload(ctx, shares); err != nil {
 		a.end()
-		a.abandon()
+		a.s.orderSweep(a.parent.Uploads, a.name.Attempt) // or attempts that fail again and again would fill the bucket
 		return nil, err
 	}
 	a.merge(point, shares)
-	points.Notes{Settings: a.settings, KeepMs: a.s.Config().KeepMs}.AddTo(point)
+	points.Notes{Settings: a.settings, KeepMs: a.s.Config().KeepMs, Bases: encodeBases(a.bases)}.AddTo(point)
 	return point, nil
 }
 
@@ -223,14 +241,25 @@ func (a *attempt) cut(ctx context.Context) (*image.Image, error) {
 	if err := a.askAll(ctx, wire.BackupPrepare); err != nil {
 		return nil, err
 	}
+	began := time.Now()
 	if err := a.askAll(ctx, wire.BackupHold); err != nil {
 		return nil, err
 	}
+	a.s.holdLimit = holdLimitAfter(time.Since(began))
 	a.name.TimeMs = time.Now().UnixMilli()
 	if err := a.askAll(ctx, wire.BackupRelease); err != nil {
 		return nil, err
 	}
 	return a.newestImage(ctx)
+}
+
+// holdLimitAfter returns the limit for the next attempt. A hold lasts for the round trip to the farthest broker. If no limit
+// would do for that, producers need not wait any longer than usual.
+func holdLimitAfter(roundTrip time.Duration) time.Duration {
+	if roundTrip >= longestHold {
+		return usualHold
+	}
+	return min(max(2*roundTrip, usualHold), longestHold)
 }
 
 func (a *attempt) end() {
@@ -239,19 +268,14 @@ func (a *attempt) end() {
 	_ = a.askAll(ctx, wire.BackupEnd) // a broker that hears nothing ends its part by itself
 }
 
-// abandon keeps attempts that fail again and again from filling the bucket. Prune finds what it misses.
-func (a *attempt) abandon() {
-	ctx, cancel := context.WithTimeout(a.s.ctx, tidyTimeout)
-	defer cancel()
-	_ = a.s.opts.Bucket.Abandon(ctx, a.name.Attempt)
-}
-
 func (a *attempt) askAll(ctx context.Context, step wire.BackupStep) error {
 	answers := make([]*wire.BackupResponse, len(a.brokers))
 	errs := make([]error, len(a.brokers))
 	var asking sync.WaitGroup
 	for i, broker := range a.brokers {
-		asking.Go(func() { answers[i], errs[i] = a.ask(ctx, broker, step, nil) })
+		asking.Go(func() {
+			answers[i], errs[i] = a.ask(ctx, broker, step, nil, stepNotes{HoldMs: a.s.holdLimit.Milliseconds()})
+		})
 	}
 	asking.Wait()
 	for i, err := range errs {
@@ -259,16 +283,13 @@ func (a *attempt) askAll(ctx context.Context, step wire.BackupStep) error {
 			return err
 		}
 		a.seenOffset = max(a.seenOffset, answers[i].MetadataOffset)
-		var told inforce.Values
-		if step == wire.BackupPrepare && json.Unmarshal(answers[i].Share, &told) == nil {
-			a.settings.Merge(told)
-		}
+		a.settings.Merge(decodeNotes(answers[i].Notes).Settings)
 	}
 	return nil
 }
 
-func (a *attempt) ask(ctx context.Context, broker int32, step wire.BackupStep, share []byte) (*wire.BackupResponse, error) {
-	req := &wire.BackupRequest{Attempt: a.name.Random, Step: step, Share: share}
+func (a *attempt) ask(ctx context.Context, broker int32, step wire.BackupStep, share []byte, notes stepNotes) (*wire.BackupResponse, error) {
+	req := &wire.BackupRequest{Attempt: a.name.Random, Step: step, Share: share, Notes: notes.encode()}
 	var resp *wire.BackupResponse
 	if broker == a.s.opts.NodeID {
 		resp = a.s.Serve(ctx, req)
@@ -340,27 +361,52 @@ func rowsByKey(rows []tier.Row) map[types.PartitionKey]*tier.Row {
 
 // upload replaces each share by its broker's answer.
 func (a *attempt) upload(ctx context.Context, shares []*tier.Share) error {
+	began := time.Now()
+	results := make([]stepNotes, len(shares))
 	uploads, ctx := errgroup.WithContext(ctx)
-	for i, broker := range a.brokers {
+	for i, share := range shares {
 		uploads.Go(func() error {
-			answer, err := a.ask(ctx, broker, wire.BackupUpload, shares[i].Encode())
-			for err == nil && answer.Share == nil && ctx.Err() == nil {
-				answer, err = a.ask(ctx, broker, wire.BackupUpload, nil)
-			}
-			if err != nil || answer.Share == nil {
+			answer, err := a.awaitShare(ctx, share)
+			if err != nil {
 				return causeOr(ctx, err)
 			}
+			results[i] = decodeNotes(answer.Notes)
 			shares[i], err = tier.DecodeShare(answer.Share)
 			return err
 		})
 	}
-	return uploads.Wait()
+	if err := uploads.Wait(); err != nil {
+		return err
+	}
+	a.bases = nil
+	for i, result := range results {
+		a.bases = append(a.bases, decodeBases(result.Bases)...)
+		a.left.SizeBytes += result.LeftBytes
+		bytesPerMs := max(1, shares[i].Upload.SizeBytes/max(1, time.Since(began).Milliseconds()))
+		a.left.TimeMs = max(a.left.TimeMs, result.LeftBytes/bytesPerMs)
+	}
+	return nil
+}
+
+func (a *attempt) awaitShare(ctx context.Context, share *tier.Share) (*wire.BackupResponse, error) {
+	broker := share.Upload.Broker
+	answer, err := a.ask(ctx, broker, wire.BackupUpload, share.Encode(), stepNotes{Bases: encodeBases(a.bases)})
+	for err == nil && answer.Share == nil {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		if trouble := decodeNotes(answer.Notes).Trouble; trouble != "" {
+			a.s.noteTrouble(broker, trouble)
+		}
+		answer, err = a.ask(ctx, broker, wire.BackupUpload, nil, stepNotes{})
+	}
+	return answer, err
 }
 
 // merge puts the brokers' answers into the point, and names it.
 func (a *attempt) merge(point *tier.Point, shares []*tier.Share) {
 	rows := rowsByKey(point.Rows)
-	uploads := a.parent.Uploads
+	uploads := slices.Clone(a.parent.Uploads)
 	for _, share := range shares {
 		uploads = append(uploads, share.Upload)
 		for _, row := range share.Rows {
@@ -369,7 +415,7 @@ func (a *attempt) merge(point *tier.Point, shares []*tier.Share) {
 			}
 		}
 	}
-	point.Uploads = tier.NeededUploads(uploads, point.Rows)
+	point.Uploads = tier.NeededUploads(uploads, slices.Concat(point.Rows, a.bases))
 	point.Name = a.name
 	point.Name.Partial = slices.ContainsFunc(point.Rows, func(row tier.Row) bool { return row.Stale })
 }

@@ -17,6 +17,8 @@ const (
 	packBytes = 8 << 20
 	// packsAtOnce is how many packs are on their way while the next one is filled. So an upload takes about 32 MiB.
 	packsAtOnce = 2
+	// maxContentsBytes is enough for 150 GiB of large logs.
+	maxContentsBytes = 8 << 20
 )
 
 // packWriter collects pieces, and sends each pack when it is full. One goroutine uses it.
@@ -30,14 +32,17 @@ type packWriter struct {
 
 	pieces []tier.Piece
 	data   []byte
+	// contents has the indexes of the first packs, as far as they fit.
+	contents []byte
 	// free has the buffers of the packs that were sent.
 	free chan []byte
 }
 
-func newPackWriter(ctx context.Context, s *Service, upload *tier.Upload) *packWriter {
+func newPackWriter(ctx context.Context, s *Service, upload *tier.Upload, limitBytes int) *packWriter {
 	w := &packWriter{
-		s: s, upload: upload, limitBytes: min(packBytes, s.opts.Remote.Config().SliceBytes), free: make(chan []byte, packsAtOnce+1),
+		s: s, upload: upload, limitBytes: min(packBytes, limitBytes), free: make(chan []byte, packsAtOnce+1),
 	}
+	ctx = objstore.Patiently(ctx, func(err error) { s.trouble.Store(new(shortened(err.Error()))) })
 	w.sending, w.ctx = errgroup.WithContext(ctx)
 	w.sending.SetLimit(packsAtOnce)
 	return w
@@ -66,6 +71,9 @@ func (w *packWriter) add(piece tier.Piece) {
 func (w *packWriter) send() {
 	index := tier.PackIndex{Name: w.upload.PackName(w.upload.Packs), Pieces: w.pieces}
 	head, data := index.Encode(), w.data
+	if len(w.contents) < maxContentsBytes {
+		w.contents = append(w.contents, head...)
+	}
 	w.upload.Packs++
 	w.upload.SizeBytes += int64(len(head) + len(data))
 	w.sending.Go(func() error {
@@ -88,18 +96,22 @@ func (w *packWriter) put(name string, head, data []byte) error {
 	if err != nil {
 		return fmt.Errorf("upload a pack: %w", err)
 	}
+	w.s.trouble.Store(new(""))
 	w.s.uploadedBytes.Add(int64(len(head) + len(data)))
 	return nil
 }
 
 // close sends the last pack, and returns nil when the bucket has all.
-func (w *packWriter) close() error {
+func (w *packWriter) close(ctx context.Context) error {
 	cancelled := w.ctx.Err()
 	if len(w.pieces) > 0 && cancelled == nil {
 		w.send()
 	}
 	if err := w.sending.Wait(); err != nil {
 		return err
+	}
+	if bucket := w.s.opts.Bucket; cancelled == nil && w.upload.Packs >= points.ContentsFromPacks {
+		_ = bucket.WriteObject(ctx, bucket.ContentsKey(*w.upload), w.contents) // it only saves requests
 	}
 	return cancelled
 }

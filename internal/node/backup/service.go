@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"strings"
@@ -60,11 +61,18 @@ type Service struct {
 	stop context.CancelFunc
 	// changed wakes the loop after a change of the settings, and asked when a person wants a point.
 	changed, asked chan struct{}
+	// ordered wakes the sweeps.
+	ordered chan struct{}
 
 	uploadedBytes atomic.Int64
 	lastHold      atomic.Int64 // a time.Duration
-	// checkIn is after how many more points the packs are listed. Only the loop uses it.
-	checkIn int
+	// trouble is why this broker's upload waits for the bucket, or "".
+	trouble atomic.Pointer[string]
+	// trustsPacks is false if the next attempt must look for lost packs itself.
+	trustsPacks atomic.Bool
+	// sweepIn is after how many more points a sweep is ordered, and holdLimit is for the next attempt. Only the loop uses them.
+	sweepIn   int
+	holdLimit time.Duration
 
 	mu        sync.Mutex // guards the fields below, and the start of goroutines
 	running   sync.WaitGroup
@@ -74,6 +82,8 @@ type Service struct {
 	// uploaded is what this broker has put into the last point. See uploader.continues.
 	uploaded uploadedMarks
 	progress progress
+	order    sweepOrder
+	backlog  backlog
 }
 
 // progress is what the broker that takes the points knows of them.
@@ -83,11 +93,12 @@ type progress struct {
 	begun, ended, succeeded int64
 	failure                 string
 	failures                int // in a row
+	left                    backupreport.Left
 }
 
 // New returns a service that answers other brokers. It takes points itself after Start.
 func New(o Options) *Service {
-	s := &Service{opts: o, process: rand.Uint32(), changed: make(chan struct{}, 1), asked: make(chan struct{}, 1)}
+	s := &Service{opts: o, process: rand.Uint32(), changed: make(chan struct{}, 1), asked: make(chan struct{}, 1), ordered: make(chan struct{}, 1)}
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.cfg.Store(&o.Config)
 	return s
@@ -99,6 +110,8 @@ func (s *Service) Config() *config.BackupConfig { return s.cfg.Load() }
 func (s *Service) interval() time.Duration {
 	return time.Duration(s.Config().IntervalMs) * time.Millisecond
 }
+
+func (s *Service) window() time.Duration { return time.Duration(s.Config().KeepMs) * time.Millisecond }
 
 // Start lets the broker take points. Call it when the broker serves.
 func (s *Service) Start() {
@@ -124,6 +137,7 @@ func (s *Service) startLoop() {
 	if s.isStarted && !s.hasLoop && s.Config().Enable && s.ctx.Err() == nil {
 		s.hasLoop = true
 		s.running.Go(s.loop)
+		s.running.Go(s.sweepLoop)
 	}
 }
 
@@ -177,7 +191,8 @@ func (s *Service) loop() {
 		case <-s.ctx.Done():
 			return
 		case <-s.asked:
-			s.checkIn = 0
+			s.sweepIn = 0
+			s.trustsPacks.Store(false)
 			pauses.Reset()
 		case <-s.changed:
 		case <-timer.C:
@@ -205,7 +220,9 @@ func (s *Service) beginAttempt() bool {
 	p := &s.progress
 	if !takes {
 		*p = progress{begun: p.begun, ended: p.ended, succeeded: p.succeeded}
-		s.checkIn = 0
+		s.sweepIn = 0
+		s.trustsPacks.Store(false)
+		s.backlog = backlog{}
 		return false
 	}
 	if p.since.IsZero() {
@@ -221,6 +238,7 @@ func (s *Service) endAttempt(err error) bool {
 	defer s.mu.Unlock()
 	p := &s.progress
 	p.ended = p.begun
+	p.left = backupreport.Left{}
 	if err == nil {
 		if p.failures >= reportAfter {
 			s.opts.Logger.Info("the cluster has a new restore point again")
@@ -241,6 +259,22 @@ func (s *Service) endAttempt(err error) bool {
 
 func shortened(text string) string {
 	return strings.ToValidUTF8(text[:min(len(text), backupreport.MaxFailureBytes)], "")
+}
+
+// noteLeft takes the progress of a long upload.
+func (s *Service) noteLeft(left backupreport.Left) {
+	s.opts.Logger.Info("the upload for a whole restore point goes on", "leftBytes", left.SizeBytes, "leftSeconds", left.TimeMs/1000)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.progress.left = left
+	s.progress.failure = ""
+}
+
+// noteTrouble takes the reason for which an attempt waits.
+func (s *Service) noteTrouble(broker int32, trouble string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.progress.failure = shortened(fmt.Sprintf("broker %d waits for the bucket: %s", broker, trouble))
 }
 
 // noteWhole takes a point that the bucket has, if it is whole.
@@ -267,6 +301,10 @@ func (s *Service) Answer(q backupreport.Question) backupreport.Answer {
 	a.Process = s.process
 	a.Whole = p.whole
 	a.Failure = p.failure
+	a.Left = p.left
+	if b := s.backlog; !b.since.IsZero() {
+		a.Backlog = backupreport.Backlog{AgeMs: time.Since(b.since).Milliseconds(), SizeBytes: b.sizeBytes, Failure: b.failure}
+	}
 	a.Begun, a.Ended, a.Succeeded = p.begun, p.ended, p.succeeded
 	switch {
 	case p.whole != nil:

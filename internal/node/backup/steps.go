@@ -2,7 +2,6 @@ package backup
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
@@ -21,6 +20,9 @@ const (
 	pollFor = 2 * time.Second
 	// silenceLimit is after how long without a request a broker ends its part, and lets retention and the cleaner go on.
 	silenceLimit = metadataTimeout + 5*time.Second
+	// usualHold limits the time for which appends wait. Distant brokers get up to longestHold.
+	usualHold   = 50 * time.Millisecond
+	longestHold = 500 * time.Millisecond
 )
 
 var errOtherAttempt = errors.New("it has ended its part in this attempt")
@@ -35,10 +37,11 @@ type part struct {
 	notes   map[types.PartitionKey]*replica.Note
 
 	cancel context.CancelFunc // nil until the upload begins
-	// done is closed when the upload has ended, and has left share or err.
-	done  chan struct{}
-	share []byte
-	err   error
+	// done is closed when the upload has ended, and has left share and result, or err.
+	done   chan struct{}
+	share  []byte
+	result stepNotes
+	err    error
 }
 
 // Serve takes one step of an attempt that any broker leads.
@@ -46,10 +49,10 @@ func (s *Service) Serve(ctx context.Context, req *wire.BackupRequest) *wire.Back
 	resp := &wire.BackupResponse{MetadataOffset: s.opts.Image().Offset}
 	p, err := s.takeStep(req)
 	if err == nil && req.Step == wire.BackupPrepare {
-		resp.Share, err = json.Marshal(inforce.Of(s.opts.Image().Configs.BrokerLayers(s.opts.Node)))
+		resp.Notes = stepNotes{Settings: inforce.Of(s.opts.Image().Configs.BrokerLayers(s.opts.Node))}.encode()
 	}
 	if err == nil && req.Step == wire.BackupUpload {
-		resp.Share, err = s.awaitUpload(ctx, p)
+		err = s.awaitUpload(ctx, p, resp)
 	}
 	if err != nil {
 		resp.ErrorCode = int16(kerrors.OperationNotAttempted)
@@ -86,13 +89,14 @@ func (s *Service) takeStep(req *wire.BackupRequest) (*part, error) {
 func (s *Service) advance(p *part, req *wire.BackupRequest) (err error) {
 	switch {
 	case req.Step == wire.BackupHold:
-		p.cut, err = s.opts.Replicas.Hold()
+		limit := time.Duration(decodeNotes(req.Notes).HoldMs) * time.Millisecond
+		p.cut, err = s.opts.Replicas.Hold(min(max(limit, usualHold), longestHold))
 		p.next = wire.BackupRelease
 	case req.Step == wire.BackupRelease:
 		p.notes, err = p.cut.Finish()
 		p.next = wire.BackupUpload
 	case p.cancel == nil:
-		err = s.beginUpload(p, req.Share)
+		err = s.beginUpload(p, req)
 	}
 	return err
 }
@@ -141,38 +145,56 @@ func (s *Service) endPart() {
 }
 
 // beginUpload is called with s.mu held.
-func (s *Service) beginUpload(p *part, encoded []byte) error {
-	share, err := tier.DecodeShare(encoded)
+func (s *Service) beginUpload(p *part, req *wire.BackupRequest) error {
+	share, err := tier.DecodeShare(req.Share)
 	if err != nil {
 		return err
 	}
-	u := newUploader(s, share, p.notes, s.uploaded)
+	u := &uploader{
+		s: s, share: share, logs: make(map[types.PartitionKey]cutLog, len(p.notes)), uploaded: s.uploaded,
+		spreads: req.Notes != nil, begun: decodeBases(decodeNotes(req.Notes).Bases),
+	}
+	for key, note := range p.notes {
+		u.logs[key] = note
+	}
 	ctx, cancel := context.WithCancel(s.ctx)
 	p.cancel = cancel
+	s.trouble.Store(new(""))
 	s.running.Go(func() {
 		defer close(p.done)
-		if p.err = u.run(ctx); p.err != nil {
+		if p.err = s.runUpload(ctx, u); p.err != nil {
 			return
 		}
 		p.share = share.Encode()
+		p.result = stepNotes{Bases: encodeBases(u.unfinished), LeftBytes: u.leftBytes}
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.uploaded = marksOf(share.Rows)
+		s.uploaded = u.marks
 	})
 	return nil
 }
 
-// awaitUpload returns nil while the upload goes on.
-func (s *Service) awaitUpload(ctx context.Context, p *part) ([]byte, error) {
+func (s *Service) runUpload(ctx context.Context, u *uploader) error {
+	if err := s.opts.Remote.HasMarker(ctx, u.share.Marker); err != nil {
+		return err
+	}
+	return u.run(ctx, s.opts.Remote.Config().SliceBytes)
+}
+
+// awaitUpload leaves the response without a share while the upload goes on.
+func (s *Service) awaitUpload(ctx context.Context, p *part, resp *wire.BackupResponse) error {
 	select {
 	case <-p.done:
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return ctx.Err()
 	case <-time.After(pollFor):
-		return nil, nil
+		resp.Notes = stepNotes{Trouble: *s.trouble.Load()}.encode()
+		return nil
 	}
 	if !s.endIfPresent(p) { // the cleaner may have changed what was read
-		return nil, errOtherAttempt
+		return errOtherAttempt
 	}
-	return p.share, p.err
+	resp.Share = p.share
+	resp.Notes = p.result.encode()
+	return p.err
 }

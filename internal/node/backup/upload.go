@@ -4,234 +4,258 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
-	"github.com/tidemark-io/tidemark/internal/node/replica"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
-	"github.com/tidemark-io/tidemark/internal/protocol/record"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 const (
-	// pieceBytes is how much is read from a log at once, unless one batch is larger.
-	pieceBytes = 1 << 20
 	// commitPatience is how long after the cut all noted ends may take to be committed.
 	commitPatience = 5 * time.Second
 	commitPoll     = 5 * time.Millisecond
-	// basesFor is for how long an upload begins the bases that it needs. The other logs wait for the next point.
-	basesFor = 10 * time.Minute
+	// A point spends a turn on its chains, and one on the bases that it needs. That is all that a failure can cost.
+	shortestTurn, longestTurn = 5 * time.Second, time.Minute
+	// pauseSlack lets the pause of the cleaner outlast an upload, and some attempts that fail.
+	pauseSlack = 15 * time.Minute
+	// smallChainBytes are not worth a renewal.
+	smallChainBytes = 1 << 20
 )
 
-// errHole means that the batches after a chain have been compacted.
-var errHole = errors.New("the new batches have a hole")
+// cutLog is a log as it was at the cut. replica.Note explains its methods.
+type cutLog interface {
+	Noted() tier.Row
+	TopicPartition() types.TopicPartition
+	HighWatermark() (int64, error)
+	HasBatch(tier.Mark) (bool, error)
+	AppendBatches(dst []byte, offset, upper int64, maxBytes int) ([]byte, error)
+	BytesFrom(offset int64) int64
+	CompactedBytes() int64
+	PauseCleaner(chain *tier.Row, length time.Duration)
+	ProlongPause(chain *tier.Row, length time.Duration) bool
+	EndPause()
+	Release()
+}
 
-// uploadedMarks has the last batch of each row that this broker has made, and the leader epoch in which it has.
+// uploadedMarks has what this broker remembers of the rows that it has made.
 type uploadedMarks map[types.PartitionKey]uploadedMark
 
 type uploadedMark struct {
 	leaderEpoch int32
 	last        tier.Mark
+	chainBytes  int64
 }
 
-func marksOf(rows []tier.Row) uploadedMarks {
-	marks := make(uploadedMarks, len(rows))
-	for i := range rows {
-		if row := &rows[i]; !row.Stale {
-			marks[row.Key] = uploadedMark{leaderEpoch: row.LeaderEpoch, last: row.Last}
-		}
-	}
-	return marks
+// task is the work on one partition.
+type task struct {
+	log       cutLog
+	noted     tier.Row
+	committed int64
+	// row is in the share. next is the chain that takes its place when it has reached the log end, or nil.
+	row, next *tier.Row
+	// openBase is the Base of the unfinished chain since whose beginning the cleaner has been kept away, or 0.
+	openBase int64
+	// chainBytes estimates the size of the row's chain, if the log is compacted. A new leader begins with that of the log.
+	chainBytes int64
 }
 
 // uploader brings the rows of one broker from the point before to the cut.
 type uploader struct {
 	s        *Service
 	share    *tier.Share
-	notes    map[types.PartitionKey]*replica.Note
+	logs     map[types.PartitionKey]cutLog
 	uploaded uploadedMarks
-	began    time.Time
 	packs    *packWriter
-}
+	// spreads is false if the attempt is led by a release that keeps no unfinished base. A log is then uploaded in one go.
+	spreads bool
+	// begun has the bases that the point before has left unfinished.
+	begun           []tier.Row
+	began, deadline time.Time
 
-func newUploader(s *Service, share *tier.Share, notes map[types.PartitionKey]*replica.Note, uploaded uploadedMarks) *uploader {
-	return &uploader{s: s, share: share, notes: notes, uploaded: uploaded, began: time.Now()}
+	// The results, beside the share. leftBytes are those for which rows are stale only for lack of time.
+	marks      uploadedMarks
+	unfinished []tier.Row
+	leftBytes  int64
 }
 
 // run changes the share. It fails for the bucket, and not for a partition.
-func (u *uploader) run(ctx context.Context) error {
+func (u *uploader) run(ctx context.Context, limitBytes int) error {
 	if err := u.checkLeaders(); err != nil {
 		return err
 	}
-	if err := u.s.opts.Remote.HasMarker(ctx, u.share.Marker); err != nil {
-		return err
-	}
-	rows := u.share.Rows
-	slices.SortStableFunc(rows, func(a, b tier.Row) int { return cmp.Compare(a.BaseMs, b.BaseMs) }) // the oldest bases are renewed first
-	u.packs = newPackWriter(ctx, u.s, &u.share.Upload)
-	for i := 0; i < len(rows) && u.packs.ctx.Err() == nil; i++ {
-		note := u.notes[rows[i].Key]
-		if note == nil {
-			continue
-		}
-		if err := u.bringUp(u.packs.ctx, &rows[i], note); err != nil {
-			u.s.opts.Logger.Debug("a partition is stale in a restore point", "partition", note.TopicPartition().String(), "error", err)
-		}
-		note.Release()
-	}
-	return u.packs.close()
+	u.began = time.Now()
+	u.marks = make(uploadedMarks, len(u.logs))
+	u.packs = newPackWriter(ctx, u.s, &u.share.Upload, limitBytes)
+	chains, bases := u.survey(u.packs.ctx)
+	turn := min(max(u.s.window()/8, shortestTurn), longestTurn)
+
+	chainsBegan := time.Now()
+	broken, due := u.extendChains(u.packs.ctx, chains, turn)
+	chainsTook := time.Since(chainsBegan) // a renewal needs as long just to keep up with its log
+
+	bases = append(bases, broken...)
+	slices.SortStableFunc(bases, func(a, b *task) int { return cmp.Compare(a.offsetsAfter(a.next), b.offsetsAfter(b.next)) })
+	u.writeBases(u.packs.ctx, bases, turn)
+
+	slices.SortStableFunc(due, func(a, b *task) int { return cmp.Compare(a.renewalRank(), b.renewalRank()) })
+	u.writeBases(u.packs.ctx, due, min(u.s.interval()/2+chainsTook, u.s.window()/4))
+	return u.packs.close(ctx)
 }
 
 // checkLeaders requires that the metadata, which was read after the cut, still has all that this broker has led at the cut.
 // So no topic was deleted in between.
 func (u *uploader) checkLeaders() error {
 	rows := rowsByKey(u.share.Rows)
-	for key, note := range u.notes {
-		if row := rows[key]; row == nil || row.LeaderEpoch != note.Row.LeaderEpoch {
+	for key, log := range u.logs {
+		if row := rows[key]; row == nil || row.LeaderEpoch != log.Noted().LeaderEpoch {
 			return errors.New("a partition has got another leader, or was deleted, during the attempt")
 		}
 	}
 	return nil
 }
 
-// bringUp continues the chain of a row if it can, and otherwise begins another. The row always describes what the packs
-// have. After an error it is stale.
-func (u *uploader) bringUp(ctx context.Context, row *tier.Row, note *replica.Note) error {
-	committed, err := u.awaitCommit(ctx, note)
-	if err != nil {
-		return err
-	}
-	continues, err := u.continues(row, note)
-	if err != nil {
-		return err
-	}
-	if continues {
-		err = u.extend(ctx, row, note, committed)
-		if err == nil && !u.isDueForRenewal(row) || err != nil && !errors.Is(err, errHole) {
-			return err
+// survey divides the partitions into those whose chains go on, and those that need a base.
+func (u *uploader) survey(ctx context.Context) (chains, bases []*task) {
+	begun := rowsByKey(u.begun)
+	for i := range u.share.Rows {
+		row := &u.share.Rows[i]
+		log := u.logs[row.Key]
+		if log == nil {
+			continue
+		}
+		t := &task{log: log, noted: log.Noted(), row: row, chainBytes: u.uploaded[row.Key].chainBytes}
+		switch continues, err := u.examine(ctx, t, begun[row.Key]); {
+		case err != nil:
+			u.finish(t, err)
+		case continues:
+			chains = append(chains, t)
+		default:
+			bases = append(bases, t)
 		}
 	}
-	if note.Row.From() < committed && time.Since(u.began) > basesFor {
-		return errors.New("it waits for its base")
+	return chains, bases
+}
+
+// examine fills in a task, and reports whether the chain of its row goes on. begun may be nil.
+func (u *uploader) examine(ctx context.Context, t *task, begun *tier.Row) (bool, error) {
+	if err := u.awaitCommit(ctx, t); err != nil {
+		return false, err
 	}
-	base := tier.Row{Base: u.share.Upload.Sequence, BaseMs: time.Now().UnixMilli(), First: note.Row.From(), End: note.Row.From()}
-	err = u.extend(ctx, &base, note, committed)
-	if err == nil || row.Base == 0 { // an old chain is worth more than the beginning of a new one
-		*row = base
+	if begun != nil {
+		if continues, _ := u.continues(begun, t); continues { // otherwise it begins again
+			t.next = begun
+		}
+	}
+	newest := cmp.Or(t.next, t.row)
+	if !u.isOld(newest) && t.log.ProlongPause(newest, u.pauseLength()) {
+		t.openBase = newest.Base
+	}
+	return u.continues(t.row, t)
+}
+
+// awaitCommit finds the noted end, or the high watermark if that does not get there.
+func (u *uploader) awaitCommit(ctx context.Context, t *task) error {
+	return wait.Until(ctx, commitPoll, func() (bool, error) {
+		highWatermark, err := t.log.HighWatermark()
+		t.committed = min(highWatermark, t.noted.End)
+		return t.committed == t.noted.End || time.Since(u.began) > commitPatience, err
+	})
+}
+
+// offsetsAfter returns how many a chain lacks, which may be nil. The fewest go first, so that a large log holds up no other.
+func (t *task) offsetsAfter(chain *tier.Row) int64 {
+	if chain == nil {
+		return t.committed - t.noted.From()
+	}
+	return t.committed - chain.End
+}
+
+// renewalRank puts a renewal that has begun first, and then the oldest bases.
+func (t *task) renewalRank() int64 {
+	if t.next != nil {
+		return 0
+	}
+	return t.row.BaseMs
+}
+
+// extendChains returns the partitions that need a base after all, and those that should get a new one.
+func (u *uploader) extendChains(ctx context.Context, tasks []*task, turn time.Duration) (broken, due []*task) {
+	slices.SortStableFunc(tasks, func(a, b *task) int { return cmp.Compare(a.offsetsAfter(a.row), b.offsetsAfter(b.row)) })
+	u.deadline = time.Now().Add(turn)
+	for _, t := range tasks {
+		switch err := u.extend(ctx, t.row, t); {
+		case errors.Is(err, errHole):
+			broken = append(broken, t)
+		case err == nil && (t.next != nil || u.isOld(t.row) || t.hasOutgrownLog()):
+			due = append(due, t)
+		default:
+			u.finish(t, err)
+		}
+	}
+	return broken, due
+}
+
+func (u *uploader) isOld(chain *tier.Row) bool {
+	return time.Since(time.UnixMilli(chain.BaseMs)).Abs() >= u.s.window()
+}
+
+// hasOutgrownLog waits for twice the size, so that renewals upload no more than compaction has removed.
+func (t *task) hasOutgrownLog() bool {
+	logBytes := t.log.CompactedBytes()
+	return logBytes > 0 && t.chainBytes > 2*logBytes+smallChainBytes
+}
+
+func (u *uploader) writeBases(ctx context.Context, tasks []*task, turn time.Duration) {
+	u.deadline = time.Now().Add(turn)
+	for _, t := range tasks {
+		u.finish(t, u.writeBase(ctx, t))
+	}
+}
+
+// writeBase goes on with the next chain, or begins one. That replaces the row when it is complete.
+func (u *uploader) writeBase(ctx context.Context, t *task) (err error) {
+	if t.offsetsAfter(t.next) > 0 && time.Now().After(u.deadline) {
+		return errOutOfTime
+	}
+	if t.next != nil {
+		err = u.extend(ctx, t.next, t)
+	}
+	if t.next == nil || errors.Is(err, errHole) {
+		t.openBase = u.share.Upload.Sequence
+		t.next = &tier.Row{Base: t.openBase, BaseMs: time.Now().UnixMilli(), First: t.noted.From(), End: t.noted.From()}
+		err = u.extend(ctx, t.next, t)
+		if errors.Is(err, errOutOfTime) {
+			t.log.PauseCleaner(t.next, u.pauseLength())
+		}
+	}
+	if err == nil || t.row.Base == 0 { // an old chain is worth more than the beginning of a new one
+		*t.row = *t.next
+		t.next = nil
+		t.chainBytes = 0
 	}
 	return err
 }
 
-// awaitCommit returns the noted end, or the high watermark if that does not get there.
-func (u *uploader) awaitCommit(ctx context.Context, note *replica.Note) (committed int64, err error) {
-	err = wait.Until(ctx, commitPoll, func() (bool, error) {
-		committed, err = note.HighWatermark()
-		return committed >= note.Row.End || time.Since(u.began) > commitPatience, err
-	})
-	return min(committed, note.Row.End), err
-}
+func (u *uploader) pauseLength() time.Duration { return min(u.s.interval()+pauseSlack, u.s.window()) }
 
-// continues reports whether the chain of a row has records that the log still has, and has nothing else. The same leader
-// has cut nothing off, so only a new one reads its log for that.
-func (u *uploader) continues(row *tier.Row, note *replica.Note) (bool, error) {
-	from := note.Row.From()
-	if row.Base == 0 || from < row.First || from >= row.End || row.End > note.Row.End {
-		return false, nil
+// finish notes the results of a task, and gives its log back to retention and the cleaner.
+func (u *uploader) finish(t *task, err error) {
+	defer t.log.Release()
+	if t.row.Stale {
+		u.s.opts.Logger.Debug("a partition is stale in a restore point", "partition", t.log.TopicPartition().String(), "error", err)
+	} else {
+		u.marks[t.row.Key] = uploadedMark{leaderEpoch: t.row.LeaderEpoch, last: t.row.Last, chainBytes: max(t.chainBytes, t.log.CompactedBytes())}
 	}
-	if u.uploaded[row.Key] == (uploadedMark{leaderEpoch: note.Row.LeaderEpoch, last: row.Last}) {
-		return true, nil
+	if !errors.Is(err, errOutOfTime) {
+		t.log.EndPause()
+		return
 	}
-	if row.Last.End != row.End {
-		return false, nil
+	if t.next != nil {
+		u.unfinished = append(u.unfinished, *t.next)
 	}
-	return note.HasBatch(row.Last)
-}
-
-// isDueForRenewal spreads the renewals over the points, so that they still come about once in an interval.
-func (u *uploader) isDueForRenewal(row *tier.Row) bool {
-	ageMs := time.Now().UnixMilli() - row.BaseMs
-	return max(ageMs, -ageMs) >= u.s.Config().KeepMs && time.Since(u.began) < u.s.interval()/2
-}
-
-// extend adds the batches from the end of a row up to end. Only the base of a chain may have holes.
-func (u *uploader) extend(ctx context.Context, row *tier.Row, note *replica.Note, end int64) error {
-	noted := note.Row
-	row.Key, row.LeaderEpoch, row.Start = noted.Key, noted.LeaderEpoch, noted.Start
-	row.TieredID, row.Tiered, row.Epochs = noted.TieredID, noted.Tiered, noted.Epochs
-	row.Stale = true
-	for row.End < end {
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		if err := u.addPiece(row, note, end); err != nil {
-			return err
-		}
+	if t.row.Stale {
+		u.leftBytes += max(1, t.log.BytesFrom(max(cmp.Or(t.next, t.row).End, t.noted.From())))
 	}
-	row.Stale = row.End != noted.End
-	return nil
-}
-
-func (u *uploader) addPiece(row *tier.Row, note *replica.Note, end int64) error {
-	isBase := row.Base == u.share.Upload.Sequence
-	read, err := u.packs.fill(func(pack []byte) ([]byte, error) {
-		return note.AppendBatches(pack, row.End, end, min(pieceBytes, u.packs.limitBytes))
-	})
-	if err != nil {
-		return err
-	}
-	run, err := wholeBatches(read, row.End, end)
-	if err != nil {
-		return err
-	}
-	if run.sizeBytes == 0 { // compaction has left nothing up to the end
-		run = batchRun{end: end, last: row.Last, hasHole: true}
-	}
-	if run.hasHole && !isBase {
-		return errHole
-	}
-	u.packs.add(tier.NewPiece(row, run.end, read[:run.sizeBytes]))
-	row.End = run.end
-	row.Last = run.last
-	row.Newest = u.share.Upload.Sequence
-	return nil
-}
-
-// batchRun describes the whole batches at the beginning of some bytes.
-type batchRun struct {
-	sizeBytes int
-	end       int64
-	last      tier.Mark
-	hasHole   bool
-}
-
-// wholeBatches verifies the batches that were read from offset from, as far as they end at or below end.
-func wholeBatches(read []byte, from, end int64) (batchRun, error) {
-	run := batchRun{end: from}
-	for b, err := range record.Batches(read) {
-		if errors.Is(err, record.ErrShort) && run.sizeBytes > 0 {
-			break
-		}
-		if err == nil {
-			err = b.Verify()
-		}
-		if err != nil {
-			return run, fmt.Errorf("the local batch at offset %d is damaged: %w", run.end, err)
-		}
-		if b.BaseOffset() >= end {
-			break
-		}
-		if b.IsPlaceholder() { // it looks like a batch that the cleaner has emptied
-			return run, fmt.Errorf("a full disk has deleted the records from offset %d", run.end)
-		}
-		if b.NextOffset() <= run.end || b.NextOffset() > end || run.sizeBytes > 0 && b.BaseOffset() < run.end {
-			return run, fmt.Errorf("the local batch at offset %d has offsets that do not fit", run.end)
-		}
-		run.hasHole = run.hasHole || b.BaseOffset() > run.end || b.Count() <= b.LastOffsetDelta()
-		run.sizeBytes += len(b)
-		run.end = b.NextOffset()
-		run.last = tier.MarkOf(b)
-	}
-	return run, nil
 }

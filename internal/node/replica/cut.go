@@ -11,13 +11,10 @@ import (
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
-// MaxHold is the longest time for which a cut makes appends wait.
-const MaxHold = 50 * time.Millisecond
-
 // Errors of a cut. A later one may succeed.
 var (
 	ErrMetadataChanges = errors.New("the broker is applying a change of the metadata")
-	ErrHeldTooLong     = errors.New("the broker has held its appends for 50 ms, and has gone on")
+	ErrHeldTooLong     = errors.New("the broker has held its appends for as long as it may, and has gone on")
 )
 
 // Cut finds the start and the end of each log that this broker leads, for a restore point.
@@ -54,9 +51,9 @@ type Note struct {
 	Row tier.Row
 }
 
-// Hold begins a cut. Appends and DeleteRecords wait until Finish, End or MaxHold. The caller has one cut at a time, and
+// Hold begins a cut. Appends and DeleteRecords wait until Finish, End or the limit. The caller has one cut at a time, and
 // must End it.
-func (m *Manager) Hold() (*Cut, error) {
+func (m *Manager) Hold(limit time.Duration) (*Cut, error) {
 	// A partition that is just becoming a leader could still copy what another broker appends beyond the cut.
 	if !m.applyMu.TryLock() {
 		return nil, ErrMetadataChanges
@@ -70,7 +67,7 @@ func (m *Manager) Hold() (*Cut, error) {
 		}
 		return -1
 	}
-	c.timer = time.AfterFunc(MaxHold, func() { c.letGo() })
+	c.timer = time.AfterFunc(limit, func() { c.letGo() })
 	m.cut.Store(c)
 	return c, nil
 }
@@ -166,6 +163,40 @@ func (n *Note) TopicPartition() types.TopicPartition { return n.led.p.tp.TopicPa
 
 // Release lets retention and the cleaner work on the log again.
 func (n *Note) Release() { n.keeper.Release(n.log) }
+
+// Noted returns Row.
+func (n *Note) Noted() tier.Row { return n.Row }
+
+// BytesFrom returns the size that the log has now from offset on, or 0 if it cannot be read.
+func (n *Note) BytesFrom(offset int64) int64 {
+	sizeBytes, _ := n.log.BytesFrom(offset)
+	return sizeBytes
+}
+
+// CompactedBytes returns the size of a compacted log, and 0 for any other.
+func (n *Note) CompactedBytes() int64 {
+	if !n.log.IsCompacted() {
+		return 0
+	}
+	return n.log.SizeBytes()
+}
+
+func (n *Note) pauseID(chain *tier.Row) log.PauseID {
+	return log.PauseID{LeaderEpoch: n.Row.LeaderEpoch, Base: chain.Base, BaseMs: chain.BaseMs}
+}
+
+// PauseCleaner keeps the cleaner away after Release, for a chain whose base has begun at this cut.
+func (n *Note) PauseCleaner(chain *tier.Row, length time.Duration) {
+	n.log.PauseCleaner(n.pauseID(chain), length.Milliseconds())
+}
+
+// ProlongPause reports whether the cleaner has been kept away since that chain began, and if so goes on with that.
+func (n *Note) ProlongPause(chain *tier.Row, length time.Duration) bool {
+	return n.log.ProlongPause(n.pauseID(chain), length.Milliseconds())
+}
+
+// EndPause undoes PauseCleaner.
+func (n *Note) EndPause() { n.log.EndPause() }
 
 // with calls do while this broker leads in the noted epoch, so that nothing has truncated the log.
 func (n *Note) with(do func() error) error {

@@ -6,11 +6,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
+
+const holdLimit = 70 * time.Millisecond
 
 // withHeldLog runs a test in virtual time, on a broker that has three records in a log and has begun a cut.
 func withHeldLog(t *testing.T, test func(r *rig, tp types.TopicIDPartition, cut *Cut)) {
@@ -22,7 +25,7 @@ func withHeldLog(t *testing.T, test func(r *rig, tp types.TopicIDPartition, cut 
 		for range 3 {
 			r.mustProduce(-1, tp, batchOf(t, 1, "before"))
 		}
-		cut, err := r.m.Hold()
+		cut, err := r.m.Hold(holdLimit)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -64,10 +67,41 @@ func TestWhatACutHasHeldIsBeyondItAndTheLogStaysReadableAsItWas(t *testing.T) {
 	})
 }
 
+func TestRetentionWaitsForAnUploadOnlyForMinutes(t *testing.T) {
+	withHeldLog(t, func(r *rig, tp types.TopicIDPartition, cut *Cut) {
+		l, _ := r.m.logs.Get(tp.TopicPartition())
+		cut.Finish()
+		l.IncrementLogStartOffset(3)
+		for _, isKept := range []bool{true, false} {
+			if _, err := l.DeleteOldSegments(0); err != nil || (l.SizeBytes() > 0) != isKept {
+				r.t.Errorf("the log has %d bytes, and should be kept: %v; %v", l.SizeBytes(), isKept, err)
+			}
+			time.Sleep(3 * time.Minute)
+		}
+	})
+}
+
+func TestAPauseOfTheCleanerCountsOnlyForItsBaseAndWithoutABreak(t *testing.T) {
+	withHeldLog(t, func(r *rig, tp types.TopicIDPartition, cut *Cut) {
+		notes, _ := cut.Finish()
+		note, base := notes[tp.Key()], &tier.Row{Base: 1}
+		note.PauseCleaner(base, time.Minute)
+		if note.ProlongPause(&tier.Row{Base: 2}, time.Minute) {
+			r.t.Error("it counts for another base")
+		}
+		for _, gap := range []time.Duration{50 * time.Second, 50 * time.Second, 70 * time.Second} {
+			time.Sleep(gap)
+			if got := note.ProlongPause(base, time.Minute); got != (gap < time.Minute) {
+				r.t.Errorf("after %v, it counts: %v", gap, got)
+			}
+		}
+	})
+}
+
 func TestACutThatNobodyReleasesLetsProducersGoOnAndIsVoid(t *testing.T) {
 	withHeldLog(t, func(r *rig, tp types.TopicIDPartition, cut *Cut) {
 		r.mustProduce(-1, tp, batchOf(r.t, 1, "held"))
-		if _, err := cut.Finish(); !errors.Is(err, ErrHeldTooLong) || cut.Held() != MaxHold {
+		if _, err := cut.Finish(); !errors.Is(err, ErrHeldTooLong) || cut.Held() != holdLimit {
 			r.t.Errorf("after %v of virtual time, the cut ends with %v", cut.Held(), err)
 		}
 	})

@@ -43,6 +43,7 @@ func (b *brokerRole) backupSample() (telemetry.BackupSample, bool) {
 	return telemetry.BackupSample{
 		Takes: answer.Takes, AgeMs: answer.AgeMs, AgeLimitMs: backupreport.AgeLimitMs(b.backups.Config().IntervalMs),
 		LastHold: stats.LastHold, UploadedBytes: stats.UploadedBytes,
+		BacklogMs: answer.Backlog.AgeMs, BacklogBytes: answer.Backlog.SizeBytes, IsHeld: answer.Held,
 	}, answer.Enabled
 }
 

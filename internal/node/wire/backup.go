@@ -36,6 +36,8 @@ type BackupRequest struct {
 	Attempt uint64
 	Step    BackupStep
 	Share   []byte
+	// Notes may be nil. They come last, where a release that does not know them reads no further.
+	Notes []byte
 }
 
 // ResponseKind implements kmsg.Request.
@@ -45,7 +47,7 @@ func (*BackupRequest) ResponseKind() kmsg.Response { return &BackupResponse{} }
 func (r *BackupRequest) AppendTo(dst []byte) []byte {
 	dst = kbin.AppendInt64(dst, int64(r.Attempt))
 	dst = kbin.AppendInt8(dst, int8(r.Step))
-	return kbin.AppendNullableBytes(dst, r.Share)
+	return append(kbin.AppendNullableBytes(dst, r.Share), r.Notes...)
 }
 
 // ReadFrom implements kmsg.Request. The share points into src.
@@ -54,6 +56,7 @@ func (r *BackupRequest) ReadFrom(src []byte) error {
 	r.Attempt = uint64(b.Int64())
 	r.Step = BackupStep(b.Int8())
 	r.Share = b.NullableBytes()
+	r.Notes = append([]byte(nil), b.Src...)
 	if err := b.Complete(); err != nil {
 		return fmt.Errorf("%w: a request for a restore point: %w", ErrMalformed, err)
 	}
@@ -69,6 +72,8 @@ type BackupResponse struct {
 	MetadataOffset int64
 	// Share answers BackupUpload. It is nil while the broker is at work.
 	Share []byte
+	// Notes are like those of the request.
+	Notes []byte
 }
 
 // RequestKind implements kmsg.Response.
@@ -79,7 +84,7 @@ func (r *BackupResponse) AppendTo(dst []byte) []byte {
 	dst = kbin.AppendInt16(dst, r.ErrorCode)
 	dst = kbin.AppendNullableString(dst, r.ErrorMessage)
 	dst = kbin.AppendInt64(dst, r.MetadataOffset)
-	return kbin.AppendNullableBytes(dst, r.Share)
+	return append(kbin.AppendNullableBytes(dst, r.Share), r.Notes...)
 }
 
 // ReadFrom implements kmsg.Response. The share points into src.
@@ -89,5 +94,6 @@ func (r *BackupResponse) ReadFrom(src []byte) error {
 	r.ErrorMessage = b.NullableString()
 	r.MetadataOffset = b.Int64()
 	r.Share = b.NullableBytes()
+	r.Notes = append([]byte(nil), b.Src...)
 	return b.Complete()
 }

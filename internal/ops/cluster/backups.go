@@ -30,7 +30,10 @@ type Backups struct {
 	AgeMs      int64 `json:"age_ms,omitempty"`
 	AgeLimitMs int64 `json:"age_limit_ms,omitempty"`
 	// Failure says why the last attempt has made no whole point.
-	Failure string `json:"failure,omitempty"`
+	Failure string            `json:"failure,omitempty"`
+	Left    backupreport.Left `json:"left,omitzero"`
+	// Backlog is set if it has lasted beyond AgeLimitMs.
+	Backlog backupreport.Backlog `json:"backlog,omitzero"`
 }
 
 // Backups asks the live brokers. It returns nil and no gap unless one of them tells of either setting. So it is quiet
@@ -90,6 +93,10 @@ func backupsOf(brokers []int32, answers []answer[backupreport.Answer]) cover.Rea
 		b.AgeMs = first.value.AgeMs
 		b.AgeLimitMs = backupreport.AgeLimitMs(first.value.IntervalMs)
 		b.Failure = first.value.Failure
+		b.Left = first.value.Left
+		if first.value.Backlog.AgeMs > b.AgeLimitMs {
+			b.Backlog = first.value.Backlog
+		}
 		if whole := first.value.Whole; whole != nil {
 			b.Newest = time.UnixMilli(whole.TimeMs).UTC()
 		}
@@ -115,14 +122,32 @@ func (b *Backups) Problems() []string {
 	return []string{fmt.Sprintf("the newest whole restore point is %s old%s", b.Age(), b.reason())}
 }
 
+func describeLeft(left backupreport.Left) string {
+	return fmt.Sprintf("%s are left to upload, which takes about %s", words.Bytes(left.SizeBytes), words.Time(time.Duration(left.TimeMs)*time.Millisecond))
+}
+
+func describeBacklog(b backupreport.Backlog) string {
+	text := "the deletion of expired restore points has not got done for " + words.Time(time.Duration(b.AgeMs)*time.Millisecond)
+	if b.SizeBytes > 0 {
+		text += ", with " + words.Bytes(b.SizeBytes) + " to go"
+	}
+	if b.Failure != "" {
+		text += ": " + b.Failure
+	}
+	return text
+}
+
 func (b *Backups) reason() string {
+	if b.Failure == "" && b.Left.SizeBytes > 0 {
+		return "; " + describeLeft(b.Left)
+	}
 	if b.Failure == "" {
 		return fmt.Sprintf("; broker %d reports no failure, so an upload may still be under way", b.Broker)
 	}
 	return fmt.Sprintf("; the last attempt of broker %d says: %s", b.Broker, b.Failure)
 }
 
-// Warnings tells of a hold, and of failures while no point is known: the age then begins again with each start of the
+// Warnings tells of a hold, of a backlog, and of failures while no point is known: the age then begins again with each start of the
 // broker, and proves little. flags follow the command that it names. b may be nil.
 func (b *Backups) Warnings(flags string) (all []string) {
 	if b == nil {
@@ -130,6 +155,9 @@ func (b *Backups) Warnings(flags string) (all []string) {
 	}
 	if b.Newest.IsZero() && b.Failure != "" && len(b.Problems()) == 0 {
 		all = append(all, "no whole restore point is known yet"+b.reason())
+	}
+	if b.Backlog.AgeMs > 0 {
+		all = append(all, describeBacklog(b.Backlog))
 	}
 	if b.Held {
 		all = append(all, fmt.Sprintf("the setting %[1]s stops retention, compaction, the expiry of committed offsets and mirrors, so the disks fill: "+

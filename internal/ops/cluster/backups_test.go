@@ -24,6 +24,9 @@ func TestWhatIsSaidOfRestorePoints(t *testing.T) {
 	old := told{err: backupreport.ErrNotTold}
 	denied := told{err: kerr.ClusterAuthorizationFailed}
 	silent := told{err: &SilentError{Broker: 1}}
+	behind, uploading := taker(100, 0, point, ""), taker(100, 360_000, nil, "")
+	behind.value.Backlog = backupreport.Backlog{AgeMs: 360_000, SizeBytes: 1, Failure: "denied"}
+	uploading.value.Left = backupreport.Left{SizeBytes: 1 << 30, TimeMs: 660_000}
 	for name, c := range map[string]struct {
 		first, second         told
 		isQuiet               bool
@@ -42,6 +45,8 @@ func TestWhatIsSaidOfRestorePoints(t *testing.T) {
 		"the taker has it off":  {second: on, problem: "backup.enable=false"},
 		"the taker is silent":   {first: silent, second: on, gap: "has not answered"},
 		"the taker is unknown":  {first: on, second: on, gap: "a lower id"},
+		"a backlog":             {first: behind, warning: "to go: denied"},
+		"progress":              {first: uploading, problem: "left to upload, which takes about 11 min"},
 		"a hold":                {second: told{value: backupreport.Answer{Held: true}}, warning: `"tidemark config unset --cluster restore.hold -b k:1"`},
 	} {
 		b, gaps := cover.Seen(backupsOf([]int32{1, 2}, []told{c.first, c.second}))

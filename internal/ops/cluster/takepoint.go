@@ -31,7 +31,7 @@ const (
 )
 
 // TakePoint asks for a restore point, and waits for a whole one whose instant is after the call. waiting is told the
-// first reason for a delay.
+// first reason for a delay, and the progress of a long upload.
 func (r *Reader) TakePoint(ctx context.Context, waiting func(reason error)) (TakenPoint, error) {
 	order := pointOrder{nodes: r.Nodes, ask: r.askBackups}
 	return order.await(ctx, waiting)
@@ -47,13 +47,19 @@ type pointOrder struct {
 	process   uint32
 	// attempt is the number of the first one that has begun after the request. It is 0 until the request is placed.
 	attempt int64
+	// left is from the last answer.
+	left backupreport.Left
 }
 
 func (o *pointOrder) await(ctx context.Context, waiting func(reason error)) (taken TakenPoint, err error) {
 	var reason error // the last one for which there is no point
 	var troubledSince time.Time
 	err = wait.Until(ctx, pointPoll, func() (bool, error) {
+		before := o.left
 		point, err := o.step(ctx)
+		if o.left != before && o.left.SizeBytes > 0 {
+			waiting(errors.New(describeLeft(o.left)))
+		}
 		switch {
 		case point != nil:
 			taken = TakenPoint{ClusterID: o.clusterID, Sequence: point.Sequence, At: time.UnixMilli(point.TimeMs).UTC()}
@@ -102,6 +108,7 @@ func (o *pointOrder) step(ctx context.Context) (*backupreport.Point, error) {
 		o.broker = nodes.Brokers[0].ID
 	}
 	a, err := o.ask(ctx, o.broker, backupreport.Question{Now: !isPlaced})
+	o.left = a.Left
 	switch {
 	case err != nil:
 	case !a.Enabled:
@@ -116,7 +123,7 @@ func (o *pointOrder) step(ctx context.Context) (*backupreport.Point, error) {
 		err = errors.New("it has started again")
 	case a.Succeeded >= o.attempt && a.Whole != nil:
 		return a.Whole, nil
-	case a.Ended >= o.attempt:
+	case a.Ended >= o.attempt && a.Left.SizeBytes == 0:
 		return nil, fmt.Errorf("broker %d: %s", o.broker, a.Failure)
 	default:
 		return nil, nil

@@ -13,7 +13,7 @@ func init() {
 			{"storage/log/retention.go", "if l.keepsOldSegments() {", "if l.keepsOldSegments() && !BROKEN {"},
 		}},
 		Sabotage{"chain-over-hole", Rule, "begin no new base where the cleaner has been in the new batches", []edit{
-			{"backup/upload.go", "if run.hasHole && !isBase {", "if run.hasHole && !isBase && !BROKEN {"},
+			{"backup/chain.go", "if run.hasHole && !isBase {", "if run.hasHole && !isBase && !BROKEN {"},
 		}},
 		Sabotage{"early-slice-deletion", Rule, "delete dropped slices that a restore point needs", []edit{
 			{"storage/remote/points.go", "case needs == nil:", "case needs == nil || BROKEN:"},

@@ -1,6 +1,8 @@
 package log
 
 import (
+	"sync/atomic"
+
 	"github.com/tidemark-io/tidemark/internal/node/storage/segments"
 	"github.com/tidemark-io/tidemark/internal/node/wire"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
@@ -9,6 +11,21 @@ import (
 // A restore point notes the start and the end of each log, and reads the batches between them later. This file keeps the
 // segments as they are until then. Otherwise DeleteRecords could remove what a commit in the point has not reached, and the
 // cleaner could remove a record because of one that the point lacks.
+
+// Retention waits for restore points no longer than this. A log is oversized at twice its retention.bytes, and a segment.
+const (
+	retentionWaitsMs = 120_000
+	oversizedWaitsMs = 10_000
+)
+
+// keeping is the state of one log.
+type keeping struct {
+	// releasedBy is the number of the last Keeper that has released the log.
+	releasedBy atomic.Int64
+	pause      atomic.Pointer[cleanerPause]
+	// refusedMs is the uptime since which retention has found the log kept each time, or nil. Log.files guards it.
+	refusedMs *int64
+}
 
 // Keeper keeps retention and the cleaner away from all logs that it has not released. What they have begun goes on.
 type Keeper struct {
@@ -26,7 +43,7 @@ func (m *Manager) KeepSegments() Keeper {
 // Release lets retention and the cleaner work on l again.
 func (k Keeper) Release(l *Log) {
 	if k.m.keeper.Load() == k.number {
-		l.releasedBy.Store(k.number)
+		l.kept.releasedBy.Store(k.number)
 	}
 }
 
@@ -46,14 +63,66 @@ func (k Keeper) End() {
 	}
 }
 
-func (l *Log) isKept() bool {
+func (l *Log) hasKeeper() bool {
 	keeper := l.home.m.keeper.Load()
-	return keeper != 0 && l.releasedBy.Load() != keeper
+	return keeper != 0 && l.kept.releasedBy.Load() != keeper
 }
 
-// keepsOldSegments is false on a disk that takes no records, because producers come before a restore point. ReadKept then
-// notices what is gone.
-func (l *Log) keepsOldSegments() bool { return l.isKept() && l.home.m.o.Admit(l.home.dir.Path) == nil }
+// isKept reports whether the cleaner must stay away. It looks at the pause last, which begins before a Keeper ends.
+func (l *Log) isKept() bool { return l.hasKeeper() || l.lasts(l.kept.pause.Load()) }
+
+// keepsOldSegments is false when retention has waited long enough, and on a disk that takes no records, because producers
+// come before a restore point. ReadKept then notices what is gone. The caller holds l.files.
+func (l *Log) keepsOldSegments() bool {
+	if !l.hasKeeper() {
+		l.kept.refusedMs = nil
+		return false
+	}
+	nowMs := l.home.m.o.Uptime()
+	if l.kept.refusedMs == nil {
+		l.kept.refusedMs = &nowMs
+	}
+	waitsMs := int64(retentionWaitsMs)
+	if cfg := l.cfg.Load(); cfg.RetentionBytes >= 0 && (l.SizeBytes()-int64(cfg.SegmentBytes))/2 > cfg.RetentionBytes {
+		waitsMs = oversizedWaitsMs
+	}
+	return nowMs-*l.kept.refusedMs < waitsMs && !l.DiskIsFull()
+}
+
+// PauseID names the base for which the cleaner pauses, and the leader that uploads it.
+type PauseID struct {
+	LeaderEpoch  int32
+	Base, BaseMs int64
+}
+
+type cleanerPause struct {
+	id      PauseID
+	untilMs int64
+}
+
+func (l *Log) lasts(p *cleanerPause) bool { return p != nil && l.home.m.o.Uptime() < p.untilMs }
+
+// PauseCleaner keeps the cleaner away beyond the end of the Keeper, for a base that takes several points.
+func (l *Log) PauseCleaner(id PauseID, lengthMs int64) {
+	l.kept.pause.Store(&cleanerPause{id: id, untilMs: l.home.m.o.Uptime() + lengthMs})
+}
+
+// ProlongPause reports whether that pause has lasted until now, and if so lets it last for lengthMs from now on.
+func (l *Log) ProlongPause(id PauseID, lengthMs int64) bool {
+	old := l.kept.pause.Load()
+	if !l.lasts(old) || old.id != id {
+		return false
+	}
+	isProlonged := l.kept.pause.CompareAndSwap(old, &cleanerPause{id: id, untilMs: l.home.m.o.Uptime() + lengthMs})
+	if isProlonged && !l.lasts(old) { // the cleaner may have come in between
+		l.EndPause()
+		return false
+	}
+	return isProlonged
+}
+
+// EndPause ends any pause of the cleaner.
+func (l *Log) EndPause() { l.kept.pause.Store(nil) }
 
 // ReadKept is like Read for a copy, with at least one batch. But it also serves the records below the log start, as long as
 // the segments have them. File is nil if compaction has left nothing below upper.

@@ -117,8 +117,8 @@ type Log struct {
 	rolled atomic.Bool
 	// keepTombstones: see KeepTombstones.
 	keepTombstones atomic.Bool
-	// releasedBy is the number of the last Keeper that has released the log.
-	releasedBy atomic.Int64
+	// kept is what restore points want of the log.
+	kept keeping
 	// future is the copy that is being made in another data directory, or nil.
 	future atomic.Pointer[Future]
 	// dirty is set while the log is on its data directory's list for the next checkpoint.

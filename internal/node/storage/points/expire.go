@@ -5,14 +5,9 @@ import (
 	"errors"
 	"slices"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 )
-
-// marksAtOnce is how many marks are on their way.
-const marksAtOnce = 16
 
 // expire deletes the points that have left the window and have no pin, and returns the others. pins.go explains the order.
 func (b Bucket) expire(ctx context.Context, window tier.Window, listed []tier.ListedPoint) ([]tier.ListedPoint, error) {
@@ -55,23 +50,19 @@ func withoutPinned(listed []tier.ListedPoint, flags map[string]flag, window tier
 }
 
 func (b Bucket) mark(ctx context.Context, expired []tier.ListedPoint, flags map[string]flag) error {
-	var marking errgroup.Group
-	marking.SetLimit(marksAtOnce)
-	for _, p := range expired {
-		if _, isMarked := flags[markName(p.PointName)]; isMarked {
-			continue
+	return objstore.Each(ctx, len(expired), func(ctx context.Context, i int) error {
+		name := markName(expired[i].PointName)
+		if _, isMarked := flags[name]; isMarked {
+			return nil
 		}
-		marking.Go(func() error {
-			return Retry(ctx, func() error {
-				err := b.Store.Put(ctx, tier.PointFolder(b.ClusterID)+markName(p.PointName), objstore.Bytes(nil))
-				if errors.Is(err, objstore.ErrFull) { // it takes no pin either, and only deletions make room
-					return nil
-				}
-				return err
-			})
+		return Retry(ctx, func() error {
+			err := b.Store.Put(ctx, tier.PointFolder(b.ClusterID)+name, objstore.Bytes(nil))
+			if errors.Is(err, objstore.ErrFull) { // it takes no pin either, and only deletions make room
+				return nil
+			}
+			return err
 		})
-	}
-	return marking.Wait()
+	})
 }
 
 // spentFlags returns the keys of the flags whose points are gone. A pin that holds may be for a point that is newer than the
@@ -91,10 +82,5 @@ func (b Bucket) spentFlags(flags map[string]flag, kept []tier.ListedPoint, windo
 }
 
 func (b Bucket) deleteAll(ctx context.Context, keys []string) error {
-	for _, key := range keys {
-		if err := b.Store.Delete(ctx, key); err != nil {
-			return err
-		}
-	}
-	return nil
+	return Retry(ctx, func() error { return objstore.DeleteAll(ctx, b.Store, keys) })
 }

@@ -26,6 +26,8 @@ type Notes struct {
 	Settings map[string]string `json:"settings,omitempty"`
 	// KeepMs is backup.keep.ms on the broker that has taken the point. It is 0 for a release that knows no pins.
 	KeepMs int64 `json:"keep_ms"`
+	// Bases is a tier.Share with the new chains that are unfinished. The point names their uploads, and no restore reads them.
+	Bases []byte `json:"bases,omitempty"`
 }
 
 // AddTo puts the notes into a point that has its name.

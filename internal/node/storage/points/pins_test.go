@@ -48,7 +48,7 @@ func (s *interrupted) List(ctx context.Context, folder string) (entries []objsto
 }
 
 func (h *history) prune(b Bucket) {
-	h.must(b.Prune(context.Background(), h.packs(), h.listed(), keepMs, h.nowMs))
+	h.must(b.Prune(context.Background(), h.packs(), h.listed(), keepMs, h.nowMs, func(int64) {}))
 }
 
 func (h *history) passWindows(n int) {

@@ -143,7 +143,7 @@ func TestPruningLeavesEveryListedPointWholeAndNoOldPackThatNoneNeeds(t *testing.
 		for range rapid.IntRange(1, 15).Draw(t, "points") {
 			h.nowMs += rapid.Int64Range(1, 70).Draw(t, "pause")
 			h.take()
-			h.must(h.Prune(context.Background(), h.packs(), h.listed(), keepMs, h.nowMs))
+			h.prune(h.Bucket)
 		}
 		isNeeded := map[tier.Attempt]bool{}
 		for _, l := range h.listed() {

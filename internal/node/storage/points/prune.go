@@ -56,8 +56,8 @@ func (packs Packs) Incomplete(uploads []tier.Upload) (lacking []tier.Upload) {
 }
 
 // Prune deletes the points that have expired, and then the packs that no other point needs. List the packs first, so that
-// the points of all finished attempts are among listed.
-func (b Bucket) Prune(ctx context.Context, packs Packs, listed []tier.ListedPoint, keepMs, nowMs int64) error {
+// the points of all finished attempts are among listed. backlog is told the size of the packs that have yet to go.
+func (b Bucket) Prune(ctx context.Context, packs Packs, listed []tier.ListedPoint, keepMs, nowMs int64, backlog func(sizeBytes int64)) error {
 	window := tier.Window{KeepMs: keepMs, NowMs: nowMs}
 	for _, p := range listed {
 		window.StoreMs = max(window.StoreMs, p.WrittenMs)
@@ -78,26 +78,36 @@ func (b Bucket) Prune(ctx context.Context, packs Packs, listed []tier.ListedPoin
 	if err != nil {
 		return err
 	}
-	return b.deletePacks(ctx, packs, func(a tier.Attempt, writtenMs int64) bool {
+	return b.deletePacks(ctx, packs, backlog, func(a tier.Attempt, writtenMs int64) bool {
 		return !isNeeded[a] && window.HasLeft(a, writtenMs)
 	})
 }
 
-// Abandon deletes the packs of an attempt whose point will never be written.
-func (b Bucket) Abandon(ctx context.Context, failed tier.Attempt) error {
-	packs, err := b.ListPacks(ctx)
-	if err != nil {
-		return err
-	}
-	return b.deletePacks(ctx, packs, func(a tier.Attempt, _ int64) bool { return a == failed })
+// Abandon deletes the packs of attempts whose points will never be written.
+func (b Bucket) Abandon(ctx context.Context, packs Packs, failed []tier.Attempt) error {
+	return b.deletePacks(ctx, packs, func(int64) {}, func(a tier.Attempt, _ int64) bool { return slices.Contains(failed, a) })
 }
 
-func (b Bucket) deletePacks(ctx context.Context, packs Packs, mayGo func(a tier.Attempt, writtenMs int64) bool) error {
+// packsPerDeletion is what S3 takes in one request.
+const packsPerDeletion = 1000
+
+func (b Bucket) deletePacks(ctx context.Context, packs Packs, backlog func(int64), mayGo func(a tier.Attempt, writtenMs int64) bool) error {
+	var going Packs
+	var leftBytes int64
 	for _, e := range packs {
-		if attempt, isPack := tier.AttemptOfPack(e.Name); !isPack || !mayGo(attempt, writtenMs(e)) {
-			continue
+		if attempt, isPack := tier.AttemptOfPack(e.Name); isPack && mayGo(attempt, writtenMs(e)) {
+			going = append(going, e)
+			leftBytes += e.SizeBytes
 		}
-		if err := b.Store.Delete(ctx, tier.PackFolder(b.ClusterID)+e.Name); err != nil {
+	}
+	for batch := range slices.Chunk(going, packsPerDeletion) {
+		backlog(leftBytes)
+		keys := make([]string, len(batch))
+		for i, e := range batch {
+			keys[i] = tier.PackFolder(b.ClusterID) + e.Name
+			leftBytes -= e.SizeBytes
+		}
+		if err := b.deleteAll(ctx, keys); err != nil {
 			return err
 		}
 	}

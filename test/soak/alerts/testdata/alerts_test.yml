@@ -327,6 +327,20 @@ tests:
       - {series: 'tidemark_tiered_reads_failing{topic="clicks",partition="0",cause="damaged"}', values: 1x20}
     promql_expr_test:
       - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="TieredReadsFail"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'tidemark_restore_hold{instance="a"}', values: 1x370}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 5h, exp_samples: []}
+      - {expr: *firing, eval_time: 370m, exp_samples: [{labels: '{alertname="RestoreHoldForgotten"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'tidemark_backup_backlog_seconds{instance="a"}', values: 3300+60x20}
+      - {series: 'tidemark_backup_age_seconds{instance="a"}', values: 30x20}
+      - {series: 'tidemark_backup_age_limit_seconds{instance="a"}', values: 600x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 10m, exp_samples: []}
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="RestorePointsPileUp"}', value: 1}]}
   - name: the age of a restore point outlasts a change of the broker that takes them
     interval: 1m
     input_series:
