@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/tidemark-io/tidemark/internal/extension/backupreport"
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
@@ -101,6 +102,10 @@ func explainLink(r mirroring.Report) (why, fix string) {
 		return "the source does not let its leader read the topic",
 			"at the source, allow the user of " + file + " Read and Describe on the topic"
 	case mirroring.LinkBlocked:
+		if strings.Contains(r.Detail, backupreport.HoldSetting) {
+			return "a restore has stopped all mirrors",
+				"when you have looked at the restored cluster, run \"tidemark config unset --cluster " + backupreport.HoldSetting + "\""
+		}
 		return "its leader cannot append: too few replicas are in sync, or the disk is full",
 			"see \"tidemark cluster describe\""
 	case mirroring.LinkUnavailable:

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/backupreport"
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/replica"
@@ -188,10 +189,14 @@ func (s *Service) FetchedBytes() map[string]int64 {
 func (s *Service) Report(tp types.TopicPartition) (mirroring.Report, bool) {
 	m, r, leads := s.opts.Replicas.MirrorReport(tp)
 	s.mu.Lock()
-	t := s.tasks[m]
+	t, held := s.tasks[m], s.held
 	s.mu.Unlock()
 	if t != nil && (!t.ended.Load() || !r.State.Copies()) {
 		t.describe(&r)
+	}
+	if held && r.State.Copies() {
+		r.Link = mirroring.LinkBlocked
+		r.Detail = backupreport.HoldSetting + " is set"
 	}
 	return r, leads
 }
