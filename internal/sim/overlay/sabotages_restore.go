@@ -21,6 +21,9 @@ func init() {
 		Sabotage{"early-prune", Rule, "delete the packs of an expired point, although later ones continue it", []edit{
 			{"storage/points/prune.go", "isNeeded[u.Attempt] = true", "if !BROKEN { $0 }"},
 		}},
+		Sabotage{"no-pins", Rule, "delete a restore point that is being restored", []edit{
+			{"storage/points/expire.go", "isPinned[f.point] = true", "if !BROKEN { $0 }"},
+		}},
 		Sabotage{"last-attempt", Rule, "take no restore point after an attempt that has failed", []edit{
 			{"backup/service.go", "timer.Reset(pauses.Next())", "if !BROKEN { $0 }"},
 		}},

@@ -75,9 +75,9 @@ func (w *world) hasBackups() bool { return w.hasInAnyTheme("backups", 15) }
 
 func (w *world) usesBucket() bool { return w.hasTieredTopics() || w.hasBackups() }
 
-// pointsStayFor is longer in a rehearsal, whose point must not expire while it is restored.
+// pointsStayFor is longer in the rehearsals that do not count on a pin.
 func (w *world) pointsStayFor() time.Duration {
-	if w.hasRehearsal() {
+	if w.hasRehearsal() && !w.restoresBesideExpiry() {
 		return time.Hour
 	}
 	return 10 * time.Second

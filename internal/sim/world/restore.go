@@ -38,6 +38,8 @@ type restoration struct {
 	// lastTransaction is the last one with a record in the point, or nil. oldProducer has written that.
 	lastTransaction *transaction
 	oldProducer     record.Producer
+	// hasOutlasted is set once the restore has stood still beyond the window of its point.
+	hasOutlasted bool
 }
 
 // hasRehearsal is false in a secured run, whose two clusters would need their own files of keys.

@@ -50,6 +50,9 @@ func (r *restoration) restoreCluster() bool {
 	if !restore(first) {
 		return false
 	}
+	if len(r.machines) > 1 && !startsEarly {
+		r.outlastWindow("nodes that are restored after the window of their point")
+	}
 	if last := r.nodes[len(r.nodes)-1]; r.canSpareBroker() && r.hasInAnyTheme("broker-joins-empty", 40) {
 		r.count("brokers that join a restored cluster empty")
 		last.needsJoin = true
@@ -95,15 +98,24 @@ func (r *restoration) restoreNode(n *node, isFirst bool) bool {
 		}
 	}
 	interruptions := pick(r.world, 0, 0, 0, 1, 2)
+	if isFirst && r.hasInAnyTheme("killed-restore", 10) {
+		interruptions = 2
+	}
 	for failures := 0; ; failures++ {
 		err := r.runRestore(n, args, failures < interruptions)
 		r.tell("the restore of node %d has ended: %v", n.id, err)
 		if err == nil {
 			break
 		}
+		if errors.Is(err, errNotPinned) {
+			return false
+		}
 		if errors.Is(err, errInterrupted) {
 			r.count("interrupted restores")
 			r.requireRefusal(n)
+			if isFirst && failures == 0 {
+				r.outlastWindow("killed restores that go on after the window of their point")
+			}
 		}
 		var isPossible bool
 		if machine.Alone(func() { isPossible = r.original.isRestorable(r.point.Name) }); !isPossible {
@@ -126,6 +138,9 @@ func (r *restoration) restoreNode(n *node, isFirst bool) bool {
 func (r *restoration) confirm(plan config.Restoration) error {
 	if plan.Point != r.point.Name.String() || len(plan.Gaps) > 0 {
 		return fmt.Errorf("the plan has the point %s, with the gaps %v and the damage %v", plan.Point, plan.Gaps, plan.Damaged)
+	}
+	if r.original.restoresBesideExpiry() && !r.isPinnedInTime() {
+		return errNotPinned
 	}
 	return nil
 }
