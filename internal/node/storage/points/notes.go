@@ -1,7 +1,6 @@
 package points
 
 import (
-	"bytes"
 	"encoding/json"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -10,12 +9,11 @@ import (
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
 )
 
-// What a point says beyond its fields is among its metadata, as settings of the broker that cannot exist. So every release
-// reads it. An older one also restores those settings, which is why each names the point or the cluster that it is about.
+// What a point says beyond its fields is among its metadata, as a setting of the broker that cannot exist. So every release
+// reads it. An older one also restores that setting, which is why it names the point that it is about.
 const (
-	hiddenBroker  = "-1"
-	notesSetting  = "point.notes"
-	originSetting = "restore.origin"
+	hiddenBroker = "-1"
+	notesSetting = "point.notes"
 )
 
 // Notes are about one point.
@@ -30,74 +28,35 @@ type Notes struct {
 	Bases []byte `json:"bases,omitempty"`
 }
 
-// AddTo puts the notes into a point that has its name.
+// AddTo puts the notes into a point that has its name and its metadata.
 func (n Notes) AddTo(p *tier.Point) {
 	n.Attempt = p.Name.Attempt.String()
 	value, _ := json.Marshal(n) // it has only texts and numbers
-	p.Metadata = append(p.Metadata, recordschema.AppendFrame(nil, hiddenRecord(notesSetting, value)))
+	p.Metadata = append(p.Metadata, recordschema.AppendFrame(nil, &recordschema.ConfigRecord{
+		ResourceType: int8(kmsg.ConfigResourceTypeBroker), ResourceName: hiddenBroker, Name: notesSetting, Value: new(string(value)),
+	}))
 }
 
 // NotesOf returns the zero value for a point that has none.
 func NotesOf(p *tier.Point) Notes {
+	if len(p.Metadata) == 0 {
+		return Notes{}
+	}
+	last, _ := recordschema.ParseFrame(p.Metadata[len(p.Metadata)-1]) // Records reports that
 	var n Notes
-	if json.Unmarshal(hiddenValue(p, notesSetting), &n) != nil || n.Attempt != p.Name.Attempt.String() {
+	if text := notesIn(last); text == nil || json.Unmarshal([]byte(*text), &n) != nil || n.Attempt != p.Name.Attempt.String() {
 		return Notes{}
 	}
 	return n
 }
 
-// Origin says from what a cluster was restored.
-type Origin struct {
-	ClusterID string `json:"cluster_id"`
-	Source    string `json:"source_cluster_id"`
-	// Point is the name of the source's point, which has its instant.
-	Point string `json:"point"`
-}
-
-// Record returns what the metadata of the restored cluster must have for all its points to tell their origin.
-func (o Origin) Record() *recordschema.ConfigRecord {
-	value, _ := json.Marshal(o) // it has only texts
-	return hiddenRecord(originSetting, value)
-}
-
-// OriginOf returns false unless the metadata of a point says that its cluster was restored.
-func OriginOf(p *tier.Point) (Origin, bool) {
-	var o Origin
-	if json.Unmarshal(hiddenValue(p, originSetting), &o) != nil || o.ClusterID != p.ClusterID {
-		return Origin{}, false
-	}
-	return o, true
-}
-
-func hiddenRecord(name string, value []byte) *recordschema.ConfigRecord {
-	return &recordschema.ConfigRecord{
-		ResourceType: int8(kmsg.ConfigResourceTypeBroker), ResourceName: hiddenBroker, Name: name, Value: new(string(value)),
-	}
-}
-
-func asHidden(r recordschema.MetadataRecord, name string) (value string, is bool) {
+// notesIn returns nil for any other record.
+func notesIn(r recordschema.MetadataRecord) *string {
 	c, ok := r.(*recordschema.ConfigRecord)
-	if !ok || c.ResourceType != int8(kmsg.ConfigResourceTypeBroker) || c.ResourceName != hiddenBroker || c.Name != name || c.Value == nil {
-		return "", false
+	if !ok || c.ResourceType != int8(kmsg.ConfigResourceTypeBroker) || c.ResourceName != hiddenBroker || c.Name != notesSetting {
+		return nil
 	}
-	return *c.Value, true
+	return c.Value
 }
 
-func isNotes(r recordschema.MetadataRecord) bool {
-	_, is := asHidden(r, notesSetting)
-	return is
-}
-
-// hiddenValue returns the last value of a setting, or nil.
-func hiddenValue(p *tier.Point, name string) (last []byte) {
-	for _, frame := range p.Metadata {
-		if !bytes.Contains(frame, []byte(name)) {
-			continue
-		}
-		r, _ := recordschema.ParseFrame(frame) // Records reports that
-		if value, is := asHidden(r, name); is {
-			last = []byte(value)
-		}
-	}
-	return last
-}
+func isNotes(r recordschema.MetadataRecord) bool { return notesIn(r) != nil }
