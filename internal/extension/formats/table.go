@@ -35,6 +35,7 @@ var table = []Format{
 	{Name: "HighestSchemaIDs", Where: "the settings `schema.registry.highest.id.*` of broker -1"},
 	{Name: "BackupOwner", Where: "the setting `backup.owner.ids` of all brokers"},
 	{Name: "RestoreHold", Where: "the setting `restore.hold` of all brokers"},
+	{Name: "PointNotes", Where: "the setting `point.notes` of broker -1, in a restore point"},
 	{Name: "FirstProducerID", Where: "the setting `restore.first.producer.id` of broker -1"},
 
 	// Internal topics.
@@ -62,6 +63,8 @@ var table = []Format{
 	{Name: "SpaceProbe", Where: "file `space-probe.tmp`", Constant: "diskwatch.probeFile"},
 	{Name: "SpaceReserve", Where: "file `space-reserve`", Constant: "diskwatch.reserveFile"},
 	{Name: "ScrubPosition", Where: "file `scrub-position`", Constant: "replica.scrubFile"},
+	{Name: "PointPin", Where: "objects `*.pin` beside the restore points", Constant: "points.pinSuffix"},
+	{Name: "PointExpired", Where: "objects `*.expired` beside the restore points", Constant: "points.expiredSuffix"},
 	{Name: "Restoring", Where: "file `restoring`", Constant: "server.restoringFile"},
 	{Name: "RestoringLogs", Where: "file `restoring-logs`", Constant: "server.continuableFile"},
 	{Name: "Secured", Where: "file `secured`", Constant: "server.securedFile"},
