@@ -196,6 +196,7 @@ func (p *Partition) read(in *FetchInput, fp *FetchPartition, res *FetchResult, m
 		return kerrors.KafkaStorageError
 	}
 	if c := checkPosition(l, fp, res); c != kerrors.None || res.DivergingEpoch != nil {
+		p.noteWrongPosition(in)
 		if in.ReplicaID == consumerReplica && p.confirm(v) != kerrors.None {
 			return kerrors.NotLeaderOrFollower // on either answer the consumer would give up its position
 		}

@@ -13,8 +13,9 @@ import (
 	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
-// A follower or a consumer that gets a batch with a wrong CRC cannot say so. It fetches the same offset again. So a
-// broker verifies what it keeps sending to one reader. If the reader had another reason, that has cost one read.
+// A follower or a consumer that gets a batch with a wrong CRC cannot say so. Most fetch the same offset again, and
+// librdkafka goes on at an offset that it takes from the damaged batch. So a broker then verifies its last answer to that
+// reader. If the reader had another reason, that has cost one read.
 const (
 	// The first check follows firstRecheckAt answers in a row, and the others come recheckEvery answers apart.
 	firstRecheckAt, recheckEvery = 3, 64
@@ -36,17 +37,17 @@ type repeats struct {
 
 type repeater struct {
 	// reader is the number of a consumer's connection, or the complement of a follower's id.
-	reader  uint64
-	offset  int64
-	answers int
+	reader            uint64
+	offset, sizeBytes int64
+	answers           int
 }
 
 // note reports whether it is time for a check.
-func (r *repeats) note(reader uint64, offset int64) bool {
+func (r *repeats) note(reader uint64, offset, sizeBytes int64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	fresh := repeater{reader: reader, offset: offset, answers: 1}
-	i := slices.IndexFunc(r.list, func(known repeater) bool { return known.reader == reader })
+	fresh := repeater{reader: reader, offset: offset, sizeBytes: sizeBytes, answers: 1}
+	i := r.indexOf(reader)
 	switch {
 	case i >= 0 && r.list[i].offset == offset:
 		r.list[i].answers++
@@ -62,6 +63,30 @@ func (r *repeats) note(reader uint64, offset int64) bool {
 	return false
 }
 
+func (r *repeats) indexOf(reader uint64) int {
+	return slices.IndexFunc(r.list, func(known repeater) bool { return known.reader == reader })
+}
+
+// take forgets a reader, and returns its last answer.
+func (r *repeats) take(reader uint64) (last repeater, ok bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	i := r.indexOf(reader)
+	if i < 0 {
+		return last, false
+	}
+	last = r.list[i]
+	r.list = slices.Delete(r.list, i, i+1)
+	return last, true
+}
+
+func (in *FetchInput) reader() uint64 {
+	if in.fromFollower() {
+		return ^uint64(in.ReplicaID)
+	}
+	return in.Client.Conn
+}
+
 // suspicion is an answer that a reader does not get past.
 type suspicion struct {
 	p                 *Partition
@@ -73,15 +98,21 @@ func (p *Partition) noteRead(in *FetchInput, offset int64, sizeBytes int, err er
 	if in.waited || sizeBytes == 0 && kerrors.CodeOf(err) != kerrors.CorruptMessage {
 		return
 	}
-	reader := in.Client.Conn
-	if in.fromFollower() {
-		reader = ^uint64(in.ReplicaID)
+	if p.repeats.note(in.reader(), offset, int64(sizeBytes)) {
+		p.suspect(offset, int64(sizeBytes))
 	}
-	if !p.repeats.note(reader, offset) {
-		return
+}
+
+// noteWrongPosition is for a fetch at a position that the log does not have.
+func (p *Partition) noteWrongPosition(in *FetchInput) {
+	if last, ok := p.repeats.take(in.reader()); ok {
+		p.suspect(last.offset, last.sizeBytes)
 	}
+}
+
+func (p *Partition) suspect(offset, sizeBytes int64) {
 	select {
-	case p.m.menders.suspicions <- suspicion{p, offset, int64(sizeBytes)}:
+	case p.m.menders.suspicions <- suspicion{p, offset, sizeBytes}:
 	default:
 	}
 }

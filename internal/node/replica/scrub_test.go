@@ -123,23 +123,25 @@ func TestScrubSpreadsAPassOverItsInterval(t *testing.T) {
 }
 
 func TestOnlyAReaderThatIsStuckAtDamageGetsItReported(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r, _ := newScrubRig(t, vfs.NewMem())
-		r.spoil(2)
-		for conn := range uint64(10) {
-			r.serves(conn, 2) // many readers of one offset
-			r.serves(100, 1)  // one that repeats an intact batch
-		}
-		time.Sleep(time.Second)
-		if found := r.m.Unserved(); len(found) > 0 {
-			t.Fatal(found)
-		}
-		for range firstRecheckAt {
-			r.serves(100, 2)
-		}
-		time.Sleep(time.Second)
-		if len(r.m.Unserved()) != 1 {
-			t.Error("the damage was not found")
-		}
-	})
+	for name, offsets := range map[string][]int64{"repeats": {2, 2, 2}, "jumps": {2, 1 << 60}} {
+		synctest.Test(t, func(t *testing.T) {
+			r, _ := newScrubRig(t, vfs.NewMem())
+			r.spoil(2)
+			for conn := range uint64(10) {
+				r.serves(conn, 2) // many readers of one offset
+				r.serves(100, 1)  // one that repeats an intact batch
+			}
+			time.Sleep(time.Second)
+			if found := r.m.Unserved(); len(found) > 0 {
+				t.Fatal(found)
+			}
+			for _, offset := range offsets {
+				r.serves(100, offset)
+			}
+			time.Sleep(time.Second)
+			if len(r.m.Unserved()) != 1 {
+				t.Errorf("a reader %s, and the damage is not found", name)
+			}
+		})
+	}
 }
