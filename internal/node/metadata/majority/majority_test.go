@@ -185,6 +185,10 @@ func TestALimitWaitsOnlyForWhatItDependsOn(t *testing.T) {
 	if !b.deletes("retention.ms=-1", "retention.bytes=1") || b.deletes("retention.ms=-1", "cleanup.policy=compact") {
 		t.Error("a clock that is in doubt must stop compaction, and no limit of the size")
 	}
+	bySize := config.TopicConfig{CleanupCompact: true, CleanupDelete: true, RetentionBytes: 1, RetentionMs: -1, DeleteRetentionMs: -1}
+	if !b.MayDelete(b.now(), &bySize, settings("cleanup.policy=compact,delete", "retention.bytes=1")) {
+		t.Error("the size of a compacted topic waits for the clock")
+	}
 }
 
 func TestInATieNobodyDeletes(t *testing.T) {

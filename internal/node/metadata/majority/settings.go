@@ -39,10 +39,12 @@ var limits = []limit{
 
 func (l limit) appliesTo(c *config.TopicConfig) bool {
 	if l.isOfCompaction {
-		return c.CleanupCompact
+		return compacts(c)
 	}
 	return c.CleanupDelete && l.value(c) >= 0
 }
+
+func compacts(c *config.TopicConfig) bool { return c.CleanupCompact && c.DeleteRetentionMs >= 0 }
 
 // Defaults are the values by which a broker deletes, by the names of the broker's settings.
 type Defaults map[string]string

@@ -79,8 +79,9 @@ func (s *Standing) Hear(now Now, v *Verdict) {
 
 // MayDelete reports whether retention and compaction may work on a log with the settings c. ofTopic are the settings
 // that are stored for its topic. A limit of -1 deletes nothing and needs no vote, so a caller can ask for each alone.
+// For compaction, that limit is DeleteRetentionMs.
 func (s *Standing) MayDelete(now Now, c *config.TopicConfig, ofTopic map[string]string) bool {
-	needsClock := c.CleanupCompact || c.RetentionMs >= 0
+	needsClock := compacts(c) || c.RetentionMs >= 0
 	if needsClock && !s.hasCommonClock(now) || !s.hasCommonPolicy(c, ofTopic) {
 		return false
 	}

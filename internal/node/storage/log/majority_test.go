@@ -52,7 +52,9 @@ func TestRetentionDeletesNothingByAClockThatWasSetRightSince(t *testing.T) {
 
 func TestALimitInDoubtDoesNotStopTheOther(t *testing.T) {
 	byAge := func(_ int64, _ string, c *config.TopicConfig) bool { return c.RetentionBytes < 0 }
-	bySize := func(_ int64, _ string, c *config.TopicConfig) bool { return c.RetentionMs < 0 }
+	bySize := func(_ int64, _ string, c *config.TopicConfig) bool {
+		return c.RetentionMs < 0 && c.DeleteRetentionMs < 0
+	}
 	const far = 1 << 50
 	for i, c := range []struct {
 		mayDelete        func(int64, string, *config.TopicConfig) bool

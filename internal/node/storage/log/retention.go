@@ -125,12 +125,12 @@ func (l *Log) LimitsInForce(nowMs int64, c *config.TopicConfig) tier.Retention {
 }
 
 func onlyBySize(c config.TopicConfig) *config.TopicConfig {
-	c.RetentionMs = -1
+	c.RetentionMs, c.DeleteRetentionMs = -1, -1
 	return &c
 }
 
 func onlyByAge(c config.TopicConfig) *config.TopicConfig {
-	c.RetentionBytes = -1
+	c.RetentionBytes, c.DeleteRetentionMs = -1, -1
 	return &c
 }
 
