@@ -33,6 +33,8 @@
 //	                                                                           Alone, it refuses
 //	two logs; one was made while the        the other has been out of service  makes the other a stray (twologs.go)
 //	directory of the other was away         ever since
+//	the same, but the new log is only the   the copy had not caught up         makes the new log a stray
+//	beginning of the other
 //	two logs; one is in an older directory  that one is from before a move     makes that one a stray
 //	two logs; only one was ever recorded    the other was put there by hand    makes the other a stray, unless it is alone
 //	two logs, and none of that              nothing                            refuses, in package log

@@ -15,7 +15,7 @@ import (
 // back, is copied again, or its topic is made anew, the broker creates a second log in another data directory, and the
 // next start finds both. So a log that is created while data directories are away names them in a file, each with the
 // generation of its copy of the node's record. Every start raises that generation. If it is still the same, the log there
-// has not been in service since, and is set aside.
+// has not been in service since, and is set aside, unless the new log is only a part of it.
 
 // supersedesFile is an offset checkpoint with a noderecord.Stamp for each of those data directories.
 const supersedesFile = "supersedes"
@@ -58,12 +58,47 @@ func chooseAmongTwoLogs(all []*Inventory, alone bool) {
 				if loser == winner || !loser.knows(tp) {
 					continue
 				}
-				if why := whyItGivesWay(loser, winner, l, alone); why != "" {
+				if winner.isUnfinishedCopy(l, loser) {
+					loser.Logs[tp].LogStart = max(loser.Logs[tp].LogStart, l.LogStart)
+					winner.leaveOut(tp, "a data directory is back with a log that this copy had not caught up with")
+				} else if why := whyItGivesWay(loser, winner, l, alone); why != "" {
 					loser.leaveOut(tp, why)
 				}
 			}
 		}
 	}
+}
+
+// isUnfinishedCopy reports whether l, a log of this data directory, was to supersede the one in back, which has all
+// that l has and more. Two logs with the same leader epoch at an offset are equal up to there. Only a clean stop tells
+// where l ends.
+func (inv *Inventory) isUnfinishedCopy(l *Log, back *Inventory) bool {
+	old := back.Logs[l.Partition]
+	if old == nil || old.TopicID != l.TopicID || !l.Clean || !inv.supersedes(l, back) {
+		return false
+	}
+	end := l.RecoveryPoint
+	isLonger := old.RecoveryPoint > end && back.reaches(filepath.Base(old.Path), old.RecoveryPoint)
+	if !isLonger || inv.reaches(filepath.Base(l.Path), end+1) {
+		return false
+	}
+	last, known := inv.epochAt(l, end)
+	if !known {
+		return end == l.LogStart
+	}
+	theirs, known := back.epochAt(old, max(end-1, last.StartOffset))
+	return known && theirs.Epoch == last.Epoch
+}
+
+// epochAt returns the last leader epoch of a log that begins at or below offset.
+func (inv *Inventory) epochAt(l *Log, offset int64) (found checkpoint.EpochEntry, known bool) {
+	entries, err := checkpoint.ReadLeaderEpochs(inv.fs, filepath.Join(l.Path, checkpoint.LeaderEpochFile))
+	for _, e := range entries {
+		if e.StartOffset <= offset {
+			found, known = e, err == nil
+		}
+	}
+	return found, known
 }
 
 // whyItGivesWay says why what loser has of a partition gives way to l, a log of winner. It returns "" if nothing proves that.

@@ -233,3 +233,32 @@ func TestNoCrashLeavesANewTopicsLogUndecidedAgainstTheOfflineOne(t *testing.T) {
 		mustOpenTwoDisks(t, left, false).kill()
 	}
 }
+
+func TestALogThatReturnsIsPreferredOnlyToACopyThatIsAPartOfIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		records int
+		epoch   int32
+		want    string
+	}{
+		"empty":           {0, 0, "/a"},
+		"unfinished":      {10, 0, "/a"},
+		"caught up":       {30, 0, "/b"},
+		"a later history": {10, 1, "/b"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			mem := vfs.NewMem()
+			b := failA(t, mem)
+			l, err := b.createInB()
+			need(t, err)
+			for range c.records {
+				_, err = l.AppendAsLeader(AppendInput{Records: batch(day0, "v"), LeaderEpoch: c.epoch, ProduceVersion: 9})
+				need(t, err)
+			}
+			b.m.Close(true) // it reports /a
+			need(t, b.set.Dirs[0].Close(), b.set.Dirs[1].CloseClean(b.set.RecordedBrokerEpoch()))
+			for range 2 {
+				wantLogIn(t, mem, c.want, 1)
+			}
+		})
+	}
+}
