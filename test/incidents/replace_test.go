@@ -48,7 +48,7 @@ func TestABrokerThatStaysDeadIsReplaced(t *testing.T) {
 		func(context.Context) ([]byte, error) { return os.ReadFile(auditLog) })
 
 	s.up(4)
-	s.until("broker 4 keeps [23] stray logs", "cluster describe").lacks("replacement")
+	s.until("all replicas in sync", "cluster describe --check").lacks("replacement")
 	for _, topic := range []string{"orders", "only"} {
 		s.until(`"outcome": "PASS"`, "reconcile %s --sent %[1]s.sent --format json", topic).wants(0)
 	}

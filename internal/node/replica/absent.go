@@ -50,3 +50,10 @@ func (m *Manager) AwaitsAbsentDir() bool {
 	}
 	return false
 }
+
+// isUnplacedOnlyReplica reports whether the metadata names no directory for an only replica. The controller must learn
+// that at once, because nothing else would show that a mount has hidden the log.
+func (m *Manager) isUnplacedOnlyReplica(lp image.LocalPartition) bool {
+	assigned, _ := lp.After.Directory(m.opts.NodeID)
+	return len(lp.After.Replicas) == 1 && assigned.Reserved()
+}

@@ -60,7 +60,7 @@ func (m *Manager) SetStraysAside() {
 			continue
 		}
 		m.opts.Logger.Warn("the metadata does not give this log to this broker: its topic was deleted, made anew or moved away while the broker was down, "+
-			"or the controllers have lost metadata; the directory is renamed and kept, remove it when nobody needs the data", "partition", tp.String(), "topicID", l.TopicID().String())
+			"or the controllers have lost metadata; the directory is renamed, and kept unless another broker has all its records", "partition", tp.String(), "topicID", l.TopicID().String())
 		if err := m.logs.MarkStray(tp); err != nil {
 			m.opts.Logger.Error("cannot set a stray log aside", "partition", tp.String(), "err", err)
 			continue
@@ -167,7 +167,7 @@ func (m *Manager) createAll(im *image.Image, changes image.LocalChanges) {
 	}
 	m.follow(parts)
 	m.applyTiering(parts)
-	if m.opts.MayBeHidden { // the controller must learn at once where the only replicas are
+	if m.opts.MayBeHidden && slices.ContainsFunc(locals, m.isUnplacedOnlyReplica) {
 		m.setReplicated()
 		signal(m.reportDue)
 	}
@@ -255,11 +255,14 @@ func (p *Partition) takeRole(l *log.Log, st partition.State) (fx partition.Effec
 	return fx
 }
 
-// retryMissing creates the logs that could not be created before.
 func (m *Manager) retryMissing() {
-	if m.missing.Swap(0) == 0 {
-		return
+	if m.missing.Swap(0) > 0 {
+		m.CreateMissingLogs()
 	}
+}
+
+// CreateMissingLogs creates the logs that could not be created before.
+func (m *Manager) CreateMissingLogs() {
 	m.applyMu.Lock()
 	defer m.applyMu.Unlock()
 	im := m.image.Load()
@@ -306,6 +309,9 @@ func (m *Manager) logOf(p *Partition, v *view, reg *image.Partition) (*log.Log, 
 	case failed:
 		return nil, kerrors.New(kerrors.KafkaStorageError, "%s may be in a directory that is not online (assigned to %s)", tp, assigned)
 	default:
+		if err := m.opts.MayCopy(p.tp); err != nil {
+			return nil, err
+		}
 		dir = types.UnassignedDir
 	}
 	l, err := m.logs.CreateIn(m.dirForNewLog(tp, dir), tp, p.tp.TopicID, *p.cfg)

@@ -49,8 +49,10 @@ type Options struct {
 	LeftOutDirs []string
 	// AbsentDirs are the paths of the directories that the node has had, and that log.dirs no longer names.
 	AbsentDirs []string
-	// MayBeHidden is set if this process has formatted directories unasked, so that a disk may yet be mounted over them.
+	// MayBeHidden is set if the node may ever have formatted a mount point unasked, over which a disk may yet be mounted.
 	MayBeHidden bool
+	// MayCopy returns why a replica whose data directory is gone gets no new log yet, or nil. Default: always nil.
+	MayCopy func(types.TopicIDPartition) error
 	// NowMs is the wall clock, for timestamps. Default: the system's.
 	NowMs func() int64
 	// SteadyMs measures how long followers lag and readers rest. Nobody can set it, and it begins
@@ -112,6 +114,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.SpareBytes == nil {
 		o.SpareBytes = func(string) int64 { return math.MaxInt64 }
+	}
+	if o.MayCopy == nil {
+		o.MayCopy = func(types.TopicIDPartition) error { return nil }
 	}
 	if o.MaxParked == 0 {
 		o.MaxParked = 200_000

@@ -67,6 +67,8 @@ type brokerRole struct {
 	hasServed atomic.Bool
 	// restoreHold is the setting restore.hold.
 	restoreHold atomic.Bool
+	// copiesHeld says why the replicas of a disk that is gone are not copied, or is nil.
+	copiesHeld atomic.Pointer[string]
 }
 
 // openLogs opens the partitions' logs and recovers them after a crash.
@@ -82,7 +84,8 @@ func (b *brokerRole) openLogs(context.Context) error {
 		Dial:        b.toBrokers.Dial,
 		AbsentDirs:  b.dirs.AbsentPaths(),
 		LeftOutDirs: b.opts.past.leftOut,
-		MayBeHidden: len(b.opts.past.renewed) > 0,
+		MayBeHidden: !b.cfg.Alone,
+		MayCopy:     b.mayCopy,
 		OnDirFailed: func(id types.UUID, _ error) { b.lifecycle.DirOffline(id) },
 	})
 	// Files that nobody uses get a quarter of the descriptors. The rest is for connections, and for files in use.
@@ -126,6 +129,7 @@ func (b *brokerRole) openLogs(context.Context) error {
 		m.CollectISRChanges(b.replicas.ISRChanges)
 		m.CollectMoves(b.replicas.MovedBytes)
 		m.CollectDataDirectories(b.offlineDirectories)
+		m.CollectDifferences(func() int { return len(b.agreement.Differences()) })
 		m.CollectCleaner(b.cleanerSample)
 		m.CollectPartitions(b.partitionSamples)
 	})
@@ -231,6 +235,7 @@ func (b *brokerRole) register(ctx context.Context) error {
 	if err := b.awaitOrDie(ctx, "reading the registration", b.seeingItself(ctx, registered)); err != nil {
 		return err
 	}
+	holdsCopies := b.holdCopies(ctx)
 	for _, p := range []loader.Publisher{
 		// Groups come before replicas. When an image makes this broker the leader of a
 		// group's shard, the replicas start loading the shard. Loading deletes the
@@ -245,10 +250,15 @@ func (b *brokerRole) register(ctx context.Context) error {
 	}
 	b.replicas.SetStraysAside()
 	b.logs.ForgetMissingLogs()
-	b.forgetAbsentDirs()
+	if holdsCopies {
+		b.whileServing(b.copyWhenTheyFit)
+	} else {
+		b.forgetAbsentDirs()
+	}
 	b.replicas.ResumeMoves()
 	b.logs.StartRetention()
-	b.startFreeingSpace()
+	b.whileServing(b.freeSpace)
+	b.whileServing(b.removeNeedlessStrays)
 	b.reportDisks(b.background)
 	b.lifecycle.ReadyToUnfence()
 	return b.awaitOrDie(ctx, "unfencing by the controller", b.lifecycle.Unfenced())

@@ -354,6 +354,12 @@ func TestChoresOnOneNodeOfThree(t *testing.T) {
 	}
 	play("an unmounted disk is not written to, and comes back", unmountedDiskComesBack)
 	play("an unmounted metadata disk is replaced, and comes back", unmountedMetadataDiskComesBack)
+	play("replicas that do not fit wait for their disk", replicasThatDoNotFitWaitForTheirDisk)
+	play("replicas are copied to a mount point when they fit", replicasAreCopiedToAMountPointWhenTheyFit)
+	play("all at once: no node mends what all lack", noNodeMendsWhatAllLack)
+	play("all at once: strays are removed", allNodesRemoveAStrayOfOnePartition)
+	play("all at once: a segment is removed", allNodesStartAgainForARemovedSegment)
+	play("all at once: the disks hang", allDisksHang)
 	play("two emptied nodes change nothing", twoEmptiedNodesRefuse)
 	play("a static voter without any disk changes nothing", blankStaticVoterRefuses)
 	play("all files of the logs removed under the running node", logsRemovedUnderRunningNode)
@@ -392,14 +398,11 @@ func unmountedDiskComesBack(s *choreScene) {
 	s.empty("/b")
 	s.start(0)
 	s.hasEverything()
-	s.stop(0)
-	s.start(0) // the record has forgotten the disk, so this start asks nobody
 	askUntil(s.cluster, 0, kmsg.NewPtrDescribeLogDirsRequest(), func(r *kmsg.DescribeLogDirsResponse) bool {
 		return len(r.Dirs) == 2 && r.Dirs[1].Dir == "/b" && r.Dirs[1].ErrorCode != 0
 	})
-	if logged := s.nodes[0].logs.find(s.t, `(?s)(.*)`); strings.Contains(logged, "may be mounted yet") {
-		s.t.Errorf("the second start has waited too:\n%s", logged)
-	}
+	s.createTopic(0, "since") // it could have the name of a topic on that disk
+	s.awaitFile("/a/since-0/supersedes", 0)
 	s.stop(0)
 	s.must(s.disks[0].Remove("/b")) // only an empty directory can be removed
 	s.rename(0, "/unmounted", "/b")

@@ -25,6 +25,8 @@ func unmountedMetadataDiskComesBack(s *choreScene) {
 	s.start(0)
 	s.hasEverything()
 	s.awaitOwnVote()
+	s.stop(0)
+	s.start(0) // this process has formatted nothing
 
 	s.rename(0, "/unmounted/meta.properties", "/a/meta.properties") // what the running node sees of a mount
 	if err := <-s.nodes[0].done; err == nil || !strings.Contains(err.Error(), "another disk has been mounted at /a") {

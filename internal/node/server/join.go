@@ -279,12 +279,14 @@ func (j *joiner) removeOldVoter(ctx context.Context, active membership.Answer) e
 	return nil
 }
 
-// formatToJoin makes an empty metadata log for a running cluster.
-func (s *base) formatToJoin(w membership.JoinInfo) error {
+// formatToJoin makes an empty metadata log for a running cluster, on a person's word. A controller becomes a voter.
+func (s *base) formatToJoin(w membership.JoinInfo) error { return s.formatToFollow(w, true) }
+
+func (s *base) formatToFollow(w membership.JoinInfo, wantsVote bool) error {
 	o := s.formatOptions(config.Format{}, 0)
 	o.Bootstrap = append(o.Bootstrap, &recordschema.NoOpRecord{}) // see joinedLater
 	o.Joins = s.cfg.IsController && !w.Static
-	o.WantsVote = o.Joins
+	o.WantsVote = o.Joins && wantsVote
 	return quorum.Format(s.fs, s.metadataDir().Path, o)
 }
 

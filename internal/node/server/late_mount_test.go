@@ -1,33 +1,13 @@
 package server
 
 import (
-	"bytes"
-	"context"
 	"errors"
 	"strings"
 	"testing"
 
-	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
-	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
-
-// awaitDirectoryOfAReplica waits until the metadata log of node 0 names a directory again after its registration.
-func (c *cluster) awaitDirectoryOfAReplica(disk vfs.FS, dir string) {
-	c.t.Helper()
-	testkit.Await(c.t, "the directory of the replica in the metadata", func(context.Context) error {
-		meta, err := logdir.ReadMetaProperties(disk, dir)
-		if err != nil {
-			return err
-		}
-		records, err := checkpoint.ReadFile(c.disks[0], "/a/__cluster_metadata-0/00000000000000000000.log", 1<<26)
-		if err == nil && bytes.Count(records, meta.DirectoryID[:]) < 2 {
-			return errors.New("only the registration has it")
-		}
-		return err
-	})
-}
 
 func TestAnOnlyReplicaThatALateMountHidesDoesNotBeginAgain(t *testing.T) {
 	testkit.WithoutRace(t, "its nodes would miss their heartbeats")
@@ -45,10 +25,12 @@ func TestAnOnlyReplicaThatALateMountHidesDoesNotBeginAgain(t *testing.T) {
 			}
 			c.disks[1] = mountPoints
 			c.start(1)
+			c.stop(1)
+			c.start(1) // this process has formatted nothing
 			c.createTopic(1, "t")
 			cl := persistentClient(t, c.clientAddr(1))
 			writeOne(t, cl, "t")
-			c.awaitDirectoryOfAReplica(mountPoints, "/a")
+			c.awaitDirectoriesOfReplicas()
 			c.stop(1)
 
 			c.disks[1] = disks

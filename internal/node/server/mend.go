@@ -22,7 +22,7 @@ import (
 //
 //	doubt             the answer must say                   the node then
 //	----------------  ------------------------------------  ------------------------------------------------------
-//	doubtMetadataLog  that it is a node of this cluster     sets that log aside, and joins as "join --replace" does
+//	doubtMetadataLog  that it is a node of this cluster     sets that log aside, and joins again, with the vote it had
 //	doubtOwner        the same, which gives the cluster id  formats those directories, and keeps their partitions
 //	doubtEmptyDisk    that others have all that was there   runs without that directory, and writes nothing into it
 //	doubtVitalDisk    that other brokers lead all that was  formats the empty directories, as "join --replace" does
@@ -83,8 +83,8 @@ func (s *base) withDoubtOfContents(refusal error) error {
 type past struct {
 	// leftOut are the data directories without which the node runs.
 	leftOut []string
-	// renewed are the directories that the node has formatted or taken back by itself.
-	renewed []string
+	// hasRenewed is set if the node has formatted a directory, or taken one back, by itself.
+	hasRenewed bool
 	// restarted is when the node has last started again because files were removed.
 	restarted time.Time
 }
@@ -169,7 +169,7 @@ func (m *mender) try(ctx context.Context) error {
 		if len(empty) == 0 { // it has been mounted
 			return nil
 		}
-		if logdir.AreAllDirectories(m.fs, formatted) { // it is new, or an earlier start has given it up
+		if logdir.AreAllDirectories(m.fs, formatted) { // it is new, or a person has given it up
 			m.leaveOut(empty)
 			return nil
 		}
@@ -230,7 +230,7 @@ func (m *mender) goOnWithoutEmptyDisks(found contents, w membership.JoinInfo) er
 	case w.OnlyCopies > len(w.Partitions):
 		return fmt.Errorf("no other broker is known to have all records of %d partitions", w.OnlyCopies)
 	case time.Now().Before(m.mountBy):
-		return waiting("the disk may be mounted yet; if not, this node copies its replicas to its other directories")
+		return waiting("the disk may be mounted yet; if not, this node copies its replicas to its other directories if they fit")
 	}
 	m.leaveOut(found.paths(dirContents.isEmpty))
 	return nil
@@ -257,6 +257,10 @@ func (m *mender) rejoin(ctx context.Context, found contents, active membership.A
 
 // replaceMetadataLog is called with the directories locked.
 func (m *mender) replaceMetadataLog(ctx context.Context, found contents, active membership.Answer) error {
+	wantsVote, err := quorum.BeginReplacing(m.fs, m.metadataDir().Path, active.JoinInfo.Voter)
+	if err != nil {
+		return err
+	}
 	if err := m.removeOldVoter(ctx, active); err != nil {
 		return err
 	}
@@ -271,7 +275,10 @@ func (m *mender) replaceMetadataLog(ctx context.Context, found contents, active 
 		return err
 	}
 	m.log.Warn("this node begins a new metadata log, and copies that of the active controller", "from", active.Address)
-	return errors.Join(m.forgetLostMetadata(), m.formatToJoin(active.JoinInfo))
+	if m.cfg.IsController && !wantsVote {
+		m.log.Warn(`this controller was no voter, and stays without a vote; "tidemark cluster voters add" gives it one`)
+	}
+	return errors.Join(m.forgetLostMetadata(), m.formatToFollow(active.JoinInfo, wantsVote))
 }
 
 // takeOwnPlace formats the empty directories, or takes the former ones back. Either way the node gives up the directories
@@ -289,8 +296,8 @@ func (m *mender) takeOwnPlace(ctx context.Context, found contents, active member
 	o := m.directoryOptions(active.JoinInfo.ClusterID, m.doubt == doubtVitalDisk)
 	o.TakeBack = m.doubt == doubtFormerDisk
 	return m.lockDirectories(o, func() error {
-		m.opts.past.renewed = slices.Concat(m.opts.past.renewed, found.paths(isLost))
-		m.log.Warn("directories of this node are empty or out of date. Other brokers have all their records, and this node copies them", "directories", found.paths(isLost))
+		m.opts.past.hasRenewed = true
+		m.log.Warn("directories of this node are empty or out of date. Other brokers have all their records, and this node copies them if they fit", "directories", found.paths(isLost))
 		if isLost(found.metadata) {
 			if err := m.replaceMetadataLog(ctx, found, active); err != nil {
 				return err

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"net"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"time"
 
@@ -27,7 +28,7 @@ func (s *base) diskSamples() []telemetry.DiskSample {
 // offlineDirectories says for each path of log.dirs whether it has failed. One that failed at the start is not open.
 func (b *brokerRole) offlineDirectories() map[string]bool {
 	offline := map[string]bool{}
-	for _, path := range b.cfg.DataDirs {
+	for _, path := range slices.Concat(b.cfg.DataDirs, b.opts.past.leftOut) {
 		offline[filepath.Clean(path)] = true
 	}
 	for _, d := range b.dataDirs() {

@@ -61,10 +61,10 @@ func (s *base) keepCopy(ctx context.Context, d *logdir.Dir) {
 	}
 }
 
-// checkNotHidden returns an error if a disk has been mounted over a directory that the node has taken in its place. The
-// node would mix the files of the two.
+// checkNotHidden returns an error if a disk has been mounted over a directory. Any earlier start of a node of a
+// cluster may have formatted the mount point, and the node would mix the files of the two.
 func (s *base) checkNotHidden(d *logdir.Dir) error {
-	if !slices.Contains(s.opts.past.renewed, d.Path) {
+	if s.cfg.Alone || d.IsOffline() {
 		return nil
 	}
 	if now, err := logdir.ReadMetaProperties(s.fs, d.Path); err == nil && now.DirectoryID != d.ID {
@@ -128,9 +128,10 @@ func (b *brokerRole) hasPeerCopy(tp types.TopicPartition, topicID types.UUID) bo
 }
 
 // forgetAbsentDirs takes the directories that log.dirs no longer names out of the record, unless a partition waits for them.
+// One that the node has left out by itself is likely to come back, and each new log must name it to supersede what is there.
 func (b *brokerRole) forgetAbsentDirs() {
 	absent := b.dirs.AbsentPaths()
-	if len(absent) == 0 || b.replicas.AwaitsAbsentDir() {
+	if len(absent) == 0 || len(b.opts.past.leftOut) > 0 || b.replicas.AwaitsAbsentDir() {
 		return
 	}
 	b.log.Info("the node's record forgets directories that the settings no longer name; no partition waits for them", "directories", absent)

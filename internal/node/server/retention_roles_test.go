@@ -64,6 +64,9 @@ func TestABrokerDeletesNothingByADefaultThatTheMajorityDoesNotHave(t *testing.T)
 	}
 	s.awaitDifferences(1, strayreport.Difference{Setting: "log.retention.ms", Value: "1", Majority: "-1"})
 	s.awaitDifferences(0)
+	for id := range 2 {
+		awaitSeries(t, s.nodes[id].out.find(t, `admin +(http://[^/]+)`), fmt.Sprint("tidemark_broker_differing_settings ", id))
+	}
 
 	done, err := s.admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "log.retention.ms", Value: new("1")}}, 2)
 	s.must(err)

@@ -24,25 +24,19 @@ func (b *brokerRole) keepFree(c config.DisksConfig) {
 	}
 }
 
-// startFreeingSpace hurries the deletions in directories that are short of space, until the broker stops.
-func (b *brokerRole) startFreeingSpace() {
-	ctx, cancel := context.WithCancel(b.background)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		for tick, dirs := time.Tick(freeSpaceInterval), b.dataDirs(); ; {
-			select {
-			case <-tick:
-			case <-ctx.Done():
-				return
-			}
-			for _, d := range dirs {
-				if b.fs.Short(d.Path) {
-					b.logs.FreeSpace(d.ID)
-					b.replicas.HurryTiering(d)
-				}
+// freeSpace hurries the deletions in directories that are short of space, until ctx ends.
+func (b *brokerRole) freeSpace(ctx context.Context) {
+	for tick, dirs := time.Tick(freeSpaceInterval), b.dataDirs(); ; {
+		select {
+		case <-tick:
+		case <-ctx.Done():
+			return
+		}
+		for _, d := range dirs {
+			if b.fs.Short(d.Path) {
+				b.logs.FreeSpace(d.ID)
+				b.replicas.HurryTiering(d)
 			}
 		}
-	}()
-	b.onStop(stopServices, infallible(func() { cancel(); <-done }))
+	}
 }

@@ -43,7 +43,11 @@ func (c *controllerRole) wantsVote() (bool, error) {
 	if err != nil || wants || !c.cfg.Quorum.AutoJoin || c.node.Status().IsVoter {
 		return wants, err
 	}
-	if c.node.WasNeverVoter() {
+	replaced, err := quorum.Replaced(c.fs, c.metadataDir().Path)
+	if err != nil {
+		return false, err
+	}
+	if len(replaced) == 0 && c.node.WasNeverVoter() { // a log that is being copied again proves nothing
 		return true, c.node.WantVote()
 	}
 	c.log.Warn("controller.quorum.auto.join.enable is set but not in force: this controller may have been removed from the voters; " +

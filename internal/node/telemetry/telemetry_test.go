@@ -111,6 +111,7 @@ func filled() *Registry {
 		func() map[string]int64 { return map[string]int64{"old": 100} },
 	)
 	r.CollectMirrorCommits(func() []MirrorCommitsSample { return []MirrorCommitsSample{{Source: "old", Topic: "orders"}} })
+	r.CollectDifferences(func() int { return 0 })
 	r.CollectDataDirectories(func() map[string]bool { return map[string]bool{"/data": false} })
 	r.CollectController(func() ControllerSample { return ControllerSample{Topics: 2, Partitions: 3, Offline: 1} })
 	r.CollectBackups(func() (BackupSample, bool) { return BackupSample{Takes: true}, true })

@@ -14,6 +14,8 @@ var (
 	brokerReassigning = define("tidemark_broker_reassigning_partitions", gauge, "Partitions that this broker leads while they are being reassigned.")
 
 	directoryOffline = define("tidemark_data_directory_offline", gauge, "1 if a data directory of this broker has failed, at the start or since.", "dir")
+
+	brokerDifferences = define("tidemark_broker_differing_settings", gauge, "Defaults of this broker, and its clock, that no majority of the brokers shares. It deletes nothing by them.")
 )
 
 // Totals of the cluster. As in Kafka, each controller reports them, whether it is active or not.
@@ -58,6 +60,13 @@ func (r *Registry) CollectDataDirectories(offline func() map[string]bool) {
 		for dir, failed := range offline() {
 			emit(directoryOffline, oneIf(failed), dir)
 		}
+	})
+}
+
+// CollectDifferences registers a collector for the number of values that hold a broker's retention.
+func (r *Registry) CollectDifferences(count func() int) {
+	r.onScrape([]*metric{brokerDifferences}, nil, func(emit func(*metric, float64, ...string)) {
+		emit(brokerDifferences, float64(count()))
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segments"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 )
@@ -24,6 +25,26 @@ func (e replaceableError) Unwrap() error { return e.error }
 
 // IsReplaceable reports whether err refuses damaged files, of which other controllers may have a good copy.
 func IsReplaceable(err error) bool { return errors.As(err, new(replaceableError)) }
+
+// BeginReplacing reports whether the node is to be a voter with its new log: it is one now, or was about to become one.
+// Its next step removes the old voter, after which the cluster cannot tell it from a controller that a person has
+// removed. So the answer is kept in a directory that Replaced lists. The caller has locked dir.
+func BeginReplacing(fsys vfs.FS, dir string, isVoter bool) (wantsVote bool, err error) {
+	note := filepath.Join(dir, logDirName+"."+strings.Repeat("0", 32)+replacedSuffix)
+	wantsVote = isVoter
+	for _, path := range []string{note, filepath.Join(dir, logDirName)} {
+		wished, _ := exists(fsys, filepath.Join(path, joinFile)) // the old log may be damaged in any way
+		wantsVote = wantsVote || wished
+	}
+	err = fsys.MkdirAll(note)
+	if err == nil && wantsVote {
+		err = checkpoint.WriteFile(fsys, filepath.Join(note, joinFile), nil)
+	}
+	if err != nil {
+		return false, errorf("replace the metadata log: %w", err)
+	}
+	return wantsVote, fsys.SyncDir(dir)
+}
 
 // SetAside takes the metadata log of dir out of service, so that Format makes a new one. With keep it becomes a stray,
 // and otherwise Replaced lists it. The caller has locked dir.

@@ -44,9 +44,13 @@ func (l *Log) RemoveStrayIfCopied(path string, isCopied func(record.Batch) (bool
 	if err != nil || slices.Contains(names, logdir.PartitionMetadataFile) {
 		return false, nil // somebody may have removed it; nothing else here can be helped by another try
 	}
+	return d.removeIfCopied(path, names, isCopied)
+}
+
+func (d *dataDir) removeIfCopied(path string, names []string, isCopied func(record.Batch) (bool, error)) (bool, error) {
 	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, segment.LogSuffix) })
 	for _, name := range names {
-		if copied, err := l.isFileCopied(filepath.Join(path, name), isCopied); !copied {
+		if copied, err := d.isFileCopied(filepath.Join(path, name), isCopied); !copied {
 			return false, err
 		}
 	}
@@ -62,8 +66,8 @@ func (l *Log) RemoveStrayIfCopied(path string, isCopied func(record.Batch) (bool
 	return true, nil
 }
 
-func (l *Log) isFileCopied(path string, isCopied func(record.Batch) (bool, error)) (bool, error) {
-	f, err := l.home.m.o.FS.Open(path)
+func (d *dataDir) isFileCopied(path string, isCopied func(record.Batch) (bool, error)) (bool, error) {
+	f, err := d.m.o.FS.Open(path)
 	if err != nil {
 		return false, err
 	}

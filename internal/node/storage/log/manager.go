@@ -224,6 +224,10 @@ func (m *Manager) CreateIn(dirID types.UUID, tp types.TopicPartition, topicID ty
 // same name. If they do, it writes them again.
 func (d *dataDir) forget(tp types.TopicPartition) error {
 	d.releaseRow(tp)
+	return d.dropStaleRow(tp)
+}
+
+func (d *dataDir) dropStaleRow(tp types.TopicPartition) error {
 	d.mu.Lock()
 	stale := d.stale[tp]
 	d.mu.Unlock()
