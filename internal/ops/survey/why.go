@@ -127,7 +127,8 @@ func (s *Surveyor) Why(ctx context.Context, group, topic string, partition int32
 	if topic != "" {
 		v.Lines = v.Lines[i : i+1]
 	}
-	if l.Stopped() || l.State == "" {
+	onlyCommits := l.State == "" && len(l.Gaps) == 0 // with a gap, the coordinator may be silent
+	if l.Stopped() || onlyCommits {
 		l.Refused = s.isRefused(ctx, group)
 	}
 	answer := Answer{Line: l, Moves: l.Moves(), Verdict: v.Verdict(), Elsewhere: v.Gaps, Obstacle: obstacle}
