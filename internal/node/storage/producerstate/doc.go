@@ -7,9 +7,9 @@
 // transactions, and thus the last stable offset. The state survives a restart in Kafka's
 // own .snapshot files.
 //
-// rules.go, state.go, entry.go and verification.go are a pure core: no file, lock, clock
-// or randomness. snapshot.go is the file format. manager.go connects both to a partition
-// directory.
+// rules.go, state.go, entry.go, table.go, packed.go and verification.go are a pure core: no
+// file, lock, clock or randomness. snapshot.go is the file format. manager.go connects both
+// to a partition directory.
 //
 // Invariants:
 //

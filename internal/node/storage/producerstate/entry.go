@@ -41,7 +41,8 @@ func inSequence(last, next int32) bool {
 	return int64(next) == int64(last)+1 || (next == 0 && last == math.MaxInt32)
 }
 
-// Entry is the state of one producer id. Copying the struct copies everything.
+// Entry is the state of one producer id. Copying the struct copies everything. A new field needs its place in
+// packed.go.
 type Entry struct {
 	ProducerID            int64
 	Epoch                 int16 // NoEpoch before the first append
@@ -77,13 +78,6 @@ func (e *Entry) hasCopyOf(m *Marker) bool {
 
 func emptyEntry(pid int64) Entry {
 	return Entry{ProducerID: pid, Epoch: NoEpoch, CoordinatorEpoch: -1, LastTimestampMs: NoTimestamp, CurrentTxnFirstOffset: NoOffset}
-}
-
-// Copy returns a copy of e. btree.Map calls it before changing an entry that it shares
-// with a copy of the map.
-func (e *Entry) Copy() *Entry {
-	c := *e
-	return &c
 }
 
 // Batches returns a copy of the remembered batches, oldest first.

@@ -98,7 +98,7 @@ func (m *Manager) LatestSnapshot() (offset int64, ok bool) {
 // expired producer, and forgotten them. It removes no producer that the state has.
 func (m *Manager) AddMissingUnlessExpired(entries []Entry, nowMs int64) {
 	m.AddMissing(slices.DeleteFunc(slices.Clone(entries), func(e Entry) bool {
-		_, known := m.producers.Get(e.ProducerID)
+		_, known := m.producers.get(e.ProducerID)
 		e.CurrentTxnFirstOffset = NoOffset // as AddMissing takes it
 		return !known && expired(&e, nowMs, m.o.ExpirationMs)
 	}))
@@ -109,7 +109,11 @@ func (m *Manager) SnapshotOffsets() []int64 { return slices.Clone(m.snapshots) }
 
 // ReadSnapshot returns the producers in the snapshot at offset. It needs no lock.
 func (m *Manager) ReadSnapshot(offset int64) ([]Entry, error) {
-	return readSnapshot(m.o.FS, m.path(offset))
+	body, err := readSnapshot(m.o.FS, m.path(offset))
+	if err != nil {
+		return nil, err
+	}
+	return slices.AppendSeq([]Entry{}, body.all), nil
 }
 
 // TruncateAndReload adapts the state to a log that can be replayed from logStart to logEnd.
@@ -143,11 +147,11 @@ func (m *Manager) loadLatest(logStart int64) error {
 			m.SetEndOffset(logStart)
 			return nil
 		}
-		entries, err := readSnapshot(m.o.FS, m.path(offset))
+		body, err := readSnapshot(m.o.FS, m.path(offset))
 		switch {
 		case err == nil:
-			for i := range entries {
-				m.load(entries[i])
+			for e := range body.all {
+				m.load(e)
 			}
 			m.lastSnapOffset = offset
 			m.SetEndOffset(offset)
@@ -163,12 +167,12 @@ func (m *Manager) loadLatest(logStart int64) error {
 	}
 }
 
-func readSnapshot(fs vfs.FS, path string) ([]Entry, error) {
+func readSnapshot(fs vfs.FS, path string) (snapshotBody, error) {
 	b, err := checkpoint.ReadFile(fs, path, maxSnapshotBytes)
 	if err != nil {
 		return nil, err
 	}
-	return DecodeSnapshot(b)
+	return checkSnapshot(b)
 }
 
 // TruncateFullyAndStartAt clears the state, removes all snapshots, and continues at
@@ -207,7 +211,7 @@ type Snapshot struct {
 }
 
 // Capture returns the state at EndOffset. ok is false if the last snapshot already covers
-// it. Capture takes constant time and needs the log's lock. Write needs no lock. Then
+// it. Capture copies no entry, and needs the log's lock. Write needs no lock. Then
 // call Keep, with the lock, to register the file.
 func (m *Manager) Capture() (Snapshot, bool) {
 	offset := m.EndOffset()
@@ -217,7 +221,7 @@ func (m *Manager) Capture() (Snapshot, bool) {
 // Write writes the file without an fsync. A power cut may lose or damage it; the next
 // start then uses an older snapshot.
 func (s Snapshot) Write() error {
-	if err := checkpoint.WriteFileNoSync(s.fs, s.path, EncodeSnapshot(s.producers.Entries())); err != nil {
+	if err := checkpoint.WriteFileNoSync(s.fs, s.path, encodeSnapshot(s.producers.byID.all)); err != nil {
 		return fmt.Errorf("producer snapshot: %w", err)
 	}
 	return nil

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"iter"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -57,17 +59,19 @@ func ParseSnapshotName(name string) (offset int64, ok bool) {
 
 // EncodeSnapshot returns the content of a snapshot file, with the entries in the given
 // order.
-func EncodeSnapshot(entries []Entry) []byte {
+func EncodeSnapshot(entries []Entry) []byte { return encodeSnapshot(slices.Values(entries)) }
+
+func encodeSnapshot(entries iter.Seq[Entry]) []byte {
 	n := 0
-	for i := range entries {
-		n += max(1, int(entries[i].count))
+	for e := range entries {
+		n += max(1, int(e.count))
 	}
 	b := make([]byte, 0, snapshotHeaderSize+n*snapshotEntrySize)
 	b = binary.BigEndian.AppendUint16(b, snapshotVersion)
 	b = binary.BigEndian.AppendUint32(b, 0)
 	b = binary.BigEndian.AppendUint32(b, uint32(n))
-	for i := range entries {
-		b = appendEntries(b, &entries[i])
+	for e := range entries {
+		b = appendEntries(b, &e)
 	}
 	binary.BigEndian.PutUint32(b[snapshotCRCPos:], crc32.Checksum(b[snapshotBodyPos:], castagnoli))
 	return b
@@ -101,6 +105,17 @@ func appendEntries(b []byte, e *Entry) []byte {
 // DecodeSnapshot parses the content of a snapshot. An error is checkpoint.ErrCorrupt with
 // the reason.
 func DecodeSnapshot(b []byte) ([]Entry, error) {
+	body, err := checkSnapshot(b)
+	if err != nil {
+		return nil, err
+	}
+	return slices.AppendSeq([]Entry{}, body.all), nil
+}
+
+// snapshotBody is the entries of a valid snapshot.
+type snapshotBody []byte
+
+func checkSnapshot(b []byte) (snapshotBody, error) {
 	if len(b) < snapshotHeaderSize {
 		return nil, corrupt("%d bytes, shorter than a header", len(b))
 	}
@@ -116,16 +131,24 @@ func DecodeSnapshot(b []byte) ([]Entry, error) {
 	if n < 0 || n*snapshotEntrySize != int64(len(body)) {
 		return nil, corrupt("%d entries announced in %d bytes", n, len(body))
 	}
-	out := make([]Entry, 0, n)
-	for ; len(body) > 0; body = body[snapshotEntrySize:] {
-		pid := int64(binary.BigEndian.Uint64(body))
-		if len(out) == 0 || out[len(out)-1].ProducerID != pid {
-			out = append(out, emptyEntry(pid))
-		}
-		decodeEntry(&out[len(out)-1], body)
-	}
-	return out, nil
+	return body, nil
 }
+
+// all yields one producer at a time, so that a start does not need the memory to hold them all unpacked.
+func (b snapshotBody) all(yield func(Entry) bool) {
+	for rest := b; len(rest) > 0; {
+		e := emptyEntry(rest.firstID())
+		for len(rest) > 0 && rest.firstID() == e.ProducerID {
+			decodeEntry(&e, rest)
+			rest = rest[snapshotEntrySize:]
+		}
+		if !yield(e) {
+			return
+		}
+	}
+}
+
+func (b snapshotBody) firstID() int64 { return int64(binary.BigEndian.Uint64(b)) }
 
 // decodeEntry adds a file entry to the entry of the same producer. A later batch of the
 // same epoch is added to the remembered ones. Anything else replaces them.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/tidemark-io/tidemark/internal/node/sorted"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
 )
@@ -19,7 +18,7 @@ type txn struct {
 // State holds the producers and transactions of one partition. It is a pure core: the
 // same calls in the same order always give the same state.
 type State struct {
-	producers     sorted.Map[int64, *Entry] // copying it costs nothing; see Producers
+	producers     table
 	verifications map[int64]*verification
 	lastGuard     Guard
 
@@ -33,7 +32,7 @@ type State struct {
 
 // NewState returns the state of an empty log.
 func NewState() *State {
-	return &State{producers: sorted.NewMap[int64, *Entry](), verifications: map[int64]*verification{}}
+	return &State{verifications: map[int64]*verification{}}
 }
 
 // Update collects the effects of all batches of one append, so that every batch is
@@ -86,7 +85,7 @@ func (u *Update) Add(b Batch) (Verdict, error) {
 		}
 	}
 	if b.Marker != nil {
-		if e, ok := u.state.producers.Get(b.ProducerID); ok && e.hasCopyOf(b.Marker) {
+		if e, ok := u.state.producers.get(b.ProducerID); ok && e.hasCopyOf(b.Marker) {
 			return Verdict{Duplicate: true, FirstOffset: e.marked.offset, LastOffset: e.marked.offset}, nil
 		}
 	}
@@ -122,7 +121,7 @@ func (u *Update) duplicateOf(b *Batch) (BatchMeta, bool) {
 	if i := u.find(b.ProducerID); i >= 0 {
 		return u.entries[i].duplicateOf(b)
 	}
-	if e, ok := u.state.producers.Get(b.ProducerID); ok {
+	if e, ok := u.state.producers.get(b.ProducerID); ok {
 		return e.duplicateOf(b)
 	}
 	return BatchMeta{}, false
@@ -137,8 +136,8 @@ func (u *Update) working(pid int64) *Entry {
 	i := u.find(pid)
 	if i < 0 {
 		i = len(u.entries)
-		if e, ok := u.state.producers.Get(pid); ok {
-			u.entries = append(u.entries, *e)
+		if e, ok := u.state.producers.get(pid); ok {
+			u.entries = append(u.entries, e)
 		} else {
 			u.entries = append(u.entries, emptyEntry(pid))
 		}
@@ -153,11 +152,7 @@ func (s *State) Commit(u *Update) []CompletedTxn {
 	for i := range u.entries {
 		e := &u.entries[i]
 		e.appendedMs = u.nowMs
-		if have, ok := s.producers.GetMut(e.ProducerID); ok {
-			*have = *e
-		} else {
-			s.producers.Set(e.ProducerID, e.Copy())
-		}
+		s.producers.set(e)
 	}
 	for _, pid := range u.settled {
 		delete(s.verifications, pid)
@@ -165,13 +160,13 @@ func (s *State) Commit(u *Update) []CompletedTxn {
 	for _, t := range u.started {
 		s.ongoing = insertTxn(s.ongoing, t)
 	}
-	if s.producers.Len() > maxProducers {
+	if s.producers.count > maxProducers {
 		s.forgetQuietest(maxProducers / 10)
 	}
 	return u.done
 }
 
-// maxProducers limits the producers that one partition remembers, to about 25 MB. Programs
+// maxProducers limits the producers that one partition remembers, to about 4 MB. Programs
 // that open a producer for each record would otherwise fill the memory until the producers
 // expire.
 const maxProducers = 100_000
@@ -181,19 +176,29 @@ const maxProducers = 100_000
 // sequence number; only a retry of its last batches would no longer be recognized. Producers
 // with an open transaction stay.
 func (s *State) forgetQuietest(n int) {
-	var idle []*Entry
-	s.producers.Scan(func(_ int64, e *Entry) bool {
+	var timesMs []int64
+	for e := range s.producers.all {
 		if !e.InTransaction() {
-			idle = append(idle, e)
+			timesMs = append(timesMs, e.appendedMs)
 		}
-		return true
-	})
-	slices.SortFunc(idle, func(a, b *Entry) int {
-		return cmp.Or(cmp.Compare(a.appendedMs, b.appendedMs), cmp.Compare(a.ProducerID, b.ProducerID))
-	})
-	for _, e := range idle[:min(n, len(idle))] {
-		s.producers.Delete(e.ProducerID)
 	}
+	n = min(n, len(timesMs))
+	if n == 0 {
+		return
+	}
+	slices.Sort(timesMs)
+	lastMs := timesMs[n-1]
+	ties := n - slices.Index(timesMs, lastMs) // of those with this very time, the lowest ids go
+	s.producers.deleteFunc(func(e Entry) bool {
+		if e.InTransaction() {
+			return false
+		}
+		if e.appendedMs == lastMs {
+			ties--
+			return ties >= 0
+		}
+		return e.appendedMs < lastMs
+	})
 }
 
 // Check returns the verdict for one batch and changes nothing, not even an Update being
@@ -299,35 +304,25 @@ func (s *State) EndOffset() int64 { return s.endOffset }
 func (s *State) SetEndOffset(offset int64) { s.endOffset = offset }
 
 // Entry returns a copy of a producer's entry.
-func (s *State) Entry(pid int64) (Entry, bool) {
-	if e, ok := s.producers.Get(pid); ok {
-		return *e, true
-	}
-	return Entry{}, false
-}
+func (s *State) Entry(pid int64) (Entry, bool) { return s.producers.get(pid) }
 
 // InTransaction reports whether a producer has a transaction open at epoch.
 func (s *State) InTransaction(pid int64, epoch int16) bool {
-	e, ok := s.producers.Get(pid)
+	e, ok := s.producers.get(pid)
 	return ok && e.Epoch == epoch && e.InTransaction()
 }
 
 // Producers holds all producers of a state as they were at one moment.
-type Producers struct{ byID sorted.Map[int64, *Entry] }
+type Producers struct{ byID table }
 
-// Producers returns the producers as they are now. This takes constant time, and later
+// Producers returns the producers as they are now. This copies no entry, and later
 // appends do not change the result. So the log's lock is needed for the call, but not to
 // read the result.
-func (s *State) Producers() Producers { return Producers{s.producers.Copy()} }
+func (s *State) Producers() Producers { return Producers{s.producers.clone()} }
 
 // Entries returns copies of the entries, ordered by producer id.
 func (p Producers) Entries() []Entry {
-	out := make([]Entry, 0, p.byID.Len())
-	p.byID.Scan(func(_ int64, e *Entry) bool {
-		out = append(out, *e)
-		return true
-	})
-	return out
+	return slices.AppendSeq(make([]Entry, 0, p.byID.count), p.byID.all)
 }
 
 // Entries returns copies of all entries, ordered by producer id.
@@ -338,8 +333,9 @@ func (s *State) Entries() []Entry { return Producers{s.producers}.Entries() }
 // fate is known.
 func (s *State) AddMissing(entries []Entry) {
 	for _, e := range entries {
-		if known, ok := s.producers.GetMut(e.ProducerID); ok {
+		if known, ok := s.producers.get(e.ProducerID); ok {
 			known.addEarlier(e)
+			s.producers.set(&known)
 			continue
 		}
 		e.CurrentTxnFirstOffset = NoOffset
@@ -357,10 +353,13 @@ func StateOf(entries []Entry) *State {
 }
 
 // Len returns the number of producers.
-func (s *State) Len() int { return s.producers.Len() }
+func (s *State) Len() int { return s.producers.count }
+
+// SizeBytes returns the memory that the producers take.
+func (s *State) SizeBytes() int64 { return s.producers.sizeBytes() }
 
 // Empty reports whether there is nothing that a truncation could change.
-func (s *State) Empty() bool { return s.producers.Len() == 0 && len(s.unreplicated) == 0 }
+func (s *State) Empty() bool { return s.producers.count == 0 && len(s.unreplicated) == 0 }
 
 // RemoveExpired forgets producers without an open transaction that have appended nothing
 // for expirationMs (producer.id.expiration.ms), and verifications that were never
@@ -370,22 +369,13 @@ func (s *State) Empty() bool { return s.producers.Len() == 0 && len(s.unreplicat
 // and therefore forgets a producer of old records at once: its retries are then written
 // twice.
 func (s *State) RemoveExpired(nowMs, expirationMs int64) int {
-	var gone []int64
-	s.producers.Scan(func(pid int64, e *Entry) bool {
-		if expired(e, nowMs, expirationMs) {
-			gone = append(gone, pid)
-		}
-		return true
-	})
-	for _, pid := range gone {
-		s.producers.Delete(pid)
-	}
+	removed := s.producers.deleteFunc(func(e Entry) bool { return expired(&e, nowMs, expirationMs) })
 	for pid, v := range s.verifications {
 		if nowMs-v.sinceMs >= expirationMs {
 			delete(s.verifications, pid)
 		}
 	}
-	return len(gone)
+	return removed
 }
 
 func expired(e *Entry, nowMs, expirationMs int64) bool {
@@ -394,7 +384,7 @@ func expired(e *Entry, nowMs, expirationMs int64) bool {
 
 // load adds an entry from a snapshot to the state.
 func (s *State) load(e Entry) {
-	s.producers.Set(e.ProducerID, &e)
+	s.producers.set(&e)
 	if e.InTransaction() {
 		s.ongoing = insertTxn(s.ongoing, txn{producerID: e.ProducerID, firstOffset: e.CurrentTxnFirstOffset, lastOffset: NoOffset})
 	}
@@ -403,6 +393,6 @@ func (s *State) load(e Entry) {
 // clear forgets producers, transactions and verifications.
 func (s *State) clear() {
 	clear(s.verifications)
-	s.producers = sorted.NewMap[int64, *Entry]()
+	s.producers = table{}
 	s.ongoing, s.unreplicated = nil, nil
 }

@@ -39,8 +39,8 @@ const maxVerifications = 10_000
 
 // Guard returns the guard for a batch of a transaction. It refuses a fenced producer.
 func (s *State) Guard(p record.Producer, sequence int32, implicit bool, nowMs int64) (Guard, error) {
-	if e, ok := s.producers.Get(p.ID); ok && p.Epoch < e.Epoch {
-		return alreadyOpen, epochError(e, p.Epoch, s.endOffset, "lower than")
+	if e, ok := s.producers.get(p.ID); ok && p.Epoch < e.Epoch {
+		return alreadyOpen, epochError(&e, p.Epoch, s.endOffset, "lower than")
 	}
 	if s.InTransaction(p.ID, p.Epoch) {
 		return alreadyOpen, nil
