@@ -141,7 +141,7 @@ func NewBroker(o BrokerOptions) *Broker {
 	b := &Broker{
 		opts: o, log: o.Logger, done: make(chan struct{}), kick: make(chan struct{}, 1),
 		registered: make(chan struct{}), unfenced: make(chan struct{}), released: make(chan struct{}),
-		punctuality: punctuality{start: time.Now()}, lease: lease{start: time.Now()},
+		punctuality: punctuality{start: time.Now()},
 	}
 	b.lease.current.Store(&brokerlease.Lease{})
 	b.epoch.Store(-1)
@@ -457,7 +457,7 @@ func (b *Broker) heartbeat() (*kmsg.BrokerHeartbeatResponse, *kmsg.BrokerHeartbe
 	if b.opts.Agreement != nil {
 		b.opts.Agreement.report(req)
 	}
-	sentMs := b.lease.nowMs()
+	sentMs := b.lease.clock.markMs()
 	// Give up after two intervals of the setting: a newer heartbeat replaces this one.
 	ctx, cancel := context.WithTimeout(b.ctx, 2*time.Duration(b.opts.Config.HeartbeatIntervalMs)*time.Millisecond)
 	defer cancel()

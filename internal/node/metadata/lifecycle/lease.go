@@ -17,17 +17,15 @@ const assumedMarginMs = 1000
 
 // lease holds the broker's brokerlease.Lease. Every acknowledgement reads it, so reading a steady one takes no lock.
 type lease struct {
-	start   time.Time
+	clock   leaseClock
 	renewal sync.Mutex
 	current atomic.Pointer[brokerlease.Lease]
 }
 
-func (l *lease) nowMs() int64 { return time.Since(l.start).Milliseconds() }
-
 // Lease returns whether this broker can rely on the roles that its metadata gives it. One that is alone always can,
 // also for partitions that still name brokers which have been removed.
 func (b *Broker) Lease() brokerlease.State {
-	state := b.lease.current.Load().State(b.lease.nowMs())
+	state := b.lease.current.Load().State(b.lease.clock.nowMs())
 	if state != brokerlease.Steady && b.alone() {
 		return brokerlease.Steady
 	}
@@ -74,7 +72,7 @@ func (b *Broker) renewLease(r *kmsg.BrokerHeartbeatResponse, sent *kmsg.BrokerHe
 func (b *Broker) extendLease(g brokerlease.Grant) {
 	l := &b.lease
 	l.renewal.Lock()
-	l.current.Store(new(l.current.Load().Renewed(l.nowMs(), g)))
+	l.current.Store(new(l.current.Load().Renewed(l.clock.nowMs(), g)))
 	l.renewal.Unlock()
 	if b.opts.OnLeaseRenewed != nil {
 		b.opts.OnLeaseRenewed()

@@ -109,3 +109,28 @@ func TestBrokerIsUnfencedOnlyWithTheMetadataThatTheAnswerNames(t *testing.T) {
 		<-b.Unfenced()
 	})
 }
+
+// stepWallClock has the effect of a wall clock that moves while the monotonic one does not.
+func stepWallClock(b *Broker, by time.Duration) {
+	last := *b.lease.clock.last.Load()
+	last.wall = last.wall.Add(-by)
+	b.lease.clock.last.Store(&last)
+}
+
+func TestNeitherASuspendNorAClockThatIsSetBackProlongsTheLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var lengthMs atomic.Int64
+		lengthMs.Store(9000)
+		b, _ := leasedBroker(t, nil, func(r *kmsg.BrokerHeartbeatResponse) { grant(r, lengthMs.Load(), 5) })
+		wantLease(t, b, 5*time.Second, true, "at first")
+		stepWallClock(b, 100*time.Millisecond)
+		wantLease(t, b, 0, true, "after a small correction of the clock")
+		stepWallClock(b, time.Minute)
+		wantLease(t, b, 0, false, "after a suspend")
+		wantLease(t, b, 5*time.Second, true, "after the next heartbeat")
+		lengthMs.Store(0)
+		stepWallClock(b, -time.Hour)
+		wantLease(t, b, 0, true, "when the clock is set back")
+		wantLease(t, b, 9*time.Second, false, "at its end")
+	})
+}
