@@ -40,6 +40,8 @@ func TestTLSReasons(t *testing.T) {
 	ca, other := testkit.NewCA(t), testkit.NewCA(t)
 	own := ca.Issue(testkit.Leaf{}).TLS()
 	elsewhere := ca.Issue(testkit.Leaf{Hosts: []string{"elsewhere"}}).TLS()
+	expired := ca.Issue(testkit.Leaf{NotAfter: time.Now().Add(-time.Minute)}).TLS()
+	early := ca.Issue(testkit.Leaf{NotBefore: time.Now().Add(time.Hour)}).TLS()
 	listen := func(conf *tls.Config) string {
 		ln, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
@@ -76,6 +78,8 @@ func TestTLSReasons(t *testing.T) {
 		{"TLS listener", "", "the connection was closed", "security.protocol=SSL", secure},
 		{"other authority", trust(other), "unknown authority", "ssl.truststore.location", secure},
 		{"no truststore", "security.protocol=SSL", "is not trusted", "ssl.truststore.location", secure},
+		{"expired", trust(ca), "expired at", "cluster cert renew", &tls.Config{Certificates: []tls.Certificate{expired}}},
+		{"not valid yet", trust(ca), "not valid before", "check the clocks", &tls.Config{Certificates: []tls.Certificate{early}}},
 		{"other host", trust(ca), "doesn't contain any IP SANs", "name the broker as its certificate does", &tls.Config{Certificates: []tls.Certificate{elsewhere}}},
 		{"client certificate", trust(ca), "certificate required", "ssl.keystore.location", &tls.Config{Certificates: []tls.Certificate{own}, ClientAuth: tls.RequireAnyClientCert}},
 	} {

@@ -10,6 +10,7 @@ import (
 	"net"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -116,12 +117,26 @@ func (a *App) loginReason(err error) (reason, fix string) {
 	return "", ""
 }
 
+// RenewCertificate is the remedy for a node's certificate that expires.
+const RenewCertificate = `renew it, with "tidemark cluster cert renew" if "cluster init" has made it; the node needs no restart`
+
+// outOfDateReason explains a certificate in the broker's chain that has expired, or is not valid yet.
+func outOfDateReason(c *x509.Certificate) (reason, fix string) {
+	which := fmt.Sprintf("the broker's certificate %q", c.Subject)
+	if time.Now().Before(c.NotBefore) {
+		return which + " is not valid before " + c.NotBefore.UTC().Format(time.RFC3339),
+			"check the clocks of this machine, and of the one that has made the certificate"
+	}
+	return which + " expired at " + c.NotAfter.UTC().Format(time.RFC3339), RenewCertificate
+}
+
 // tlsReason explains why a TLS connection failed, and how to fix it. The reason is "" if
 // TLS was not the problem.
 func (a *App) tlsReason(err error) (reason, fix string) {
 	var junk tls.RecordHeaderError
 	var cert *tls.CertificateVerificationError
 	var host x509.HostnameError
+	var invalid x509.CertificateInvalidError
 	var alert tls.AlertError
 	switch {
 	case errors.As(err, &junk):
@@ -130,6 +145,8 @@ func (a *App) tlsReason(err error) (reason, fix string) {
 	case errors.As(err, &host):
 		return "the certificate of the broker is for another host: " + host.Error(),
 			"name the broker as its certificate does with " + a.addressFlag() + ", or give it a certificate for this name"
+	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
+		return outOfDateReason(invalid.Cert)
 	case errors.As(err, &cert):
 		return "the certificate of the broker is not trusted: " + cert.Err.Error(),
 			"name the certificate authority that signed it with ssl.truststore.location in " + a.SettingsPlace() +
@@ -137,7 +154,9 @@ func (a *App) tlsReason(err error) (reason, fix string) {
 	case errors.As(err, &alert) || strings.Contains(err.Error(), "remote error: tls: "):
 		_, words, _ := strings.Cut(err.Error(), "remote error: tls: ")
 		fix = "compare ssl.enabled.protocols and ssl.cipher.suites in " + a.SettingsPlace() + " with those of the broker"
-		if strings.Contains(words, "certificate") {
+		if strings.Contains(words, "expired certificate") {
+			fix = "renew the certificate of ssl.keystore.location in " + a.SettingsPlace()
+		} else if strings.Contains(words, "certificate") {
 			fix = "show a certificate that the broker trusts with ssl.keystore.location in " + a.SettingsPlace() +
 				"; a PEM file also needs ssl.keystore.type=PEM"
 		}

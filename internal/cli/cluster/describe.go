@@ -48,6 +48,8 @@ type description struct {
 	Logs []troubledLog `json:"troubled_logs,omitempty"`
 	// Backups is nil unless a broker tells of restore points, or of the hold after a restore.
 	Backups *cluster.Backups `json:"backup,omitempty"`
+	// Certificates are those of the nodes that tell.
+	Certificates []cluster.Certificate `json:"certificates,omitempty"`
 	// Quorum is nil if the cluster does not tell.
 	Quorum *cluster.Quorum `json:"quorum,omitempty"`
 	// QuorumMs is how long its leader took to answer.
@@ -76,6 +78,7 @@ func describeCommand(a *app.App) *cobra.Command {
 			"With --check, the exit code is 0 only if the cluster is healthy. It is 2 if the quorum or a partition has no leader,\n" +
 			"a broker is down, a voter is behind, a replica is out of the ISR or lacks its log or records, a disk is offline or\n" +
 			"full, a broker does not have the bucket of the cluster, a bucket is damaged or fails, or a mirror is on hold.\n" +
+			"It is 2 if the certificate of a node is about to expire, and a warning comes before that.\n" +
 			"It is also 2 if the metadata of a broker stays behind, or its clock or its defaults for deleting differ from those of\n" +
 			"the majority. With backup.enable, it is 2 if the newest whole restore point is older than ten intervals and than five\n" +
 			"minutes. Reassignments and warnings, such as that of restore.hold, do not count.\n\n" +
@@ -142,6 +145,7 @@ func askBrokers(parent context.Context, a *app.App, from *cluster.Reader) (*desc
 	asking.Go(func() { unreached = from.Ping(ctx) })
 	topics, minISR, gaps := d.readReplication(ctx, from)
 	d.Features, _ = from.Features(ctx) // they are shown if the cluster tells
+	asking.Go(func() { d.Certificates = from.Certificates(ctx) })
 	asking.Go(func() { d.readReplacements(ctx, from) })
 	d.Health = readHealth(ctx, from, nodes)
 	asking.Wait()
@@ -203,6 +207,7 @@ func conclude(a *app.App, d *description, check bool) error {
 	}
 	d.Moves, d.Strays = append([]cluster.Move{}, d.Moves...), append([]cluster.Strays{}, d.Strays...)
 	d.Problems, d.Warnings = d.problems(time.Now().UnixMilli()), append(strayWarnings(d.Strays), d.Warnings...)
+	d.noteCertificates(time.Now())
 	verdict := cover.Judge(cover.Of(d, d.Gaps...), func(d *description) bool { return d.outage != "" || check && len(d.Problems) > 0 })
 	// The outcome in JSON is that of the check, whether or not the exit code is.
 	d.Judged = app.JudgedBy(cover.Judge(cover.Of(d, d.Gaps...), func(d *description) bool { return len(d.Problems) > 0 }))

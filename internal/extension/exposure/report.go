@@ -50,6 +50,8 @@ type Report struct {
 
 	Transition Phase      `json:"transition"`
 	Listeners  []Listener `json:"listeners"`
+	// Certificates is empty without TLS, and up to release 0.6.0.
+	Certificates []Certificate `json:"certificates,omitempty"`
 	// ACLs is off, observe or enforce.
 	ACLs string `json:"acls"`
 	// Clients are those that the end of the transition would lock out. The node has looked for them for

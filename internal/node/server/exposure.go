@@ -72,7 +72,7 @@ func (s *base) exposedLocally() string {
 
 // exposure answers "tidemark security" about this node.
 func (s *base) exposure() exposure.Report {
-	r := exposure.Report{Node: s.cfg.NodeID, Listeners: s.listenersDemand(), ACLs: s.aclMode()}
+	r := exposure.Report{Node: s.cfg.NodeID, Listeners: s.listenersDemand(), ACLs: s.aclMode(), Certificates: s.certificates()}
 	for b := range s.loader.Image().Cluster.All() {
 		r.Brokers = append(r.Brokers, b.ID)
 	}

@@ -1,6 +1,7 @@
 package keywatch
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/security/tlsconf"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // Limits for the files of a TLS listener.
@@ -83,6 +85,18 @@ func (k *Keys) ToPeers() *tls.Config {
 // Leaf returns the certificate that is in use, or nil if there is none.
 func (k *Keys) Leaf() *x509.Certificate { return k.current.Load().Leaf }
 
+// NewestLeaf is Leaf after a check of the files, for which it waits until ctx ends. A listener to which nobody has
+// connected lately has not noticed a renewal.
+func (k *Keys) NewestLeaf(ctx context.Context) *x509.Certificate {
+	k.startCheck()
+	for k.checking.Load() {
+		if wait.Sleep(ctx, time.Millisecond) != nil {
+			break
+		}
+	}
+	return k.Leaf()
+}
+
 // Names returns the host names in the certificate of a listener.
 func (k *Keys) Names() []string { return tlsconf.HostNames(k.Leaf()) }
 
@@ -93,8 +107,13 @@ func (k *Keys) Stats() (expires time.Time, reloaded, refused int64) {
 
 // look starts a check of the files if the last one was long enough ago.
 func (k *Keys) look() {
-	now := time.Now().UnixNano()
-	if now-k.lastCheck.Load() < int64(checkEvery) || !k.checking.CompareAndSwap(false, true) {
+	if time.Now().UnixNano()-k.lastCheck.Load() >= int64(checkEvery) {
+		k.startCheck()
+	}
+}
+
+func (k *Keys) startCheck() {
+	if !k.checking.CompareAndSwap(false, true) {
 		return
 	}
 	go func() {
