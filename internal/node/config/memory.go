@@ -12,8 +12,6 @@ import (
 const (
 	// minMemoryBytes is the least that the budgets are made for. An idle node takes half of it.
 	minMemoryBytes = 64 << 20
-	// bytesPerConnection is the memory that is planned for each connection, with its socket buffers.
-	bytesPerConnection = 128 << 10
 	// bytesPerDecompression is the memory that allows one more batch to be decompressed at the same time.
 	bytesPerDecompression = 64 << 20
 	// growingSocketsFromBytes is the memory from which the kernel may enlarge receive buffers. It lets each grow to
@@ -67,9 +65,6 @@ type Memory struct {
 	Decompressions int
 	// ReceiveBufferBytes is the fixed size of the sockets' receive buffers, or 0 if they may grow.
 	ReceiveBufferBytes int
-
-	// The budgets of what the node must remember refuse only what is new. What is stored always loads.
-	ProducerBytes int64 // the producer ids that its replicas remember
 }
 
 // fitMemory finds the memory that the node may use, and lowers the defaults of the settings that are budgets.
@@ -89,7 +84,6 @@ func (l *loader) fitMemory() error {
 	l.lowerDefault("remote.log.cache.bytes", total/8)
 	l.lowerDefault("socket.request.max.bytes", max(total/8, minRequestBytes))
 	l.lowerDefault("replica.fetch.response.max.bytes", total/64)
-	l.lowerDefault("max.connections", total/bytesPerConnection)
 	l.memory = Memory{
 		Origin:                 origin,
 		outsideHeapBytes:       l.bytesOutsideHeap(),
@@ -100,7 +94,6 @@ func (l *loader) fitMemory() error {
 		HeldBytes:              total / 16,
 		DecompressedBatchBytes: max(spare/16, minBatchBytes),
 		Decompressions:         int(max(total/bytesPerDecompression, 2)),
-		ProducerBytes:          total / 32,
 	}.limitedTo(limitBytes)
 	if origin == fromControlGroup {
 		l.memory.controlGroup = &controlGroup{l.src.ReadFile}

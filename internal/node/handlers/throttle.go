@@ -2,7 +2,6 @@ package handlers
 
 import (
 	"net/netip"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -119,9 +118,7 @@ func clientOf(r *network.Request) quota.Client {
 // verifications of all clients, which share its connection. The client id counts too, because on an open
 // cluster with one listener fromNode is true of everybody.
 func (b *Broker) fromPeer(r *network.Request) bool {
-	rest, ok := strings.CutPrefix(r.Header.ClientID, "broker-")
-	purpose := strings.TrimLeft(rest, "0123456789")
-	return ok && (purpose == "-txn" || purpose == "-fetcher" || purpose == "-backup") && b.fromNode(r, Listing)
+	return network.IsBrokerClientID(r.Header.ClientID) && b.fromNode(r, Listing)
 }
 
 // limits reports whether a quota may apply to a request.

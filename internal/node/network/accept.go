@@ -107,22 +107,39 @@ func (s *Server) acceptLoop(b *boundListener) {
 
 // admit starts an accepted connection, or closes it if a limit is reached.
 func (s *Server) admit(b *boundListener, nc net.Conn) {
-	ip := addrPortOf(nc.RemoteAddr()).Addr()
-	if takesKept(nc, b.descriptors(s.opts.descriptors)) {
-		s.turnAway(b, nc, ReasonDescriptors)
+	t := &ticket{listener: &b.Listener, ip: addrPortOf(nc.RemoteAddr()).Addr()}
+	t.hasKeptDescriptor = takesKept(nc, b.descriptors(s.opts.descriptors))
+	if t.hasKeptDescriptor {
 		b.pendingLogins.shed(time.Since(s.started)) // for the client's next attempt
-		return
+		if takesKept(nc, b.spareDescriptors(s.opts.descriptors)) {
+			s.turnAway(b, nc, ReasonDescriptors)
+			s.evictFromLobby()
+			return
+		}
 	}
 	s.makeRoom(b)
 	if s.overRate(b, nc) {
 		return
 	}
-	if !s.quota.enter(&b.Listener, ip) {
-		s.turnAway(b, nc, ReasonTooManyPerIP)
+	if refusal := s.enter(t); refusal != "" {
+		s.turnAway(b, nc, refusal)
 		return
 	}
 	s.tune(nc)
-	s.start(nc, b)
+	s.start(nc, b, t)
+}
+
+// enter is quota.enter, but makes room in a full lobby.
+func (s *Server) enter(t *ticket) (refusal Reason) {
+	for {
+		refusal = s.quota.enter(t)
+		if refusal != ReasonFull {
+			return refusal
+		}
+		if !s.evictFromLobby() && wait.Sleep(s.acceptCtx, roomSearchPause) != nil {
+			return ReasonShutdown
+		}
+	}
 }
 
 func (s *Server) turnAway(b *boundListener, nc net.Conn, reason Reason) {
@@ -132,14 +149,16 @@ func (s *Server) turnAway(b *boundListener, nc net.Conn, reason Reason) {
 }
 
 // start runs a connection that the quota has counted.
-func (s *Server) start(nc net.Conn, b *boundListener) {
+func (s *Server) start(nc net.Conn, b *boundListener, t *ticket) {
 	c := newConn(s, nc, b)
+	c.ticket = t
+	t.conn.Store(c)
 	s.mu.Lock()
 	if s.stopped {
 		s.mu.Unlock()
 		nc.Close()
 		c.cancel()
-		s.quota.leave(b.Name, c.remote.Addr())
+		s.quota.leave(t)
 		return
 	}
 	s.conns[c] = struct{}{}
@@ -149,7 +168,9 @@ func (s *Server) start(nc net.Conn, b *boundListener) {
 		s.wg.Go(s.watchPressure)
 	}
 	s.mu.Unlock()
-	s.opts.Observer.ConnOpened(b.Name)
+	if c.isOpened() {
+		s.opts.Observer.ConnOpened(b.Name)
+	}
 	c.expectLogin()
 	go c.run()
 }

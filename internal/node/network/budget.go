@@ -58,6 +58,17 @@ func (b *budget) tryTake(g *grant, n int64) bool {
 	return true
 }
 
+// tryOverdraw is tryTake with twice the limit, for a budget in which nobody waits.
+func (b *budget) tryOverdraw(g *grant, n int64) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.used+n > 2*b.limit {
+		return false
+	}
+	b.give(g, n)
+	return true
+}
+
 // take adds n bytes to g and waits for them if necessary. It returns false if done is
 // closed first.
 func (b *budget) take(g *grant, n int64, done <-chan struct{}) bool {
@@ -233,8 +244,8 @@ const (
 	smallRequest = 64 << 10
 )
 
-// memory is the budget for all requests, with the part reserved for small ones.
-type memory struct {
+// requestMemory is the budget for all requests, with the part reserved for small ones.
+type requestMemory struct {
 	all     *budget
 	reserve *budget
 }
@@ -245,37 +256,42 @@ type memory struct {
 type memoryGrant struct {
 	all, reserve grant
 	small        bool
+	// urgent lets a broker's request overdraw the reserve. The requests that hold the memory may be waiting for it.
+	urgent bool
 }
 
-func newMemory(limit int64) memory {
+func newMemory(limit int64) requestMemory {
 	reserve := limit / reserveShare
-	return memory{all: newBudget(limit - reserve), reserve: newBudget(reserve)}
+	return requestMemory{all: newBudget(limit - reserve), reserve: newBudget(reserve)}
 }
 
 // tryTake adds n bytes to g if they are available without waiting.
-func (m *memory) tryTake(g *memoryGrant, n int64) bool {
+func (m *requestMemory) tryTake(g *memoryGrant, n int64) bool {
 	if g.small && g.all.held == 0 && g.reserve.held+n <= smallRequest && m.reserve.tryTake(&g.reserve, n) {
 		return true
 	}
-	return m.all.tryTake(&g.all, n)
+	if m.all.tryTake(&g.all, n) {
+		return true
+	}
+	return g.urgent && m.reserve.tryOverdraw(&g.reserve, n)
 }
 
 // take adds n bytes to g and waits in the queue of the common budget.
-func (m *memory) take(g *memoryGrant, n int64, done <-chan struct{}) bool {
+func (m *requestMemory) take(g *memoryGrant, n int64, done <-chan struct{}) bool {
 	return m.all.take(&g.all, n, done)
 }
 
 // keep releases everything g holds except n bytes.
-func (m *memory) keep(g *memoryGrant, n int64) {
+func (m *requestMemory) keep(g *memoryGrant, n int64) {
 	all := max(0, min(g.all.held, g.all.held+g.reserve.held-n))
 	m.all.release(&g.all, all)
 	m.reserve.release(&g.reserve, max(0, g.all.held+g.reserve.held-n))
 }
 
-func (m *memory) release(g *memoryGrant) { m.keep(g, 0) }
+func (m *requestMemory) release(g *memoryGrant) { m.keep(g, 0) }
 
 // inUse returns the bytes in use in both budgets, and the number of requests waiting.
-func (m *memory) inUse() (used int64, waiting int) {
+func (m *requestMemory) inUse() (used int64, waiting int) {
 	small, _ := m.reserve.inUse()
 	used, waiting = m.all.inUse()
 	return used + small, waiting

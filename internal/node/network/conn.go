@@ -23,6 +23,7 @@ type Conn struct {
 	srv      *Server
 	id       uint64
 	gate     *boundListener
+	ticket   *ticket
 	listener string
 	local    net.Addr
 	remote   netip.AddrPort
@@ -51,6 +52,7 @@ type Conn struct {
 
 	// Used by the reader goroutine only.
 	login     login
+	intro     introduction
 	inFrame   bool          // part of a frame has arrived
 	frameDue  time.Time     // when the frame is overdue, unless more of it arrives
 	frameGot  int           // how many of its bytes have arrived

@@ -14,7 +14,7 @@ import (
 // not have. limit is the process's limit (ulimit -n).
 func clientDescriptors(limit uint64) uint64 { return descriptors.FirstKept(limit) }
 
-// descriptors returns the lowest descriptor number that a connection of l may not have.
+// descriptors returns the lowest descriptor number that a client of l may not have.
 func (l *Listener) descriptors(limit uint64) uint64 {
 	switch {
 	case !l.Protected:
@@ -23,6 +23,17 @@ func (l *Listener) descriptors(limit uint64) uint64 {
 		return limit - (limit-clientDescriptors(limit))/2
 	}
 	return math.MaxUint64
+}
+
+// spareDescriptors is descriptors for brokers and tools, which get half of what the clients of l leave.
+func (l *Listener) spareDescriptors(limit uint64) uint64 {
+	return limit - (limit-min(l.descriptors(limit), limit))/2
+}
+
+// lobbySize returns how many connections may be without a place. They get a quarter of the kept descriptors at most.
+func lobbySize(limit uint64) int {
+	kept := limit - clientDescriptors(limit)
+	return int(max(1, min(kept/4, maxLobby)))
 }
 
 // DescriptorLimit returns ulimit -n.

@@ -26,6 +26,7 @@
 //     the login, frames and writes have deadlines (overdue.go), and unread responses are bounded.
 //   - On a listener with SASL, the Handler gets only ApiVersions until the client has logged in,
 //     and never the requests of SASL (login.go). What such clients may take is in unauthenticated.go.
+//   - Clients cannot take the places, the descriptors or the request memory that brokers need (lobby.go).
 //   - A panic in a Handler or encoder ends only its own connection.
 //   - An idle connection costs its descriptor, one parked goroutine and the Conn. It
 //     holds no buffer, and no timer except the read deadline.

@@ -123,8 +123,7 @@ func pipeServer(t *testing.T, o Options, h Handler) (*Server, *watcher) {
 // connect starts a new connection and returns the client's end.
 func (s *Server) connect() net.Conn {
 	client, server := net.Pipe()
-	s.quota.enter(&Listener{Name: "pipe"}, addrPortOf(server.RemoteAddr()).Addr())
-	s.start(server, &boundListener{Listener: Listener{Name: "pipe"}})
+	s.admit(&boundListener{Listener: Listener{Name: "pipe"}, pendingLogins: newPendingLogins()}, server)
 	return client
 }
 

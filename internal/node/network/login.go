@@ -60,7 +60,9 @@ func (c *Conn) expectLogin() {
 	}
 	l.unauthenticated = true
 	c.reader.limit, c.reader.frugal = min(c.reader.limit, c.srv.opts.MaxLoginBytes), true
-	c.gate.pendingLogins.enter(c)
+	if c.isOpened() { // the lobby has its own limit
+		c.gate.pendingLogins.enter(c)
+	}
 	c.limitLoginTime()
 }
 

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/node/memory"
 	"github.com/tidemark-io/tidemark/internal/security/principal"
 )
 
@@ -73,17 +74,19 @@ type Listener struct {
 	// Shared marks a protected listener that clients can use too. It gets only half of
 	// the descriptors that are kept for files.
 	Shared bool
+	// ForBrokers marks the listener to which other brokers connect. It has spare places for them (lobby.go).
+	ForBrokers bool
 	// FindNeighbours makes Conn.ReachedAddr work. It costs a look at the kernel's routes for each new connection.
 	FindNeighbours bool
 }
 
 // Limits are the connection limits. All can change while the server runs.
 type Limits struct {
-	// MaxConnections is max.connections. When it is reached, accepting pauses. 0 means
+	// MaxConnections is max.connections. When it is reached, new clients wait. 0 means
 	// no limit.
 	MaxConnections int
 	// PerListener is listener.name.X.max.connections by listener name. When it is
-	// reached, accepting on that listener pauses.
+	// reached, new clients of that listener wait.
 	PerListener map[string]int
 	// MaxConnectionsPerIP is max.connections.per.ip. Connections above it are closed at
 	// once. 0 means no limit; below 0, no client may connect.
@@ -99,6 +102,8 @@ type Limits struct {
 type Options struct {
 	Listeners []Listener
 	Limits    Limits
+	// Memory is charged for the connections. When it is used up, clients wait as at Limits.MaxConnections. It may be nil.
+	Memory *memory.Budget
 
 	MaxRequestBytes     int
 	RequestMemoryBytes  int64

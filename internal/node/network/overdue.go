@@ -19,7 +19,7 @@ const defaultPressureLook = 2 * time.Second
 
 // pressure says what is short on a server.
 type pressure struct {
-	// connections is true if descriptors are short, or a client waits because of max.connections.
+	// connections is true if descriptors are short, or a client waits because of max.connections or memory.
 	connections bool
 	// listeners has the names of the listeners at whose own limit a client waits.
 	listeners map[string]bool
@@ -36,9 +36,10 @@ func (s *Server) watchPressure() {
 	for wereShort := false; ; {
 		select {
 		case now := <-tick.C:
+			s.quota.lookForRoom()
 			p := s.pressure(now)
 			if p.connections && !wereShort {
-				s.warn("new clients wait or are turned away, because max.connections or the limit of open files is reached")
+				s.warn("new clients wait or are turned away, because max.connections, the limit of memory or that of open files is reached")
 			}
 			wereShort = p.connections
 			s.closeOverdue(p, now)
@@ -73,7 +74,8 @@ func (s *Server) closeOverdue(p pressure, now time.Time) {
 		return
 	}
 	for _, c := range s.Conns() {
-		holdsWhatIsShort := p.connections || p.listeners[c.listener] ||
+		placesShort := p.connections || p.listeners[c.listener]
+		holdsWhatIsShort := placesShort && s.quota.holdsRoom(c.ticket) ||
 			p.loginMemory && c.login.underWay() || p.responses && c.writeOverdue(now)
 		if !holdsWhatIsShort {
 			continue

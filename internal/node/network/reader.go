@@ -58,6 +58,9 @@ func (c *Conn) readLoop() error {
 			c.greeted.Store(true)
 		}
 		c.waited, c.delayed = 0, 0
+		if err := c.introduceUnread(n); err != nil {
+			return err
+		}
 		if err := c.waitForSlot(n); err != nil {
 			return err
 		}
@@ -144,6 +147,7 @@ func (c *Conn) readRequest(r *Request, n int) error {
 	c.pending = &r.mem
 	r.mem.all.handled.Store(false)
 	r.mem.small = n <= smallRequest
+	r.mem.urgent = c.mayBeFromBroker(n)
 	frame, err := c.reader.body(n)
 	if err != nil {
 		return err
@@ -156,6 +160,9 @@ func (c *Conn) readRequest(r *Request, n int) error {
 		r.Header, r.Body = wire.RequestHeader{Key: int16(kmsg.SASLAuthenticate), ClientID: c.clientID}, frame.b
 	} else if r.Header, r.Body, err = wire.ParseNextRequestHeader(frame.b, c.clientID); err != nil {
 		return &badRequestError{err}
+	}
+	if err := c.introduce(r.Header.ClientID); err != nil {
+		return err
 	}
 	if err := c.admitRequest(r); err != nil {
 		return err

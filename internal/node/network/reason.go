@@ -30,6 +30,7 @@ const (
 	ReasonPanic               Reason = "panic"
 	ReasonDrained             Reason = "drained"
 	ReasonShutdown            Reason = "shutdown"
+	ReasonFull                Reason = "max_connections" // or the memory is used up
 	ReasonTooManyPerIP        Reason = "max_connections_per_ip"
 	ReasonTooManyPerPrincipal Reason = "max_connections_per_principal"
 	ReasonAddressRate         Reason = "connection_creation_rate"
@@ -55,6 +56,8 @@ func (r Reason) routine() bool {
 	switch r {
 	case ReasonClientClosed, ReasonReadError, ReasonIdle, ReasonDrained, ReasonShutdown, ReasonWriteError, ReasonSessionExpired:
 		return true
+	case ReasonFull: // watchPressure warns once for all
+		return true
 	}
 	return false
 }
@@ -62,7 +65,11 @@ func (r Reason) routine() bool {
 // ours reports whether the connection ended because the server stops or is overloaded, so that the client should
 // try again.
 func (r Reason) ours() bool {
-	return r == ReasonDrained || r == ReasonShutdown || r == ReasonLoginTimeout || r == ReasonLoginUnavailable || r == ReasonCrowded
+	switch r {
+	case ReasonDrained, ReasonShutdown, ReasonLoginTimeout, ReasonLoginUnavailable, ReasonCrowded, ReasonFull, ReasonDescriptors:
+		return true
+	}
+	return false
 }
 
 // ErrClosed is returned when the server has closed the connection or itself.

@@ -504,9 +504,9 @@ func TestMaxConnectionsWaits(t *testing.T) {
 
 // TestPerListenerCap: a listener's own limit delays only that listener.
 func TestPerListenerCap(t *testing.T) {
-	q := newQuota(Limits{PerListener: map[string]int{"A": 1}})
+	q := newQuota(Options{Limits: Limits{PerListener: map[string]int{"A": 1}}})
 	a, b := &Listener{Name: "A"}, &Listener{Name: "B"}
-	q.enter(a, netip.Addr{})
+	q.enter(&ticket{listener: a})
 	if !q.full(a) || q.full(b) {
 		t.Errorf("with one connection on A: A is full %v, B is full %v", q.full(a), q.full(b))
 	}
@@ -517,7 +517,7 @@ func TestPerListenerCap(t *testing.T) {
 }
 
 func TestCreationRate(t *testing.T) {
-	q := newQuota(Limits{MaxCreationRate: 10})
+	q := newQuota(Options{Limits: Limits{MaxCreationRate: 10}})
 	l := &Listener{Name: "PLAINTEXT"}
 	now := time.Unix(100, 0)
 	for i := range 10 {

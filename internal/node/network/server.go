@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/node/memory"
 	"github.com/tidemark-io/tidemark/internal/node/telemetry"
 	"github.com/tidemark-io/tidemark/internal/security/principal"
 	"github.com/tidemark-io/tidemark/internal/wait"
@@ -24,7 +25,7 @@ type Server struct {
 	log       *slog.Logger
 	started   time.Time
 	pool      pool
-	memory    memory
+	memory    requestMemory
 	quota     *quota
 	sendfiles chan struct{} // one slot for each running sendfile call
 	hints     [128]atomic.Int32
@@ -66,9 +67,10 @@ func NewServer(o Options, h Handler) (*Server, error) {
 	}
 	s := &Server{
 		opts: o, handler: h, log: o.Logger, started: time.Now(),
-		memory: newMemory(o.RequestMemoryBytes), quota: newQuota(o.Limits),
+		memory: newMemory(o.RequestMemoryBytes), quota: newQuota(o),
 		sendfiles: make(chan struct{}, o.MaxSendfiles), conns: map[*Conn]struct{}{}, empty: make(chan struct{}),
 	}
+	o.Memory.SetHolders(memory.Connections, s.connectionsByAddress)
 	s.pool.poison = o.PoisonFreed
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.acceptCtx, s.stopAccept = context.WithCancel(s.ctx)
@@ -177,7 +179,6 @@ func (s *Server) Close() error {
 // stop ends accepting and returns the open connections.
 func (s *Server) stop() []*Conn {
 	s.stopAccept()
-	s.quota.stop()
 	s.closeListeners()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -213,7 +214,7 @@ func (s *Server) forget(c *Conn) {
 	c.mu.Lock()
 	reason, err := c.reason, c.reasonErr
 	c.mu.Unlock()
-	s.quota.leave(c.listener, c.remote.Addr())
+	s.quota.leave(c.ticket)
 	if who := c.login.counted; who != nil {
 		s.quota.release(*who)
 	}
@@ -221,7 +222,7 @@ func (s *Server) forget(c *Conn) {
 	delete(s.conns, c)
 	s.checkEmpty()
 	s.mu.Unlock()
-	s.opts.Observer.ConnClosed(c.listener, string(reason), true)
+	s.opts.Observer.ConnClosed(c.listener, string(reason), c.isOpened())
 	if reason.routine() {
 		s.log.Debug("connection ended", "reason", reason, "err", err, "remote", c.remote, "conn", c.id)
 		return

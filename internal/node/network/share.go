@@ -3,6 +3,7 @@ package network
 import (
 	"errors"
 
+	"github.com/tidemark-io/tidemark/internal/node/memory"
 	"github.com/tidemark-io/tidemark/internal/security/principal"
 )
 
@@ -44,7 +45,8 @@ func (q *quota) claim(l *Listener, who principal.Principal) (hasMost, nearLimit 
 	if near(q.perListener[l.Name], q.limits.PerListener[l.Name]) && 2*own > q.perListener[l.Name] {
 		return true, true
 	}
-	return own > 1 && 2*own > q.total, !l.Protected && near(q.total, q.limits.MaxConnections)
+	nearMemory := near(int(q.placedBytes), int(q.memory.AllowanceBytes(memory.Connections)))
+	return own > 1 && 2*own > q.total, !l.Protected && (nearMemory || near(q.total, q.limits.MaxConnections))
 }
 
 // release uncounts a connection that claim counted.

@@ -92,8 +92,7 @@ func clientHello(t *testing.T) []byte {
 // connectTLS is like connect, with TLS on top.
 func (s *Server) connectTLS(conf *tls.Config) net.Conn {
 	client, server := net.Pipe()
-	s.quota.enter(&Listener{Name: "pipe"}, addrPortOf(server.RemoteAddr()).Addr())
-	s.start(server, &boundListener{Listener: Listener{Name: "pipe", TLS: conf}, pendingLogins: newPendingLogins()})
+	s.admit(&boundListener{Listener: Listener{Name: "pipe", TLS: conf}, pendingLogins: newPendingLogins()}, server)
 	return client
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/groupservice"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/txnservice"
 	"github.com/tidemark-io/tidemark/internal/node/handlers"
+	"github.com/tidemark-io/tidemark/internal/node/memory"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/lifecycle"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/loader"
@@ -108,6 +109,7 @@ func (b *brokerRole) openLogs(context.Context) error {
 		b.logsUntouched = errors.Is(err, log.ErrContradictsRecord)
 		return err
 	}
+	b.memory.SetHolders(memory.Producers, b.logs.ProducersByTopic)
 	b.onStop(stopLogs, func() (err error) {
 		b.clean, err = b.logs.Close(true)
 		return err

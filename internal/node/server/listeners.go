@@ -59,6 +59,9 @@ func (b *brokerRole) storageShort() bool {
 	return diskShort || b.remote.CacheFull()
 }
 
+// bytesPerLogin is the memory that allows one more connection without a login. They then never take all places.
+const bytesPerLogin = 256 << 10
+
 func (s *base) newNetwork(endpoints []types.Endpoint, h network.Handler, protected bool) (*network.Server, error) {
 	n := s.cfg.Network
 	o := network.Options{
@@ -70,14 +73,17 @@ func (s *base) newNetwork(endpoints []types.Endpoint, h network.Handler, protect
 	s.budgetNetwork(&o)
 	o.Limits.PerListener = s.cfg.MaxConnections
 	if !protected {
+		o.Memory = s.memory
+		o.MaxUnauthenticated = int(min(s.cfg.Memory.LimitBytes/bytesPerLogin, network.DefaultMaxUnauthenticated))
 		o.AddressRate = s.quotas.Connect
 		o.Limits = s.connectionLimits(*s.cfg)
 	}
 	for _, e := range endpoints {
 		l := network.Listener{Name: e.Listener, Addr: net.JoinHostPort(e.Host, fmt.Sprint(e.Port)), Protected: protected}
 		l.FindNeighbours = s.cfg.AdvertiseReached && !protected
+		l.ForBrokers = e.Listener == s.cfg.InterBrokerListener
 		// As in Kafka, only if clients have another listener. Otherwise the limits would hold for nobody.
-		if e.Listener == s.cfg.InterBrokerListener && len(endpoints) > 1 {
+		if l.ForBrokers && len(endpoints) > 1 {
 			l.Protected, l.Shared = true, true
 		}
 		if t := s.tls[e.Listener]; t != nil {

@@ -42,7 +42,7 @@ func (s *base) budgetNetwork(o *network.Options) {
 
 // logBudgets returns the limits of the memory that appends take.
 func (b *brokerRole) logBudgets() log.Budgets {
-	budgets := log.Budgets{Memory: b.cfg.Memory, DiskShares: map[string]log.DiskShare{}}
+	budgets := log.Budgets{Memory: b.cfg.Memory, Node: b.memory, DiskShares: map[string]log.DiskShare{}}
 	for dir, share := range b.fs.Shares(b.cfg.DataDirs, b.requestMemoryBytes()) {
 		budgets.DiskShares[dir] = share
 	}

@@ -2,6 +2,7 @@ package log
 
 import (
 	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/memory"
 	"github.com/tidemark-io/tidemark/internal/node/storage/filecache"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
@@ -10,6 +11,8 @@ import (
 // Budgets limit the memory that appends take. The zero value leaves the usual limits.
 type Budgets struct {
 	Memory config.Memory
+	// Node is charged for the producers that the logs remember. It may be nil.
+	Node *memory.Budget
 	// DiskShares has those of the data directories, by path. A directory may have none.
 	DiskShares map[string]DiskShare
 
@@ -33,7 +36,7 @@ func (b Budgets) withTurns() Budgets {
 	if b.Memory.Decompressions > 0 {
 		b.decompressions = make(chan struct{}, b.Memory.Decompressions)
 	}
-	b.producers = newProducerBudget(b.Memory.ProducerBytes)
+	b.producers = newProducerBudget(b.Node)
 	return b
 }
 

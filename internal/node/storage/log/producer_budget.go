@@ -1,44 +1,46 @@
 package log
 
 import (
+	"maps"
 	"math"
+	"slices"
 	"sync/atomic"
 
+	"github.com/tidemark-io/tidemark/internal/node/memory"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
 )
 
 const (
-	// bytesPerProducer is what a log was measured to need for one producer id.
-	bytesPerProducer = 160
-	// countProducersMs is how often a node with a budget counts them.
+	// newProducerBytes is what a log was measured to need for a producer with one batch.
+	newProducerBytes = 32
+	// countProducersMs is how often a node with a budget finds out what its producers take.
 	countProducersMs = 2000
-	// quietProducerMs is the longest default of delivery.timeout.ms among the clients. A producer that has been quiet for so
-	// long repeats no batch, so forgetting it causes no duplicate.
-	quietProducerMs = 5 * 60_000
+	// expireWhileShortMs is how often it looks for expired ones while memory is short, so that a lower
+	// producer.id.expiration.ms soon helps.
+	expireWhileShortMs = 20_000
 )
 
 var errTooManyProducers = kerrors.New(kerrors.RequestTimedOut,
-	"nothing was written, because the node's memory for producer ids is used up; reuse producers, or raise node.memory.bytes")
+	"nothing was written, because the node's memory is used up; reuse producers, lower producer.id.expiration.ms, or raise node.memory.bytes")
 
-// producerBudget limits the producer ids that all logs remember together. When it is three quarters full, quiet producers
-// are forgotten early. When it is full, a producer that is new to a partition has to try again. Followers take all.
+// producerBudget charges the producers of all logs to the node's memory. When that is used up, a producer that is new to
+// a partition has to try again. Followers take all. None is forgotten early, because a client may retry for ever.
 type producerBudget struct {
-	limit int64
-	// known is the last count, and the producers that were admitted since.
-	known   atomic.Int64
-	refused atomic.Bool
+	node *memory.Budget
+	// chargedBytes is the last count, and the producers that were admitted since.
+	chargedBytes atomic.Int64
 
 	// Only Manager.run uses these.
-	dueMs  int64
-	warned bool
+	countDueMs  int64
+	expiryDueMs int64
 }
 
-func newProducerBudget(sizeBytes int64) *producerBudget {
-	if sizeBytes == 0 {
+func newProducerBudget(node *memory.Budget) *producerBudget {
+	if node == nil {
 		return nil
 	}
-	return &producerBudget{limit: sizeBytes / bytesPerProducer}
+	return &producerBudget{node: node}
 }
 
 // admitProducer refuses a client's producer that the log does not know, if there is no room. The caller holds mu.
@@ -50,11 +52,10 @@ func (l *Log) admitProducer(id int64, origin record.Origin) error {
 	if _, isKnown := l.producers.Entry(id); isKnown {
 		return nil
 	}
-	if b.known.Load() >= b.limit {
-		b.refused.Store(true)
+	if !b.node.Grow(memory.Producers, newProducerBytes) {
 		return errTooManyProducers
 	}
-	b.known.Add(1)
+	b.chargedBytes.Add(newProducerBytes)
 	return nil
 }
 
@@ -64,31 +65,41 @@ func (m *Manager) countProducers(uptimeMs int64) (dueMs int64) {
 	if b == nil {
 		return math.MaxInt64
 	}
-	if uptimeMs >= b.dueMs {
-		b.dueMs = uptimeMs + countProducersMs
-		m.fitProducers(b)
+	if uptimeMs < b.countDueMs {
+		return b.countDueMs
 	}
-	return b.dueMs
+	if b.node.IsShort() && uptimeMs >= b.expiryDueMs {
+		b.expiryDueMs = uptimeMs + expireWhileShortMs
+		m.removeExpiredProducers()
+	}
+	correctionBytes := -b.chargedBytes.Load()
+	for _, l := range m.All() {
+		_, sizeBytes := l.Producers().size()
+		correctionBytes += sizeBytes
+	}
+	b.chargedBytes.Add(correctionBytes)
+	b.node.Add(memory.Producers, correctionBytes)
+	b.countDueMs = uptimeMs + countProducersMs
+	return b.countDueMs
 }
 
-func (m *Manager) fitProducers(b *producerBudget) {
-	before, counted := b.known.Load(), int64(0)
-	isShort := before > b.limit/4*3
-	nowMs := m.o.Now()
-	forgets := isShort && m.o.MayExpireProducers(nowMs)
+// ProducersByTopic returns how many producers the logs of each topic remember, and what they take.
+func (m *Manager) ProducersByTopic() []memory.Holder {
+	topics := map[string]memory.Holder{}
 	for _, l := range m.All() {
-		l.mu.Lock()
-		if forgets {
-			l.producers.State.RemoveExpired(nowMs, quietProducerMs)
+		count, sizeBytes := l.Producers().size()
+		if count == 0 {
+			continue
 		}
-		counted += int64(l.producers.Len())
-		l.mu.Unlock()
+		name := l.TopicPartition().Topic
+		sum := topics[name]
+		topics[name] = memory.Holder{Name: name, Count: sum.Count + count, SizeBytes: sum.SizeBytes + sizeBytes}
 	}
-	b.known.Add(counted - before)
-	refused := b.refused.Swap(false)
-	if refused && !b.warned {
-		m.o.Logger.Warn("new producers have to wait, because the memory for producer ids is used up; reuse producers, or raise node.memory.bytes",
-			"producer_ids", counted)
-	}
-	b.warned = isShort && (b.warned || refused)
+	return slices.Collect(maps.Values(topics))
+}
+
+func (p Producers) size() (count, sizeBytes int64) {
+	p.l.mu.Lock()
+	defer p.l.mu.Unlock()
+	return int64(p.l.producers.Len()), p.l.producers.SizeBytes()
 }
