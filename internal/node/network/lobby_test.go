@@ -121,7 +121,7 @@ func TestBrokersAndToolsPassTheClientsThatWait(t *testing.T) {
 func TestIdleClientsAreServedWhileMemoryIsFree(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const clients = 3000
-		budget := memory.NewBudget(memory.BudgetBytes(128 << 20))
+		budget := memory.NewBudget(48 << 20) // that of a node with 128 MiB
 		l := newSharedListener(t, Options{Memory: budget}, nil, echo)
 		for range clients {
 			l.visit("shop", "").want(t, "served")
@@ -214,4 +214,19 @@ func TestAFollowerIsServedWhileClientsHoldAllRequestMemory(t *testing.T) {
 		go func() { follower.answer <- ask(follower, withClientID(followerID, frame(2, make([]byte, 8000)))) }()
 		follower.want(t, "served")
 	})
+}
+
+func TestALargeAnswerCostsItsConnectionOnlyWhileMemoryIsShort(t *testing.T) {
+	for groupBytes, wantOpen := range map[int64]int{0: 1, 1 << 20: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			budget := memory.NewBudget(1 << 20)
+			budget.Add(memory.Groups, groupBytes)
+			l := newSharedListener(t, Options{Memory: budget, ResponseMemoryBytes: 100_000}, nil, echo)
+			l.dial().Write(frame(1, make([]byte, 300_000)))
+			synctest.Wait()
+			if open := l.Stats().Connections; open != wantOpen {
+				t.Errorf("beside %d bytes of groups, %d connections are open", groupBytes, open)
+			}
+		})
+	}
 }

@@ -23,11 +23,23 @@ type unread struct {
 	cost      float64 // bytes times seconds
 }
 
+// unreadLimitBytes lends unread answers what the node's budget has free, up to the limit of a node with much memory. It
+// lends half, because a buffer may be twice as large as its answer.
+func (s *Server) unreadLimitBytes() int64 {
+	usage := s.opts.Memory.Usage()
+	lentBytes := min((usage.MaxBytes-usage.UsedBytes)/2, DefaultResponseMemoryBytes-s.opts.ResponseMemoryBytes)
+	return s.opts.ResponseMemoryBytes + max(lentBytes, 0)
+}
+
 // shedUnread closes connections until the unread answers of the others are within the
 // limit. complete starts it and makes sure that only one runs at a time.
 func (s *Server) shedUnread() {
 	defer s.wg.Done()
 	defer s.shedding.Store(false)
+	limitBytes := s.unreadLimitBytes()
+	if s.respBytes.Load() <= limitBytes {
+		return
+	}
 	s.mu.Lock()
 	all := make([]unread, 0, len(s.conns))
 	for c := range s.conns {
@@ -46,7 +58,7 @@ func (s *Server) shedUnread() {
 	}
 	slices.SortFunc(all, func(a, b unread) int { return cmp.Compare(b.cost, a.cost) })
 	for _, u := range all {
-		if total <= s.opts.ResponseMemoryBytes || u.sizeBytes == 0 {
+		if total <= limitBytes || u.sizeBytes == 0 {
 			return
 		}
 		u.c.die(ReasonUnread, errUnread)

@@ -64,7 +64,6 @@ type Server struct {
 
 	admin       *telemetry.Admin // nil without one
 	services    []startedService
-	httpKeys    *keywatch.Keys         // of the admin listener and the services; nil for plain HTTP
 	adminLogins weblogin.Limiter       // of them too
 	starting    atomic.Pointer[string] // the step of the start that runs; nil afterwards
 }
@@ -84,6 +83,7 @@ type base struct {
 	clients, controllers       *network.Server
 	brokerAPIs, controllerAPIs lateHandler
 	tls                        map[string]*keywatch.Keys // by listener name
+	httpKeys                   *keywatch.Keys            // of the admin listener and the services; nil for plain HTTP
 	logins                     *authn.Service
 
 	// dryRun is nil except in Check.
