@@ -15,7 +15,7 @@ const producersThatFit = 128
 
 // smallNode has one log, and memory for about producersThatFit.
 type smallNode struct {
-	*harness
+	*host
 	l      *Log
 	budget *memory.Budget
 }
@@ -57,7 +57,7 @@ func (n smallNode) produceUntilRefused(t *testing.T) int64 {
 
 func (n smallNode) pass(ms int64) {
 	n.now.Add(ms)
-	time.Sleep((expireWhileShortMs + countProducersMs) * time.Millisecond)
+	time.Sleep(countProducersMs * time.Millisecond)
 	synctest.Wait()
 }
 
@@ -78,7 +78,7 @@ func TestAFullNodeKnowsARetryUntilItsProducerExpires(t *testing.T) {
 		if written < producersThatFit {
 			t.Errorf("only %d producers have written", written)
 		}
-		n.pass(n.l.Producers().ExpirationMs() - 1)
+		n.pass(n.l.Producers().ExpirationMs() - expireWhileShortMs)
 		for id := range written {
 			if info, err := n.produce(id, 0); err != nil || !info.Duplicate {
 				t.Fatalf("the retry of producer %d: %+v, %v", id, info, err)
@@ -88,7 +88,7 @@ func TestAFullNodeKnowsARetryUntilItsProducerExpires(t *testing.T) {
 		wantCode(t, err, kerrors.None)
 
 		n.budget.Add(memory.Groups, producersThatFit*newProducerBytes/2) // it is short, however well producers pack
-		n.pass(1)
+		n.pass(expireWhileShortMs)
 		topics := n.m.ProducersByTopic()
 		chargedBytes := n.budget.Usage().Parts[memory.Producers].SizeBytes
 		if len(topics) != 1 || topics[0].Count != 1 || topics[0].SizeBytes != chargedBytes {
