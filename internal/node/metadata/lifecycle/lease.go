@@ -72,7 +72,7 @@ func (b *Broker) renewLease(r *kmsg.BrokerHeartbeatResponse, sent *kmsg.BrokerHe
 func (b *Broker) extendLease(g brokerlease.Grant) {
 	l := &b.lease
 	l.renewal.Lock()
-	l.current.Store(new(l.current.Load().Renewed(l.clock.nowMs(), g)))
+	l.current.Store(new(l.current.Load().Renewed(l.clock.markMs(), g)))
 	l.renewal.Unlock()
 	if b.opts.OnLeaseRenewed != nil {
 		b.opts.OnLeaseRenewed()

@@ -20,8 +20,7 @@ type clockReading struct {
 	counted   time.Duration
 }
 
-func (c *leaseClock) read() clockReading {
-	last := c.last.Load()
+func readClockAfter(last *clockReading) clockReading {
 	now := time.Now()
 	r := clockReading{monotonic: now, wall: now.Round(0)}
 	if last != nil {
@@ -30,11 +29,15 @@ func (c *leaseClock) read() clockReading {
 	return r
 }
 
-func (c *leaseClock) nowMs() int64 { return c.read().counted.Milliseconds() }
+func (c *leaseClock) nowMs() int64 { return readClockAfter(c.last.Load()).counted.Milliseconds() }
 
-// markMs is nowMs for the start of a lease. The clock never goes back behind it, and starts with the first call.
+// markMs is nowMs for a time that the lease keeps. The clock never goes back behind it, and starts with the first call.
 func (c *leaseClock) markMs() int64 {
-	r := c.read()
-	c.last.Store(&r)
-	return r.counted.Milliseconds()
+	for {
+		last := c.last.Load()
+		r := readClockAfter(last)
+		if c.last.CompareAndSwap(last, &r) {
+			return r.counted.Milliseconds()
+		}
+	}
 }
