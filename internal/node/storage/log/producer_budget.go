@@ -13,7 +13,7 @@ import (
 
 const (
 	// newProducerBytes is what a log was measured to need for a producer with one batch.
-	newProducerBytes = 32
+	newProducerBytes = 36
 	// countProducersMs is how often a node with a budget finds out what its producers take.
 	countProducersMs = 2000
 	// expireWhileShortMs is how often it looks for expired ones while memory is short, so that a lower

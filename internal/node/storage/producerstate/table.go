@@ -121,7 +121,7 @@ func (t *table) all(yield func(Entry) bool) {
 // deleteFunc removes the entries that are gone, and returns their number. It joins blocks that have become small.
 func (t *table) deleteFunc(isGone func(Entry) bool) int {
 	before := t.count
-	var blocks []block
+	blocks := t.blocks[:0]
 	var kept packed
 	for _, b := range t.blocks {
 		kept = kept[:0]
@@ -144,7 +144,9 @@ func (t *table) deleteFunc(isGone func(Entry) bool) int {
 			blocks = append(blocks, block{firstID: b.firstID, entries: slices.Clone(kept)})
 		}
 	}
-	t.blocks = blocks
+	if t.count < before {
+		t.blocks = append([]block(nil), blocks...) // frees the longer array
+	}
 	return before - t.count
 }
 
@@ -156,10 +158,11 @@ func (t *table) clone() table {
 	return table{blocks: slices.Clone(t.blocks), count: t.count}
 }
 
+// sizeBytes adds a quarter for the gaps that growing blocks leave in the heap.
 func (t *table) sizeBytes() int64 {
 	size := cap(t.blocks) * blockHeaderBytes
 	for _, b := range t.blocks {
 		size += cap(b.entries)
 	}
-	return int64(size)
+	return int64(size + size/4)
 }
