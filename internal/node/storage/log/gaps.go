@@ -8,6 +8,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/ranges"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 // This file has what a log does about records that are missing or damaged before its end. It keeps its start and its
@@ -87,14 +88,14 @@ func (l *Log) CheckWhole() error {
 func (l *Log) refuseGaps(from, upper int64) error {
 	for _, g := range l.ranges.Load().Lacked() {
 		if from < g.End && g.Start < upper {
-			return l.errGap(g)
+			return errGap(l.tp, g)
 		}
 	}
 	return nil
 }
 
-func (l *Log) errGap(g ranges.Gap) error {
-	return kerrors.New(kerrors.KafkaStorageError, "offsets %d to %d of %s are missing or damaged; %s", g.Start, g.End-1, l.tp, damageRemedy)
+func errGap(tp types.TopicPartition, g ranges.Gap) error {
+	return kerrors.New(kerrors.KafkaStorageError, "offsets %d to %d of %s are missing or damaged; %s", g.Start, g.End-1, tp, damageRemedy)
 }
 
 func (l *Log) logGap(g ranges.Gap) {

@@ -42,7 +42,7 @@ func (l *Log) readUpToGap(in ReadInput, v segments.View) (ReadResult, error) {
 	r, err := l.read(&in, v)
 	if err == nil && stops && r.SizeBytes == 0 && !r.FirstBatchIncomplete {
 		r.Release()
-		return ReadResult{LogStartOffset: r.LogStartOffset}, l.errGap(g)
+		return ReadResult{LogStartOffset: r.LogStartOffset}, errGap(l.tp, g)
 	}
 	return r, err
 }

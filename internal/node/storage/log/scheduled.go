@@ -41,7 +41,8 @@ func (l scheduled) CopyTail(buf []byte, maxBytes int64) (journal.Entry, bool) {
 	if n == 0 {
 		return journal.Entry{}, l.durable.Load() == l.end.Load()
 	}
-	if n > min(maxBytes, l.segs.Active().Size()) || !l.onlyTailUnsynced() {
+	onlyTailUnsynced := l.usable() == nil && l.segs.OnlyTailUnsynced() && l.home.named.Load() >= l.made
+	if n > min(maxBytes, l.segs.Active().Size()) || !onlyTailUnsynced {
 		return journal.Entry{}, false
 	}
 	tail, err := l.segs.Active().ReadTail(buf, n)

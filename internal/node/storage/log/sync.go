@@ -54,12 +54,6 @@ func (l *Log) raiseDurable(m mark) bool {
 	return true
 }
 
-// onlyTailUnsynced reports whether the log is durable once the last batches of its active segment are.
-// The caller holds l.mu.
-func (l *Log) onlyTailUnsynced() bool {
-	return l.usable() == nil && l.segs.OnlyTailUnsynced() && l.home.named.Load() >= l.made
-}
-
 // syncJournaled fsyncs the segments, so that the durable records need the journal no longer.
 func (l *Log) syncJournaled() error {
 	l.syncMu.Lock()
