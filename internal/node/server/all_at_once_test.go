@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/errfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/testkit"
@@ -46,9 +47,9 @@ func noNodeMendsWhatAllLack(s *choreScene) {
 	}
 }
 
-func allNodesRemoveAStrayOfOnePartition(s *choreScene) {
+func allNodesSetASecondLogAsideAndRemoveIt(s *choreScene) {
 	for id, disk := range s.made.now {
-		s.copyTree(id, disk, "/a/on-a-0", "/a/on-a-0."+strings.Repeat("1", 32)+"-stray")
+		s.copyTree(id, disk, "/a/on-a-0", "/b/on-a-0")
 	}
 	s.start(0, 1, 2)
 	for _, n := range s.nodes {
@@ -67,6 +68,25 @@ func allNodesStartAgainForARemovedSegment(s *choreScene) {
 	for _, n := range s.nodes {
 		n.logs.find(s.t, `(stopped, to start again)`)
 	}
+	s.hasEverything()
+}
+
+func allNodesExitUnderAMount(s *choreScene) {
+	s.start(0, 1, 2)
+	s.hasEverything()
+	for _, disk := range s.disks { // what a running node sees of a mount
+		other, err := checkpoint.ReadFile(disk, "/a/meta.properties", 1<<20)
+		s.must(errors.Join(err, checkpoint.WriteFile(disk, "/b/meta.properties", other)))
+	}
+	for id, n := range s.nodes {
+		if err := <-n.done; err == nil || !strings.Contains(err.Error(), "another disk has been mounted at /b") {
+			s.t.Errorf("node %d has ended with %v", id, err)
+		}
+		s.nodes[id] = nil
+		s.disks[id] = cloneOf(s.disks[id])
+		s.copyTree(id, s.made.now[id], "/b/meta.properties", "/b/meta.properties")
+	}
+	s.start(0, 1, 2)
 	s.hasEverything()
 }
 
