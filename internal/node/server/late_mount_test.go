@@ -2,10 +2,16 @@ package server
 
 import (
 	"errors"
+	"log/slog"
 	"strings"
 	"testing"
 
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
+	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/diskwatch"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
@@ -48,5 +54,25 @@ func TestAnOnlyReplicaThatALateMountHidesDoesNotBeginAgain(t *testing.T) {
 				t.Errorf("without the mount, the second record has offset %d", offset)
 			}
 		})
+	}
+}
+
+func TestOnlyAnotherDirectoryIDShowsALateMount(t *testing.T) {
+	t.Parallel()
+	d := &logdir.Dir{Path: "/a", ID: types.UUID{1}}
+	for line, isHidden := range map[string]bool{
+		"":                                       false,
+		"directory.id=" + d.ID.String():          false,
+		"directory.id=" + types.UUID{2}.String(): true,
+	} {
+		disk := vfs.NewMem()
+		file := []byte("version=1\nnode.id=1\ncluster.id=" + testClusterID + "\n" + line)
+		if err := errors.Join(disk.MkdirAll(d.Path), checkpoint.WriteFile(disk, d.Join(logdir.MetaPropertiesFile), file)); err != nil {
+			t.Fatal(err)
+		}
+		s := &base{cfg: &config.ServerConfig{}, fs: diskwatch.New(disk, nil, slog.New(slog.DiscardHandler))}
+		if err := s.checkNotHidden(d); (err != nil) != isHidden {
+			t.Errorf("with %q: %v", line, err)
+		}
 	}
 }

@@ -62,12 +62,13 @@ func (s *base) keepCopy(ctx context.Context, d *logdir.Dir) {
 }
 
 // checkNotHidden returns an error if a disk has been mounted over a directory. Any earlier start of a node of a
-// cluster may have formatted the mount point, and the node would mix the files of the two.
+// cluster may have formatted the mount point, and the node would mix the files of the two. A file without an id
+// is from a template: each disk that the node has used has one.
 func (s *base) checkNotHidden(d *logdir.Dir) error {
 	if s.cfg.Alone || d.IsOffline() {
 		return nil
 	}
-	if now, err := logdir.ReadMetaProperties(s.fs, d.Path); err == nil && now.DirectoryID != d.ID {
+	if now, err := logdir.ReadMetaProperties(s.fs, d.Path); err == nil && !now.DirectoryID.IsZero() && now.DirectoryID != d.ID {
 		return fmt.Errorf("another disk has been mounted at %s; start the node again", d.Path)
 	}
 	return nil
