@@ -18,7 +18,10 @@ import (
 
 // A broker that returns sets aside the logs of the replicas that have moved. The metadata cannot prove such a log
 // needless: the others may have lost records since, or the controllers metadata. So the broker removes it only if all
-// replicas are in sync, and one on another broker has committed each batch byte for byte, or starts above it.
+// replicas are in sync, and one on another broker has committed each batch byte for byte.
+//
+// That replica may start above the oldest batches. A loss raises a log start too, so they must have expired. And the
+// newest batch must be there, or the stray may have records that the partition never had.
 
 const (
 	// strayFetchBytes and strayFetchPause keep the comparison below 20 MiB a second.
@@ -51,7 +54,7 @@ func (b *brokerRole) settleStray(ctx context.Context, s log.StrayLog) bool {
 	removed := false
 	if err == nil {
 		c := strayComparison{broker: b, stray: s, source: source}
-		removed, err = s.RemoveIfCopied(func(batch record.Batch) (bool, error) { return c.isNeedless(ctx, batch) })
+		removed, err = c.removeIfNeedless(ctx)
 	}
 	switch {
 	case removed:
@@ -91,6 +94,23 @@ type strayComparison struct {
 	// What the source has told last. records are those that have not been compared yet.
 	logStart, highWatermark int64
 	records                 []byte
+	// isBelowStart is set if the source no longer has the batch that was compared last.
+	isBelowStart bool
+	// expiredBeforeMs is the timestamp below which retention.ms keeps no record.
+	expiredBeforeMs int64
+}
+
+func (c *strayComparison) removeIfNeedless(ctx context.Context) (bool, error) {
+	cfg := c.broker.topicConfig(c.broker.loader.Image(), c.stray.TP.Topic)
+	if cfg.CleanupDelete && cfg.RetentionMs >= 0 {
+		c.expiredBeforeMs = time.Now().UnixMilli() - cfg.RetentionMs
+	}
+	needless, err := c.stray.HasOnly(func(b record.Batch) (bool, error) { return c.isNeedless(ctx, b) })
+	if !needless || c.isBelowStart {
+		return false, err
+	}
+	err = c.stray.Remove()
+	return err == nil, err
 }
 
 func (c *strayComparison) isNeedless(ctx context.Context, b record.Batch) (bool, error) {
@@ -102,8 +122,9 @@ func (c *strayComparison) isNeedless(ctx context.Context, b record.Batch) (bool,
 			return false, err
 		}
 	}
-	if b.NextOffset() <= c.logStart {
-		return true, nil
+	c.isBelowStart = b.NextOffset() <= c.logStart
+	if c.isBelowStart {
+		return 0 <= b.MaxTimestamp() && b.MaxTimestamp() < c.expiredBeforeMs, nil
 	}
 	rest, isSame := bytes.CutPrefix(c.records, b)
 	c.records = rest

@@ -44,26 +44,31 @@ func (l *Log) RemoveStrayIfCopied(path string, isCopied func(record.Batch) (bool
 	if err != nil || slices.Contains(names, logdir.PartitionMetadataFile) {
 		return false, nil // somebody may have removed it; nothing else here can be helped by another try
 	}
-	return d.removeIfCopied(path, names, isCopied)
+	if copied, err := d.areFilesCopied(path, names, isCopied); !copied {
+		return false, err
+	}
+	err = d.removeStray(path)
+	return err == nil, err
 }
 
-func (d *dataDir) removeIfCopied(path string, names []string, isCopied func(record.Batch) (bool, error)) (bool, error) {
+func (d *dataDir) areFilesCopied(path string, names []string, isCopied func(record.Batch) (bool, error)) (bool, error) {
 	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, segment.LogSuffix) })
 	for _, name := range names {
 		if copied, err := d.isFileCopied(filepath.Join(path, name), isCopied); !copied {
 			return false, err
 		}
 	}
-	if len(names) == 0 {
-		return false, nil
-	}
+	return len(names) > 0, nil
+}
+
+func (d *dataDir) removeStray(path string) error {
 	if err := d.removePartitionDirectory(path); err != nil {
-		return false, err
+		return err
 	}
 	d.m.mu.Lock()
 	defer d.m.mu.Unlock()
 	d.m.strays = slices.DeleteFunc(slices.Clone(d.m.strays), func(other string) bool { return other == path })
-	return true, nil
+	return nil
 }
 
 func (d *dataDir) isFileCopied(path string, isCopied func(record.Batch) (bool, error)) (bool, error) {

@@ -35,8 +35,8 @@ func (m *Manager) StrayLogs() (all []StrayLog) {
 	return all
 }
 
-// RemoveIfCopied removes the directory if isCopied is true of each of its batches, and reports whether it has.
-func (s StrayLog) RemoveIfCopied(isCopied func(record.Batch) (bool, error)) (bool, error) {
+// HasOnly reports whether isNeedless is true of each batch. It asks in the order of their offsets.
+func (s StrayLog) HasOnly(isNeedless func(record.Batch) (bool, error)) (bool, error) {
 	names, err := s.home.m.o.FS.List(s.Path)
 	if err != nil {
 		return false, err
@@ -45,9 +45,14 @@ func (s StrayLog) RemoveIfCopied(isCopied func(record.Batch) (bool, error)) (boo
 	if slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, ".swap") }) {
 		return false, nil
 	}
+	return s.home.areFilesCopied(s.Path, names, isNeedless)
+}
+
+// Remove deletes the directory.
+func (s StrayLog) Remove() error {
 	// After a crash, a row without this directory would look like a lost log.
 	if err := s.home.dropStaleRow(s.TP.TopicPartition()); err != nil {
-		return false, err
+		return err
 	}
-	return s.home.removeIfCopied(s.Path, names, isCopied)
+	return s.home.removeStray(s.Path)
 }
