@@ -100,7 +100,11 @@ func (u *uploader) run(ctx context.Context, limitBytes int) error {
 	u.writeBases(u.packs.ctx, bases, turn)
 
 	slices.SortStableFunc(due, func(a, b *task) int { return cmp.Compare(a.renewalRank(), b.renewalRank()) })
-	u.writeBases(u.packs.ctx, due, min(u.s.interval()/2+chainsTook, u.s.window()/4))
+	renewalTurn := min(u.s.interval()/2+chainsTook, u.s.window()/4)
+	if u.leftBytes > 0 { // a whole point comes first
+		renewalTurn = min(renewalTurn, shortestTurn)
+	}
+	u.writeBases(u.packs.ctx, due, renewalTurn)
 	return u.packs.close(ctx)
 }
 

@@ -230,6 +230,23 @@ func TestARenewalIsSpreadOverWholePoints(t *testing.T) {
 	})
 }
 
+func TestARenewalYieldsToAChainThatIsBehind(t *testing.T) {
+	withSite(t, func(s *site) {
+		s.Reconfigure(config.BackupConfig{Enable: true, IntervalMs: 600_000, KeepMs: 3_600_000})
+		s.fill(50)
+		s.small.write(0, []byte("value"))
+		s.take()
+		time.Sleep(s.window())
+		for key := range 100 {
+			s.small.write(key, []byte("value"))
+		}
+		s.take()
+		if !s.point.Name.Partial || len(s.bases) != 1 || s.bases[0].End == 0 || s.bases[0].End > 20 {
+			s.t.Errorf("%v has brought the renewal to %+v", s.point.Name, s.bases)
+		}
+	})
+}
+
 func TestNoDeletedKeyReturnsWhateverInterruptsABase(t *testing.T) {
 	for seed := range uint64(10) {
 		withSite(t, func(s *site) {
