@@ -19,8 +19,29 @@ type BackupFolder struct {
 	Cluster   string `json:"cluster_id"`
 	Points    int    `json:"points"`
 	SizeBytes int64  `json:"size_bytes"`
-	// Written is the time that the store has for its newest object.
+	// Written is the time that the store has for its newest object. The empty ones that a restore leaves do not count.
 	Written time.Time `json:"written,omitzero"`
+
+	// pinKey is that of the newest pin, which was written at pinned.
+	pinKey string
+	pinned time.Time
+}
+
+// with returns f with one more object of a folder within it.
+func (f BackupFolder) with(folder string, e objstore.Entry) BackupFolder {
+	if _, isPoint := tier.ParsePointName(e.Name); isPoint {
+		f.Points++
+	}
+	f.SizeBytes += e.SizeBytes
+	switch {
+	case e.Modified.Year() > maxYear:
+	case points.IsPinName(e.Name) && e.Modified.After(f.pinned):
+		f.pinKey = folder + e.Name
+		f.pinned = e.Modified.UTC()
+	case e.SizeBytes > 0 && e.Modified.After(f.Written):
+		f.Written = e.Modified.UTC()
+	}
+	return f
 }
 
 // String returns CLUSTER/backup.
@@ -45,13 +66,7 @@ func (b *Bucket) ReadBackupFolder(ctx context.Context, clusterID string) (Backup
 		}
 		objects += len(entries)
 		for _, e := range entries {
-			if _, isPoint := tier.ParsePointName(e.Name); isPoint {
-				f.Points++
-			}
-			if e.Modified.After(f.Written) && e.Modified.Year() <= maxYear {
-				f.Written = e.Modified.UTC()
-			}
-			f.SizeBytes += e.SizeBytes
+			f = f.with(folder, e)
 		}
 	}
 	if objects == 0 {
@@ -98,6 +113,12 @@ func MayDeleteBackup(f BackupFolder, asked Taker, clusterGone bool) error {
 		return &RefusedError{
 			Why: fmt.Sprintf("%s was written within the last two hours, so a cluster may still use it", f),
 			Fix: "if no cluster takes these points any more, try again after " + f.Written.Add(liveFor).Format(time.RFC3339),
+		}
+	case time.Since(f.pinned) < points.PinLasts:
+		return &RefusedError{
+			Why: fmt.Sprintf("a restore from %s has not finished, and has pinned its point", f),
+			Fix: fmt.Sprintf("finish it; if it was given up, try again after %s, or remove the object %s",
+				f.pinned.Add(points.PinLasts).Format(time.RFC3339), f.pinKey),
 		}
 	case clusterGone:
 		return nil

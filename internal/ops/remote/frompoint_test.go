@@ -442,7 +442,7 @@ func TestAPrefixThatAPointNeedsGoesOnlyAfterThePoints(t *testing.T) {
 
 func TestPointsMayGoOnlyIfNoClusterCanBeTakingThem(t *testing.T) {
 	f := &fixture{t: t, Bucket: &Bucket{store: objstore.Directory(vfs.OS(), t.TempDir())}} // whose objects have real times
-	f.put(tier.PackFolder("old")+"of a first upload", nil)
+	f.put(tier.PackFolder("old")+"of a first upload", []byte("records"))
 	if _, refused := errors.AsType[*RefusedError](f.DeleteBackup(t.Context(), "old", Taker{ClusterID: "old"}, true)); !refused {
 		t.Error("packs that were just written may go")
 	}

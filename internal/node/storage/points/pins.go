@@ -57,6 +57,9 @@ func markName(point tier.PointName) string {
 	return fmt.Sprintf("%016x%s", point.Random, expiredSuffix)
 }
 
+// IsPinName reports whether an object beside the points is a pin.
+func IsPinName(name string) bool { return strings.HasSuffix(name, pinSuffix) }
+
 // listFlags returns them by their names.
 func (b Bucket) listFlags(ctx context.Context) (map[string]flag, error) {
 	entries, err := b.list(ctx, tier.PointFolder(b.ClusterID))
@@ -64,7 +67,7 @@ func (b Bucket) listFlags(ctx context.Context) (map[string]flag, error) {
 	for _, e := range entries {
 		digits, _, _ := strings.Cut(e.Name, ".")
 		point, notHex := strconv.ParseUint(digits, 16, 64)
-		isPin := strings.HasSuffix(e.Name, pinSuffix)
+		isPin := IsPinName(e.Name)
 		if notHex == nil && (isPin || strings.HasSuffix(e.Name, expiredSuffix)) {
 			flags[e.Name] = flag{name: e.Name, point: point, isPin: isPin, writtenMs: writtenMs(e)}
 		}
