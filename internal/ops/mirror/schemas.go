@@ -54,9 +54,12 @@ func wasPromotedFrom(topic logstate.Identity, source types.UUID) bool {
 }
 
 // whyStopped explains a mirror that is stopped.
-func whyStopped(topic string) string {
+func (s Status) whyStopped() string {
+	if _, isRestoring := (mirroring.Settings{Source: s.Source, State: s.State}).RestorePointMs(); isRestoring {
+		return "it is being restored, and producers wait; if \"tidemark remote restore\" was interrupted, repeat it, or delete the topic"
+	}
 	const why = "the copy is stopped, and producers wait; finish the cut-over or the failover"
-	if topic == SchemasTopic {
+	if s.Topic == SchemasTopic {
 		return why + ". After a rollback, leave it so, or see \"tidemark mirror check\" for how to copy it anew"
 	}
 	return why

@@ -217,7 +217,7 @@ func (s Status) gaps() cover.Gaps {
 	if !s.State.Copies() {
 		return cover.Gaps{{
 			Cause: cover.NotRead, What: "the source's end of",
-			Why: whyStopped(s.Topic),
+			Why: s.whyStopped(),
 		}}
 	}
 	var gaps cover.Gaps

@@ -61,9 +61,10 @@ func (b *Bucket) PlanRestoreAt(ctx context.Context, here *cluster.Reader, topic 
 		return nil, err
 	}
 	ctx = objstore.Patiently(ctx, nil)
-	isTiered, err := r.comesBackTiered(ctx)
-	if err == nil {
-		err = r.pinPoint(ctx, clusterID)
+	isTiered := false
+	err = r.pinPoint(ctx, clusterID)
+	if _, isLoading := existing.Mirror.RestorePointMs(); err == nil && !isLoading {
+		isTiered, err = r.comesBackTiered(ctx, r.replicasFor(o, brokers))
 	}
 	switch {
 	case err != nil:
@@ -84,12 +85,16 @@ func (b *Bucket) PlanRestoreAt(ctx context.Context, here *cluster.Reader, topic 
 	return r, nil
 }
 
-// comesBackTiered reports whether the topic was tiered, or has no other way into this cluster.
-func (r *Restore) comesBackTiered(ctx context.Context) (bool, error) {
+// comesBackTiered reports whether the topic was tiered, or has no other way into this cluster. If not, it has
+// sized the topic up.
+func (r *Restore) comesBackTiered(ctx context.Context, replicas int16) (bool, error) {
 	if r.Source.ID != "" || slices.ContainsFunc(r.Point.rows, func(row tier.Row) bool { return row.HasSlices() }) {
 		return true, nil
 	}
 	why, err := r.whyNotLoaded(ctx)
+	if why == "" && err == nil {
+		why, err = r.whyNoRoom(ctx, replicas)
+	}
 	if why != "" {
 		r.warn("The topic was not tiered, and comes back as a tiered one, because %s.", why)
 	}

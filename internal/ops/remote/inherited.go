@@ -3,6 +3,7 @@ package remote
 import (
 	"maps"
 	"slices"
+	"strconv"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/points"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
@@ -21,17 +22,27 @@ var brokerNames = map[string]string{
 }
 
 // keepInherited gives the topic the values that it had inherited at the point, where this cluster's defaults differ. It
-// puts them into inForce too.
+// puts them into inForce too. A higher limit stays, because the old one may be the reason for the restore.
 func (r *Restore) keepInherited(inForce map[string]string, change cluster.Change) {
 	old := points.NotesOf(r.Point.point).Settings
 	for _, name := range slices.Sorted(maps.Keys(brokerNames)) {
 		was, isKnown := old[brokerNames[name]]
 		_, isSet := r.Settings[name]
-		if !isKnown || isSet || was == inForce[name] || slices.Contains(change.Unset, name) {
+		if !isKnown || isSet || allowsAsMuch(inForce[name], was) || slices.Contains(change.Unset, name) {
 			continue
 		}
 		r.Settings[name] = was
 		inForce[name] = was
 		r.tell("The topic had %s=%s from its cluster, and gets it as its own setting.", name, was)
 	}
+}
+
+// allowsAsMuch reports whether a value is the same as another, or is a higher limit. A negative number is no limit.
+func allowsAsMuch(value, other string) bool {
+	limit, err := strconv.ParseInt(value, 10, 64)
+	otherLimit, otherErr := strconv.ParseInt(other, 10, 64)
+	if err != nil || otherErr != nil {
+		return value == other
+	}
+	return limit < 0 || otherLimit >= 0 && limit >= otherLimit
 }

@@ -183,6 +183,10 @@ func (r *Restore) whyNotLoaded(ctx context.Context) (string, error) {
 	if errors.Is(err, kerr.TopicAuthorizationFailed) {
 		return "you lack AlterConfigs on it", nil
 	}
+	probe := loader{here: r.here, leader: -1, load: mirroring.Load{Topic: r.Topic}}
+	if errors.Is(probe.findLeader(ctx), kerr.TopicAuthorizationFailed) {
+		return "you lack Describe on it", nil
+	}
 	nodes, err := r.here.Nodes(ctx)
 	if err != nil {
 		return "", cluster.Failed(err, "list the brokers")

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/node/storage/points"
+	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/logstate"
@@ -54,9 +54,6 @@ func (s *SourcePoint) asMirror() mirroring.Settings {
 
 func (r *Restore) planLoad(ctx context.Context, existing logstate.Identity, o RestoreOptions, brokers int) error {
 	r.Ordinary = true
-	for _, row := range r.Point.rows {
-		r.Ranges = append(r.Ranges, Range{Partition: row.Key.Partition, Start: row.Start, End: row.End})
-	}
 	if existing.Mirror == r.Point.asMirror() {
 		r.resumeLoad(existing)
 		return nil
@@ -72,11 +69,71 @@ func (r *Restore) planLoad(ctx context.Context, existing logstate.Identity, o Re
 		return err
 	}
 	r.tellRetention(inForce, time.Now())
-	return r.sizeUp(ctx)
+	return nil
+}
+
+func (s *SourcePoint) ranges() (ranges []Range) {
+	for _, row := range s.rows {
+		ranges = append(ranges, Range{Partition: row.Key.Partition, Start: row.Start, End: row.End})
+	}
+	return ranges
+}
+
+// whyNoRoom returns "" unless the topic is known to fill the brokers' disks, which would stop all their producers.
+func (r *Restore) whyNoRoom(ctx context.Context, replicas int16) (string, error) {
+	if err := r.sizeUp(ctx); err != nil {
+		return "", err
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.timeout)
+	defer cancel()
+	nodes, err := r.here.Nodes(ctx)
+	if err != nil {
+		return "", cluster.Failed(err, "list the brokers")
+	}
+	var brokers []int32
+	for _, broker := range nodes.Brokers {
+		brokers = append(brokers, broker.ID)
+	}
+	dirs, unseen := cover.Seen(r.here.LogDirs(ctx, brokers))
+	if len(unseen) > 0 || mayFit(r.Ranges, int(replicas), dirs) {
+		return "", nil
+	}
+	return "the brokers' disks have no room for it", nil
+}
+
+// mayFit is false if the replicas would take more than nine tenths of the free space, wherever they are placed.
+func mayFit(ranges []Range, replicas int, dirs []cluster.Dir) bool {
+	var topicBytes, largestBytes int64
+	for _, partition := range ranges {
+		topicBytes += partition.SizeBytes
+		largestBytes = max(largestBytes, partition.SizeBytes)
+	}
+	roomOf := map[int32]int64{}
+	takesLargest := map[int32]bool{}
+	for _, dir := range dirs {
+		if dir.Err != nil {
+			continue
+		}
+		if dir.Usable < 0 {
+			return true
+		}
+		dirBytes := dir.Usable - dir.Usable/10
+		roomOf[dir.Broker] += dirBytes
+		if dirBytes >= largestBytes {
+			takesLargest[dir.Broker] = true
+		}
+	}
+	var roomBytes int64
+	for _, brokerBytes := range roomOf {
+		roomBytes += min(brokerBytes, topicBytes) // a broker has each partition only once
+	}
+	replicas = min(max(replicas, 1), len(roomOf)) // the others are for brokers that are down
+	return len(takesLargest) >= replicas && roomBytes >= int64(replicas)*topicBytes
 }
 
 // sizeUp finds the sizes of the partitions, and the gaps that show without a download.
 func (r *Restore) sizeUp(ctx context.Context) error {
+	r.Ranges = r.Point.ranges()
 	walk := points.Walk{Dry: true}
 	for i := range r.Point.rows {
 		walk.Rows = append(walk.Rows, &r.Point.rows[i])
@@ -92,6 +149,7 @@ func (r *Restore) sizeUp(ctx context.Context) error {
 // resumeLoad takes over the topic of an earlier run, and the gaps that it has found.
 func (r *Restore) resumeLoad(existing logstate.Identity) {
 	r.Resumes = true
+	r.Ranges = r.Point.ranges()
 	r.topicID = existing.ID
 	r.Settings = map[string]string{}
 	r.tell("An earlier restore has created the topic from this point. It keeps its settings, and gets the records that it lacks.")

@@ -244,6 +244,12 @@ func settingsFor(old map[string]string, change cluster.Change) (map[string]strin
 	return settings, nil
 }
 
+// replicasFor returns -1 for the cluster's default.
+func (r *Restore) replicasFor(o RestoreOptions, brokers int) int16 {
+	had := max(r.Source.described.ReplicationFactor, 0)
+	return cmp.Or(o.Replicas, int16(min(int(had), brokers)), -1)
+}
+
 // fit chooses the replicas and settings for a cluster with some number of brokers. It returns all settings that would be in
 // force.
 func (r *Restore) fit(ctx context.Context, o RestoreOptions, brokers int) (inForce map[string]string, err error) {
@@ -254,7 +260,7 @@ func (r *Restore) fit(ctx context.Context, o RestoreOptions, brokers int) (inFor
 		delete(r.Settings, tiering.EnableSetting)
 	}
 	had := r.Source.described.ReplicationFactor
-	r.Replicas = cmp.Or(o.Replicas, int16(min(int(max(had, 0)), brokers)), -1)
+	r.Replicas = r.replicasFor(o, brokers)
 	got, err := r.create(ctx, true)
 	if err != nil {
 		return nil, err
