@@ -252,6 +252,7 @@ func (b *brokerRole) register(ctx context.Context) error {
 	}
 	b.replicas.SetStraysAside()
 	b.logs.ForgetMissingLogs()
+	b.recordLeftOutDirs()
 	if holdsCopies {
 		b.whileServing(b.copyWhenTheyFit)
 	} else {

@@ -399,6 +399,11 @@ func unmountedDiskComesBack(s *choreScene) {
 	s.empty("/b")
 	s.start(0)
 	s.hasEverything()
+	s.stop(0)
+	s.start(0) // it asks nobody, because a quorum may need this node
+	if logged := s.nodes[0].logs.find(s.t, `(?s)(.*)`); strings.Contains(logged, "may be mounted yet") {
+		s.t.Errorf("the second start has waited too:\n%s", logged)
+	}
 	askUntil(s.cluster, 0, kmsg.NewPtrDescribeLogDirsRequest(), func(r *kmsg.DescribeLogDirsResponse) bool {
 		return len(r.Dirs) == 2 && r.Dirs[1].Dir == "/b" && r.Dirs[1].ErrorCode != 0
 	})

@@ -169,7 +169,7 @@ func (m *mender) try(ctx context.Context) error {
 		if len(empty) == 0 { // it has been mounted
 			return nil
 		}
-		if logdir.AreAllDirectories(m.fs, formatted) { // it is new, or a person has given it up
+		if logdir.AreAllDirectories(m.fs, formatted) { // it is new, or a person or an earlier start has given it up
 			m.leaveOut(empty)
 			return nil
 		}

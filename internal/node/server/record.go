@@ -139,3 +139,11 @@ func (b *brokerRole) forgetAbsentDirs() {
 	b.dirs.ForgetAbsent()
 	b.saveRecord(b.dirs.Dirs...)
 }
+
+// recordLeftOutDirs spares later starts the question to the active controller. There may be none without this node.
+func (b *brokerRole) recordLeftOutDirs() {
+	if len(b.opts.past.leftOut) > 0 && !b.replicas.AwaitsAbsentDir() {
+		b.dirs.LeaveOutAbsent()
+		b.saveRecord(b.dirs.Dirs...)
+	}
+}

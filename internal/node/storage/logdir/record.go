@@ -159,3 +159,14 @@ func (s *Set) ForgetAbsent() {
 		}
 	})
 }
+
+// LeaveOutAbsent notes that the node goes on without those directories. The next write of each copy says so.
+func (s *Set) LeaveOutAbsent() {
+	s.record.change(func(n *noderecord.Node) {
+		for _, away := range s.absent {
+			if n.LeaveOut(away.ID) {
+				n.Revision++
+			}
+		}
+	})
+}

@@ -77,7 +77,7 @@ func Former(fsys vfs.FS, paths []string) (former []string) {
 	return former
 }
 
-// AreAllDirectories reports whether the node's record proves that the node keeps nothing outside of some formatted
+// AreAllDirectories reports whether the node's record proves that the node needs nothing outside of some formatted
 // directories. It reads them without their locks.
 func AreAllDirectories(fsys vfs.FS, paths []string) bool {
 	var found []noderecord.Found
@@ -90,6 +90,6 @@ func AreAllDirectories(fsys vfs.FS, paths []string) bool {
 		found = append(found, noderecord.Found{ID: r.Directory, Copy: &r})
 	}
 	return len(found) > 0 && !slices.ContainsFunc(noderecord.Merge(found).Directories, func(d noderecord.Directory) bool {
-		return !slices.ContainsFunc(found, func(f noderecord.Found) bool { return f.ID == d.ID })
+		return !d.LeftOut && !slices.ContainsFunc(found, func(f noderecord.Found) bool { return f.ID == d.ID })
 	})
 }

@@ -30,6 +30,9 @@ func Encode(r Record) []byte {
 	b := fmt.Appendf(nil, "%s\ncluster %q\nrevision %d\n", signature, n.ClusterID, n.Revision)
 	for _, d := range n.Directories {
 		b = fmt.Appendf(b, "directory %s %d %q\n", d.ID, d.Generation, d.Path)
+		if d.LeftOut {
+			b = fmt.Appendf(b, "left-out %s\n", d.ID)
+		}
 	}
 	b = fmt.Appendf(b, "broker-epoch %d\nregistering %s\nmetadata-end %d\n", n.BrokerEpoch, n.Registering, n.MetadataEnd)
 	b = fmt.Appendf(b, "contents %s %d\njournal %016x %016x\n", r.Directory, c.Generation, c.Journal[0], c.Journal[1])
@@ -97,6 +100,8 @@ func (d *decoder) line() {
 		n.Revision = d.offset()
 	case "directory":
 		n.Directories = append(n.Directories, Directory{ID: d.id(), Generation: d.offset(), Path: d.quoted()})
+	case "left-out":
+		n.LeaveOut(d.id())
 	case "broker-epoch":
 		n.BrokerEpoch = d.number(NoBrokerEpoch, 64)
 	case "registering":

@@ -29,7 +29,7 @@ func example() Record {
 		Directory: dirA,
 		Node: Node{
 			ClusterID: "MkU3OEVBNTcwNTJENDM2Qg", Revision: 2, BrokerEpoch: 118, Registering: types.UUID{7}, MetadataEnd: 250,
-			Directories: []Directory{{dirA, "/disk1/tidemark", 17}, {dirB, "/disk 2/\"new\"\n", 9}},
+			Directories: []Directory{{dirA, "/disk1/tidemark", 17, false}, {dirB, "/disk 2/\"new\"\n", 9, false}},
 		},
 		Contents: Contents{Generation: 17, Journal: [2]uint64{0xfedcba9876543210, 0}},
 	}

@@ -24,8 +24,8 @@ type Record struct {
 // Node is the part of the record that is about the whole node.
 type Node struct {
 	ClusterID string
-	// Revision rises when Directories gets other ids or paths, and when MetadataEnd is reset. Only the copies with the
-	// highest revision count for those two fields.
+	// Revision rises when more than a generation changes in Directories, and when MetadataEnd is reset. Only the copies
+	// with the highest revision count for those two fields.
 	Revision    int64
 	Directories []Directory
 	// BrokerEpoch is that of the last registration whose answer the broker has seen.
@@ -44,6 +44,8 @@ type Directory struct {
 	// Generation is the highest Contents.Generation that the directory's own copy is known to have had on disk. A start
 	// that finds a lower one there has an old copy of that directory.
 	Generation int64
+	// LeftOut is set if the node has gone on without the directory, and has not had it back since.
+	LeftOut bool
 }
 
 // Clone returns a copy that shares no memory with n.
@@ -83,6 +85,16 @@ func (n *Node) Reached(id types.UUID, generation int64) {
 	if i := n.indexOf(id); i >= 0 {
 		n.Directories[i].Generation = max(n.Directories[i].Generation, generation)
 	}
+}
+
+// LeaveOut sets LeftOut for a directory, and reports whether that is a change.
+func (n *Node) LeaveOut(id types.UUID) bool {
+	i := n.indexOf(id)
+	if i < 0 || n.Directories[i].LeftOut {
+		return false
+	}
+	n.Directories[i].LeftOut = true
+	return true
 }
 
 func (n Node) indexOf(id types.UUID) int {

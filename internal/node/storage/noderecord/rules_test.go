@@ -119,8 +119,8 @@ func TestPropertyOnlyAMissedRunMakesAnOldCopy(t *testing.T) {
 }
 
 func TestOnlyADirectoryThatTakesThePlaceOfAMissingOneIsRefused(t *testing.T) {
-	recorded := Node{ClusterID: "c", Revision: 2, Directories: []Directory{{dirA, "/a", 5}, {dirB, "/b", 7}}}
-	earlier := Node{ClusterID: "c", Revision: 1, Directories: []Directory{{dirA, "/a", 1}, {dirC, "/b", 1}}}
+	recorded := Node{ClusterID: "c", Revision: 2, Directories: []Directory{{dirA, "/a", 5, false}, {dirB, "/b", 7, false}}}
+	earlier := Node{ClusterID: "c", Revision: 1, Directories: []Directory{{dirA, "/a", 1, false}, {dirC, "/b", 1, false}}}
 	at := func(path string, id types.UUID, copyOf types.UUID, n Node) Found {
 		return Found{Path: path, ID: id, ClusterID: "c", Copy: &Record{Directory: copyOf, Node: n}}
 	}
@@ -136,12 +136,12 @@ func TestOnlyADirectoryThatTakesThePlaceOfAMissingOneIsRefused(t *testing.T) {
 		after   []Directory
 	}{
 		"the same":     {found: []Found{a, b}, after: recorded.Directories},
-		"swapped":      {found: []Found{at("/a", dirB, dirB, recorded), at("/b", dirA, dirA, recorded)}, after: []Directory{{dirB, "/a", 7}, {dirA, "/b", 5}}},
+		"swapped":      {found: []Found{at("/a", dirB, dirB, recorded), at("/b", dirA, dirA, recorded)}, after: []Directory{{dirB, "/a", 7, false}, {dirA, "/b", 5, false}}},
 		"taken away":   {found: []Found{a}, after: recorded.Directories},
-		"added again":  {found: []Found{a, b, at("/c", dirC, dirC, earlier)}, after: []Directory{{dirA, "/a", 5}, {dirB, "/b", 7}, {dirC, "/c", 0}}},
+		"added again":  {found: []Found{a, b, at("/c", dirC, dirC, earlier)}, after: []Directory{{dirA, "/a", 5, false}, {dirB, "/b", 7, false}, {dirC, "/c", 0, false}}},
 		"failed":       {found: []Found{a, {Path: "/b", Unreadable: true}}, after: recorded.Directories},
-		"formatted":    {found: []Found{a, {Path: "/b", ID: dirB, New: true}}, after: []Directory{{dirA, "/a", 5}, {dirB, "/b", 0}}},
-		"by Kafka":     {found: []Found{a, {Path: "/b", ID: dirC, HasPartitions: true}}, after: []Directory{{dirA, "/a", 5}, {dirC, "/b", 0}}},
+		"formatted":    {found: []Found{a, {Path: "/b", ID: dirB, New: true}}, after: []Directory{{dirA, "/a", 5, false}, {dirB, "/b", 0, false}}},
+		"by Kafka":     {found: []Found{a, {Path: "/b", ID: dirC, HasPartitions: true}}, after: []Directory{{dirA, "/a", 5, false}, {dirC, "/b", 0, false}}},
 		"hidden":       {found: []Found{at("/b", dirC, dirC, earlier), a}, refusal: "mount that disk"},
 		"never used":   {found: []Found{a, {Path: "/b", ID: dirC}}, refusal: "mount that disk"},
 		"id changed":   {found: []Found{at("/b", dirC, dirB, recorded)}, refusal: "restore meta.properties"},
@@ -150,11 +150,11 @@ func TestOnlyADirectoryThatTakesThePlaceOfAMissingOneIsRefused(t *testing.T) {
 
 		"hidden at another path":     {found: []Found{a, {Path: "/c", ID: dirC}}, refusal: "mount that disk"},
 		"id changed at another path": {found: []Found{at("/c", dirC, dirB, recorded)}, refusal: "restore meta.properties"},
-		"exchanged for an earlier":   {found: []Found{a, usedC}, after: []Directory{{dirA, "/a", 5}, {dirC, "/c", 0}, {dirB, "/b", 7}}},
+		"exchanged for an earlier":   {found: []Found{a, usedC}, after: []Directory{{dirA, "/a", 5, false}, {dirC, "/c", 0, false}, {dirB, "/b", 7, false}}},
 		"added beside a failed one": {
-			found: []Found{a, {Path: "/b", Unreadable: true}, {Path: "/c", ID: dirC}}, after: []Directory{{dirA, "/a", 5}, {dirB, "/b", 7}, {dirC, "/c", 0}},
+			found: []Found{a, {Path: "/b", Unreadable: true}, {Path: "/c", ID: dirC}}, after: []Directory{{dirA, "/a", 5, false}, {dirB, "/b", 7, false}, {dirC, "/c", 0, false}},
 		},
-		"replaced under an older release": {found: []Found{usedByOther, {Path: "/b", ID: dirC}}, after: []Directory{{dirA, "/a", 5}, {dirC, "/b", 0}}},
+		"replaced under an older release": {found: []Found{usedByOther, {Path: "/b", ID: dirC}}, after: []Directory{{dirA, "/a", 5, false}, {dirC, "/b", 0, false}}},
 		"hidden since an older release":   {found: []Found{kept, {Path: "/b", ID: dirC, HasPartitions: true}}, refusal: "mount that disk"},
 	} {
 		n := Merge(c.found)
@@ -221,5 +221,21 @@ func TestEachLogThatContradictsTheRecordGetsItsVerdict(t *testing.T) {
 		if diff := cmp.Diff(c.want, got); diff != "" {
 			t.Errorf("%s: %s", name, diff)
 		}
+	}
+}
+
+func TestADirectoryIsLeftOutUntilItIsBack(t *testing.T) {
+	written := example()
+	written.Node.LeaveOut(dirB)
+	read, err := Decode(Encode(written))
+	if err != nil {
+		t.Fatal(err)
+	}
+	a := Found{Path: read.Node.Directories[0].Path, ID: dirA}
+	b := Found{Path: read.Node.Directories[1].Path, ID: dirB}
+	without, _, _ := WithDirectories(read.Node, []Found{a})
+	back, _, _ := WithDirectories(without, []Found{a, b})
+	if !without.Directories[1].LeftOut || back.Directories[1].LeftOut || back.Revision <= without.Revision {
+		t.Errorf("without it, the node is %+v, and with it %+v", without, back)
 	}
 }
