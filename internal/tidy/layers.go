@@ -147,7 +147,7 @@ var siblings = map[string][]string{
 		"peer", "replica/purgatory", "storage/checkpoint", "storage/log",
 		"storage/logdir", "storage/objstore", "storage/producerstate", "storage/remote", "storage/segment",
 	},
-	"storage/cleaner":    {"storage/index", "storage/scheduler", "storage/segment"},
+	"storage/cleaner":    {"storage/filecache", "storage/index", "storage/scheduler", "storage/segment"},
 	"storage/epochcache": {"storage/checkpoint"},
 	"storage/index":      {"storage/filecache"},
 	"storage/inventory":  {"storage/checkpoint", "storage/journal", "storage/logdir", "storage/segment", "storage/segments"},

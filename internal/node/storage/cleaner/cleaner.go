@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/storage/filecache"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
@@ -173,6 +174,7 @@ func (c *Cleaner) CleanNext() bool {
 		return false
 	case err == nil:
 		c.cleaned(&j, done, time.Since(began))
+	case errors.Is(err, filecache.ErrClosed): // a segment has left the log meanwhile
 	case !errors.Is(err, ErrChanged) && !j.log.Gone():
 		c.fail(&j, err)
 	}

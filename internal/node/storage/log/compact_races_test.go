@@ -319,3 +319,26 @@ func remove(t *testing.T, fs vfs.FS, dir, suffix string) (n int) {
 	}
 	return n
 }
+
+func TestASegmentThatAMendTakesOutIsNoFailureOfTheCleaner(t *testing.T) {
+	var mended atomic.Pointer[Log]
+	fs := errfs.Wrap(vfs.NewMem(), errfs.Hooks{After: func(op errfs.Op, _ error) {
+		if op.Kind != errfs.Read || !strings.HasSuffix(op.Path, segment.FileName(0, segment.LogSuffix)) {
+			return
+		}
+		if l := mended.Swap(nil); l != nil {
+			v := l.segs.View()
+			need(t, l.mend("swap", func() error { return l.swapIn(v[1].BaseOffset(), v[2].BaseOffset(), nil) }))
+		}
+	}})
+	h := mustStart(t, fs, compactConfig())
+	defer func() { _ = h.stop(false) }()
+	h.quiet()
+	j := &history{l: h.log(t)}
+	need(t, j.fill(10))
+	mended.Store(j.l)
+	h.m.CleanNow()
+	if mended.Load() != nil || strings.Contains(h.logged.String(), "could not be cleaned") {
+		t.Fatalf("mended: %t\n%s", mended.Load() == nil, h.logged)
+	}
+}
