@@ -20,17 +20,35 @@ func (r *mendRound) fill(ctx context.Context, s *mendSource, g log.Gap, offset i
 	if err := r.checkRoomToReplace(g); err != nil {
 		return resultOf(false, err)
 	}
+	compacts := a.leaderCompacts || r.l.MayLackDeletions()
+	if compacts && g.Corrupt && a.agrees() {
+		f := r.l.Fill(g, offset)
+		isExact, err := r.patch(ctx, s, f, g)
+		if !errors.Is(err, errNoPatch) {
+			return r.endFill(f, offset, !isExact, err)
+		}
+		f.Discard()
+	}
 	f := r.l.Fill(g, offset)
-	defer f.Discard()
 	unfinished := r.fetchSegment(ctx, s, f, g, a.agrees())
+	return r.endFill(f, offset, compacts, unfinished)
+}
+
+// endFill commits what was fetched from offset on. isMixed says that it may be from another compaction than the rest.
+func (r *mendRound) endFill(f *log.Filling, offset int64, isMixed bool, unfinished error) mend.Result {
+	defer f.Discard()
 	if filled, err := f.Sync(); !filled {
 		res := resultOf(false, errors.Join(err, unfinished))
 		res.Offset = f.Next()
 		return res
 	}
 	changed, err := r.whileInRole(f.Commit)
+	logger := r.p.logger().With("broker", r.source.conn.leader, "firstOffset", offset, "lastOffset", f.Next()-1)
 	if changed {
-		r.p.logger().Info("copied missing records from another replica", "broker", s.conn.leader, "firstOffset", offset, "lastOffset", f.Next()-1)
+		logger.Info("copied missing records from another replica")
+	}
+	if changed && isMixed {
+		logger.Warn("no replica of a compacted log was whole, so it now has parts of two; deleted keys may have come back")
 	}
 	return resultOf(changed, err)
 }
