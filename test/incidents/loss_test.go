@@ -193,7 +193,7 @@ func TestAcceptingALossKeepsAllThatSomeReplicaHas(t *testing.T) {
 	s.nodes = nodes
 	testkit.AwaitBrokers(t, s.client(), 3)
 	s.fillSegments("orders", "-r 3")
-	for group, offset := range map[string]int64{"behind": 7, "beyond": 12} {
+	for group, offset := range map[string]int64{"behind": 7, "beyond": 12, "running": 12} {
 		var offsets kadm.Offsets
 		offsets.AddOffset("orders", 0, offset, -1)
 		testkit.Await(t, "a commit", func(ctx context.Context) error { return s.adm.CommitAllOffsets(ctx, group, offsets) })
@@ -212,11 +212,13 @@ func TestAcceptingALossKeepsAllThatSomeReplicaHas(t *testing.T) {
 	s.tm("%s --without-broker 3 --dry-run", remedy).wants(0, "Broker 3 (may have|HAS) the records")
 	nodes[2].Start()
 	s.until("broker [23] leads", "%s --dry-run", remedy)
+	s.client(kgo.ConsumerGroup("running"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
+	s.until("Group running is set back .* Its members must join again", "%s --dry-run", remedy)
 	s.until("Group beyond is set back from offset 12 to 9", "%s --dry-run", remedy).lacks("Group behind")
 	s.tm("%s --yes", remedy).wants(0, "orders/0 +3 to 5 +missing", "orders/0 +(any from 9 on|9 to 11, and any later) .* broker [23] leads")
 	s.until("all replicas in sync", "cluster describe --check").lacks("problem")
 	s.wantsOffsets("orders", 0, 1, 2, 6, 7, 8)
-	for group, want := range map[string]int64{"behind": 7, "beyond": 9} {
+	for group, want := range map[string]int64{"behind": 7, "beyond": 9, "running": 9} {
 		s.await(fmt.Sprint("group ", group, " to be at offset ", want), func() bool {
 			commits, _ := s.adm.FetchOffsets(t.Context(), group)
 			return commits["orders"][0].At == want

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/extension/lossreport"
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
@@ -30,6 +31,8 @@ const (
 	commitsTimeout = 3 * time.Second
 	// setBackTimeout is how long partitions stay offline for a coordinator that does not answer.
 	setBackTimeout = 15 * time.Second
+	// maxRemovals is how often the members of one group are removed.
+	maxRemovals = 5
 )
 
 // lossReaders is what a plan knows about the readers of the partitions that may have lost their end.
@@ -118,6 +121,10 @@ func (p *lossPlan) tellGroups() {
 			switch {
 			case p.goesBackItself(g):
 				p.mention(p.note, "The leader of %s sets share group %s back from offset %d.", c.TopicPartition, g.Name, c.Offset)
+			case mustRejoin(g):
+				p.stake("members of "+g.Name, 1)
+				p.mention(p.warn, "Group %s is set back from offset %d to %d of %s. Its members must join again, and repeat what they have not committed.",
+					g.Name, c.Offset, end, c.TopicPartition)
 			case len(g.Members) > 0:
 				p.stake("members of "+g.Name, 1)
 				p.mention(p.warn, "Group %s has members, so it cannot be set back from offset %d to %d of %s, and may skip new records. Stop its consumers first.",
@@ -134,8 +141,14 @@ func (p *lossPlan) goesBackItself(g *cluster.Group) bool {
 	return g.Type == cluster.ShareGroup && !p.isForeign
 }
 
-// setGroupsBack adds the groups that may still skip records to p.Done. Its error is for those without members, which the
-// plan has promised to set back.
+// mustRejoin reports whether a group has members that LeaveGroup can remove. To them that is the end of a session: they
+// can commit no more, join again, and go on at the group's commits.
+func mustRejoin(g *cluster.Group) bool {
+	return len(g.Members) > 0 && (g.Type == cluster.Classic && g.ProtocolType == "consumer" || g.Type == cluster.Consumer)
+}
+
+// setGroupsBack adds the groups that may still skip records to p.Done. Its error is for those that the plan has
+// promised to set back.
 func (p *lossPlan) setGroupsBack(ctx context.Context, r *cluster.Reader) (refusals error) {
 	if len(p.ends) == 0 {
 		return nil
@@ -154,7 +167,7 @@ func (p *lossPlan) setGroupsBack(ctx context.Context, r *cluster.Reader) (refusa
 		if len(commits) == 0 || p.goesBackItself(g) {
 			continue
 		}
-		if len(g.Members) == 0 {
+		if len(g.Members) == 0 || mustRejoin(g) {
 			err := p.ends.setBack(ctx, r, g, commits)
 			if err == nil {
 				continue
@@ -175,11 +188,39 @@ func (ends newEnds) setBack(ctx context.Context, r *cluster.Reader, g *cluster.G
 	if g.Type == cluster.ShareGroup {
 		commit = r.StartQueues
 	}
+	removals := 0
 	return wait.Until(ctx, leaderPause, func() (bool, error) {
 		err := commit(ctx, g.Name, offsets)
+		if mustRejoin(g) && errors.Is(err, kerr.UnknownMemberID) {
+			if err = removeMembers(ctx, r, g.Name); err == nil {
+				err = commit(ctx, g.Name, offsets)
+			}
+			removals++
+			if errors.Is(err, kerr.UnknownMemberID) && removals < maxRemovals { // a member was back at once
+				return false, nil
+			}
+		}
 		if kerr.IsRetriable(err) {
 			return false, nil
 		}
 		return true, err
 	})
+}
+
+// removeMembers empties a group, because nobody else can commit for it while it has members.
+func removeMembers(ctx context.Context, r *cluster.Reader, group string) error {
+	req := kmsg.NewPtrLeaveGroupRequest()
+	req.Group = group
+	reason := "member was removed by an admin"                  // see groupreport.CauseOfLeave
+	groups, _ := cover.Seen(r.ReadGroups(ctx, []string{group})) // the next commit shows whether any are left
+	for i := range groups {
+		for _, m := range groups[i].Members {
+			req.Members = append(req.Members, kmsg.LeaveGroupRequestMember{MemberID: m.ID, InstanceID: m.Instance, Reason: &reason})
+		}
+	}
+	resp, err := req.RequestWith(ctx, r.Client())
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(resp.ErrorCode)
 }

@@ -112,7 +112,8 @@ func TestExactlyTheOffsetsThatNoReplicaHasAreGivenUp(t *testing.T) {
 
 func TestPlanNamesOnlyTheGroupsThatWouldSkipNewRecords(t *testing.T) {
 	at := cluster.TopicPartition{Topic: "t"}
-	running := cluster.Description{Members: make([]cluster.Member, 1)}
+	running := cluster.Description{Type: cluster.Consumer, Members: make([]cluster.Member, 1)}
+	streams := cluster.Description{Type: cluster.Streams, Members: running.Members}
 	for name, c := range map[string]struct {
 		commit, end int64
 		group       cluster.Description
@@ -121,7 +122,8 @@ func TestPlanNamesOnlyTheGroupsThatWouldSkipNewRecords(t *testing.T) {
 	}{
 		"beyond the end": {commit: 91, end: 90, says: "Group g is set back from offset 91 to 90 of t/0"},
 		"at the end":     {commit: 90, end: 90},
-		"with members":   {commit: 91, end: 90, group: running, says: "Stop its consumers first"},
+		"with members":   {commit: 91, end: 90, group: running, says: "Its members must join again"},
+		"with tasks":     {commit: 91, end: 90, group: streams, says: "Stop its consumers first"},
 		"a share group":  {commit: 91, end: 90, group: cluster.Description{Type: cluster.ShareGroup}, says: "sets share group g back"},
 		"a mirror":       {commit: 91, end: 90, setting: cluster.Setting{Name: mirroring.StateSetting, Value: new(string(mirroring.Following))}},
 		"only a bucket":  {commit: 91, setting: cluster.Setting{Name: "remote.storage.enable", Value: new("true")}, says: "where its bucket ends"},
