@@ -33,6 +33,7 @@ var unaskedActs = []struct{ act, lookAlike, allAtOnce string }{
 	{"Scrubs its closed segments", "TestScrubTakesNoReadErrorForDamage", "TestScrubMendsAllReplicasAtOnce"},
 	{"Verifies what it has sent", "TestOnlyAReaderThatIsStuckAtDamageGetsItReported", "TestNewFollowerMakesTheOthersMendTheirFlippedBits"},
 	{"Refuses damaged records, and copies them from another replica", "TestHarmlessHolesAreNotReportedWithoutTheSummary", "TestCompactedFollowerKeepsWhatItsLeaderCannotReplace"},
+	{"Joins parts of two compacted logs", "internal/node/replica/mend/testdata/copy_must_fit", "internal/node/replica/mend/testdata/all_replicas_have_gaps"},
 	{"Hands over a compacted log", "TestCompactedLogIsCopiedIfOnlyTheCleanedVersionFits", "TestLeaderThatCannotMendHandsOverOnlyToEnoughWholeReplicas"},
 	{"Copies a compacted log anew", "internal/node/replica/partition/testdata/follower_may_miss_deletions", "TestFollowerThatBeginsAgainSetsAsideWhatItsLeaderLacks"},
 	{"Keeps tombstones", "TestALeaderKeepsTombstonesAsSoonAsItsISRHasShrunk", "allReplicasKeepTombstonesForOneThatIsAway"},
