@@ -233,6 +233,7 @@ func (b *brokerRole) register(ctx context.Context) error {
 	}
 	b.logs.ForgetLostRecords()
 	b.logs.RecordStart()
+	b.saveRecord(b.dirs.Dirs...) // so that each directory knows a generation of this run for the others
 	registered := func(br *image.Broker) bool { return br.IncarnationID == b.incarnation }
 	if err := b.awaitOrDie(ctx, "reading the registration", b.seeingItself(ctx, registered)); err != nil {
 		return err

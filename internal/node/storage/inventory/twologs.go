@@ -14,7 +14,7 @@ import (
 // While a data directory is offline or left out, nothing can delete a log in it. If its partition is reassigned away and
 // back, is copied again, or its topic is made anew, the broker creates a second log in another data directory, and the
 // next start finds both. So a log that is created while data directories are away names them in a file, each with the
-// generation of its copy of the node's record. Every start raises that generation. If it is still the same, the log there
+// generation of its copy of the node's record. If that generation belongs to the last run there, the log there
 // has not been in service since, and is set aside, unless the new log is only a part of it.
 
 // supersedesFile is an offset checkpoint with a noderecord.Stamp for each of those data directories.
@@ -164,6 +164,6 @@ func (inv *Inventory) supersedes(l *Log, older *Inventory) bool {
 	if err != nil {
 		inv.logger.Warn("a file that tells two logs of a partition apart cannot be read", "error", err)
 	}
-	reach, listed := rows[noderecord.Stamp(older.Dir.ID, older.Known.Generation)]
+	reach, listed := older.Known.RowOfLastRun(older.Dir.ID, rows)
 	return listed && (Reach(reach) == AnyLog || !l.TopicID.MayBe(oldID))
 }

@@ -34,6 +34,7 @@ type stampedTable struct {
 // begin prepares for the first checkpoint after a start, which writes all files.
 func (f *offsetFiles) begin(known noderecord.Known, names []string) {
 	f.record.Generation = known.Generation
+	f.record.RunFrom = known.Generation + 1
 	f.startsRecorded, f.foreign = known.StartsRecorded, known.Foreign
 	f.changed = true
 	if !slices.Contains(names, checkpoint.CleanerFile) { // a data directory without compacted logs has no such file

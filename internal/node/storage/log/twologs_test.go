@@ -147,6 +147,24 @@ func TestALogThatWasReplacedWhileItsDiskWasOfflineIsSetAside(t *testing.T) {
 	}
 }
 
+func TestALogSupersedesOneWhoseLastCheckpointsTheOtherDiskHasMissed(t *testing.T) {
+	mem := vfs.NewMem()
+	b := mustOpenTwoDisks(t, mem, false).register().write()
+	_, err := appendValues(b.log(0), day0, "last")
+	need(t, err, b.log(0).Flush(), b.m.dirs[0].checkpointNow())
+	b.kill()
+	b = mustOpenTwoDisks(t, errfs.Wrap(mem, errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
+		if strings.HasPrefix(op.Path, "/a") {
+			return &errfs.Fault{Err: syscall.EIO}
+		}
+		return nil
+	}}), false).register()
+	_, err = b.m.CreateIn(b.set.Dirs[0].ID, partitionN(0), testID, testConfig())
+	need(t, err)
+	b.kill()
+	wantLogIn(t, mem, "/b", 1)
+}
+
 func TestNoPowerCutLeavesASecondLogWithoutItsProof(t *testing.T) {
 	var creating atomic.Bool
 	mem := vfs.NewMem()

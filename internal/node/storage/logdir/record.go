@@ -46,7 +46,10 @@ type recordCopy struct {
 func (d *Dir) TakeKnown() noderecord.Known {
 	known := d.known
 	d.known.Partitions = noderecord.Partitions{}
-	known.Generation = max(known.Generation, d.record.get().GenerationOf(d.ID))
+	if reached := d.record.get().GenerationOf(d.ID); reached > known.Generation {
+		known.Generation = reached
+		known.RunFrom = 0
+	}
 	return known
 }
 

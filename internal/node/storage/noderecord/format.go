@@ -36,6 +36,9 @@ func Encode(r Record) []byte {
 	}
 	b = fmt.Appendf(b, "broker-epoch %d\nregistering %s\nmetadata-end %d\n", n.BrokerEpoch, n.Registering, n.MetadataEnd)
 	b = fmt.Appendf(b, "contents %s %d\njournal %016x %016x\n", r.Directory, c.Generation, c.Journal[0], c.Journal[1])
+	if c.RunFrom > 0 {
+		b = fmt.Appendf(b, "run-from %d\n", c.RunFrom)
+	}
 	var last row
 	for tp, p := range c.Partitions.All() {
 		if tp.Topic != last.tp.Topic || p.TopicID != last.TopicID {
@@ -111,6 +114,8 @@ func (d *decoder) line() {
 	case "contents":
 		d.record.Directory = d.id()
 		c.Generation = d.offset()
+	case "run-from":
+		c.RunFrom = d.offset()
 	case "journal":
 		c.Journal = [2]uint64{d.stamp(), d.stamp()}
 	case "topic":

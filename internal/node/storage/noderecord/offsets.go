@@ -1,6 +1,7 @@
 package noderecord
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 
@@ -86,6 +87,14 @@ type Known struct {
 	StartsRecorded, Foreign bool
 }
 
+// RowOfLastRun returns the offset of the directory's stamp in c, if that names a generation of its last run. After a
+// crash, the other directories know only an earlier generation of that run.
+func (k Known) RowOfLastRun(directory types.UUID, c Checkpoint) (offset int64, found bool) {
+	generation, _ := c.stamp(directory)
+	offset, found = c[Stamp(directory, generation)]
+	return offset, found && cmp.Or(k.RunFrom, k.Generation) <= generation && generation <= k.Generation
+}
+
 // source says where the offsets of one kind come from.
 type source int
 
@@ -124,6 +133,9 @@ func Reconcile(own Record, files Checkpoints) Known {
 	}
 	known.RecordOutdated = known.Generation > recorded.Generation
 	known.StartsRecorded = !superseded && !known.RecordOutdated
+	if known.StartsRecorded { // otherwise there may have been a later run
+		known.RunFrom = recorded.RunFrom
+	}
 	known.Foreign = files.Writer() == OtherProgram
 	if points == fromRecord {
 		known.Journal = recorded.Journal

@@ -105,6 +105,8 @@ func (n Node) indexOf(id types.UUID) int {
 type Contents struct {
 	// Generation rises with each change of Partitions, and with each start. At 0, the other fields say nothing.
 	Generation int64
+	// RunFrom is the first generation that the last start has written, or 0 if that is not known.
+	RunFrom int64
 	// Journal has the stamps of the two journal files, and 0 for a file that need not exist.
 	Journal    [2]uint64
 	Partitions Partitions
