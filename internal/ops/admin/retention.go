@@ -36,7 +36,8 @@ var losing = []string{"cleanup.policy", "retention.bytes", "retention.ms", "uncl
 func Losses(ctx context.Context, r *cluster.Reader, timeout time.Duration, of cluster.Resource, c cluster.Change) []string {
 	canLose := func(name string) bool {
 		if of.Type == kmsg.ConfigResourceTypeBroker {
-			return slices.Contains(losing, topicNames[name]) || slices.Contains(ofBackups, name)
+			_, isExpiry := expiries[name]
+			return isExpiry || slices.Contains(losing, topicNames[name]) || slices.Contains(ofBackups, name)
 		}
 		return of.Type == kmsg.ConfigResourceTypeTopic && slices.Contains(losing, name)
 	}
@@ -181,7 +182,7 @@ func (p *Plan) weighTopic(ctx context.Context, r *cluster.Reader, timeout time.D
 // weighBrokers counts what some edits cost the topics that have no value of their own.
 func (p *Plan) weighBrokers(ctx context.Context, r *cluster.Reader, whose string, edits []edit) {
 	for _, e := range edits {
-		if text := e.backupConsequence(); text != "" {
+		if text := cmp.Or(e.backupConsequence(), e.expiryConsequence()); text != "" {
 			p.warn("%s", text)
 		}
 		if e.endsHold() && p.weighEndOfHold(ctx, r) {

@@ -1,0 +1,15 @@
+package admin
+
+import "testing"
+
+func TestOnlyAShorterExpiryGetsAWarning(t *testing.T) {
+	for _, name := range []string{"offsets.retention.minutes", "transactional.id.expiration.ms", "producer.id.expiration.ms"} {
+		for after, want := range map[string]int{"60": 1, "10080": 0, "20000": 0} {
+			var p Plan
+			p.weighBrokers(t.Context(), nil, "cluster", []edit{{name, "10080", after}})
+			if len(p.Warnings) != want {
+				t.Errorf("%s=%s: %q", name, after, p.Warnings)
+			}
+		}
+	}
+}
