@@ -40,7 +40,7 @@ func untilRefused(t *testing.T, want kerrors.Code, try func(name string) kerrors
 func TestAFloodOfGroupsLeavesRoomForThoseThatExist(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewMem()
-		n := startWithMemory(t, fs, 0, 512<<10)
+		n := startWithMemory(t, fs, 0, 768<<10)
 		expect := func(what string, got, want kerrors.Code) {
 			t.Helper()
 			if got != want {
@@ -55,8 +55,8 @@ func TestAFloodOfGroupsLeavesRoomForThoseThatExist(t *testing.T) {
 			return kerrors.Code(n.s.ConsumerHeartbeat(t.Context(), req, "c", "/h", nil).ErrorCode)
 		}
 		expect("the first member", join("old", "first"), kerrors.None)
-		if groups := untilRefused(t, kerrors.PolicyViolation, commit); groups < 500 {
-			t.Errorf("only %d groups fit", groups)
+		if groups := untilRefused(t, kerrors.PolicyViolation, commit); groups < 500 || groups > 800 {
+			t.Errorf("%d groups of 700 bytes fit, but they should leave a third for those of a failed broker", groups)
 		}
 		expect("a member of a new group", join("other", "m"), kerrors.GroupMaxSizeReached)
 		if untilRefused(t, kerrors.GroupMaxSizeReached, func(member string) kerrors.Code { return join("old", member) }) == 0 {

@@ -20,6 +20,15 @@ const (
 	holdersTimeout = 2 * time.Second
 )
 
+// withFailover returns what an entry counts as. Abandoned ones fill all brokers alike, and a broker cannot refuse those of
+// another. When one of three stops, each of the others loads half as much again, and that must not kill them too.
+func withFailover(sizeBytes int64) int64 { return sizeBytes + sizeBytes/2 }
+
+// sizes tells what each entry of a core counts as.
+func (r *Runtime[S]) sizes(core S, tell func(name string, sizeBytes int)) {
+	r.opts.Sizes(core, func(name string, sizeBytes int) { tell(name, int(withFailover(int64(sizeBytes)))) })
+}
+
 // Admit charges what a request is about to add to the shard of tp, or returns an error with the given code. A request that
 // adds nothing is always admitted, and only what exists may use the budget's reserve. Call it in the request's operation.
 func (r *Runtime[S]) Admit(tp types.TopicPartition, g coordinator.Growth, refusal kerrors.Code) error {
@@ -42,10 +51,11 @@ func (s *shard[S]) admit(g coordinator.Growth) bool {
 	if s.state == closed {
 		return true // its state is about to be dropped
 	}
-	if !take(s.r.opts.MemoryUse, g.SizeBytes) {
+	sizeBytes := withFailover(g.SizeBytes)
+	if !take(s.r.opts.MemoryUse, sizeBytes) {
 		return false
 	}
-	s.sizeBytes.Add(g.SizeBytes)
+	s.sizeBytes.Add(sizeBytes)
 	return true
 }
 
@@ -73,7 +83,7 @@ func (s *shard[S]) count() {
 		return
 	}
 	var sum int64
-	s.r.opts.Sizes(s.core, func(_ string, sizeBytes int) { sum += int64(sizeBytes) })
+	s.r.sizes(s.core, func(_ string, sizeBytes int) { sum += int64(sizeBytes) })
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.state != closed {
@@ -93,7 +103,7 @@ func (r *Runtime[S]) holders() []memory.Holder {
 	defer cancel()
 	familiesOf := func(core S) memory.Families {
 		families := memory.Families{}
-		r.opts.Sizes(core, families.Add)
+		r.sizes(core, families.Add)
 		return families
 	}
 	all := memory.Families{}

@@ -56,6 +56,7 @@ func (t *table[K, V]) set(compare func(K, K) int, k K, v V) {
 	case found:
 		t.few[i].value = v
 	case t.many == nil && len(t.few) < longest:
+		t.makeRoom()
 		t.few = slices.Insert(t.few, i, entry[K, V]{k, v})
 	default:
 		if t.many == nil {
@@ -63,6 +64,13 @@ func (t *table[K, V]) set(compare func(K, K) int, k K, v V) {
 		}
 		t.many[k] = v
 		t.peak = max(t.peak, len(t.many))
+	}
+}
+
+// makeRoom lets a full list grow by a quarter. Insert would double it.
+func (t *table[K, V]) makeRoom() {
+	if n := len(t.few); n == cap(t.few) {
+		t.few = append(make([]entry[K, V], 0, n+n/4+1), t.few...)
 	}
 }
 

@@ -39,3 +39,13 @@ func TestATableIsAMapWhoseMemoryFollowsItsContent(t *testing.T) {
 		}
 	})
 }
+
+func TestAListGrowsInSmallSteps(t *testing.T) {
+	var got table[int, int]
+	for k := range maxSorted {
+		got.set(cmp.Compare[int], k, k)
+		if cap(got.few) > got.size()*5/4 {
+			t.Fatalf("%d entries have room for %d", got.size(), cap(got.few))
+		}
+	}
+}
