@@ -27,7 +27,8 @@ func TestARestoredClusterHasTheValuesOfTheOldFilesOrNamesThem(t *testing.T) {
 		{"", "log.cleanup.policy=compact", Difference{"log.cleanup.policy", "delete", "compact", true}},
 		{"message.max.bytes=9", "", Difference{"message.max.bytes", "9", "1048588", true}},
 		{"backup.enable=true", "backup.enable=false", Difference{"backup.enable", "true", "false", false}},
-		{"offsets.retention.minutes=99999", "", Difference{"offsets.retention.minutes", "99999", "10080", false}},
+		{"offsets.retention.minutes=99999", "", Difference{"offsets.retention.minutes", "99999", "10080", true}},
+		{"transaction.max.timeout.ms=9", "", Difference{"transaction.max.timeout.ms", "9", "900000", false}},
 	} {
 		old := Values{}
 		for setting := range strings.SplitSeq(c.oldFiles, " ") {
