@@ -30,7 +30,7 @@ var themes = map[string]string{
 	"power": "power-cut power-cut-of-all full-disk transactions aim:start aim:failed-write aim:new-segment",
 	"bad-disks": `failed-fsync failed-read failed-directory-fsync flipped-bits flipped-index-bits flipped-metadata-bit
 		topic:ledger calm-start=6s`,
-	"last-copies": `pair-of-faults scrub topic:ledger topic:table calm-start=6s
+	"last-copies": `pair-of-faults slip:late-disk scrub topic:ledger topic:table calm-start=6s
 		ledger-a.replicas=2 ledger-a.durability=strict table-a.replicas=2 table-a.durability=strict`,
 	"old-leaders": "old-leader old-controller old-broker slow-steps races stop transactions aim:election aim:isr-join",
 	"outages":     "topic:table outage-of-replicas slip:old-copy slip:lost-ends separate-controllers calm-start=6s",

@@ -21,7 +21,7 @@ var slips = []faultKind{
 	{name: "slip:new-disk", percent: 8, work: replaceDisk},
 	{name: "slip:emptied-disks", percent: 10, work: emptyDisks},
 	{name: "slip:late-mount", percent: 4, work: mountLate},
-	{name: "slip:late-disk", work: mountAfterStart}, // only on request: after a kill, the node may refuse the disk
+	{name: "slip:late-disk", percent: 8, work: mountAfterStart},
 	{name: "slip:old-copy", percent: 25, work: restoreOldCopy},
 	{name: "slip:freed-disk", percent: 15, work: freeDisk},
 	{name: "slip:lost-ends", percent: 20, target: leaderOfPartition, work: loseEnds},
