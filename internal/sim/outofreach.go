@@ -54,7 +54,7 @@ var outOfReach = []unreachable{
 		"metadata/quorum/membership/change.go:Upgrade:InvalidUpdateVersion#2",
 	}},
 	{"a log must be closed or cut while its leader accepts a loss, and a run accepts one only after its faults", []string{
-		"storage/log/accept.go:changeGaps:NotLeaderOrFollower",
+		"storage/log/accept.go:closeAccepted:NotLeaderOrFollower",
 	}},
 	{"no topic of a run validates the schemas of its records", []string{
 		"replica/produce.go:awaitSchemas:NotEnoughReplicas",
