@@ -198,7 +198,7 @@ func TestAnInterruptedRestoreOfATopicKeepsItsPointItsRecordsAndItsGaps(t *testin
 	s.wantRecords("back", 0, "0:the-first 2:the-last 3:new")
 
 	load := mirroring.Load{Topic: "orders", TopicID: types.UUID(id).String(), Start: 99}
-	resp, err := load.Request().RequestWith(t.Context(), s.Root().SeedBrokers()[0])
+	resp, err := load.Request().RequestWith(t.Context(), s.producer().SeedBrokers()[0]) // Root may have a connection from before the restart
 	must(t, err)
 	if got, _ := mirroring.LoadedIn(resp); got.ErrorCode != kerr.PolicyViolation.Code {
 		t.Errorf("a topic that is not being restored answers a load with %+v", got)

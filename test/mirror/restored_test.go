@@ -24,6 +24,7 @@ func TestAMirrorOfARestoredSourceGoesOnOnlyIfNothingWasLost(t *testing.T) {
 	s.send(s.old, "cut", "after the point")
 	s.awaitFollowing("cut", "whole")
 	s.awaitEnd(s.fresh, "cut", 3)
+	s.awaitEnd(s.fresh, "whole", 2)
 
 	s.old.Kill(1)
 	source := s.old.Nodes[0]

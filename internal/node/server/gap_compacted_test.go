@@ -36,6 +36,8 @@ func TestCompactedFollowerKeepsWhatItsLeaderCannotReplace(t *testing.T) {
 		s.create(topic, []int32{1, 2}, notCleanedYet)
 		s.fill(topic, 12)
 		whole[topic] = s.logOf(1, topic)
+		s.awaitSameLog(2, topic, whole[topic]) // a stall may have taken it out of the ISR
+		s.awaitISR(topic, 2)
 	}
 	s.stop(2)
 	for topic, position := range damagedAt {
@@ -58,6 +60,7 @@ func TestCompactedLogIsCopiedOnlyIfItFitsBesideTheOldOne(t *testing.T) {
 	s.fill("t", 12)
 	whole := s.logOf(1, "t")
 	s.awaitSameLog(0, "t", whole)
+	s.awaitISR("t", 2)
 	disk := s.disks[1].(*vfs.Mem)
 	total, free, err := disk.Usage("/data")
 	s.must(err)

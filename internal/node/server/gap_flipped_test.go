@@ -21,6 +21,7 @@ func (s withBucket) fillTwoReplicas(topic string, settings map[string]string) re
 	s.t.Helper()
 	s.create(topic, []int32{0, 1}, settings)
 	s.fill(topic, 12)
+	s.awaitISR(topic, 2)
 	whole := s.logOf(0, topic)
 	s.awaitSameLog(1, topic, whole)
 	return whole

@@ -27,7 +27,8 @@ type crowded struct{ *cluster }
 
 func startCrowded(t *testing.T) crowded {
 	c := crowded{newCoordinators(t, "offsets.topic.num.partitions=2", "transaction.state.log.num.partitions=2",
-		"min.insync.replicas=1", "broker.session.timeout.ms=60000", "broker.heartbeat.interval.ms=100")}
+		"min.insync.replicas=1", "broker.session.timeout.ms=60000", "broker.heartbeat.interval.ms=100",
+		"initial.broker.registration.timeout.ms=180000")} // a restart may have to outwait its session
 	c.startSmall(0, 1, 2)
 	c.awaitMetadata(1, 2, 0)
 	c.createTopic(1, "t")
@@ -70,7 +71,7 @@ func (c crowded) finalAnswer(keyType int8, name string, ask func(*testkit.RawCon
 		conn := testkit.Dial(c.t, c.clientAddr(broker))
 		defer conn.C.Close()
 		code = kerrors.Code(ask(conn))
-		if kerr.IsRetriable(kerr.ErrorForCode(int16(code))) {
+		if code == kerrors.ConcurrentTransactions || kerr.IsRetriable(kerr.ErrorForCode(int16(code))) {
 			return code
 		}
 		return nil
@@ -201,7 +202,9 @@ func TestTransactionalIDsThatFillAllBrokersExpireWithoutARestart(t *testing.T) {
 		if s := c.shortage(1); s.Uses != nil {
 			return fmt.Errorf("broker 1 %v", s)
 		}
+		if _, code := c.initProducer(abandonedName(-1)); code != kerrors.None { // some ids may not have expired yet
+			return code
+		}
 		return nil
 	})
-	c.wantServed(c.initProducer(abandonedName(-1)))
 }

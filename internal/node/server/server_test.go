@@ -53,7 +53,7 @@ func (s *screen) Write(p []byte) (int, error) {
 func (s *screen) find(t *testing.T, pattern string) string {
 	t.Helper()
 	re := regexp.MustCompile(pattern)
-	deadline := time.After(time.Minute)
+	deadline := time.After(testkit.Patience)
 	for {
 		s.mu.Lock()
 		m := re.FindStringSubmatch(s.buf.String())

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
@@ -41,6 +43,7 @@ func TestAReturningBrokerRemovesOnlyTheStraysThatAnotherReplicaHas(t *testing.T)
 		s.awaitSameLog(1, topic, s.logOf(0, topic))
 	}
 	s.stop(1)
+	askUntil(s.cluster, 0, kmsg.NewPtrMetadataRequest(), func(r *kmsg.MetadataResponse) bool { return len(r.Brokers) == 1 })
 	s.reconnect()
 	for _, topic := range slices.Concat(needless, needed) {
 		s.moveTo(topic, 0)
