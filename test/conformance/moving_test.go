@@ -63,7 +63,8 @@ func addRecords(t *testing.T, bootstrap, writer string) {
 	for i := range perServer {
 		fmt.Fprintf(&in, "%s-%d:%d\n", writer, i, i)
 	}
-	tidemark(t, in.String(), "produce", "orders", "-k", ":", "-b", bootstrap)
+	// By default it stops retrying after five seconds, which a failover can outlast on a busy machine.
+	tidemark(t, in.String(), "produce", "orders", "-k", ":", "-b", bootstrap, "--timeout", "2m")
 }
 
 func checkRecords(t *testing.T, bootstrap string, writers ...string) {

@@ -77,9 +77,16 @@ func finishTransactions(t *testing.T, bootstrap, server string, want ...string) 
 	noError(t, txns.Fence(t.Context(), cl, await("abandoned", "Ongoing")))
 	d := await("resumed", "Ongoing")
 	wantOffset(0)
-	resp, err := (&kmsg.EndTxnRequest{TransactionalID: d.TxnID, ProducerID: d.ProducerID, ProducerEpoch: d.ProducerEpoch, Commit: true}).RequestWith(t.Context(), cl)
-	noError(t, err)
-	noError(t, kerr.ErrorForCode(resp.ErrorCode))
+	// If the coordinator moves during the request, the client repeats it to one that is still writing the markers.
+	var code int16
+	testkit.Until(t, "the answer to the commit", func() bool {
+		commit := &kmsg.EndTxnRequest{TransactionalID: d.TxnID, ProducerID: d.ProducerID, ProducerEpoch: d.ProducerEpoch, Commit: true}
+		resp, err := commit.RequestWith(t.Context(), cl)
+		noError(t, err)
+		code = resp.ErrorCode
+		return code != kerr.ConcurrentTransactions.Code
+	})
+	noError(t, kerr.ErrorForCode(code))
 	await("resumed", "CompleteCommit")
 	wantOffset(1)
 	if got := tidemark(t, "", "consume", "payments", "--exit-at-end", "--isolation", "read_committed", "-b", bootstrap); got != strings.Join(want, "\n")+"\n" {
