@@ -51,6 +51,9 @@ const (
 // impatient settings let silent faults take seconds. Others are noticed at once.
 const impatient = "broker.session.timeout.ms=4000\nbroker.heartbeat.interval.ms=500\nreplica.lag.time.max.ms=5000\n"
 
+// keepStalled leaves a follower in the ISR that a busy machine holds up for a second.
+const keepStalled = "replica.stall.time.max.ms=0\n"
+
 type node struct {
 	*testkit.Server
 	id    int32

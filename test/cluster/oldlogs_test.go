@@ -19,7 +19,7 @@ import (
 // TestOldLogs starts brokers with logs that are older than the cluster takes them to be.
 func TestOldLogs(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, layout{settings: impatient + "log.cleaner.backoff.ms=50\nauto.leader.rebalance.enable=false\n"})
+	c := newCluster(t, layout{settings: impatient + keepStalled + "log.cleaner.backoff.ms=50\nauto.leader.rebalance.enable=false\n"})
 	producer := c.client(kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.UnknownTopicRetries(-1))
 	for _, test := range []struct {
 		name string

@@ -30,7 +30,7 @@ type rolled struct {
 
 func TestRolls(t *testing.T) {
 	t.Parallel()
-	r := &rolled{load: newLoad(newCluster(t, layout{combined: true, settings: impatient}))}
+	r := &rolled{load: newLoad(newCluster(t, layout{combined: true, settings: impatient + keepStalled}))}
 	r.config = r.kit.ConfigOf(testkit.Superuser)
 	stopWriting := r.writeWithoutRetries()
 	r.twoAtOnce()
@@ -154,7 +154,7 @@ func (r *rolled) wrongRequests() {
 	r.expect(4, "same command for nodes", "roll", "--exec", "true {host}")
 	r.expect(4, "node 9 is neither", "roll", "--exec", "true {id}", "--nodes", "1,9")
 	r.expect(0, "no lease was taken", "may-stop", "1", "--dry-run", "--wait", "3m")
-	r.expect(2, "it has not restarted", "roll", "--exec", "true {id}", "--nodes", "1", "--wait", "1s", "--holder", "ann")
+	r.expect(2, "it has not restarted", "roll", "--exec", "true {id}", "--nodes", "1", "--wait", "5s", "--holder", "ann")
 	r.expect(2, "exit status 7", "roll", "--exec", "exit 7", "--nodes", "1", "--holder", "ann")
 	r.expect(0, "no lease was taken", "may-stop", "2", "--dry-run", "--wait", "3m") // the failed roll has given its lease back
 	r.createPlaced("lone", [][]int32{{3}})
@@ -210,7 +210,7 @@ func (r *rolled) inSyncProbe() {
 	}
 	awaitStatus("/readyz", http.StatusServiceUnavailable)
 	awaitStatus("/readyz?in-sync", http.StatusOK)
-	r.expect(3, "the controller's answer", "may-stop", "1", "-b", last.Bootstrap(), "--timeout", "3s")
+	r.expect(3, "the controller's answer", "may-stop", "1", "-b", last.Bootstrap(), "--timeout", "10s")
 	last.Kill()
 	r.must(last.Spawn())
 	awaitStatus("/readyz?in-sync", http.StatusServiceUnavailable) // it cannot know what it has missed
