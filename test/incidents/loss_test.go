@@ -188,7 +188,8 @@ func TestTheSameCommandAcceptsAnOlderDiskAndOneThatIsGone(t *testing.T) {
 // Every replica has lost its end, so none is elected. The last leader has least.
 func TestAcceptingALossKeepsAllThatSomeReplicaHas(t *testing.T) {
 	t.Parallel()
-	nodes := testkit.StartNodes(t, 3, settingsOf(3)...)
+	// The command sets back only the groups that it can list, so their coordinator must not go back to a restarted node.
+	nodes := testkit.StartNodes(t, 3, append(settingsOf(3), "auto.leader.rebalance.enable=false")...)
 	s := newSite(t, nodes.Bootstrap())
 	s.nodes = nodes
 	testkit.AwaitBrokers(t, s.client(), 3)
