@@ -216,13 +216,15 @@ func (s *site) tamper() {
 			return rs
 		},
 	}
-	cl := s.old.Client(testkit.Superuser, kgo.ManualFlushing())
+	// The linger makes one batch. A Flush before the client knows the topic can send the first record alone.
+	cl := s.old.Client(testkit.Superuser, kgo.ProducerLinger(time.Second))
 	for topic := range edits {
 		s.old.CreateTopic(topic, 1)
+		var batch []*kgo.Record
 		for _, value := range []string{"a", "b", "c"} {
-			cl.Produce(s.t.Context(), &kgo.Record{Topic: topic, Value: []byte(value)}, nil)
+			batch = append(batch, &kgo.Record{Topic: topic, Value: []byte(value)})
 		}
-		s.must(cl.Flush(s.t.Context()))
+		s.must(cl.ProduceSync(s.t.Context(), batch...).FirstErr())
 		s.send(s.old, topic, "d", "e")
 	}
 	s.awaitFollowing("removed", "changed", "reordered")

@@ -93,6 +93,7 @@ func TestTheWayBackMakesRoomForItsHeaderAndForNothingElse(t *testing.T) {
 	s := mirrorOf(t, "docs", "max.message.bytes=10000")
 	s.cutOver("docs")
 	s.sendInTransaction("docs", "shifts")
+	s.awaitEnd(s.fresh, "docs", 12)                    // the marker follows the answer to the commit
 	s.send(s.fresh, "docs", strings.Repeat("x", 4960)) // as key and as value
 	back := s.start("mirror back change-cutover-docs")
 	s.awaitEnd(s.old, "docs", 12)
