@@ -141,7 +141,7 @@ func TestKillWhileTopicsChange(t *testing.T) {
 		return slices.Equal(got, want)
 	})
 	kept, _ := filepath.Glob(filepath.Join(s.Dir, "churn-*-stray"))
-	if len(kept) > 0 && !strings.Contains(s.Log(), "renamed and kept") {
+	if len(kept) > 0 && !strings.Contains(s.Log(), "the directory is renamed") {
 		t.Errorf("nobody says that %v are kept", kept)
 	}
 	snaps, _ := filepath.Glob(filepath.Join(s.Dir, "__cluster_metadata-0", "*.checkpoint"))
