@@ -31,6 +31,8 @@ const (
 	commitsTimeout = 3 * time.Second
 	// setBackTimeout is how long partitions stay offline for a coordinator that does not answer.
 	setBackTimeout = 15 * time.Second
+	// moveTimeout is how long they stay offline for a coordinator that is moving or loading, or has no leader.
+	moveTimeout = 5 * time.Second
 	// maxRemovals is how often the members of one group are removed.
 	maxRemovals = 5
 )
@@ -155,7 +157,7 @@ func (p *lossPlan) setGroupsBack(ctx context.Context, r *cluster.Reader) (refusa
 	}
 	reading, cancel := context.WithTimeout(ctx, setBackTimeout)
 	defer cancel()
-	groups, unseen := dependents.AllGroups(reading, r)
+	groups, unseen := awaitAllGroups(reading, func() ([]cluster.Group, cover.Gaps) { return dependents.AllGroups(reading, r) })
 	if len(unseen) > 0 {
 		p.Done += "; not all groups could be read, so reset those that have committed lost offsets"
 	}
@@ -177,6 +179,21 @@ func (p *lossPlan) setGroupsBack(ctx context.Context, r *cluster.Reader) (refusa
 		p.Done += fmt.Sprintf("; group %s may skip new records: stop its consumers, and run %s", g.Name, p.ends.resetCommands(g.Name, commits))
 	}
 	return refusals
+}
+
+// awaitAllGroups reads the groups again while a coordinator is missing. A loss is often accepted just after a broker has
+// returned, and that is when coordinators move. If none is whole, it returns the reading with the most groups.
+func awaitAllGroups(ctx context.Context, read func() ([]cluster.Group, cover.Gaps)) ([]cluster.Group, cover.Gaps) {
+	deadline := time.Now().Add(moveTimeout)
+	groups, unseen := read()
+	for len(unseen.Failures()) > 0 && time.Now().Before(deadline) && wait.Sleep(ctx, leaderPause) == nil {
+		again, stillUnseen := read()
+		if len(stillUnseen.Failures()) == 0 || len(again) > len(groups) {
+			groups = again
+			unseen = stillUnseen
+		}
+	}
+	return groups, unseen
 }
 
 func (ends newEnds) setBack(ctx context.Context, r *cluster.Reader, g *cluster.Group, commits []cluster.Commit) error {
