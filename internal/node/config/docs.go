@@ -123,5 +123,8 @@ func (k Key) docWords() string {
 		others := slices.Clone(k.Synonyms[1:])
 		doc += " Falls back to `" + strings.Join(others, "`, `") + "`."
 	}
+	if k.refuses != 0 {
+		doc += " A move compares it."
+	}
 	return doc
 }

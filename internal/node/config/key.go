@@ -119,6 +119,7 @@ type Key struct {
 	Limits   string                   // the limits in words, for the documentation
 	distinct bool                     // a list that keeps only the first of equal elements
 	synonyms []synonym                // of a topic key: Synonyms with their units
+	refuses  change                   // of a broker key: one of the flags of refusal.go, or 0
 	fields   []field
 }
 

@@ -2,11 +2,11 @@ package config
 
 // brokerLogRows are the broker settings of logs, topics and their defaults.
 var brokerLogRows = []row{
-	{"auto.create.topics.enable", TypeBool, "true", readOnly, into("Requests.AutoCreateTopics"), free, "Create a topic when a client asks for the metadata of one that does not exist and says it may be created."},
+	{"auto.create.topics.enable", TypeBool, "true", readOnly | refusesIfOff, into("Requests.AutoCreateTopics"), free, "Create a topic when a client asks for the metadata of one that does not exist and says it may be created."},
 	{"cordoned.log.dirs", TypeList, "", perBroker, into("Log.CordonedDirs"), listOf(true), "Data directories that get no new replicas, for example because their disk will be replaced; * means all of them (KIP-1066)."},
 	{"default.replication.factor", TypeInt, "1", readOnly | ofBoth, into("Controller.ReplicationFactor"), atLeast(1), "Replication factor of a topic that is created without one, including topics that are created automatically."},
 	{"delete.records.purgatory.purge.interval.requests", TypeInt, "1", readOnly, goRuntime, free, "Sweep the list of waiting DeleteRecords requests after so many were added. Tidemark removes each waiting request when it ends."},
-	{"delete.topic.enable", TypeBool, "true", readOnly | ofController, into("Requests.DeleteTopics"), free, "Allow topics to be deleted."},
+	{"delete.topic.enable", TypeBool, "true", readOnly | ofController | refusesIfOff, into("Requests.DeleteTopics"), free, "Allow topics to be deleted."},
 	{"follower.fetch.last.tiered.offset.enable", TypeBool, "false", clusterWide, into("Remote.FollowFromTieredEnd"), free, "A new follower of a tiered partition starts from the last tiered offset instead of the log start (KIP-1023)."},
 	{"log.cleaner.backoff.ms", TypeLong, "15000", clusterWide, into("Cleaner.BackoffMs"), atLeast(0), "Pause of the log cleaner when there is nothing to clean, in ms."},
 	{"log.cleaner.dedupe.buffer.size", TypeLong, "134217728", clusterWide, into("Cleaner.DedupeBufferBytes"), free, "Memory for the cleaner's map of keys to offsets, over all its threads. A cleaning takes only what the keys need."},

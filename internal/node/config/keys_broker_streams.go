@@ -10,7 +10,7 @@ var brokerStreamsRows = []row{
 	{"group.streams.max.assignment.interval.ms", TypeInt, "15000", readOnly | ofBoth, byName, atLeast(0), "Largest assignment interval that a streams group may set, in ms."},
 	{"group.streams.max.heartbeat.interval.ms", TypeInt, "15000", readOnly | ofBoth, byName, atLeast(1), "Largest heartbeat interval that a streams group may set, in ms."},
 	{"group.streams.max.session.timeout.ms", TypeInt, "60000", readOnly | ofBoth, byName, atLeast(1), "Largest session timeout that a streams group may set, in ms."},
-	{"group.streams.max.size", TypeInt, "2147483647", readOnly, into("StreamsGroups.MaxSize"), atLeast(1), "Most members of one streams group."},
+	{"group.streams.max.size", TypeInt, "2147483647", readOnly | refusesIfLower, into("StreamsGroups.MaxSize"), atLeast(1), "Most members of one streams group."},
 	{"group.streams.max.standby.replicas", TypeInt, "2", readOnly | ofBoth, byName, atLeast(0), "Most standby tasks per task that a streams group may set."},
 	{"group.streams.max.warmup.replicas", TypeInt, "20", readOnly | internal, noWarmUps, atLeast(0), "Most warm-up tasks that a streams group may set."},
 	{"group.streams.min.assignment.interval.ms", TypeInt, "0", readOnly | ofBoth, byName, atLeast(0), "Smallest assignment interval that a streams group may set, in ms."},

@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// change holds flags: when a setting can change, whether it is our own or internal, and whose file counts (whose.go).
+// change holds flags: when a setting can change, whether it is our own or internal, whether it can refuse a client
+// (refusal.go), and whose file counts (whose.go).
 type change int16
 
 const (
@@ -60,6 +61,7 @@ func (r row) key(scope Scope) Key {
 	}
 	if scope == ScopeBroker {
 		k.Whose = r.change.whose()
+		k.refuses = r.change & refusalMask
 		k.PerBroker = r.change&perBroker != 0
 		k.Synonyms = brokerSynonyms(r.name)
 	}

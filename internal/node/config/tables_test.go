@@ -189,7 +189,16 @@ func TestDocs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for path, want := range map[string][]byte{"sections.go": sections, filepath.Join("..", "..", "..", "docs", "reference", "configuration.md"): docs.Bytes()} {
+	limits, err := writeBrokerLimits()
+	if err != nil {
+		t.Fatal(err)
+	}
+	generated := map[string][]byte{
+		"sections.go": sections,
+		filepath.Join("..", "..", "ops", "mirror", "needs", "limits_table.go"):   limits,
+		filepath.Join("..", "..", "..", "docs", "reference", "configuration.md"): docs.Bytes(),
+	}
+	for path, want := range generated {
 		if *updateDocs {
 			if err := os.WriteFile(path, want, 0o644); err != nil {
 				t.Fatal(err)

@@ -1,0 +1,42 @@
+// Code generated from the tables of node/config by "make docs". DO NOT EDIT.
+
+package needs
+
+// brokerLimits are the settings of brokers that can refuse a client.
+var brokerLimits = []brokerLimit{
+	{name: "auto.create.topics.enable", refuses: ifOff, remedy: byRestart},
+	{name: "connections.max.reauth.ms", refuses: ifNarrowed, remedy: byRestart, widest: "0"},
+	{name: "delete.topic.enable", refuses: ifOff, remedy: byRestart},
+	{name: "group.consumer.assignors", refuses: ifLacking, remedy: byRestart},
+	{name: "group.consumer.max.size", refuses: ifLower, remedy: byRestart},
+	{name: "group.consumer.migration.policy", refuses: ifNarrowed, remedy: byRestart, widest: "bidirectional"},
+	{name: "group.coordinator.rebalance.protocols", refuses: ifLacking, remedy: byRestart},
+	{name: "group.max.session.timeout.ms", refuses: ifLower, remedy: byRestart},
+	{name: "group.max.size", refuses: ifLower, remedy: byRestart},
+	{name: "group.min.session.timeout.ms", refuses: ifHigher, remedy: byRestart},
+	{name: "group.share.max.share.sessions", refuses: ifLower, remedy: byRestart},
+	{name: "group.share.max.size", refuses: ifLower, remedy: byRestart},
+	{name: "group.streams.max.size", refuses: ifLower, remedy: byRestart},
+	{name: "max.connections", refuses: ifLower, remedy: atRunTime},
+	{name: "max.connections.per.ip", refuses: ifLower, remedy: atRunTime},
+	{name: "max.connections.per.ip.overrides", refuses: ifOther, remedy: atRunTime},
+	{name: "offset.metadata.max.bytes", refuses: ifLower, remedy: byRestart},
+	{name: "offsets.retention.minutes", refuses: ifLower, remedy: atRunTime},
+	{name: "sasl.enabled.mechanisms", refuses: ifLacking, remedy: byRestart},
+	{name: "sasl.kerberos.principal.to.local.rules", refuses: ifOther, remedy: byRestart},
+	{name: "sasl.oauthbearer.clock.skew.seconds", refuses: ifLower, remedy: byRestart},
+	{name: "sasl.oauthbearer.expected.audience", refuses: ifLacking, remedy: byRestart},
+	{name: "sasl.oauthbearer.expected.issuer", refuses: ifOther, remedy: byRestart},
+	{name: "sasl.oauthbearer.jwks.endpoint.url", refuses: ifOther, remedy: byRestart},
+	{name: "sasl.oauthbearer.sub.claim.name", refuses: ifOther, remedy: byRestart},
+	{name: "sasl.server.max.receive.size", refuses: ifLower, remedy: byRestart},
+	{name: "socket.request.max.bytes", refuses: ifLower, remedy: byRestart},
+	{name: "ssl.cipher.suites", refuses: ifNarrowed, remedy: byRestart, widest: ""},
+	{name: "ssl.client.auth", refuses: ifNarrowed, remedy: byRestart, widest: "none"},
+	{name: "ssl.enabled.protocols", refuses: ifLacking, remedy: byRestart},
+	{name: "ssl.principal.mapping.rules", refuses: ifOther, remedy: byRestart},
+	{name: "ssl.protocol", refuses: ifNarrowed, remedy: byRestart, widest: "TLSv1.3"},
+	{name: "transaction.max.timeout.ms", refuses: ifLower, remedy: byRestart},
+	{name: "transaction.two.phase.commit.enable", refuses: ifOff, remedy: notServed},
+	{name: "transactional.id.expiration.ms", refuses: ifLower, remedy: atRunTime},
+}
