@@ -53,6 +53,8 @@ var layers = map[string]layer{
 	"node/telemetry/clientmetrics":    core,
 	"extension/report":                core,
 
+	"extension/history/store": engine,
+
 	"node/coordinator/groupservice": engine,
 	"node/coordinator/runtime":      engine,
 	"node/coordinator/shareservice": engine,

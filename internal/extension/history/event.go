@@ -1,0 +1,110 @@
+package history
+
+import "github.com/tidemark-io/tidemark/internal/extension/groupreport"
+
+// Event is something that has happened. Its Kind says which fields it has. Times are Unix milliseconds.
+type Event struct {
+	AtMs int64 `json:"at_ms"`
+	Kind Kind  `json:"kind"`
+	// Key is the same for all nodes that have noted the event, and for all parts of a large one. It is empty if the event
+	// was noted once.
+	Key string `json:"key,omitempty"`
+	// Node is the node that the event is about, which need not be the one that has noted it.
+	Node   *int32  `json:"node,omitempty"`
+	Group  string  `json:"group,omitempty"`
+	Topics []Topic `json:"topics,omitempty"`
+	Text   string  `json:"text,omitempty"`
+	TookMs int64   `json:"took_ms,omitempty"`
+	// Repeats counts the events like this one that followed within TookMs, and were not noted singly.
+	Repeats   int                    `json:"repeats,omitempty"`
+	Settings  []Setting              `json:"settings,omitempty"`
+	Rebalance *groupreport.Rebalance `json:"rebalance,omitempty"`
+}
+
+// Topic is what an event has done to one topic.
+type Topic struct {
+	Name string `json:"name"`
+	// ID is written as Kafka's tools write it. It is empty if it is unknown.
+	ID string `json:"id,omitempty"`
+	// Size is the number of all its partitions.
+	Size       int         `json:"size,omitempty"`
+	Partitions []Partition `json:"partitions,omitempty"`
+}
+
+// Partition is what an event has done to one partition.
+type Partition struct {
+	Index int32 `json:"partition"`
+	// State is set for a change of the leader, the ISR or the replicas.
+	State *State `json:"state,omitempty"`
+	// Logs has the replicas that were running then, just before they acted on the event. Each node notes its own.
+	Logs []Log `json:"logs,omitempty"`
+	// Offsets has the records that were removed, or the move of a commit.
+	Offsets *Offsets `json:"offsets,omitempty"`
+	Hold    *Hold    `json:"hold,omitempty"`
+}
+
+// Hold is the record at which a group stands.
+type Hold struct {
+	Offset   int64 `json:"offset"`
+	Attempts int   `json:"attempts,omitempty"`
+	// Waiting counts the records from there to the end of the log.
+	Waiting int64 `json:"waiting,omitempty"`
+}
+
+// State is a partition after a change. A leader of -1 is none.
+type State struct {
+	Leader       int32   `json:"leader"`
+	FormerLeader int32   `json:"former_leader"`
+	LeaderEpoch  int32   `json:"epoch"`
+	ISR          []int32 `json:"isr"`
+	FormerISR    []int32 `json:"former_isr,omitempty"`
+	// Replicas is set if they have changed.
+	Replicas []int32 `json:"replicas,omitempty"`
+}
+
+// Log is one replica at one moment.
+type Log struct {
+	Node int32 `json:"node"`
+	// HighWatermark is what this replica knew. That of a follower may be behind its leader's.
+	HighWatermark int64 `json:"high_watermark"`
+	End           int64 `json:"end"`
+	// CommittedEpoch and LastEpoch are the leader epochs of the records before HighWatermark and End, or -1.
+	CommittedEpoch int32 `json:"committed_epoch"`
+	LastEpoch      int32 `json:"last_epoch"`
+}
+
+// Offsets is the range [From, To), or a commit that has moved from one to the other, in either direction.
+type Offsets struct {
+	From int64 `json:"from"`
+	To   int64 `json:"to"`
+}
+
+// Setting is the change of one setting. A value is nil if it is not set, and both are if it is Hidden.
+type Setting struct {
+	Name   string  `json:"name"`
+	Old    *string `json:"old,omitempty"`
+	New    *string `json:"new,omitempty"`
+	Hidden bool    `json:"hidden,omitempty"`
+}
+
+// Partitions counts the partitions that the event names.
+func (e *Event) Partitions() (n int) {
+	for _, t := range e.Topics {
+		n += len(t.Partitions)
+	}
+	return n
+}
+
+// Cost counts the offsets that the event has removed or skipped, and those by which it has moved commits back. Markers
+// and compaction make that an upper bound of the records.
+func (e *Event) Cost() (forward, back int64) {
+	for _, t := range e.Topics {
+		for _, p := range t.Partitions {
+			if o := p.Offsets; o != nil {
+				forward += max(o.To-o.From, 0)
+				back += max(o.From-o.To, 0)
+			}
+		}
+	}
+	return forward, back
+}

@@ -1,0 +1,61 @@
+package history
+
+// Kind says what an Event is. A later release may send others.
+type Kind string
+
+// What happens to a node. Event.Node is that node.
+const (
+	// Started has the release in Text.
+	Started Kind = "started"
+	// Stopped has a Text if the node has stopped because of a failure.
+	Stopped Kind = "stopped"
+	// Crashed is noted by the next start. AtMs is when the node was last known alive, and TookMs the time from then to
+	// that start.
+	Crashed  Kind = "crashed"
+	Fenced   Kind = "fenced"
+	Unfenced Kind = "unfenced"
+	// Unasked is something that a node has done or refused by itself. Text says what, and it may name a topic or a group.
+	Unasked Kind = "unasked"
+)
+
+// What happens to partitions. They are in Event.Topics.
+const (
+	// LeadersChanged includes partitions that are left without a leader.
+	LeadersChanged Kind = "leaders_changed"
+	ISRShrank      Kind = "isr_shrank"
+	ISRGrew        Kind = "isr_grew"
+	Reassigned     Kind = "reassigned"
+	// UncleanElection has made a leader of a replica that may lack committed records.
+	UncleanElection Kind = "unclean_election"
+	// Truncated says that the replica on Event.Node has given up records that it did not know to be committed.
+	Truncated Kind = "truncated"
+	// Lost says that the replica on Event.Node has given up records that were, or may have been, acknowledged. Text says
+	// why.
+	Lost Kind = "lost"
+	// RecordsDeleted is a log start that DeleteRecords, or a retention that was just shortened, has raised. Text says
+	// which.
+	RecordsDeleted Kind = "records_deleted"
+)
+
+// What people and applications change.
+const (
+	// TopicCreated, TopicGrown and TopicDeleted have Topics with a Size, and without Partitions.
+	TopicCreated Kind = "topic_created"
+	TopicGrown   Kind = "topic_grown"
+	TopicDeleted Kind = "topic_deleted"
+	// SettingsChanged has Settings. They are those of its one topic, its Group, its Node, or else of the cluster.
+	SettingsChanged Kind = "settings_changed"
+	// Rebalanced has Group and Rebalance. TookMs is the pause.
+	Rebalanced Kind = "rebalanced"
+	// OffsetsReset says that somebody who is no member has moved the commits of Group.
+	OffsetsReset Kind = "offsets_reset"
+	// Held says that Group stands at one record since AtMs, and Released that it moves again. Their partition has a Hold.
+	Held     Kind = "held"
+	Released Kind = "released"
+)
+
+// LossKinds returns the kinds that lose. A query for only these is cheap.
+func LossKinds() []Kind { return []Kind{UncleanElection, Lost} }
+
+// Loses reports whether such an event has, or may have, cost acknowledged records.
+func (k Kind) Loses() bool { return k == UncleanElection || k == Lost }

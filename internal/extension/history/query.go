@@ -1,0 +1,132 @@
+package history
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
+)
+
+const (
+	// Tag is the tagged field of DescribeCluster that has a Query in the request, and an Answer in the response.
+	Tag = 10_150
+
+	maxQueryBytes  = 256 << 10
+	maxAnswerBytes = 64 << 20
+)
+
+// ErrNotKept is the error of a node that does not know the query.
+var ErrNotKept = errors.New("it keeps no history; it is Apache Kafka or an earlier release")
+
+// Query asks one node for a part of its history.
+type Query struct {
+	// Controller asks the broker to pass the query on to one of Answer.Controllers.
+	Controller *int32 `json:"controller,omitempty"`
+	// FromMs and ToMs are both included. A ToMs of 0 is no limit.
+	FromMs int64 `json:"from_ms,omitempty"`
+	ToMs   int64 `json:"to_ms,omitempty"`
+	// Topics leaves out what is about other topics, and Group what is about other groups. An event that names no topic,
+	// or no group, passes.
+	Topics []string `json:"topics,omitempty"`
+	Group  string   `json:"group,omitempty"`
+	// Events asks for the events of Kinds, or of all kinds if that is empty.
+	Events bool   `json:"events,omitempty"`
+	Kinds  []Kind `json:"kinds,omitempty"`
+}
+
+// Answer is what one node remembers, and the asker may know.
+type Answer struct {
+	Node  int32 `json:"node"`
+	NowMs int64 `json:"now_ms"`
+	// StartedMs is when the node has started.
+	StartedMs int64 `json:"started_ms,omitempty"`
+	// Controllers are all voters. Those that are no brokers are asked with Query.Controller.
+	Controllers []int32 `json:"controllers,omitempty"`
+	// Error says why there is no answer, as from a controller that is silent.
+	Error string `json:"error,omitempty"`
+	// Restricted is set if the asker lacks Describe on the cluster, and so is told nothing about nodes. Topics and groups
+	// that it may not describe are left out in any case.
+	Restricted bool `json:"restricted,omitempty"`
+	// SinceMs is when this history has begun.
+	SinceMs int64 `json:"since_ms"`
+	Gaps    []Gap `json:"gaps,omitempty"`
+	// Events have to go through Merge.
+	Events []Event `json:"events,omitempty"`
+}
+
+// Gap is a time after Answer.SinceMs for which something may be missing.
+type Gap struct {
+	FromMs int64 `json:"from_ms"`
+	ToMs   int64 `json:"to_ms"`
+	// Of names the part of the history, such as "groups".
+	Of  string `json:"of"`
+	Why string `json:"why"`
+}
+
+// Covers reports whether the query asks for some of the time from fromMs to toMs.
+func (q *Query) Covers(fromMs, toMs int64) bool {
+	return toMs >= q.FromMs && (q.ToMs == 0 || fromMs <= q.ToMs)
+}
+
+// Select returns the part of an event that the query asks for.
+func (q *Query) Select(e Event) (Event, bool) {
+	switch {
+	case !q.Covers(e.AtMs, e.AtMs+e.TookMs),
+		len(q.Kinds) > 0 && !slices.Contains(q.Kinds, e.Kind),
+		q.Group != "" && e.Group != "" && e.Group != q.Group:
+		return Event{}, false
+	case len(q.Topics) == 0:
+		return e, true
+	}
+	return e.Only(func(topic string) bool { return slices.Contains(q.Topics, topic) })
+}
+
+// Only returns the event with some of its topics. It returns false if it had topics, and none is left.
+func (e *Event) Only(keep func(topic string) bool) (Event, bool) {
+	part := *e
+	part.Topics = slices.DeleteFunc(slices.Clone(e.Topics), func(t Topic) bool { return !keep(t.Name) })
+	return part, len(part.Topics) > 0 || len(e.Topics) == 0
+}
+
+// Request returns a request that asks q.
+func (q *Query) Request() *kmsg.DescribeClusterRequest {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	b, _ := json.Marshal(q) // it has only strings and integers
+	req.UnknownTags.Set(Tag, b)
+	return req
+}
+
+// Asked returns the query of a request, if it has one that can be read.
+func Asked(req *kmsg.DescribeClusterRequest) (q Query, ok bool) {
+	b, found := apis.FindTag(&req.UnknownTags, Tag)
+	ok = found && len(b) <= maxQueryBytes && json.Unmarshal(b, &q) == nil
+	return q, ok
+}
+
+// AddTo puts the answer into a response.
+func (a *Answer) AddTo(resp *kmsg.DescribeClusterResponse) {
+	b, _ := json.Marshal(a) // it has only strings and integers
+	resp.UnknownTags.Set(Tag, b)
+}
+
+// In returns the answer in a response. Answer.Error becomes an error.
+func In(resp *kmsg.DescribeClusterResponse) (a Answer, err error) {
+	b, found := apis.FindTag(&resp.UnknownTags, Tag)
+	switch {
+	case !found:
+		return a, ErrNotKept
+	case len(b) > maxAnswerBytes:
+		return a, fmt.Errorf("its history has %d bytes, and the limit is %d", len(b), maxAnswerBytes)
+	}
+	if err := json.Unmarshal(b, &a); err != nil {
+		return Answer{}, fmt.Errorf("its history is malformed: %w", err)
+	}
+	if a.Error != "" {
+		return a, errors.New(a.Error)
+	}
+	return a, nil
+}

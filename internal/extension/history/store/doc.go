@@ -1,0 +1,10 @@
+// Package store keeps a history in files of bounded size (docs/formats/history.md). A node uses it, and so do the tools
+// that watch Apache Kafka. It has no goroutine and no clock: its owner calls Flush.
+//
+// Invariants:
+//   - Append and Note never wait for a file. What cannot be written waits in bounded memory, and is read from there.
+//   - Each Shelf has its own bound, so nothing pushes out what is on another.
+//   - A file may be removed, cut or damaged at any time. That costs only the lines that it hits.
+//
+// Locks: Store.disk is held during the I/O of Flush, and comes before Store.mu, which is never held during I/O.
+package store

@@ -1,0 +1,112 @@
+package store
+
+import (
+	"bytes"
+	"encoding/json"
+	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/extension/history"
+)
+
+// eventShelf is a shelf with the kinds of event that it takes.
+type eventShelf struct {
+	Shelf
+	kinds []history.Kind
+}
+
+// eventShelves keeps what comes in storms apart from what is rare. Among events of one millisecond, an answer has them
+// in this order. The last shelf also takes the kinds that none names.
+var eventShelves = []eventShelf{
+	{Shelf{Name: "nodes", MaxBytes: 1 << 20}, []history.Kind{history.Started, history.Stopped, history.Crashed, history.Fenced, history.Unfenced}},
+	{Shelf{Name: "changes", MaxBytes: 4 << 20}, []history.Kind{history.TopicCreated, history.TopicGrown, history.TopicDeleted, history.SettingsChanged}},
+	{Shelf{Name: "leaders", MaxBytes: 16 << 20}, []history.Kind{history.LeadersChanged, history.ISRShrank, history.ISRGrew, history.Reassigned, history.Truncated}},
+	{Shelf{Name: "losses", MaxBytes: 12 << 20, Durable: true}, history.LossKinds()},
+	{Shelf{Name: "groups", MaxBytes: 4 << 20}, []history.Kind{history.Rebalanced}},
+	{Shelf{Name: "acts", MaxBytes: 4 << 20}, []history.Kind{history.Unasked, history.RecordsDeleted, history.OffsetsReset, history.Held, history.Released}},
+}
+
+func (sh eventShelf) takes(kind history.Kind) bool { return slices.Contains(sh.kinds, kind) }
+
+func shelfFor(kind history.Kind) Shelf {
+	for _, sh := range eventShelves {
+		if sh.takes(kind) {
+			return sh.Shelf
+		}
+	}
+	return eventShelves[len(eventShelves)-1].Shelf
+}
+
+// Note adds an event. A nil Store forgets it.
+func (s *Store) Note(e history.Event) {
+	if s == nil {
+		return
+	}
+	for _, part := range e.Parts() {
+		payload, _ := json.Marshal(part) // it has only strings and integers
+		s.Append(shelfFor(e.Kind), e.AtMs+e.TookMs, payload)
+	}
+}
+
+// Events returns an answer with NowMs, SinceMs, and the events that q asks for with their gaps. Of each shelf it has at
+// most as much as one of its files, and then the newest.
+func (s *Store) Events(q *history.Query, nowMs int64) history.Answer {
+	a := history.Answer{NowMs: nowMs, SinceMs: s.sinceMs(nowMs)}
+	for _, sh := range eventShelves {
+		if !q.Events || len(q.Kinds) > 0 && !slices.ContainsFunc(q.Kinds, func(k history.Kind) bool { return shelfFor(k) == sh.Shelf }) {
+			continue
+		}
+		events, gaps := s.selected(sh.Shelf, q)
+		a.Events = append(a.Events, events...)
+		for _, gap := range gaps {
+			gap.FromMs = max(gap.FromMs, a.SinceMs)
+			gap.ToMs = min(gap.ToMs, nowMs)
+			if q.Covers(gap.FromMs, gap.ToMs) {
+				a.Gaps = append(a.Gaps, gap)
+			}
+		}
+	}
+	return a
+}
+
+// sinceMs returns the time of the oldest event.
+func (s *Store) sinceMs(nowMs int64) int64 {
+	sinceMs := nowMs
+	for _, sh := range eventShelves {
+		s.Scan(sh.Shelf, func(atMs int64, _ []byte) bool {
+			sinceMs = min(sinceMs, atMs)
+			return false
+		})
+	}
+	return sinceMs
+}
+
+func (s *Store) selected(of Shelf, q *history.Query) (events []history.Event, gaps []history.Gap) {
+	var sizes []int64 // of events
+	var total, cutMs int64
+	group, _ := json.Marshal(q.Group) // it is a string
+	gaps = s.Scan(of, func(endMs int64, payload []byte) bool {
+		var whole history.Event
+		otherGroup := q.Group != "" && bytes.Contains(payload, []byte(`,"group":`)) && !bytes.Contains(payload, group)
+		if endMs < q.FromMs || otherGroup || json.Unmarshal(payload, &whole) != nil {
+			return true
+		}
+		e, ok := q.Select(whole)
+		if !ok {
+			return true
+		}
+		size := int64(len(payload) * (1 + e.Partitions()) / (1 + whole.Partitions()))
+		events = append(events, e)
+		sizes = append(sizes, size)
+		for total += size; total > of.fileBytes(); {
+			cutMs = max(cutMs, events[0].AtMs)
+			total -= sizes[0]
+			events[0] = history.Event{}
+			events, sizes = events[1:], sizes[1:]
+		}
+		return true
+	})
+	if cutMs > 0 {
+		gaps = append(gaps, history.Gap{FromMs: q.FromMs, ToMs: cutMs, Of: of.Name, Why: whyTooMany})
+	}
+	return events, gaps
+}
