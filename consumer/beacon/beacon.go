@@ -111,6 +111,19 @@ type Beacon struct {
 	// Home is the result of HomeOf for that topic, or 0 if unknown. If a commit has another TopicID than its
 	// topic, Home tells one for a deleted topic from one that was copied here.
 	Home uint32
+
+	// Only the reporters for Java and Python set the fields below. They write under a companion group, apart from the
+	// commits of the application.
+
+	// By stands for the member that wrote the report. It is 0 for a consumer that joins no group.
+	By uint32
+	// Committed is what the application had committed before the report was made, 0 if nothing.
+	Committed int64
+	// GivenUp counts the records that the application left undone and kept nowhere. GivenUpOffset and GivenUpError
+	// are those of the last one.
+	GivenUp       Tally
+	GivenUpOffset int64
+	GivenUpError  string
 }
 
 // HomeOf returns a number that stands for the name of a topic on a cluster.
@@ -204,6 +217,14 @@ func (b Beacon) head(full bool) string {
 		s = append(s, " tid="+b.TopicID...)
 	}
 	num("home", int64(b.Home), false)
+	num("by", int64(b.By), false)
+	num("com", b.Committed, false)
+	s = b.GivenUp.appendTo(s, "gaveup")
+	num("last", b.GivenUpOffset, false)
+	if b.GivenUpError != "" && full {
+		s = append(s, " cause="...)
+		s = strconv.AppendQuoteToASCII(s, clip(b.GivenUpError, maxErrorBytes))
+	}
 	if b.Paused != "" {
 		s = append(s, " paused="+field(b.Paused)...)
 	}
@@ -375,6 +396,16 @@ func (b *Beacon) set(key, value string) (err error) {
 		b.Home, err = checksum(value)
 	case "aside":
 		b.SetAside, err = parseTally(value)
+	case "by":
+		b.By, err = checksum(value)
+	case "com":
+		b.Committed, err = offset(value)
+	case "gaveup":
+		b.GivenUp, err = parseTally(value)
+	case "last":
+		b.GivenUpOffset, err = offset(value)
+	case "cause":
+		b.GivenUpError = value
 	}
 	return err
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/companion"
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/wait"
@@ -29,15 +30,15 @@ type Listed struct {
 	Coordinator  int32
 }
 
-// Groups lists all groups by name, except those that only hold the notes of a mirror: they consume nothing, so no
-// tool judges or guards them. The error means that no broker has answered.
+// Groups lists all groups by name, except those that only hold the notes of a mirror or the reports on another
+// group: they consume nothing, so no tool judges or guards them. The error means that no broker has answered.
 func (r *Reader) Groups(ctx context.Context) (cover.Reading[[]Listed], error) {
 	all, err := r.GroupsAndNotes(ctx)
 	if err != nil {
 		return all, err
 	}
 	return cover.Map(all, func(groups []Listed) []Listed {
-		return slices.DeleteFunc(groups, func(g Listed) bool { return mirroring.IsNotesGroup(g.Name) })
+		return slices.DeleteFunc(groups, func(g Listed) bool { return mirroring.IsNotesGroup(g.Name) || companion.Is(g.Name) })
 	}), nil
 }
 
