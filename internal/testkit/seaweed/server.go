@@ -101,7 +101,7 @@ func start() (string, error) {
 	addr := fmt.Sprintf("127.0.0.1:%d", port)
 	var last error
 	err = server.AwaitAnswer(testkit.Patience, func(time.Time) bool {
-		if last = firstWrite(addr, port+2); last != nil {
+		if last = warmUp(addr, port+2); last != nil {
 			time.Sleep(100 * time.Millisecond)
 		}
 		return last == nil
@@ -112,9 +112,10 @@ func start() (string, error) {
 	return addr, nil
 }
 
-// firstWrite creates the bucket, which is a folder of the filer. The first large object makes the server create its
-// volumes, and may fail meanwhile. Later writes may still wait until the server has run for 15 seconds.
-func firstWrite(addr string, filerPort int) error {
+// warmUp creates the bucket, which is a folder of the filer, and writes to it twice. The first write makes the server
+// create a volume. From then until it has run for 15 seconds, the server holds each write, and fails some of those that
+// wait side by side. So it is ready only when the second write has ended.
+func warmUp(addr string, filerPort int) error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	folder := fmt.Sprintf("http://127.0.0.1:%d/buckets/%s/", filerPort, bucketName)
@@ -131,7 +132,12 @@ func firstWrite(addr string, filerPort int) error {
 	if err != nil {
 		return err
 	}
-	return store.Put(ctx, "object", objstore.Bytes(make([]byte, 1<<20)))
+	for range 2 {
+		if err := store.Put(ctx, "object", objstore.Bytes(make([]byte, 1<<20))); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func urlOf(addr, prefix string) string {
