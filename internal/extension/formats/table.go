@@ -133,6 +133,7 @@ var table = []Format{
 	{Name: "Replacements", Where: "tag 10110 of ListPartitionReassignments", Constant: "replacing.StatusTag"},
 	{Name: "StoredLevel", Where: "tag 10041 of ApiVersions", Constant: "formats.StoredLevelTag"},
 	{Name: "ClientMetrics", Where: "tag 10070 of DescribeCluster", Constant: "report.Tag"},
+	{Name: "Series", Where: "tag 10170 of DescribeCluster", Constant: "series.Tag"},
 	{Name: "RestorePoints", Where: "tag 10130 of DescribeCluster", Constant: "backupreport.Tag"},
 	{Name: "History", Where: "tag 10150 of DescribeCluster", Constant: "history.Tag"},
 	{Name: "Differences", Where: "tag 10061 of DescribeLogDirs", Constant: "strayreport.DifferencesTag"},
