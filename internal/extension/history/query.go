@@ -54,6 +54,8 @@ type Answer struct {
 	// SinceMs is when this history has begun.
 	SinceMs int64 `json:"since_ms"`
 	Gaps    []Gap `json:"gaps,omitempty"`
+	// Acknowledged is the value of AcknowledgedSetting.
+	Acknowledged []string `json:"acknowledged,omitempty"`
 	// Events have to go through Merge.
 	Events []Event `json:"events,omitempty"`
 }
