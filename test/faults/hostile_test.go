@@ -214,16 +214,21 @@ func healthyClient(c *testkit.RawConn, topic string, stop chan struct{}, done ch
 
 func rss(t *testing.T, pid int) int64 {
 	t.Helper()
+	return statusBytes(t, pid, "VmRSS")
+}
+
+func statusBytes(t *testing.T, pid int, field string) int64 {
+	t.Helper()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for line := range strings.Lines(string(status)) {
-		if rest, ok := strings.CutPrefix(line, "VmRSS:"); ok {
+		if rest, ok := strings.CutPrefix(line, field+":"); ok {
 			kb, _ := strconv.ParseInt(strings.Fields(rest)[0], 10, 64)
 			return kb << 10
 		}
 	}
-	t.Fatal("no VmRSS in /proc")
+	t.Fatalf("no %s in /proc", field)
 	return 0
 }
