@@ -33,11 +33,10 @@ func TestOnlyAnotherDirectoryIDPassesForAMount(t *testing.T) {
 	after("that of another disk", disk.Rename("/a/meta.properties", file), true)
 }
 
-// The node record has no node id, so it takes the second directory to tell.
 func TestNoMetaPropertiesAreWrittenForTheLogsOfAnotherNode(t *testing.T) {
 	const file = "/a/meta.properties"
 	c := side{cluster: newCluster(t, "controller", "broker", "broker")}
-	c.cluster.set = []string{c.staticVoters(0), "default.replication.factor=1", "log.dirs=/a,/b"}
+	c.cluster.set = []string{c.staticVoters(0), "default.replication.factor=1", "log.dirs=/a"}
 	c.startWithID(testClusterID, 0, 1)
 	c.createTopic(1, "t")
 	writeOne(t, persistentClient(t, c.clientAddr(1)), "t")

@@ -99,7 +99,7 @@ func (d *Dir) writeCopy(node noderecord.Node) error {
 		return nil
 	}
 	node.Reached(d.ID, c.contents.Generation)
-	data := noderecord.Encode(noderecord.Record{Directory: d.ID, Node: node, Contents: c.contents})
+	data := noderecord.Encode(noderecord.Record{Directory: d.ID, NodeID: d.NodeID, HasNodeID: true, Node: node, Contents: c.contents})
 	if err := checkpoint.WriteFile(d.fs, d.Join(RecordFile), data); err != nil {
 		return err
 	}

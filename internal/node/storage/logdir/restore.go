@@ -18,7 +18,7 @@ func RestoreMetaProperties(o Options) {
 	for _, path := range o.Paths {
 		meta, err := ReadMetaProperties(o.FS, path)
 		switch {
-		case err == nil && meta.NodeID != o.NodeID: // the record has no node id, and that of the settings is in doubt now
+		case err == nil && meta.NodeID != o.NodeID: // the start is refused anyway
 			return
 		case err == nil:
 			found[path] = noderecord.Owner{ClusterID: meta.ClusterID, Directory: meta.DirectoryID}
@@ -41,7 +41,7 @@ func RestoreMetaProperties(o Options) {
 
 func restore(o Options, path string, found noderecord.Owner) (restored bool, err error) {
 	r, unknown := readRecord(o.FS, path)
-	if unknown != nil || r.Owner() == found {
+	if unknown != nil || !r.HasNodeID || r.NodeID != o.NodeID || r.Owner() == found {
 		return false, nil
 	}
 	points, _ := checkpoint.ReadOffsets(o.FS, filepath.Join(path, checkpoint.RecoveryPointFile)) // a damaged one says nothing

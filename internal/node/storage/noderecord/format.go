@@ -28,6 +28,9 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 func Encode(r Record) []byte {
 	n, c := r.Node, r.Contents
 	b := fmt.Appendf(nil, "%s\ncluster %q\nrevision %d\n", signature, n.ClusterID, n.Revision)
+	if r.HasNodeID {
+		b = fmt.Appendf(b, "node %d\n", r.NodeID)
+	}
 	for _, d := range n.Directories {
 		b = fmt.Appendf(b, "directory %s %d %q\n", d.ID, d.Generation, d.Path)
 		if d.LeftOut {
@@ -101,6 +104,9 @@ func (d *decoder) line() {
 		n.ClusterID = d.quoted()
 	case "revision":
 		n.Revision = d.offset()
+	case "node":
+		d.record.NodeID = int32(d.number(0, 32))
+		d.record.HasNodeID = true
 	case "directory":
 		n.Directories = append(n.Directories, Directory{ID: d.id(), Generation: d.offset(), Path: d.quoted()})
 	case "left-out":

@@ -17,6 +17,9 @@ const NoBrokerEpoch int64 = -1
 type Record struct {
 	// Directory is the id of the directory for which the copy was written.
 	Directory types.UUID
+	// NodeID is that of the node which wrote the copy. Older copies do not have it.
+	NodeID    int32
+	HasNodeID bool
 	Node      Node
 	Contents  Contents
 }
