@@ -54,9 +54,11 @@ var layers = map[string]layer{
 	"extension/report":                core,
 
 	"extension/history/store": engine,
+	"extension/series/keeper": engine,
 
 	"node/coordinator/groupservice": engine,
 	"node/coordinator/runtime":      engine,
+	"node/coordinator/sampler":      engine,
 	"node/coordinator/shareservice": engine,
 	"node/coordinator/txnservice":   engine,
 
@@ -126,6 +128,7 @@ var clockCalls = map[string]bool{
 var siblings = map[string][]string{
 	"coordinator/groupservice": {"coordinator/runtime", "coordinator/shareservice", "replica"},
 	"coordinator/runtime":      {"replica"},
+	"coordinator/sampler":      {"replica"},
 	"coordinator/shareservice": {"coordinator/runtime", "replica"},
 	"share/sharefetch":         {"coordinator/runtime", "coordinator/shareservice", "replica"},
 	"coordinator/txnservice":   {"coordinator/runtime", "replica"},

@@ -68,6 +68,8 @@ func mayImport(dir, imported string) string {
 		return "only tests import test packages"
 	case from == program:
 		return ""
+	case dir == "internal/extension/series/keeper" && imported == "consumer/beacon":
+		return "" // the format of a report is public, and imports nothing of ours
 	case from == tools && to == node && toolExceptions[dir][imported] != "":
 		return ""
 	case from == tools && to == node:

@@ -66,7 +66,7 @@ func withReports(own, reports []Point, stepMs int64) []Point {
 // lackedBy returns what a companion's point tells about the time of p, and p does not.
 func lackedBy(p, report Point) Point {
 	part, _ := report.within(p.FromMs, p.ToMs)
-	lacked := blank(part.FromMs, part.ToMs)
+	lacked := Blank(part.FromMs, part.ToMs)
 	if p.Read == Unknown {
 		lacked.Read = part.Read
 	}

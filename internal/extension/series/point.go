@@ -69,12 +69,12 @@ func (p Point) PerSecond(count int64) (float64, bool) {
 	return float64(count) * 1000 / float64(p.ToMs-p.FromMs), true
 }
 
-// idle reports whether nothing is known to have moved.
-func (p Point) idle() bool { return max(p.In, p.Read, p.Done, p.Committed) <= 0 }
+// Idle reports whether nothing is known to have moved.
+func (p Point) Idle() bool { return max(p.In, p.Read, p.Done, p.Committed) <= 0 }
 
-// repeats reports whether p only says that the idle time of the point before goes on.
-func (p Point) repeats(before Point) bool {
-	if !p.idle() || p.FromMs != before.ToMs {
+// Repeats reports whether p only says that the idle time of the point before goes on.
+func (p Point) Repeats(before Point) bool {
+	if !p.Idle() || p.FromMs != before.ToMs {
 		return false
 	}
 	p.FromMs, p.ToMs = before.FromMs, before.ToMs
@@ -101,7 +101,7 @@ func plus(a, b int64) int64 {
 
 // joins reports whether p and the next point may become one of at most stepMs. An idle time may have any length.
 func (p Point) joins(next Point, stepMs int64) bool {
-	return next.repeats(p) || next.FromMs == p.ToMs && next.ToMs-p.FromMs <= stepMs
+	return next.Repeats(p) || next.FromMs == p.ToMs && next.ToMs-p.FromMs <= stepMs
 }
 
 // Append adds a point to a list, and joins it with the last one if both together take at most stepMs. It never joins
@@ -114,8 +114,8 @@ func Append(points []Point, p Point, stepMs int64) []Point {
 	return append(points, p)
 }
 
-// blank returns a point of which nothing is known.
-func blank(fromMs, toMs int64) Point {
+// Blank returns a point of which nothing is known.
+func Blank(fromMs, toMs int64) Point {
 	return Point{
 		FromMs: fromMs, ToMs: toMs, In: Unknown, Read: Unknown, Done: Unknown, Committed: Unknown,
 		Lag: Unknown, Undone: Unknown, Members: Unknown,

@@ -89,7 +89,7 @@ func (s sum) points(stepMs int64) (points []Point) {
 		if now.points == 0 {
 			continue
 		}
-		p := blank(times[t-1], times[t])
+		p := Blank(times[t-1], times[t])
 		p.Members, p.MovedMs = now.members, now.movedMs
 		for i, n := range p.counts() {
 			if now.perMs[i].known > 0 {

@@ -1,0 +1,112 @@
+package series
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+	"errors"
+)
+
+const (
+	rowsVersion = 1
+	// entryBytes is the size from which an entry takes no further row.
+	entryBytes = 32 << 10
+	// maxNameBytes is the longest string of Kafka's protocol.
+	maxNameBytes = 1<<15 - 1
+)
+
+var errRows = errors.New("an entry is malformed, or from a later release")
+
+// Row is a point with its key.
+type Row struct {
+	Key
+	Point
+}
+
+// Encode returns rows as entries of the history (docs/formats/series.md). They are smallest in the order of the keys.
+func Encode(rows []Row) (entries [][]byte) {
+	for len(rows) > 0 {
+		b := []byte{rowsVersion}
+		var before Row
+		for len(rows) > 0 && len(b) < entryBytes {
+			b = appendRow(b, &rows[0], &before)
+			before, rows = rows[0], rows[1:]
+		}
+		entries = append(entries, base64.RawStdEncoding.AppendEncode(nil, b))
+	}
+	return entries
+}
+
+func appendRow(b []byte, r, before *Row) []byte {
+	b = appendName(b, r.Group, before.Group)
+	b = appendName(b, r.Topic, before.Topic)
+	for _, n := range [...]int64{
+		int64(bit(r.Companion)), r.FromMs - before.FromMs, r.ToMs - before.ToMs,
+		r.In, r.Read, r.Done, r.Committed, r.Lag, r.Undone, r.Members, r.MovedMs - before.MovedMs,
+	} {
+		b = binary.AppendVarint(b, n)
+	}
+	return b
+}
+
+func appendName(b []byte, name, before string) []byte {
+	shared := 0
+	for shared < min(len(name), len(before)) && name[shared] == before[shared] {
+		shared++
+	}
+	b = binary.AppendVarint(b, int64(shared))
+	b = binary.AppendVarint(b, int64(len(name)-shared))
+	return append(b, name[shared:]...)
+}
+
+// Decode calls visit for each row of an entry.
+func Decode(entry []byte, visit func(Row)) error {
+	b, err := base64.RawStdEncoding.AppendDecode(nil, entry)
+	if err != nil || len(b) == 0 || b[0] != rowsVersion {
+		return errRows
+	}
+	d := decoder{rest: b[1:]}
+	var r Row
+	for len(d.rest) > 0 {
+		r.Group = d.name(r.Group)
+		r.Topic = d.name(r.Topic)
+		r.Companion = d.number() == 1
+		r.FromMs += d.number()
+		r.ToMs += d.number()
+		for _, n := range [...]*int64{&r.In, &r.Read, &r.Done, &r.Committed, &r.Lag, &r.Undone, &r.Members} {
+			*n = d.number()
+		}
+		r.MovedMs += d.number()
+		if d.bad {
+			return errRows
+		}
+		visit(r)
+	}
+	return nil
+}
+
+type decoder struct {
+	rest []byte
+	bad  bool
+}
+
+func (d *decoder) number() int64 {
+	n, size := binary.Varint(d.rest)
+	if size <= 0 {
+		d.bad = true
+		return 0
+	}
+	d.rest = d.rest[size:]
+	return n
+}
+
+func (d *decoder) name(before string) string {
+	shared := d.number()
+	own := d.number()
+	if shared < 0 || shared > int64(len(before)) || own < 0 || own > min(int64(len(d.rest)), maxNameBytes-shared) {
+		d.bad = true
+		return ""
+	}
+	name := before[:shared] + string(d.rest[:own])
+	d.rest = d.rest[own:]
+	return name
+}
