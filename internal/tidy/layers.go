@@ -40,6 +40,7 @@ var layers = map[string]layer{
 	"node/metadata/majority":          core,
 	"node/metadata/placement":         core,
 	"node/metadata/quorum/membership": core,
+	"node/metadata/witness":           core,
 	"node/network/sasl":               core,
 	"node/registry":                   core,
 	"node/replica/fetchsession":       core,
@@ -53,6 +54,7 @@ var layers = map[string]layer{
 	"node/telemetry/clientmetrics":    core,
 	"extension/report":                core,
 
+	"extension/history/note":  engine,
 	"extension/history/store": engine,
 	"extension/series/keeper": engine,
 
@@ -152,6 +154,7 @@ var siblings = map[string][]string{
 		"peer", "replica/purgatory", "storage/checkpoint", "storage/log",
 		"storage/logdir", "storage/objstore", "storage/producerstate", "storage/remote", "storage/segment",
 	},
+	"storage/chronicle":  {"storage/logdir"},
 	"storage/cleaner":    {"storage/filecache", "storage/index", "storage/scheduler", "storage/segment"},
 	"storage/epochcache": {"storage/checkpoint"},
 	"storage/index":      {"storage/filecache"},

@@ -25,7 +25,7 @@ const (
 
 // History is what a coordinator remembers of a group. Times are Unix milliseconds by its clock.
 type History struct {
-	// SinceMs is the time since which no rebalance is missing.
+	// SinceMs is the time since which no rebalance is missing. The list may have older ones, from before a restart.
 	SinceMs int64 `json:"since_ms"`
 	NowMs   int64 `json:"now_ms"`
 	// Rebalances has the newest first. Only that one can be running.
@@ -39,7 +39,9 @@ type History struct {
 // Rebalance lasts from an event that calls for a new assignment until the group is stable or empty. Both rounds
 // of a cooperative assignor are one rebalance.
 type Rebalance struct {
-	StartMs int64 `json:"start_ms"`
+	// Serial tells the rebalances of one coordinator apart that begin in the same millisecond.
+	Serial  uint64 `json:"-"`
+	StartMs int64  `json:"start_ms"`
 	// TookMs is the time so far while it is running.
 	TookMs  int64 `json:"took_ms"`
 	Running bool  `json:"running,omitempty"`

@@ -87,10 +87,14 @@ type Setting struct {
 	Hidden bool    `json:"hidden,omitempty"`
 }
 
-// Partitions counts the partitions that the event names.
+// Partitions counts the partitions that the event names. One with several ranges of offsets counts once.
 func (e *Event) Partitions() (n int) {
 	for _, t := range e.Topics {
-		n += len(t.Partitions)
+		for i, p := range t.Partitions {
+			if i == 0 || p.Index != t.Partitions[i-1].Index {
+				n++
+			}
+		}
 	}
 	return n
 }

@@ -49,9 +49,17 @@ const (
 	Rebalanced Kind = "rebalanced"
 	// OffsetsReset says that somebody who is no member has moved the commits of Group.
 	OffsetsReset Kind = "offsets_reset"
+	// GroupDeleted says that somebody has deleted Group, with its commits.
+	GroupDeleted Kind = "group_deleted"
 	// Held says that Group stands at one record since AtMs, and Released that it moves again. Their partition has a Hold.
 	Held     Kind = "held"
 	Released Kind = "released"
+)
+
+// The texts of RecordsDeleted.
+const (
+	ByRetention = "the retention was shortened"
+	ByRequest   = "a client has asked for it"
 )
 
 // LossKinds returns the kinds that lose. A query for only these is cheap.

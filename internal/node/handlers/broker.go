@@ -19,6 +19,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/replica/fetchsession"
 	"github.com/tidemark-io/tidemark/internal/node/replica/mirrorfetch"
 	"github.com/tidemark-io/tidemark/internal/node/share/sharefetch"
+	"github.com/tidemark-io/tidemark/internal/node/storage/chronicle"
 	"github.com/tidemark-io/tidemark/internal/node/telemetry"
 	"github.com/tidemark-io/tidemark/internal/node/wire"
 	"github.com/tidemark-io/tidemark/internal/protocol/apis"
@@ -61,6 +62,7 @@ type BrokerDeps struct {
 	Quotas        *Quotas
 	Authorizer    *Authorizer
 	Exposure      Exposure
+	History       *chronicle.Chronicle
 	ClientMetrics *ClientMetrics // nil without client.telemetry.enable
 	Voters        Voters
 	NowMs         func() int64

@@ -14,6 +14,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/quorumcontroller"
 	"github.com/tidemark-io/tidemark/internal/node/network"
+	"github.com/tidemark-io/tidemark/internal/node/storage/chronicle"
 	"github.com/tidemark-io/tidemark/internal/node/wire"
 	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
@@ -37,6 +38,7 @@ type ControllerDeps struct {
 	AwaitImage func(ctx context.Context, ready func(*image.Image) bool) error
 	Authorizer *Authorizer
 	Exposure   Exposure
+	History    *chronicle.Chronicle
 	Quotas     *Quotas
 	Shell      *quorumcontroller.Shell
 	Quorum     *quorum.Node
@@ -190,6 +192,7 @@ func (c *Controller) describeCluster(ctx context.Context, r *network.Request, re
 	c.tellJoinInfo(ctx, req, resp)
 	c.tellDenials(r, req, resp)
 	c.tellExposure(r, req, resp)
+	c.tellHistory(ctx, r, req, resp)
 	return resp
 }
 

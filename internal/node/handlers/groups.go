@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/extension/groupreport"
+	"github.com/tidemark-io/tidemark/internal/extension/history"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/runtime"
 	"github.com/tidemark-io/tidemark/internal/node/network"
 	"github.com/tidemark-io/tidemark/internal/protocol/apis"
@@ -193,6 +194,11 @@ func (b *Broker) addRebalances(ctx context.Context, d *kmsg.DescribeGroupsRespon
 		d.ErrorCode = code(err)
 		return
 	}
+	past, err := b.d.History.Answer(ctx, history.RebalancesOf(d.Group))
+	if err != nil {
+		h.SinceMs = h.NowMs
+	}
+	past.AddRebalances(d.Group, &h)
 	d.UnknownTags.Set(groupreport.RebalancesTag, h.Bytes())
 }
 

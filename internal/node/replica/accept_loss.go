@@ -54,6 +54,8 @@ func (m *Manager) goneLog(p *Partition) (start, end int64, gone bool) {
 	return start, end, gone || p.awaitsDir
 }
 
+const lossAccepted = "no replica has them, and somebody has accepted their loss"
+
 // AcceptLoss gives up records of a partition, and returns when that is on the disk. A second call changes nothing.
 func (m *Manager) AcceptLoss(a lossreport.Acceptance) kerrors.Code {
 	p, code := m.local(types.TopicPartition{Topic: a.Topic, Partition: a.Partition})
@@ -75,6 +77,9 @@ func (m *Manager) AcceptLoss(a lossreport.Acceptance) kerrors.Code {
 		return kerrors.CodeOf(err)
 	}
 	logger.Warn("a loss of records was accepted")
+	for _, r := range a.Ranges {
+		p.tellLoss(lossAccepted, r.From, r.End)
+	}
 	return kerrors.None
 }
 
@@ -82,7 +87,7 @@ func (m *Manager) AcceptLoss(a lossreport.Acceptance) kerrors.Code {
 // commits of groups stay valid. But a tiered log goes on from the bucket, and a mirror copies its source again.
 func (m *Manager) giveUpLog(p *Partition) error {
 	m.applyMu.Lock()
-	_, end, gone := m.goneLog(p)
+	start, end, gone := m.goneLog(p)
 	var err error
 	if gone {
 		if m.isTiered(p.tp.Topic) || p.mirror.Load() != nil {
@@ -94,6 +99,9 @@ func (m *Manager) giveUpLog(p *Partition) error {
 	m.applyMu.Unlock()
 	if err != nil {
 		return err
+	}
+	if gone {
+		p.tellLoss(lossAccepted, start, end)
 	}
 	m.missing.Add(1)
 	m.retryMissing()

@@ -101,13 +101,15 @@ func (w *deleteWait) showStart() kerrors.Code {
 	if v.log != w.log { // it has moved to another disk, or is deleted
 		return kerrors.NotLeaderOrFollower
 	}
-	deletes := w.target > v.log.LogStartOffset()
+	before := v.log.LogStartOffset()
+	deletes := w.target > before
 	if err := v.log.ShowLogStart(w.target); err != nil {
 		return kerrors.CodeOf(err)
 	}
 	p.noteDeleted(w.leaderEpoch, w.target)
 	if deletes {
 		v.log.DeleteBelowStartSoon()
+		p.tellDeletion(before, w.target)
 	}
 	start := v.log.LogStartOffset()
 	p.step(func(c *partition.Core, _ int64) partition.Effects { return c.LogStartMoved(start) })

@@ -116,7 +116,9 @@ func (p *Partition) fetched(asked partition.FetchPosition, a *leaderAnswer) (par
 		if next.Action == partition.Rebuild {
 			err = p.rebuild(l, asked, a)
 		} else {
+			before := p.m.forHistory(l)
 			err = p.cut(l, asked, next)
+			p.tellCut(l, before, next)
 		}
 		p.step(func(c *partition.Core, _ int64) partition.Effects { return c.Truncated(logEnds(l)) })
 		p.m.checkpoints.unsaved.add(p)

@@ -352,6 +352,7 @@ func (b *brokerRole) deps() handlers.BrokerDeps {
 		Authorizer:    b.authorizer,
 		Voters:        voters{b.base},
 		Exposure:      b.exposure,
+		History:       b.history,
 		NowMs:         func() int64 { return time.Now().UnixMilli() },
 		AwaitImage:    b.loader.AwaitImage,
 		KRaftVersion:  b.kraftVersion,

@@ -12,6 +12,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum/membership"
 	"github.com/tidemark-io/tidemark/internal/node/peer"
+	"github.com/tidemark-io/tidemark/internal/node/storage/chronicle"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/wait"
 )
@@ -87,6 +88,8 @@ type past struct {
 	hasRenewed bool
 	// restarted is when the node has last started again because files were removed.
 	restarted time.Time
+	// history has what the node has done before it could write that down.
+	history *chronicle.Chronicle
 }
 
 // Run starts a node, serves until ctx ends, and then stops it. It returns nil after a clean stop.
@@ -96,6 +99,7 @@ func Run(ctx context.Context, cfg config.ServerConfig, o Options) error {
 		if errors.Is(err, errRestart) {
 			o.Started = nil
 			o.past.restarted = time.Now()
+			o.past.history = nil
 			clear(mended)
 			continue
 		}

@@ -25,6 +25,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/network"
 	"github.com/tidemark-io/tidemark/internal/node/peer"
 	"github.com/tidemark-io/tidemark/internal/node/replica/mirrorfetch"
+	"github.com/tidemark-io/tidemark/internal/node/storage/chronicle"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/diskwatch"
@@ -76,6 +77,7 @@ type base struct {
 	metrics *telemetry.Registry
 	fs      *diskwatch.FS
 	dirs    *logdir.Set
+	history *chronicle.Chronicle
 	memory  *memory.Budget // nil without a limit
 
 	// The listeners are bound before the parts that answer requests exist. Their
@@ -170,6 +172,7 @@ func newServer(cfg config.ServerConfig, o Options) *Server {
 	if s.log == nil {
 		s.log = slog.New(slog.DiscardHandler)
 	}
+	s.prepareHistory()
 	s.fs = diskwatch.New(o.fs, s.directories(), s.log)
 	if s.opts.LogLevel == nil {
 		s.opts.LogLevel = new(slog.LevelVar)
@@ -261,6 +264,7 @@ func (s *Server) localSteps() []step {
 func (s *Server) clusterSteps() []step {
 	b, c := s.broker, s.controller
 	return neededSteps([]step{
+		{"keep the history", s.keepHistory, true},
 		{"follow the metadata", s.followMetadata, true},
 		{"keep the node's record", s.keepRecord, true},
 		{"collect the metrics of the quorum", s.collectQuorumMetrics, true},

@@ -25,8 +25,9 @@ type Rebalances struct {
 	// Unread tells why the coordinator did not answer. That is no gap, because no verdict depends on it.
 	Unread string `json:"unread,omitempty"`
 
-	group string
-	nowMs int64
+	group    string
+	nowMs    int64
+	oldestMs int64 // the start of the oldest rebalance, or SinceMs if that is earlier
 	// javasDefault is set if a member has the default assignors of Java.
 	javasDefault bool
 }
@@ -50,9 +51,10 @@ func LoadRebalances(ctx context.Context, from *cluster.Reader, group string) *Re
 }
 
 func rebalancesOf(group string, h *groupreport.History) *Rebalances {
-	rs := &Rebalances{SinceMs: h.SinceMs, List: []Rebalance{}, group: group, nowMs: h.NowMs}
+	rs := &Rebalances{SinceMs: h.SinceMs, List: []Rebalance{}, group: group, nowMs: h.NowMs, oldestMs: h.SinceMs}
 	for _, r := range h.Rebalances {
 		rs.List = append(rs.List, Rebalance{r, causesOf(&r)})
+		rs.oldestMs = min(rs.oldestMs, r.StartMs)
 	}
 	rs.javasDefault = slices.ContainsFunc(h.Classic, func(m groupreport.ClassicMember) bool { return m.Assignors == javasAssignors })
 	rs.Advice = rs.advise(nil)
@@ -116,6 +118,9 @@ func (rs *Rebalances) Notable() *Rebalances {
 func (rs *Rebalances) Heading() string {
 	known := len(rs.List) + rs.Omitted
 	since := " since " + utc(rs.SinceMs) + ", when the coordinator's history begins"
+	if rs.oldestMs < rs.SinceMs {
+		since = " since " + utc(rs.oldestMs) + "; \"tidemark history\" may have more before " + utc(rs.SinceMs)
+	}
 	switch {
 	case rs.Unread != "":
 		return "the rebalances were not seen: " + rs.Unread

@@ -21,7 +21,7 @@ var eventShelves = []eventShelf{
 	{Shelf{Name: "changes", MaxBytes: 4 << 20}, []history.Kind{history.TopicCreated, history.TopicGrown, history.TopicDeleted, history.SettingsChanged}},
 	{Shelf{Name: "leaders", MaxBytes: 16 << 20}, []history.Kind{history.LeadersChanged, history.ISRShrank, history.ISRGrew, history.Reassigned, history.Truncated}},
 	{Shelf{Name: "losses", MaxBytes: 12 << 20, Durable: true}, history.LossKinds()},
-	{Shelf{Name: "groups", MaxBytes: 4 << 20}, []history.Kind{history.Rebalanced}},
+	{Shelf{Name: "groups", MaxBytes: 8 << 20}, []history.Kind{history.Rebalanced, history.GroupDeleted}},
 	{Shelf{Name: "acts", MaxBytes: 4 << 20}, []history.Kind{history.Unasked, history.RecordsDeleted, history.OffsetsReset, history.Held, history.Released}},
 }
 
@@ -44,6 +44,13 @@ func (s *Store) Note(e history.Event) {
 	for _, part := range e.Parts() {
 		payload, _ := json.Marshal(part) // it has only strings and integers
 		s.Append(shelfFor(e.Kind), e.AtMs+e.TookMs, payload)
+	}
+}
+
+// NoteGap says that events of any kind may be missing between the last one and atMs.
+func (s *Store) NoteGap(atMs int64) {
+	for _, sh := range eventShelves {
+		s.Append(sh.Shelf, atMs, nil)
 	}
 }
 

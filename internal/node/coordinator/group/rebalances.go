@@ -6,7 +6,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/group/history"
 )
 
-// Rebalances returns the last rebalances of a group of any type.
+// Rebalances returns the running rebalance of a group of any type. The history of the node has the others.
 func (s *Shard) Rebalances(now coordinator.Now, id string) groupreport.History {
 	h := s.history.Report(now, id)
 	if c := s.classicGroup(now, id); c != nil {

@@ -13,13 +13,17 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/tidemark-io/tidemark/internal/extension/groupreport"
+	"github.com/tidemark-io/tidemark/internal/extension/history"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/group/share"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
 func (w *world) rebalances() []groupreport.Rebalance {
-	return w.s.Rebalances(wall(w.now), "g").Rebalances
+	h := w.s.Rebalances(wall(w.now), "g")
+	kept := history.Answer{Events: w.kept[w.s]}
+	kept.AddRebalances("g", &h)
+	return h.Rebalances
 }
 
 // checkHistoryForm checks what holds for the history of g after any requests.

@@ -27,7 +27,9 @@ type Config struct {
 	Migration Migration
 	// Observe is told the causes of rebalances.
 	Observe coordinator.Observer
-	// HistoryBytes limits the history of rebalances. Default: history.MaxBytes.
+	// Rebalanced gets the rebalances for the history of the node. It may be nil.
+	Rebalanced history.Keeper
+	// HistoryBytes limits the memory of the running rebalances. Default: history.MaxBytes.
 	HistoryBytes int
 	// Metadata returns the present topics of the cluster. A request calls it once and
 	// works with the same topics throughout. Default: no topics.
@@ -125,7 +127,7 @@ func NewShard(cfg Config) *Shard {
 		pendingOffsets: timeline.NewMap[pendingKey, Offset](reg),
 		pending:        timeline.NewMap[int64, []pendingKey](reg),
 		live:           map[string]*classic.Group{},
-		history:        history.New(cfg.Observe),
+		history:        history.New(cfg.Observe, cfg.Rebalanced),
 	}
 	if cfg.HistoryBytes > 0 {
 		s.history.LimitTo(cfg.HistoryBytes)

@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/groupreport"
+	"github.com/tidemark-io/tidemark/internal/extension/history"
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/group/assignor"
@@ -84,6 +86,7 @@ func (c *cluster) set(topic string, n int32) {
 // world is a shard with a log, a cluster and clients.
 type world struct {
 	*host
+	kept    map[*Shard][]history.Event
 	c       *cluster
 	now     int64
 	cfg     Config
@@ -102,6 +105,10 @@ func newWorld(t failer) *world {
 	w.cfg.Metadata = func() consumer.Metadata { return w.c }
 	w.cfg.Consumer.Resolve = func(t *consumer.RegexTask) { w.regexes = append(w.regexes, t) }
 	w.cfg.Classic.InitialRebalanceDelayMs = 100
+	w.kept = map[*Shard][]history.Event{}
+	w.cfg.Rebalanced = func(id string, r groupreport.Rebalance) {
+		w.kept[w.s] = append(w.kept[w.s], history.OfRebalance(id, r))
+	}
 	w.host = &host{t: t, s: NewShard(w.cfg)}
 	w.s.Loaded(wall(w.now))
 	return w

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/history"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/group"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/runtime"
@@ -19,15 +20,18 @@ import (
 // version; topic ids are stored if they are set. The response lists every partition of
 // the request.
 func (s *Service) Commit(ctx context.Context, req *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse {
+	var moved []history.Topic
 	resp, err := write(ctx, s, req.Group, func(g *group.Shard) (coordinator.Result[*kmsg.OffsetCommitResponse], error) {
 		if err := s.admitOffsets(g, req); err != nil {
 			return coordinator.Result[*kmsg.OffsetCommitResponse]{}, err
 		}
+		moved = g.ResetBy(req)
 		return g.CommitOffsets(s.runtime.Now(), req)
 	})
 	if err != nil {
 		return refuseCommit(req, err)
 	}
+	s.tellReset(req.Group, moved, resp)
 	return resp
 }
 
@@ -128,6 +132,14 @@ func (s *Service) DeleteOffsets(ctx context.Context, req *kmsg.OffsetDeleteReque
 
 // DeleteGroup deletes an empty group and its offsets (DeleteGroups).
 func (s *Service) DeleteGroup(ctx context.Context, id string) error {
+	err := s.deleteGroup(ctx, id)
+	if err == nil {
+		s.tellDeletion(id)
+	}
+	return err
+}
+
+func (s *Service) deleteGroup(ctx context.Context, id string) error {
 	shared := false
 	deleteGroup := func(g *group.Shard) (coordinator.Result[struct{}], error) { return g.DeleteGroup(s.runtime.Now(), id) }
 	_, err := remove(ctx, s, id, func(g *group.Shard) (coordinator.Result[struct{}], error) {

@@ -207,6 +207,7 @@ func (s *Service) ResetQueues(ctx context.Context, id string, topics []recordsch
 		if err != nil {
 			return err
 		}
+		s.tellQueueReset(id, topics)
 		return s.noteDone(ctx, id, w)
 	})
 }

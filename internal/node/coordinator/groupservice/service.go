@@ -107,6 +107,7 @@ func New(o Options) *Service {
 	}
 	o.Group.Classic.Observe, o.Group.Consumer.Observe, o.Group.Streams.Observe = s.observe, s.observe, s.observe
 	o.Group.Observe = s.observe
+	o.Group.Rebalanced = s.tellRebalance
 	o.Group.Consumer.Resolve = s.resolve
 	o.Group.Share.Observe, o.Group.Share.StartWork = s.observe, s.startWork
 	o.Group.Share.Of = func(id string) share.GroupConfig { return o.ShareConfig(s.topics.Load().im, id) }

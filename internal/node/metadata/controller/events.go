@@ -105,8 +105,7 @@ func (e *Events) count(before, after *image.Partition) bool {
 		e.Leaderless++
 	default:
 		e.Elected[after.Leader]++
-		if after.LeaderRecoveryState == recordschema.Recovering && len(after.Replicas) > 1 && !before.InISR(after.Leader) &&
-			!slices.Contains(before.ELR, after.Leader) {
+		if after.ElectedUncleanly(before) {
 			e.Unclean++
 		}
 	}

@@ -150,6 +150,15 @@ func (p *Partition) Merge(r *recordschema.PartitionChangeRecord) (*Partition, er
 	return &next, nil
 }
 
+// ElectedUncleanly reports whether a change has made a leader that may lack records which another replica has.
+func (p *Partition) ElectedUncleanly(before *Partition) bool {
+	if p.Leader == before.Leader || p.Leader == recordschema.NoLeader || len(p.Replicas) == 1 {
+		return false
+	}
+	wasEligible := before.InISR(p.Leader) || slices.Contains(before.ELR, p.Leader)
+	return p.LeaderRecoveryState == recordschema.Recovering && !wasEligible
+}
+
 func (s *State) replayRemoveTopic(r *recordschema.RemoveTopicRecord) error {
 	t, ok := s.cur.Topics.ByID(r.TopicID)
 	if !ok {

@@ -12,6 +12,8 @@ import (
 // and OnSnapshot does while that goroutine is idle.
 type worker struct {
 	publishers []Publisher
+	witness    Witness      // may be nil
+	timeMs     int64        // of the batch that is being read
 	delta      *image.Delta // changes since the last published image
 	base       *image.Image // the image that delta starts from
 	offset     int64        // last offset in delta
@@ -99,6 +101,7 @@ func (w *worker) commit(c *quorum.Committed) error {
 		if b.LastOffset <= w.loaded {
 			continue // already read
 		}
+		w.timeMs = b.TimestampMs
 		for i, rec := range b.Records {
 			if err := w.replay(rec, b.BaseOffset+int64(i), b.Epoch, i == 0); err != nil {
 				return fmt.Errorf("metadata record at offset %d: %w", b.BaseOffset+int64(i), err)
@@ -109,6 +112,9 @@ func (w *worker) commit(c *quorum.Committed) error {
 		w.bytes += int64(b.SizeBytes)
 		if !w.inTransaction {
 			w.offset, w.epoch, w.aligned = b.LastOffset, b.Epoch, true
+		}
+		if !w.inTransaction && w.witness != nil {
+			w.witness.EndBatch(b.LastOffset, b.TimestampMs)
 		}
 	}
 	return nil
@@ -159,6 +165,9 @@ func (w *worker) apply1(rec recordschema.MetadataRecord, offset int64) error {
 		return nil
 	}
 	w.noisy = true
+	if w.witness != nil {
+		w.witness.See(rec, offset, w.timeMs, w.delta.Image())
+	}
 	return w.delta.Replay(rec, offset)
 }
 

@@ -200,6 +200,7 @@ func (d *dataDir) loadOne(found *inventory.Log, scans chan struct{}) error {
 		}
 		if l.end.Load() < src.recoveryPoint {
 			d.lost.Report("the log of a partition ends below an offset that it had reached", src.tp, l.end.Load(), src.recoveryPoint)
+			l.tellLostEnd(src.recoveryPoint)
 			l.reportOpenTransaction()
 		}
 	}

@@ -249,6 +249,9 @@ func (l *Log) deleteWhile(rule rule, nowMs int64) (int, error) {
 		l.home.logger.Info("deleting segments", "partition", l.tp.String(), "reason", rule.reason,
 			"segments", deleted, "logStartOffset", l.LogStartOffset())
 	}
+	if deleted > 0 && !rule.keepsStart {
+		l.TellRetention(r.start, l.LogStartOffset())
+	}
 	return deleted, err
 }
 

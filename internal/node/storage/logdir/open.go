@@ -9,9 +9,11 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/extension/history/store"
 	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
 	"github.com/tidemark-io/tidemark/internal/node/storage/noderecord"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
@@ -339,9 +341,10 @@ func (op *opener) checkEmpty(path string) error {
 	return nil
 }
 
-// FromFormat reports whether a name in a data directory is there before any data is.
+// FromFormat reports whether a name in a data directory is there before any data is, or is of the history, which
+// proves nothing.
 func FromFormat(name string) bool {
-	return slices.Contains([]string{
+	return strings.HasPrefix(name, store.FilePrefix) || slices.Contains([]string{
 		LockFile, MetaPropertiesFile, MetaPropertiesFile + checkpoint.TempSuffix,
 		RecordFile, RecordFile + checkpoint.TempSuffix, "lost+found",
 	}, name)

@@ -292,10 +292,11 @@ func (w *writer) settle(ctx context.Context) error {
 		start = w.base.RetainedStart(limits, waitingBytes, nowMs)
 	}
 	w.retainedStart = max(w.retainedStart, start)
-	if start > l.LogStartOffset() {
+	if before := l.LogStartOffset(); start > before {
 		if err := w.p.host.RaiseStart(w.epoch, start); err != nil {
 			return local(err)
 		}
+		l.TellRetention(before, l.LogStartOffset())
 	}
 	noted := l.Tiered()
 	if w.counted && w.base.End() > 0 && (noted.Last != w.base.Last || noted.RemoteBytes != w.base.SizeBytes()) {

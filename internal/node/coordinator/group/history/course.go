@@ -105,25 +105,24 @@ func (l *Log) End(now coordinator.Now, g Group, mayResume bool) {
 	if !l.Running(g.ID) {
 		return
 	}
-	p := l.groups[g.ID]
-	r := p.newest()
+	r := l.groups[g.ID]
 	r.Running = false
-	r.TookMs = now.TickMs - p.course.startTickMs
+	r.TookMs = now.TickMs - r.course.startTickMs
 	r.Members = g.Size
 	r.Assignor = groupreport.Clip(g.Assignor, groupreport.MaxNameBytes)
-	r.Partitions = p.course.count(g.Owners(), g.Shared)
+	r.Partitions = r.course.count(g.Owners(), g.Shared)
+	l.keep(now, g.ID)
 	if !mayResume {
-		p.course = nil
+		l.Forget(g.ID)
 	}
-	l.fit(g.ID)
 }
 
 // Resume lets the last rebalance run again for another round. It returns false if that one is over for good.
 func (l *Log) Resume(id string) bool {
-	if l == nil || l.groups[id] == nil || l.groups[id].course == nil {
+	if l == nil || l.groups[id] == nil {
 		return false
 	}
-	r := l.groups[id].newest()
+	r := l.groups[id]
 	r.Running, r.Partitions = true, nil
 	return true
 }
@@ -158,18 +157,12 @@ func (l *Log) Review(now coordinator.Now, id string, look Look) {
 	if !l.Running(id) {
 		return
 	}
-	p := l.groups[id]
 	g, exists := look(now, id)
 	switch {
 	case exists && !g.Settled():
-	case exists && g.Epoch != p.course.startEpoch:
+	case exists && g.Epoch != l.groups[id].course.startEpoch:
 		l.End(now, g, false)
-	case len(p.rebalances) == 1:
-		l.sinceMs = max(l.sinceMs, p.sinceMs)
-		l.Forget(id)
 	default:
-		p.rebalances[len(p.rebalances)-1] = groupreport.Rebalance{}
-		p.rebalances, p.course = p.rebalances[:len(p.rebalances)-1], nil
-		l.measure(id)
+		l.Forget(id)
 	}
 }

@@ -1,16 +1,15 @@
-// Package history remembers why the groups of one shard have rebalanced, and what that has cost.
+// Package history follows the rebalances of the groups of one shard, and finds out their causes and what they cost.
 //
 // The core of a group calls Note when something calls for a new assignment. That begins a rebalance, or adds to
 // the one that runs. A classic group knows when it is stable again, and calls End. The other groups change only when
 // their records are replayed, so the effect of Watch looks at them afterwards.
 //
 // Invariants:
-//   - Nothing is stored, and no decision about a group depends on this package. A new coordinator begins with an
-//     empty Log.
-//   - A report has every rebalance that began after its SinceMs, and only the newest can be running.
-//   - A group has at most groupreport.MaxRebalances, and all groups together take at most MaxBytes. Beyond that, the
-//     group with the longest history loses its oldest rebalance. So one restless group does not push out the others.
-//   - Besides, the last rebalance of a group holds the former owner of each partition, until no round can follow.
+//   - No decision about a group depends on this package. A new coordinator begins with an empty Log.
+//   - It holds a rebalance only until no round can follow. The node's history gets it at the end of each round, and now
+//     and then while it lasts.
+//   - All rebalances together take at most MaxBytes. Beyond that, the oldest is handed over as it is.
+//   - Besides, a rebalance holds the former owner of each partition.
 //
 // A nil Log remembers nothing. The caller makes one call at a time.
 package history

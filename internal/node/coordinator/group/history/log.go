@@ -16,31 +16,44 @@ const minBytes = 40 << 10
 // What a group, a rebalance and an event take besides their texts.
 const groupBytes, rebalanceBytes, eventBytes = 128, 160, 128
 
-// Log holds the last rebalances of the groups of one shard.
+// keepEveryMs is how often a rebalance that goes on and on is handed over.
+const keepEveryMs = 30_000
+
+// Keeper gets a rebalance, and may get it again when more is known.
+type Keeper func(group string, r groupreport.Rebalance)
+
+// Log holds the rebalances of one shard that run, or may have another round.
 type Log struct {
 	observe coordinator.Observer
-	groups  map[string]*past
-	// sinceMs is the time since which a group that is not in groups has not rebalanced.
+	keeper  Keeper
+	groups  map[string]*rebalance
+	// sinceMs is when this coordinator has taken over.
 	sinceMs   int64
 	sizeBytes int
 	maxBytes  int
 	begun     uint64 // counts rebalances
 }
 
-// past is the history of one group.
-type past struct {
-	sinceMs    int64
-	rebalances []groupreport.Rebalance // the oldest first; never empty
-	serial     uint64                  // of the newest, among all of the Log
+type rebalance struct {
+	groupreport.Rebalance
+	course     *course
+	keptTickMs int64
 	sizeBytes  int
-	course     *course // of the newest; nil if that is over for good
 }
 
-func (p *past) newest() *groupreport.Rebalance { return &p.rebalances[len(p.rebalances)-1] }
+// at returns a copy that shares nothing that the Log changes later.
+func (r *rebalance) at(now coordinator.Now) groupreport.Rebalance {
+	out := r.Rebalance
+	out.Events = slices.Clone(r.Events)
+	if r.Running {
+		out.TookMs = now.TickMs - r.course.startTickMs
+	}
+	return out
+}
 
-// New returns an empty Log, which also tells observe of every event.
-func New(observe coordinator.Observer) *Log {
-	return &Log{observe: observe, groups: map[string]*past{}, maxBytes: MaxBytes}
+// New returns an empty Log, which also tells observe of every event. keeper may be nil.
+func New(observe coordinator.Observer, keeper Keeper) *Log {
+	return &Log{observe: observe, keeper: keeper, groups: map[string]*rebalance{}, maxBytes: MaxBytes}
 }
 
 // LimitTo lowers the limit of an empty Log, for a node with little memory. It leaves room for the largest rebalance.
@@ -54,7 +67,7 @@ func (l *Log) SizeBytes() int { return l.sizeBytes }
 
 // Running reports whether a rebalance of the group has begun and not ended.
 func (l *Log) Running(id string) bool {
-	return l != nil && l.groups[id] != nil && l.groups[id].newest().Running
+	return l != nil && l.groups[id] != nil && l.groups[id].Running
 }
 
 // Note records an event. g is the group before it.
@@ -65,28 +78,36 @@ func (l *Log) Note(now coordinator.Now, g Group, e groupreport.Event) {
 	if !l.Running(g.ID) {
 		l.begin(now, g)
 	}
-	p := l.groups[g.ID]
+	r := l.groups[g.ID]
 	if e.Cause.Removes() {
-		p.course.lose(Owner(e.Member, &e.Instance))
+		r.course.lose(Owner(e.Member, &e.Instance))
 	}
 	e = clipped(e)
 	e.AtMs = now.WallMs
-	if add(p.newest(), e) {
+	if add(&r.Rebalance, e) {
 		l.tell(g, &e)
 	}
-	l.fit(g.ID)
+	if now.TickMs-r.keptTickMs >= keepEveryMs {
+		l.keep(now, g.ID)
+	}
+	l.fit(now, g.ID)
 }
 
 func (l *Log) begin(now coordinator.Now, g Group) {
-	p := l.groups[g.ID]
-	if p == nil {
-		p = &past{sinceMs: l.sinceMs}
-		l.groups[g.ID] = p
-	}
+	l.Forget(g.ID)
 	l.begun++
-	p.serial = l.begun
-	p.course = newCourse(now, g)
-	p.rebalances = append(p.rebalances, groupreport.Rebalance{StartMs: now.WallMs, Running: true})
+	l.groups[g.ID] = &rebalance{
+		Rebalance: groupreport.Rebalance{Serial: l.begun, StartMs: now.WallMs, Running: true},
+		course:    newCourse(now, g), keptTickMs: now.TickMs,
+	}
+}
+
+func (l *Log) keep(now coordinator.Now, id string) {
+	r := l.groups[id]
+	r.keptTickMs = now.TickMs
+	if l.keeper != nil {
+		l.keeper(id, r.at(now))
+	}
 }
 
 func clipped(e groupreport.Event) groupreport.Event {
@@ -127,7 +148,7 @@ func (l *Log) tell(g Group, e *groupreport.Event) {
 	})
 }
 
-// Forget drops the history of a group that is deleted.
+// Forget drops the rebalance of a group.
 func (l *Log) Forget(id string) {
 	if l != nil && l.groups[id] != nil {
 		l.sizeBytes -= l.groups[id].sizeBytes
@@ -135,68 +156,39 @@ func (l *Log) Forget(id string) {
 	}
 }
 
-// fit restores the limits after the history of a group has grown.
-func (l *Log) fit(id string) {
-	l.measure(id)
-	if len(l.groups[id].rebalances) > groupreport.MaxRebalances {
-		l.dropOldest(id)
+// fit restores the limit after the rebalance of a group has grown.
+func (l *Log) fit(now coordinator.Now, id string) {
+	r := l.groups[id]
+	size := groupBytes + len(id) + rebalanceBytes
+	for _, e := range r.Events {
+		size += eventBytes + len(e.Member) + len(e.Instance) + len(e.ClientID) + len(e.Host) + len(e.Reason)
 	}
+	l.sizeBytes += size - r.sizeBytes
+	r.sizeBytes = size
 	for l.sizeBytes > l.maxBytes {
-		l.dropOldest(l.longest())
-	}
-}
-
-func (l *Log) measure(id string) {
-	p := l.groups[id]
-	size := groupBytes + len(id)
-	for i := range p.rebalances {
-		r := &p.rebalances[i]
-		size += rebalanceBytes + len(r.Assignor)
-		for _, e := range r.Events {
-			size += eventBytes + len(e.Member) + len(e.Instance) + len(e.ClientID) + len(e.Host) + len(e.Reason)
+		oldest := l.oldest()
+		if l.Running(oldest) {
+			l.keep(now, oldest)
 		}
+		l.Forget(oldest)
 	}
-	l.sizeBytes += size - p.sizeBytes
-	p.sizeBytes = size
 }
 
-// longest returns the group with the most rebalances. Among equals, it is the one that has been quiet longest.
-func (l *Log) longest() (id string) {
-	var best *past
-	for other, p := range l.groups {
-		if best == nil || len(p.rebalances) > len(best.rebalances) || len(p.rebalances) == len(best.rebalances) && p.serial < best.serial {
-			id, best = other, p
+func (l *Log) oldest() (id string) {
+	serial := l.begun
+	for other, r := range l.groups {
+		if r.Serial <= serial {
+			id, serial = other, r.Serial
 		}
 	}
 	return id
 }
 
-func (l *Log) dropOldest(id string) {
-	p := l.groups[id]
-	p.sinceMs = max(p.sinceMs, p.rebalances[0].StartMs)
-	if len(p.rebalances) == 1 {
-		l.sinceMs = max(l.sinceMs, p.sinceMs)
-		l.Forget(id)
-		return
-	}
-	p.rebalances = slices.Clone(p.rebalances[1:])
-	l.measure(id)
-}
-
-// Report returns the history of a group. It shares nothing that the Log changes later.
+// Report has the running rebalance of a group, if there is one.
 func (l *Log) Report(now coordinator.Now, id string) groupreport.History {
 	h := groupreport.History{SinceMs: l.sinceMs, NowMs: now.WallMs, Rebalances: []groupreport.Rebalance{}}
-	p := l.groups[id]
-	if p == nil {
-		return h
-	}
-	h.SinceMs = p.sinceMs
-	for _, r := range slices.Backward(p.rebalances) {
-		r.Events = slices.Clone(r.Events)
-		if r.Running {
-			r.TookMs = now.TickMs - p.course.startTickMs
-		}
-		h.Rebalances = append(h.Rebalances, r)
+	if l.Running(id) {
+		h.Rebalances = append(h.Rebalances, l.groups[id].at(now))
 	}
 	return h
 }

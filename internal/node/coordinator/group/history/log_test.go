@@ -15,18 +15,25 @@ func at(ms int64) coordinator.Now { return coordinator.Now{WallMs: ms, TickMs: m
 
 func named(id string) Group { return Group{ID: id, Owners: func() Owners { return Owners{} }} }
 
-// Whatever clients send, the Log keeps to its limits, and never claims to know a time of which it has lost a rebalance.
-func TestPropertyALogIsBoundedAndSaysSinceWhenItKnows(t *testing.T) {
+// kept has the last that a Log has handed over of each rebalance, by its start.
+type kept map[int64]groupreport.Rebalance
+
+func (k kept) keep(_ string, r groupreport.Rebalance) { k[r.StartMs] = r }
+
+// Whatever clients send, the Log keeps to its limit, and each rebalance is running or has been handed over.
+func TestPropertyALogIsBoundedAndLosesNoRebalance(t *testing.T) {
 	long := strings.Repeat("é\xff", 4000)
 	rapid.Check(t, func(t *rapid.T) {
-		l, nowMs, starts := New(nil), int64(0), map[string][]int64{}
+		all := kept{}
+		l := New(nil, all.keep)
+		l.LimitTo(1)
+		starts := map[int64]string{}
 		groups := rapid.SampledFrom([]int{1, 5, 100}).Draw(t, "groups")
-		for range 120 {
+		for nowMs := range int64(120) {
 			n := rapid.IntRange(1, groups).Draw(t, "group")
 			g := named(fmt.Sprint(n, long[:n*100]))
-			nowMs++
 			if !l.Running(g.ID) {
-				starts[g.ID] = append(starts[g.ID], nowMs)
+				starts[nowMs] = g.ID
 			}
 			for i := range rapid.IntRange(1, 8).Draw(t, "events") {
 				l.Note(at(nowMs), g, groupreport.Event{Cause: groupreport.Left, Member: fmt.Sprint(i, long[:200]), ClientID: long, Instance: long, Host: long, Reason: long})
@@ -34,60 +41,34 @@ func TestPropertyALogIsBoundedAndSaysSinceWhenItKnows(t *testing.T) {
 			if rapid.IntRange(0, 4).Draw(t, "runs on") > 0 {
 				l.End(at(nowMs), g, false)
 			}
-		}
-		textBytes := 0
-		for id, all := range starts {
-			h, known := l.Report(at(nowMs), id), map[int64]bool{}
-			for _, r := range h.Rebalances {
-				known[r.StartMs] = true
-				for _, e := range r.Events {
-					textBytes += len(e.Member + e.Instance + e.ClientID + e.Host + e.Reason)
-				}
+			if l.SizeBytes() > minBytes {
+				t.Fatalf("it takes %d bytes", l.SizeBytes())
 			}
-			for _, ms := range all {
-				if ms > h.SinceMs && !known[ms] || len(known) > groupreport.MaxRebalances {
-					t.Fatalf("since %d, it knows %v of %v", h.SinceMs, known, all)
-				}
-			}
-			l.Forget(id)
 		}
-		if textBytes > MaxBytes || l.SizeBytes() != 0 {
-			t.Fatalf("it had %d bytes of text, and has %d bytes without groups", textBytes, l.SizeBytes())
+		for ms, id := range starts {
+			l.End(at(120), named(id), false)
+			if _, ok := all[ms]; !ok {
+				t.Fatalf("the rebalance at %d is lost", ms)
+			}
 		}
 	})
 }
 
-func TestRestlessGroupsPushOutNeitherAQuietOneNorAnEviction(t *testing.T) {
-	l := New(nil)
-	quiet := named("quiet")
-	for i := range 30 {
+func TestARebalanceWithoutEndIsHandedOverWithItsEviction(t *testing.T) {
+	all := kept{}
+	l := New(nil, all.keep)
+	for i := range int64(31) {
 		cause := groupreport.Joined
 		if i == 1 {
 			cause = groupreport.PollTimeout
 		}
-		l.Note(at(1), quiet, groupreport.Event{Cause: cause, Member: fmt.Sprint(i)})
+		l.Note(at(i*1000), named("g"), groupreport.Event{Cause: cause, Member: fmt.Sprint(i)})
 	}
-	l.End(at(2), quiet, false)
-	for i := range int64(2000) {
-		g := named(fmt.Sprint(i % 50))
-		l.Note(at(i), g, groupreport.Event{Cause: groupreport.Asked, Member: "m", Reason: strings.Repeat("x", 300)})
-		l.End(at(i), g, false)
+	if r := all[0]; !r.Running || r.TookMs != 30_000 || r.Events[0].Member != "0" || r.Events[1].Cause != groupreport.PollTimeout || r.MoreEvents != 25 {
+		t.Errorf("it has handed over %+v", all)
 	}
-	got := l.Report(at(3000), "quiet").Rebalances
-	if len(got) != 1 || got[0].Events[0].Member != "0" || got[0].Events[1].Cause != groupreport.PollTimeout || got[0].MoreEvents != 24 {
-		t.Errorf("the quiet group has %+v", got)
-	}
-}
-
-func TestALogKeepsToALowerLimit(t *testing.T) {
-	l := New(nil)
-	l.LimitTo(1)
-	for i := range int64(1000) {
-		g := named(fmt.Sprint(i))
-		l.Note(at(i), g, groupreport.Event{Cause: groupreport.Joined, Member: "m"})
-		l.End(at(i), g, false)
-	}
-	if l.SizeBytes() > minBytes || len(l.Report(at(1000), "999").Rebalances) != 1 {
-		t.Errorf("it takes %d bytes, and has %+v of the newest group", l.SizeBytes(), l.Report(at(1000), "999"))
+	l.End(at(40_000), named("g"), false)
+	if all[0].Running || l.SizeBytes() != 0 {
+		t.Errorf("after its end, it has handed over %+v, and takes %d bytes", all, l.SizeBytes())
 	}
 }

@@ -1,0 +1,40 @@
+package group
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/extension/companion"
+	"github.com/tidemark-io/tidemark/internal/extension/history"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+)
+
+// ResetBy returns the commits that a request would move, if it is a reset: it is from no member, and the group has had
+// members or a commit goes back. Consumers that choose their partitions themselves are no members either, and only go on.
+func (s *Shard) ResetBy(req *kmsg.OffsetCommitRequest) (moved []history.Topic) {
+	if req.Generation >= 0 || companion.Is(req.Group) {
+		return nil
+	}
+	g, ok := s.group(req.Group, latest)
+	if !ok {
+		return nil
+	}
+	_, isClassic := g.classic.Get(struct{}{}, latest)
+	isReset := isClassic || s.assignedGroup(req.Group, latest) != nil
+	for _, t := range req.Topics {
+		topic := history.Topic{Name: t.Topic}
+		for _, p := range t.Partitions {
+			old, had := g.offsets.Get(types.TopicPartition{Topic: t.Topic, Partition: p.Partition}, latest)
+			if had && old.of(t.TopicID) && old.Offset != p.Offset && min(old.Offset, p.Offset) >= 0 {
+				topic.Partitions = append(topic.Partitions, history.Partition{Index: p.Partition, Offsets: &history.Offsets{From: old.Offset, To: p.Offset}})
+				isReset = isReset || p.Offset < old.Offset
+			}
+		}
+		if len(topic.Partitions) > 0 {
+			moved = append(moved, topic)
+		}
+	}
+	if !isReset {
+		return nil
+	}
+	return moved
+}

@@ -1,0 +1,58 @@
+package groupservice
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/extension/groupreport"
+	"github.com/tidemark-io/tidemark/internal/extension/history"
+	"github.com/tidemark-io/tidemark/internal/extension/history/note"
+	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+)
+
+func (s *Service) tellRebalance(group string, r groupreport.Rebalance) {
+	note.Tell(s.opts.Logger, history.OfRebalance(group, r))
+}
+
+// tellReset tells the history of the moves that resp has not refused.
+func (s *Service) tellReset(group string, moved []history.Topic, resp *kmsg.OffsetCommitResponse) {
+	if len(moved) == 0 {
+		return
+	}
+	refused := map[types.TopicPartition]bool{}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			refused[types.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = p.ErrorCode != 0
+		}
+	}
+	e := history.Event{Kind: history.OffsetsReset, Group: group}
+	for _, t := range moved {
+		t.Partitions = slices.DeleteFunc(t.Partitions, func(p history.Partition) bool {
+			return refused[types.TopicPartition{Topic: t.Name, Partition: p.Index}]
+		})
+		if len(t.Partitions) > 0 {
+			e.Topics = append(e.Topics, t)
+		}
+	}
+	if len(e.Topics) > 0 {
+		note.Tell(s.opts.Logger, e)
+	}
+}
+
+func (s *Service) tellQueueReset(group string, topics []recordschema.QueueTopic) {
+	e := history.Event{Kind: history.OffsetsReset, Group: group}
+	for _, t := range topics {
+		topic := history.Topic{Name: t.Name}
+		for _, index := range t.Partitions {
+			topic.Partitions = append(topic.Partitions, history.Partition{Index: index})
+		}
+		e.Topics = append(e.Topics, topic)
+	}
+	note.Tell(s.opts.Logger, e)
+}
+
+func (s *Service) tellDeletion(group string) {
+	note.Tell(s.opts.Logger, history.Event{Kind: history.GroupDeleted, Group: group})
+}

@@ -1,0 +1,115 @@
+package handlers
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/extension/history"
+	"github.com/tidemark-io/tidemark/internal/node/network"
+	"github.com/tidemark-io/tidemark/internal/node/storage/chronicle"
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+	"github.com/tidemark-io/tidemark/internal/security/acl"
+)
+
+// tellHistory answers the tagged field of DescribeCluster that asks for events, for this node or for a controller.
+func (b *Broker) tellHistory(ctx context.Context, r *network.Request, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) {
+	q, asked := history.Asked(req)
+	if !asked || b.d.History == nil {
+		return
+	}
+	var a history.Answer
+	voters := b.d.Voters.IDs()
+	switch {
+	case q.Controller == nil || *q.Controller == b.d.NodeID:
+		a = ownHistory(ctx, b.d.History, &q)
+	case slices.Contains(voters, *q.Controller):
+		a = b.relayHistory(ctx, &q)
+	default:
+		a.Error = fmt.Sprintf("node %d is no controller", *q.Controller)
+	}
+	a.Controllers = voters
+	b.dispatcher.caller(r).restrictHistory(&a)
+	a.AddTo(resp)
+}
+
+// tellHistory tells a broker everything, because that decides what its client may know.
+func (c *Controller) tellHistory(ctx context.Context, r *network.Request, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) {
+	q, asked := history.Asked(req)
+	if !asked || c.d.History == nil {
+		return
+	}
+	a := ownHistory(ctx, c.d.History, &q)
+	if who := c.dispatcher.caller(r); !who.mayEverywhere(acl.ClusterAction) {
+		who.restrictHistory(&a)
+	}
+	a.AddTo(resp)
+}
+
+func ownHistory(ctx context.Context, c *chronicle.Chronicle, q *history.Query) history.Answer {
+	a, err := c.Answer(ctx, q)
+	if err != nil {
+		a.Error = "its history was not read in time"
+	}
+	return a
+}
+
+func (b *Broker) relayHistory(ctx context.Context, q *history.Query) history.Answer {
+	resp, err := b.relay(ctx, *q.Controller, q.Request())
+	if err == nil && resp.ErrorCode != 0 {
+		err = kerrors.Code(resp.ErrorCode)
+	}
+	if err != nil {
+		return history.Answer{Node: *q.Controller, Error: fmt.Sprintf("broker %d gets no answer from it: %s", b.d.NodeID, relayProblem(err))}
+	}
+	a, err := history.In(resp)
+	if err != nil {
+		return history.Answer{Node: *q.Controller, Error: err.Error()}
+	}
+	return a
+}
+
+// restrictHistory leaves in an answer what the client could have seen by asking at the time.
+func (c caller) restrictHistory(a *history.Answer) {
+	type right struct {
+		op  acl.Operation
+		res acl.Resource
+	}
+	decided := map[right]bool{}
+	sees := func(op acl.Operation, res acl.Resource) bool {
+		allowed, known := decided[right{op, res}]
+		if !known {
+			allowed = c.sees(op, res)
+			decided[right{op, res}] = allowed
+		}
+		return allowed
+	}
+	a.Restricted = !sees(acl.Describe, acl.TheCluster)
+	all := a.Events
+	a.Events = all[:0]
+	for _, e := range all {
+		if part, ok := visiblePart(e, sees); ok {
+			a.Events = append(a.Events, part)
+		}
+	}
+}
+
+func visiblePart(e history.Event, sees func(acl.Operation, acl.Resource) bool) (history.Event, bool) {
+	owner := acl.TheCluster
+	if e.Group != "" {
+		owner = acl.Group.Named(e.Group)
+	}
+	// The text of an unasked act has paths of the node.
+	isOnlyAboutTopics := e.Group == "" && len(e.Topics) > 0 && e.Kind != history.Unasked
+	if isOnlyAboutTopics {
+		owner = acl.Topic.Named(e.Topics[0].Name)
+	} else if !sees(acl.Describe, owner) {
+		return history.Event{}, false
+	}
+	if len(e.Settings) > 0 && !sees(acl.DescribeConfigs, owner) {
+		return history.Event{}, false
+	}
+	return e.Only(func(topic string) bool { return sees(acl.Describe, acl.Topic.Named(topic)) })
+}
