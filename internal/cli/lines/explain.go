@@ -76,6 +76,9 @@ func Explanation(ans survey.Answer) []string {
 	default:
 		add("not reported: %s; --effects names where it is stored", l.NotReported)
 	}
+	for _, note := range l.ReportNotes() {
+		add("%s", note)
+	}
 	for _, g := range ans.Elsewhere {
 		add("not seen: %s", g)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/companion"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
@@ -27,6 +28,9 @@ type observed struct {
 func (o *observed) see(req kmsg.Request) (kmsg.Response, error, bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	if fetch, ok := req.(*kmsg.OffsetFetchRequest); ok && companion.Is(fetch.Groups[0].Group) {
+		return nil, nil, false // reports may be newer than the ends; see line.Reading.TakeReport
+	}
 	o.keys = append(o.keys, req.Key())
 	list, ok := req.(*kmsg.ListOffsetsRequest)
 	if !ok || !o.fail || list.Topics[0].Partitions[0].Timestamp != -1 {

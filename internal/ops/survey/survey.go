@@ -210,6 +210,7 @@ func (s *Surveyor) Read(ctx context.Context, group string) (Group, error) {
 func (s *Surveyor) read(ctx context.Context, names []string, scope Scope, o line.Options) []Group {
 	offsets := ReadOffsets(ctx, s.from, names, scope.Topics)
 	at := time.Now()
+	reports := s.readCompanions(ctx, offsets.Groups, scope.Groups != nil)
 	offsets.mirrors = s.from.MirrorsAmong(ctx, offsets.Logs)
 	epochs := offsets.epochEnds(ctx, s.from)
 	groups := make([]Group, len(names))
@@ -228,6 +229,7 @@ func (s *Surveyor) read(ctx context.Context, names []string, scope Scope, o line
 		}
 		if g.err == nil {
 			g.Readings = offsets.gather(found, g.State, epochs)
+			reports.addTo(g.Readings, found, at.UnixMilli(), o)
 			s.history.see(g.Readings, at.UnixMilli(), o)
 			g.owners = ownersOf(found)
 			g.progress()

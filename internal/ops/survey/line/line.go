@@ -54,6 +54,11 @@ type Reading struct {
 
 	// Beacon is the decoded commit metadata, nil if there is none.
 	Beacon *beacon.Beacon
+	// ReportedApart is true if Beacon comes from the group's companion; see TakeReport. FormerReport is what a former
+	// owner has left there, if the partition has none now. ReportsUnread tells why the companion could not be read.
+	ReportedApart bool
+	FormerReport  *beacon.Beacon
+	ReportsUnread string
 	// BeaconAfterMs is a time at which this beacon had not been written yet, by the same
 	// clock as NowMs. The time inside the beacon is by the consumer's clock, which may be
 	// wrong.
@@ -301,6 +306,11 @@ type Line struct {
 	// StoppedMs is how long nobody had reported progress before this assignment.
 	StoppedMs Offset `json:"stopped_ms"`
 
+	// Report is nil unless the owner has a reporter. FormerOwner and ReportsUnread are the texts of ReportNotes.
+	Report        *Report `json:"report,omitempty"`
+	FormerOwner   string  `json:"former_owner,omitempty"`
+	ReportsUnread string  `json:"reports_unread,omitempty"`
+
 	// Ledger is that of the reading.
 	Ledger *Ledger `json:"ledger,omitempty"`
 
@@ -401,6 +411,7 @@ func Judge(r Reading, o Options) Line {
 		return l
 	}
 	l.readBeacon(r, o)
+	l.readReport(r, o)
 	l.readFetches(r)
 	switch {
 	case r.Effect.Present():
@@ -426,7 +437,7 @@ func (l *Line) readBeacon(r Reading, o Options) {
 	}
 	age := max(0, o.NowMs-b.AtMs) // the consumer's clock may be ahead
 	// Or it may be behind. The beacon is no older than its commit, nor than a reading that found another.
-	for _, bound := range []Offset{r.BeaconAfterMs, r.CommittedSinceMs} {
+	for _, bound := range r.beaconBounds() {
 		if after, ok := bound.Get(); ok {
 			age = min(age, max(0, o.NowMs-after))
 		}
@@ -542,6 +553,7 @@ func (l *Line) measure(r Reading, o Options) {
 	l.EffectBehind = l.gap(l.Position, l.Effect)
 	l.CommitBehind = l.gap(l.Effect, l.Committed)
 	l.CommitAhead = l.gap(l.Committed, l.Effect)
+	l.measureReport(r, o)
 	l.Expired = l.gap(l.LogStart, l.Committed)
 	l.Uncommitted = l.gap(end, l.Committed)
 	if l.NoCommit {

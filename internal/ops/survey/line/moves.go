@@ -70,6 +70,9 @@ func (l *Line) move(f Finding) string {
 	if l.Refused && slices.Contains([]Word{Deserted, Stalled, TooSlow, Unread, Uncommitted}, f.Word) {
 		return "no consumer can join the group, because " + NoMemory
 	}
+	if text := l.moveOfReport(f.Word); text != "" {
+		return text
+	}
 	if l.Queue != nil {
 		if text := l.moveInQueue(f); text != "" {
 			return text

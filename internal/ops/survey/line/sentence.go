@@ -73,7 +73,8 @@ func Summarize(lines []Line) Summary {
 	case lines[0].Queue != nil:
 		s = withRemote(t.summarizeQueue(worst, lines), lines)
 	default:
-		s = withRemote(withQuarantine(withOutage(t.summary(worst), worst, lines), worst, lines), lines)
+		s = withReports(t.summary(worst), worst, lines)
+		s = withRemote(withQuarantine(withOutage(s, worst, lines), worst, lines), lines)
 	}
 	return withSchedule(s, lines)
 }

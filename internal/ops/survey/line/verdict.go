@@ -40,7 +40,7 @@ const (
 	// TooSlow n (age): the oldest of n waiting offsets is that old, and the group does not
 	// catch up.
 	TooSlow Word = "TOO-SLOW"
-	// GivenUp n (age): a queue has given up n records, the last of them within RecentMs.
+	// GivenUp n (age): a queue, or an application with a reporter, has lately given up n records.
 	GivenUp Word = "GIVEN-UP"
 	// Unstable n (age): a transaction has been open for long, or for an unknown time.
 	// Consumers with read_committed cannot read the n offsets behind its start.
@@ -199,6 +199,7 @@ func (l *Line) judge(r Reading, o Options) {
 	l.judgeStandstill(r, o)
 	l.judgeUnfetched(r, o)
 	l.judgeWait(r, o)
+	l.judgeGivenUp()
 	l.judgeOldBeacon(r, o)
 	l.judgeUnstable(o)
 	if l.working(o) {
@@ -308,7 +309,7 @@ func (l *Line) working(o Options) bool {
 // known reports whether position and effect are reported, as far as the verdict needs
 // them. If the effects are known to reach the log end, the position is not needed.
 func (l *Line) known() bool {
-	if !l.Effect.Present() {
+	if !l.Effect.Present() || l.overtaken() {
 		return false
 	}
 	if n, ok := l.gap(l.end(), l.Effect).Get(); ok && n == 0 {
