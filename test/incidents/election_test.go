@@ -10,9 +10,10 @@ import (
 // fast are the flags of a plan that allows no loss and does not watch for long.
 const fast = "--why test --loss none --watch 0s"
 
-// onPair returns a topic with one partition on the nodes 1 and 2, which may go on with one of them.
+// onPair returns a topic with one partition on the nodes 1 and 2, which may go on with one of them. Node 1 leads.
 func onPair(s *site) string {
 	topic := s.topic("t", 1, "min.insync.replicas=1")
+	s.move(topic, 1)
 	s.move(topic, 1, 2)
 	return topic
 }
@@ -46,9 +47,9 @@ func TestElectionIsGuardedByWhatItMayLoseAtMost(t *testing.T) {
 		s.send(topic, ids("lost", 20))
 		leaderless(s, topic)
 		s.tm("change plan unclean-election %s --dir guess --before before "+fast, topic).wants(0)
-		s.until("only the senders know", "change run guess --all")
-		s.both("change run guess --all").wants(3, "UNDECIDED", "was acknowledged: only the senders know.*Known so far: .*at least 0 records")
-		s.tm("change plan unclean-election %s --dir count --sent %[1]s.sent "+fast, topic).wants(0)
+		s.until("only the producers know", "change run guess --all")
+		s.both("change run guess --all").wants(3, "UNDECIDED", "was acknowledged: only the producers know.*Known so far: .*at least 0 records")
+		s.tm("change plan unclean-election %s --dir count --before before --sent %[1]s.sent "+fast, topic).wants(0)
 		s.tm("change run count --all").wants(2, "at least 20 records, from offset 100 on; at most that many")
 		s.tm("topic describe %s", topic).wants(0, "no leader")
 
@@ -65,7 +66,7 @@ func TestGroupThatHasCommittedLostRecordsIsNotCalledDone(t *testing.T) {
 		s.send(topic, ids("lost", 20))
 		s.consume(group, topic, 20)
 		leaderless(s, topic)
-		s.tm("change plan unclean-election %s --dir elect --sent %[1]s.sent --why test --loss 20 --watch 0s", topic).wants(0)
+		s.tm("change plan unclean-election %s --dir elect --before before --sent %[1]s.sent --why test --loss 20 --watch 0s", topic).wants(0)
 		s.tm("change run elect --all --wait 2m").wants(0, "lack 20 committed records, the prediction was 20")
 		s.send(topic, ids("new", 20))
 		s.both("lines %s --once %s", group, effects(group)).wants(2).lacks("everything is read")
@@ -80,7 +81,7 @@ func TestElectionOfAReplicaThatHasEverythingPasses(t *testing.T) {
 	onThree(t, func(s *site) {
 		group, topic := outage(s)
 		leaderless(s, topic)
-		s.tm("change plan unclean-election %s --dir elect --sent %[1]s.sent "+fast, topic).wants(0)
+		s.tm("change plan unclean-election %s --dir elect --before before --sent %[1]s.sent "+fast, topic).wants(0)
 		s.tm("change run elect --all --wait 2m").wants(0, "the logs lack 0 committed records, the prediction was 0")
 
 		s.up(1)

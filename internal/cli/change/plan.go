@@ -87,7 +87,7 @@ func planCommand(a *app.App) *cobra.Command {
 	o.bindHandover(f)
 	f.StringVar(&o.New, "new", "", "the new `TOPIC`")
 	f.StringArrayVar(&o.set, "set", nil, "new setting as `KEY=VALUE`; may be repeated")
-	f.StringVar(&o.Before, "before", "", "`DIR` of \"tidemark evidence take\" from when the partition had a leader; it gives the minimum of the loss")
+	f.StringVar(&o.Before, "before", "", "`DIR` of \"tidemark evidence take\" from when the partition had a leader; it shows where the logs part, and the minimum of the loss")
 	f.StringSliceVar(&o.Groups, "group", nil, "groups that must not miss anything (all that read the topic)")
 	f.BoolVar(&o.CommitsAreEffects, "commits-are-effects", false, "trust that the groups commit only finished records; for consumers that neither report their progress nor keep a ledger")
 	f.StringArrayVar(&o.Sent, "sent", nil, "`SOURCE` of a sender's ledger, as in \"tidemark reconcile\"")

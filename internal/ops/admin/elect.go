@@ -151,7 +151,14 @@ func PlanUnclean(ctx context.Context, r *cluster.Reader, topic string, partition
 	p.Gaps = append(p.Gaps, d.UnseenReaders...)
 	heirs, unseen := cover.Seen(r.Heirs(ctx, topic, leaderless, brokers))
 	p.Gaps = append(p.Gaps, unseen...)
-	elected := p.unclean(topic, leaderless, ends, heirs, d.Readers)
+	candidates := p.unclean(topic, leaderless, ends, heirs, d.Readers)
+	var elected []cluster.TopicPartition
+	for i := range candidates {
+		candidates[i].TopicID = l.Topic(topic).ID
+		elected = append(elected, candidates[i].TopicPartition)
+	}
+	logs, _ := cover.Seen(r.ReplicaLogs(ctx, candidates)) // a log without epochs is named as undecided
+	p.tellDoubts(candidates, logs)
 	p.apply = func(ctx context.Context) error {
 		if err := r.ElectHeirs(ctx, elected, heirs); err != nil {
 			return notAllElected(err)
@@ -162,11 +169,22 @@ func PlanUnclean(ctx context.Context, r *cluster.Reader, topic string, partition
 	return p, nil
 }
 
-// unclean counts what an unclean election loses at least, and returns the partitions that can get a
-// leader. ends has an entry for each broker that is up.
+// tellDoubts names the next leaders whose logs are not proved to be a beginning of the lost ones.
+func (p *Plan) tellDoubts(candidates []cluster.Candidate, logs cluster.ReplicaLogs) {
+	for _, c := range candidates {
+		parting := logs.Of(c.TopicPartition, c.End).OfLastLeader(c.LeaderEpoch)
+		if !parting.Decided() && len(p.Warnings) < maxNamed {
+			p.warn("%s: the loss of %s may begin below offset %d. A later leader may have acknowledged other records than broker %d has there.",
+				cover.Undecided, c.TopicPartition, c.End, c.Broker)
+		}
+	}
+}
+
+// unclean counts what an unclean election loses at least, and returns the replicas that would
+// lead. ends has an entry for each broker that is up.
 func (p *Plan) unclean(topic string, leaderless []cluster.Partition, ends map[int32]map[cluster.TopicPartition]int64,
 	heirs cluster.Heirs, readers []dependents.Reader,
-) (elected []cluster.TopicPartition) {
+) (elected []cluster.Candidate) {
 	p.Head = []string{"Partition", "Would lead", "Its log ends at", "Furthest replica that is up", "Highest commit"}
 	up := func(id int32) bool { _, ok := ends[id]; return ok }
 	var lost int64
@@ -178,9 +196,9 @@ func (p *Plan) unclean(topic string, leaderless []cluster.Partition, ends map[in
 			p.row(at.ID, "no replica is up", "-", "-", "-")
 			continue
 		}
-		elected = append(elected, place)
 		p.stake(fmt.Sprintf("%v led by %d", place, leader), 1)
 		end, told := ends[leader][place]
+		elected = append(elected, cluster.Candidate{TopicPartition: place, Broker: leader, LeaderEpoch: at.LeaderEpoch, End: end})
 		if !told {
 			p.row(at.ID, leader, "?", "?", "?")
 			p.Gaps = append(p.Gaps, cover.Gap{Cause: cover.NotRead, What: "the log of " + place.String(), Why: fmt.Sprintf("broker %d does not tell where it ends", leader)})
@@ -211,7 +229,7 @@ func (p *Plan) unclean(topic string, leaderless []cluster.Partition, ends map[in
 	p.count("partitions", int64(len(elected)))
 	p.count("offsets_lost_at_least", lost)
 	p.stake("offsets", lost)
-	p.warn("The topic loses all that the new leaders lack, also when a complete replica returns. Groups have committed %s of that; nobody here knows how much more was acknowledged.", words.Of(lost, "offset"))
+	p.warn("The topic loses all that the new leaders lack, also when a complete replica returns. Groups have committed %s beyond their ends; nobody here knows how much more was acknowledged.", words.Of(lost, "offset"))
 	p.note("A replica that returns may keep a copy of the lost records in a stray directory (docs/reference/replication.md). Apache Kafka keeps none.")
 	p.note("\"tidemark change plan unclean-election %s\" does the same election and keeps evidence. With the ledgers of the senders, it bounds the loss.", words.Shell(topic))
 	p.Done = "elected a leader for " + words.Of(len(elected), "partition") + " of " + topic

@@ -39,6 +39,7 @@ func PlanLoss(ctx context.Context, r *cluster.Reader, scope LossScope) (*Plan, e
 	}
 	pieces := askForPieces(ctx, r, found)
 	p.Gaps = slices.Concat(gaps, unseen)
+	p.Gaps = append(p.Gaps, readEpochs(ctx, r, found)...)
 	p.readers = findLossReaders(ctx, r, found)
 	p.commits = p.readers.highestCommits()
 	for i, s := range found {
@@ -83,6 +84,23 @@ func findStricken(ctx context.Context, r *cluster.Reader, l cluster.Layout) (fou
 		}
 	}
 	return slices.DeleteFunc(found, func(s *stricken) bool { return !s.isStricken() }), gaps
+}
+
+// readEpochs notes the leader epochs of the heirs of the partitions without a leader.
+func readEpochs(ctx context.Context, r *cluster.Reader, found []*stricken) cover.Gaps {
+	var heirs []cluster.Candidate
+	for _, s := range found {
+		if heir := s.heir(); s.Leader < 0 && s.told[heir].State == lossreport.HasLog {
+			heirs = append(heirs, cluster.Candidate{TopicPartition: s.at, TopicID: s.topicID, Broker: heir, LeaderEpoch: s.LeaderEpoch, End: s.told[heir].End})
+		}
+	}
+	logs, gaps := cover.Seen(r.ReplicaLogs(ctx, heirs))
+	for _, s := range found {
+		if log, read := logs[s.at]; read {
+			s.heirLog = &log
+		}
+	}
+	return gaps
 }
 
 // askForPieces returns the pieces of each partition, and asks the other replicas whether they have them. A replica that
@@ -248,7 +266,18 @@ func (p *lossPlan) tellElection(s *stricken) election {
 	heir := s.heir()
 	end := s.told[heir].End
 	known := lossreport.Range{From: end, End: max(end, p.commits[s.at])}
-	p.row(s.at, openRange(known), "no replica is known to be complete", fmt.Sprintf("broker %d leads", heir))
+	lost := openRange(known)
+	switch from, bounded := s.partsFrom(); {
+	case !bounded:
+		lost += "; perhaps earlier ones"
+		p.mention(p.warn, "%s: a later leader of %s may have acknowledged other records than broker %d has, whose leader epochs were not read. Groups may skip those of that broker.",
+			cover.Undecided, s.at, heir)
+	case from < end:
+		lost = openRange(lossreport.Range{From: from, End: from})
+		p.mention(p.warn, "%s: broker %d has the offsets %s of %s, but a later leader may have acknowledged other records there.",
+			cover.Undecided, heir, lossreport.Range{From: from, End: end}, s.at)
+	}
+	p.row(s.at, lost, "no replica is known to be complete", fmt.Sprintf("broker %d leads", heir))
 	p.atLeast += known.End - known.From
 	p.openEnds++
 	for _, id := range s.Replicas {

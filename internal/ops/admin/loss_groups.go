@@ -18,6 +18,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/dependents"
+	"github.com/tidemark-io/tidemark/internal/ops/epochlog"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/wait"
 )
@@ -76,21 +77,36 @@ func (readers lossReaders) highestCommits() map[cluster.TopicPartition]int64 {
 	return highest
 }
 
-// newEnds has the offsets from which partitions give lost offsets to new records.
-type newEnds map[cluster.TopicPartition]int64
+// newEnd says from where a partition has other records than groups may have read.
+type newEnd struct {
+	// from is the first offset at which log, the one that stays, may differ from the lost one.
+	from int64
+	log  epochlog.Log
+}
+
+// newEnds has the partitions that give lost offsets to other records.
+type newEnds map[cluster.TopicPartition]newEnd
+
+// safe returns the highest offset up to a commit from which its group skips nothing. The commit's leader epoch can only
+// raise that, because some clients commit a stale one.
+func (ends newEnds) safe(c cluster.Commit) int64 {
+	end := ends[c.TopicPartition]
+	read := epochlog.Compare(epochlog.Led(c.LeaderEpoch, c.Offset), end.log)
+	return min(c.Offset, max(end.from, read.Same))
+}
 
 // beyond returns the commits with which a group would skip new records.
 func (ends newEnds) beyond(g *cluster.Group) []cluster.Commit {
 	return slices.DeleteFunc(slices.Clone(g.Commits), func(c cluster.Commit) bool {
-		end, isLost := ends[c.TopicPartition]
-		return c.Err != nil || !isLost || c.Offset <= end
+		_, isLost := ends[c.TopicPartition]
+		return c.Err != nil || !isLost || c.Offset == ends.safe(c)
 	})
 }
 
 func (ends newEnds) resetCommands(group string, commits []cluster.Commit) string {
 	var commands []string
 	for _, c := range commits {
-		commands = append(commands, fmt.Sprintf(`"tidemark group reset %s --topic %s:%d --to %d"`, group, c.Topic, c.Partition, ends[c.TopicPartition]))
+		commands = append(commands, fmt.Sprintf(`"tidemark group reset %s --topic %s:%d --to %d"`, group, c.Topic, c.Partition, ends.safe(c)))
 	}
 	return strings.Join(commands, ", ")
 }
@@ -107,7 +123,8 @@ func (p *lossPlan) noteNewEnd(s *stricken) {
 	case cluster.IsTiered(settings) && !hasRecords:
 		p.mention(p.warn, "%s goes on where its bucket ends. Keep its producers stopped until you have reset the groups that are beyond that.", s.at)
 	default:
-		p.ends[s.at] = heir.End
+		from, _ := s.partsFrom()
+		p.ends[s.at] = newEnd{from, s.epochs()}
 		p.isForeign = p.isForeign || s.foreign
 	}
 }
@@ -118,8 +135,9 @@ func (p *lossPlan) tellGroups() {
 	}
 	for i := range p.readers.groups {
 		g := &p.readers.groups[i]
+		p.tellStrangeCommits(g)
 		for _, c := range p.ends.beyond(g) {
-			end := p.ends[c.TopicPartition]
+			end := p.ends.safe(c)
 			switch {
 			case p.goesBackItself(g):
 				p.mention(p.note, "The leader of %s sets share group %s back from offset %d.", c.TopicPartition, g.Name, c.Offset)
@@ -134,6 +152,20 @@ func (p *lossPlan) tellGroups() {
 			default:
 				p.mention(p.note, "Group %s is set back from offset %d to %d of %s, so that it skips no new record.", g.Name, c.Offset, end, c.TopicPartition)
 			}
+		}
+	}
+}
+
+// tellStrangeCommits names the commits that seem safe, and are from a leader whom the heir has never followed. An
+// earlier unclean election leaves those. So does a tool that commits the epoch of the moment, so they are not moved.
+func (p *lossPlan) tellStrangeCommits(g *cluster.Group) {
+	for _, c := range g.Commits {
+		end, isLost := p.ends[c.TopicPartition]
+		newest := end.log.Newest()
+		isStrange := newest >= 0 && c.LeaderEpoch > newest
+		if c.Err == nil && isLost && isStrange && c.Offset <= end.from {
+			p.mention(p.warn, "%s: group %s has committed offset %d of %s under a later leader. If that one was elected uncleanly, reset the group to where it began.",
+				cover.Undecided, g.Name, c.Offset, c.TopicPartition)
 		}
 	}
 }
@@ -199,7 +231,7 @@ func awaitAllGroups(ctx context.Context, read func() ([]cluster.Group, cover.Gap
 func (ends newEnds) setBack(ctx context.Context, r *cluster.Reader, g *cluster.Group, commits []cluster.Commit) error {
 	var offsets kadm.Offsets
 	for _, c := range commits {
-		offsets.Add(kadm.Offset{Topic: c.Topic, Partition: c.Partition, At: ends[c.TopicPartition], LeaderEpoch: -1, Metadata: c.Metadata})
+		offsets.Add(kadm.Offset{Topic: c.Topic, Partition: c.Partition, At: ends.safe(c), LeaderEpoch: -1, Metadata: c.Metadata})
 	}
 	commit := kadm.NewClient(r.Client()).CommitAllOffsets
 	if g.Type == cluster.ShareGroup {

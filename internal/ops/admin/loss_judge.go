@@ -5,6 +5,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/extension/lossreport"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/epochlog"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
@@ -19,6 +20,8 @@ type stricken struct {
 	told map[int32]lossreport.Replica
 	// foreign is set if a broker of Apache Kafka or of an earlier release has told only where its log ends.
 	foreign bool
+	// heirLog is nil unless the partition has no leader, and its heir has told its leader epochs.
+	heirLog *cluster.ReplicaLog
 }
 
 // isStricken reports whether a person may be needed. A follower that lacks records copies them from a whole leader.
@@ -51,6 +54,34 @@ func (s *stricken) heir() int32 {
 		return s.Leader
 	}
 	return s.Furthest(s.told)
+}
+
+// epochs returns what is known of the heir's log.
+func (s *stricken) epochs() epochlog.Log {
+	if s.heirLog != nil {
+		return s.heirLog.Log
+	}
+	heir := s.told[s.heir()]
+	log := epochlog.Led(heir.LastEpoch, heir.End)
+	log.Start = heir.Start
+	return log
+}
+
+// partsFrom returns the first offset at which the heir's log may differ from the lost one. If nothing bounds that, it
+// returns the heir's end and false.
+//
+// Where the epochs do not decide, the heir's high watermark does: every leader that was elected cleanly has had the
+// records below it.
+func (s *stricken) partsFrom() (offset int64, bounded bool) {
+	log := s.epochs()
+	parting := log.OfLastLeader(s.LeaderEpoch)
+	switch {
+	case parting.Decided(), s.told[s.heir()].State == lossreport.LogGone:
+		return log.End, true
+	case s.heirLog == nil:
+		return log.End, false
+	}
+	return max(parting.Same, min(s.heirLog.HighWatermark, log.End)), true
 }
 
 // awaitsCleanElection reports whether a running replica is complete, so that the controller is about to elect it.

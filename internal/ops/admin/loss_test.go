@@ -10,6 +10,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/extension/lossreport"
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/epochlog"
 )
 
 func logOf(epoch int32, end int64, lacks ...lossreport.Range) lossreport.Replica {
@@ -137,6 +138,49 @@ func TestPlanNamesOnlyTheGroupsThatWouldSkipNewRecords(t *testing.T) {
 		said := slices.Concat(p.Warnings, p.Notes)
 		if len(said) != min(len(c.says), 1) || !strings.Contains(strings.Join(said, ""), c.says) {
 			t.Errorf("%s: the plan says %q", name, said)
+		}
+	}
+}
+
+// The heir has led in epoch 0, and died with the offsets 100 to 124 in flight.
+func TestGroupsGoBackToWhereTheLogsMayPart(t *testing.T) {
+	at := cluster.TopicPartition{Topic: "t"}
+	for name, c := range map[string]struct {
+		now, commitEpoch int32
+		commit, safe     int64
+		unread           bool
+		says             string
+	}{
+		"read from a later leader":     {now: 2, commitEpoch: 1, commit: 120, safe: 100, says: "any from 100 on"},
+		"the commit names no epoch":    {now: 2, commitEpoch: -1, commit: 120, safe: 100, says: "UNDECIDED: broker 1 has the offsets 100 to 124"},
+		"read from the heir":           {now: 2, commit: 110, safe: 110},
+		"below the high watermark":     {now: 2, commitEpoch: -1, commit: 90, safe: 90},
+		"nobody has led since":         {now: 1, commitEpoch: -1, commit: 120, safe: 120, says: "any from 125 on"},
+		"an earlier unclean election":  {now: 3, commitEpoch: 2, commit: 90, safe: 90, says: "UNDECIDED: group g"},
+		"the epochs could not be read": {now: 2, commitEpoch: -1, commit: 130, safe: 125, unread: true, says: "perhaps earlier ones"},
+	} {
+		commit := cluster.Commit{TopicPartition: at, Offset: c.commit, LeaderEpoch: c.commitEpoch}
+		p := &lossPlan{Plan: &Plan{}, ends: newEnds{}, readers: lossReaders{groups: []cluster.Group{{Name: "g", Commits: []cluster.Commit{commit}}}}}
+		s := &stricken{Partition: cluster.Partition{Leader: -1, LeaderEpoch: c.now, Replicas: []int32{1}}, at: at, told: map[int32]lossreport.Replica{1: logOf(0, 125)}}
+		if !c.unread {
+			s.heirLog = &cluster.ReplicaLog{Log: epochlog.Led(0, 125), HighWatermark: 100}
+		}
+		p.add(s, nil)
+		p.conclude()
+		said := strings.Join(slices.Concat(p.Warnings, p.Rows[0]), "|")
+		if got := p.ends.safe(commit); got != c.safe || !strings.Contains(said, c.says) {
+			t.Errorf("%s: the group goes on at %d, and the plan says %s", name, got, said)
+		}
+	}
+}
+
+func TestAnElectionDoubtsOnlyAReplicaThatHasMissedALeader(t *testing.T) {
+	at := cluster.TopicPartition{Topic: "t"}
+	for now, want := range map[int32]int{1: 0, 2: 1} {
+		var p Plan
+		p.tellDoubts([]cluster.Candidate{{TopicPartition: at, LeaderEpoch: now, End: 125}}, cluster.ReplicaLogs{at: {Log: epochlog.Led(0, 125)}})
+		if len(p.Warnings) != want {
+			t.Errorf("in epoch %d: %q", now, p.Warnings)
 		}
 	}
 }

@@ -192,6 +192,13 @@ func readHeirs(ctx context.Context, t Tools, topic string, now *evidence.Evidenc
 	return t.Cluster.Heirs(ctx, topic, leaderless, up)
 }
 
+// readNextLogs reads the leader epochs of the replicas that would lead after that election.
+func readNextLogs(ctx context.Context, t Tools, topic string, r *staged.Reading) cover.Reading[cluster.ReplicaLogs] {
+	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
+	defer cancel()
+	return t.Cluster.ReplicaLogs(ctx, staged.Candidates(topic, r))
+}
+
 // withOutbox holds or releases the outbox, if the plan names one.
 func (c *Change) withOutbox(ctx context.Context, t Tools, do func(Outbox, context.Context) error) error {
 	switch {

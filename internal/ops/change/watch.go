@@ -90,6 +90,7 @@ func (w *watcher) complete(ctx context.Context, needs staged.Needs, r *staged.Re
 	}
 	if needs.Has(staged.NeedAcked) && err == nil {
 		r.Heirs, r.HeirGaps = cover.Seen(readHeirs(ctx, w.t, p.Topic, r.Now))
+		r.NextLogs, r.NextLogGaps = cover.Seen(readNextLogs(ctx, w.t, p.Topic, r))
 		r.Sent, err = acked(ctx, p, w.t, r.Now)
 	}
 	if needs.Has(staged.NeedSharedEffects) && err == nil {

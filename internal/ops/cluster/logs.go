@@ -15,6 +15,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/epochlog"
 	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
@@ -244,6 +245,11 @@ type Epoch struct {
 type EpochEnd struct {
 	Epoch int32
 	End   int64
+}
+
+// Parting tells how much the log has of what the leader of the epoch that was asked for had up to end.
+func (e EpochEnd) Parting(asked int32, end int64) epochlog.Parting {
+	return epochlog.Compare(epochlog.Led(asked, end), epochlog.Led(e.Epoch, e.End))
 }
 
 // EpochEnds reads where leader epochs end in the logs of the leaders.

@@ -10,8 +10,7 @@
 // both times is no difference, and the recovery is not complete.
 //
 // Records that a new leader does not have can be counted exactly on any Kafka. A log knows
-// where each leader epoch ends. If the epoch that led before the failure now ends below the
-// old high watermark, everything in between was committed and is gone.
+// where each leader epoch ends, and package epochlog finds from that where two logs part.
 //
 // Invariants: nothing is written to the cluster. The files contain no keys or values of
 // records. What could not be read is named in the manifest, and is never 0. The manifest is

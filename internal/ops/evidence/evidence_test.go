@@ -88,6 +88,21 @@ func TestCompare(t *testing.T) {
 		"the new leader never had the epoch": {func(_, after *Evidence) {
 			after.Partitions[0].Epochs = []EpochEnd{{9, 1500}, {-1, 1400}}
 		}, "log finding: orders/2: CUT 23: epoch 7 now ends at 1400, the high watermark was 1423\n"},
+		"the new leader has a longer end of an older epoch": {func(_, after *Evidence) {
+			after.Partitions[0].Epochs = []EpochEnd{{9, 1500}, {6, 1430}, {-1, 0}}
+		}, "log finding: orders/2: CUT 223: from offset 1200 on, it has the records of another leader; the high watermark was 1423\n"},
+		"it has one record more of an older epoch": {func(_, after *Evidence) {
+			after.Partitions[0].Epochs = []EpochEnd{{9, 1500}, {6, 1201}, {-1, 0}}
+		}, "log finding: orders/2: CUT 223: from offset 1200 on, it has the records of another leader; the high watermark was 1423\n"},
+		"an epoch without records is forgotten": {func(before, after *Evidence) {
+			before.Partitions[0].Epochs[1].End = 1423
+			after.Partitions[0].Epochs = []EpochEnd{{9, 1500}, {6, 1423}, {-1, 0}}
+		}, ""},
+		"a compaction may have removed the epoch": {func(before, after *Evidence) {
+			before.Topics[0].Settings[cleanupPolicy] = "compact"
+			after.Topics[0].Settings[cleanupPolicy] = "compact"
+			after.Partitions[0].Epochs = []EpochEnd{{9, 1500}, {6, 1430}, {-1, 0}}
+		}, "log unknown: orders/2: the leader epochs do not show whether the offsets 1200 to 1422 have the same records\n"},
 		"retention is no cut": {func(_, after *Evidence) {
 			p := &after.Partitions[0]
 			p.LogStart, p.HighWatermark, p.Epochs = boundary.At(5000), boundary.At(6000), []EpochEnd{{7, 6000}, {-1, 5000}}

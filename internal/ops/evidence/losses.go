@@ -6,33 +6,17 @@ import (
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/epochlog"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
 // logs counts the committed records that the logs do not have any more.
-//
-// Before, everything below the high watermark was committed, and written in the leader
-// epoch of that time or an older one. A new leader that has all of it begins its own epoch
-// at or above that offset. If the old epochs end lower in its log, the records in between
-// are gone, and their offsets may belong to other records now.
 func (c comparison) logs() Check {
 	k := Check{Name: "log", Good: "has everything that was committed"}
 	oldest := c.oldestCommits()
 	c.pairs(func(name string, was, is *Partition) {
-		high, known := was.HighWatermark.Get()
-		at, ok := is.EndOf(was.LeaderEpoch).Get()
-		other, reused := c.diverges(was, is)
-		switch {
-		case !known:
-			k.add(Open, "%s: the high watermark was not read before", name)
-		case reused && other < high && (!ok || other < at):
-			k.cut(high-other, "%s: CUT %d: from offset %d on, other records have the same leader epochs, as after a restored backup", name, high-other, other)
-		case !ok:
-			k.add(Open, "%s: the leader epochs were not read after", name)
-		case at < high:
-			k.cut(high-at, "%s: CUT %d: epoch %d now ends at %d, the high watermark was %d", name, high-at, was.LeaderEpoch, at, high)
-		}
+		c.countCut(&k, name, was, is)
 		start, _ := is.LogStart.Get()
 		if commit, ok := oldest[name]; ok && start > commit && is.LogStart != was.LogStart {
 			k.add(Info, "%s: its start has moved from %v to %d, past a commit of before at %d", name, was.LogStart, start, commit)
@@ -43,6 +27,38 @@ func (c comparison) logs() Check {
 	k.lacks("before", c.before.Manifest.lacking(firstRecords))
 	k.lacks("after", c.after.Manifest.lacking(firstRecords))
 	return k
+}
+
+// countCut compares what was committed of one partition with the log of its new leader.
+func (c comparison) countCut(k *Check, name string, was, is *Partition) {
+	high, known := was.HighWatermark.Get()
+	log, read := is.LeaderLog()
+	parting := epochlog.Compare(c.before.CommittedLog(was), log)
+	other, reused := c.diverges(was, is)
+	switch {
+	case !known:
+		k.add(Open, "%s: the high watermark was not read before", name)
+	case reused && other < high && (!read || other < parting.Lost):
+		k.cut(high-other, "%s: CUT %d: from offset %d on, other records have the same leader epochs, as after a restored backup", name, high-other, other)
+	case !read:
+		k.add(Open, "%s: the leader epochs were not read after", name)
+	default:
+		k.tellParting(name, parting, was.LeaderEpoch, is)
+	}
+}
+
+// tellParting adds what is lost, and what is undecided, of the log that the leader of an epoch had.
+func (c *Check) tellParting(name string, p epochlog.Parting, epoch int32, is *Partition) {
+	switch n := p.AtLeast(); {
+	case n == 0:
+	case is.EndOf(epoch) == boundary.At(p.Lost):
+		c.cut(n, "%s: CUT %d: epoch %d now ends at %d, the high watermark was %d", name, n, epoch, p.Lost, p.End)
+	default:
+		c.cut(n, "%s: CUT %d: from offset %d on, it has the records of another leader; the high watermark was %d", name, n, p.Lost, p.End)
+	}
+	if !p.Decided() {
+		c.add(Open, "%s: %s", name, p.Doubt())
+	}
 }
 
 func (c *Check) cut(n int64, format string, args ...any) {
@@ -78,7 +94,7 @@ func (c comparison) diverges(was, is *Partition) (at int64, found bool) {
 		}
 	}
 	// A replica that has copied a compacted log has other epoch ends than its source.
-	if was.LeaderEpoch != is.LeaderEpoch && strings.Contains(c.before.Topic(was.Topic).Settings[cleanupPolicy], "compact") {
+	if was.LeaderEpoch != is.LeaderEpoch && c.before.compacts(was.Topic) {
 		return at, found
 	}
 	start, _ := was.LogStart.Get()

@@ -164,6 +164,8 @@ func (c *checker) readEpochs(ctx context.Context) {
 	for i, p := range c.points {
 		if e, ok := ends[cluster.Epoch{TopicPartition: c.at(i), Epoch: p.LeaderEpoch}]; ok && e.End >= 0 {
 			c.logs[i].EpochEnd = boundary.At(e.End)
+			next, _ := p.Next.Get()
+			c.logs[i].MayPartEarlier = !e.Parting(p.LeaderEpoch, next).Decided()
 		} else if p.LeaderEpoch >= 0 {
 			c.logs[i].lacks(gaps...)
 		}

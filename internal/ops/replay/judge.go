@@ -59,6 +59,8 @@ type Log struct {
 	// EpochEnd is where the leader epoch of the position, and all older ones, end now. It is
 	// absent if the position has no epoch or the cluster does not know it.
 	EpochEnd Offset
+	// MayPartEarlier is true if the epochs do not prove the records below EpochEnd to be those of the position.
+	MayPartEarlier bool
 	// After is the first record at or after the position. Before is one below it: the one at
 	// the offset of the position's mark, if it has one. Both are nil if there is none.
 	After, Before *boundary.Mark
@@ -151,6 +153,7 @@ func Judge(p boundary.Point, takenMs int64, l Log, nowMs int64) Verdict {
 	case !ended || !started:
 		return v.unknown("an offset is not known")
 	case epochs && replaced > 0 && gone < 0 && !(isMirror && beyond > 0): // below the log start it does not matter any more
+		v.AtLeast = l.MayPartEarlier
 		return v.is(Replaced, replaced)
 	case p.Mark != nil && l.Before != nil && l.Before.Replaces(*p.Mark):
 		v.AtLeast = true
@@ -179,6 +182,8 @@ func Judge(p boundary.Point, takenMs int64, l Log, nowMs int64) Verdict {
 		return v.unknown("neither an id nor a record shows that the position is one of this very topic")
 	case gone < 0 && (!epochs && p.LeaderEpoch >= 0 || l.MarkUnread):
 		return v.unknown("the broker did not tell whether records before the position were replaced")
+	case gone < 0 && l.MayPartEarlier && p.Mark == nil:
+		return v.unknown("neither a leader epoch nor a record shows that the records before the position are the same")
 	case l.Cleanup == "":
 		return v.unknown("cleanup.policy is not known")
 	}

@@ -37,6 +37,7 @@ func TestJudge(t *testing.T) {
 		"cut by an election":       {func(_ *boundary.Point, l *Log) { l.EpochEnd = at(88) }, Replaced, at(2), Offset{}},
 		"cut, and nothing written": {func(_ *boundary.Point, l *Log) { l.End = at(89) }, BeyondEnd, at(1), Offset{}},
 		"cut, and expired since":   {func(_ *boundary.Point, l *Log) { l.EpochEnd, l.Start = at(88), at(100) }, Gone, at(10), Offset{}},
+		"the log lacks the epoch":  {func(p *boundary.Point, l *Log) { p.Mark, l.MayPartEarlier = nil, true }, Unknown, Offset{}, Offset{}},
 		"epochs not read":          {func(_ *boundary.Point, l *Log) { l.EpochEnd = Offset{} }, Unknown, Offset{}, Offset{}},
 		"end not read":             {func(_ *boundary.Point, l *Log) { l.End = Offset{} }, Unknown, Offset{}, Offset{}},
 		"settings not read":        {func(_ *boundary.Point, l *Log) { l.Cleanup = "" }, Unknown, Offset{}, Offset{}},

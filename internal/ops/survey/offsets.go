@@ -3,6 +3,7 @@ package survey
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -236,6 +237,13 @@ func readEpoch(r *line.Reading, e cluster.Epoch, epochs cover.Reading[map[cluste
 		r.Lacks(cover.Gap{Cause: gaps[0].Cause, What: "end of the commit's leader epoch", Why: gaps[0].Why})
 	case end.End >= 0:
 		r.EpochEnd = boundary.At(end.End)
+		committed, _ := r.Committed.Get()
+		if p := end.Parting(e.Epoch, committed); !p.Decided() {
+			r.Lacks(cover.Gap{
+				Cause: cover.NotRead, What: fmt.Sprintf("whether the records below offset %d are those that the group has read", p.Lost),
+				Why: fmt.Sprintf("its commit names leader epoch %d, of which the log has no record, as after an unclean election", e.Epoch),
+			})
+		}
 	}
 }
 

@@ -8,8 +8,10 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/dependents"
+	"github.com/tidemark-io/tidemark/internal/ops/epochlog"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // losing are the verdicts that stop a change without --stop-if: records are lost, or would be.
@@ -52,6 +54,9 @@ type Reading struct {
 	// Heirs are the replicas that an unclean election would name, and HeirGaps those that could not be compared.
 	Heirs    cluster.Heirs
 	HeirGaps cover.Gaps
+	// NextLogs has the leader epochs of the replicas that would lead, and NextLogGaps tells why some are missing.
+	NextLogs    cluster.ReplicaLogs
+	NextLogGaps cover.Gaps
 	// SharedEffects is true if several groups read the topic, and their effects cannot be told apart.
 	SharedEffects bool
 	// FromStart are the groups that begin a partition without a commit at its start.
@@ -85,8 +90,8 @@ func (p *Plan) stop(s *State, r *Reading) string {
 	if topic := p.replaced(s, r); topic != "" {
 		return topic + " was deleted and created again: the change is about the old topic, so abort it and plan again"
 	}
-	if n, _ := p.cut(s, r); n > p.Loss {
-		return fmt.Sprintf("CUT %d: the logs lack committed records, and %s", n, p.Allowed())
+	if n, _ := p.cut(s, r); n.atLeast > p.Loss {
+		return fmt.Sprintf("CUT %d: the logs lack committed records, and %s", n.atLeast, p.Allowed())
 	}
 	if rules.stop != nil {
 		if why := rules.stop(p, r); why != "" {
@@ -102,9 +107,20 @@ func (p *Plan) stop(s *State, r *Reading) string {
 	return p.verdict(r)
 }
 
+// cutSize bounds the number of committed records that logs have lost.
+type cutSize struct{ atLeast, atMost int64 }
+
+func (n cutSize) String() string {
+	text := words.Of(n.atMost, "committed record")
+	if n.atLeast < n.atMost {
+		return "between " + words.Count(n.atLeast) + " and " + text
+	}
+	return text
+}
+
 // cut counts the committed records that the logs have lost since the change began, and names the
-// logs that could not be compared.
-func (p *Plan) cut(s *State, r *Reading) (n int64, unread cover.Gaps) {
+// logs that could not be compared, or may have lost more than allowed.
+func (p *Plan) cut(s *State, r *Reading) (n cutSize, unread cover.Gaps) {
 	known := map[cluster.TopicPartition][]boundary.Point{}
 	for _, was := range slices.Concat(r.Before.Boundary().Points, s.Barrier.Points, s.Ends) {
 		if at := (cluster.TopicPartition{Topic: was.Topic, Partition: was.Partition}); was.Next.Present() {
@@ -115,31 +131,54 @@ func (p *Plan) cut(s *State, r *Reading) (n int64, unread cover.Gaps) {
 		known[cluster.TopicPartition{Topic: was.Topic, Partition: was.Partition}] = []boundary.Point{was}
 	}
 	leaderless := p.Kind.Rules().leaderless
+	var doubts cover.Gaps
 	for i := range r.Now.Partitions {
 		at := &r.Now.Partitions[i]
 		ends := known[at.Place()]
-		lost, compared := lacks(at, ends)
-		switch n += lost; {
+		least, widest, compared := r.lacks(at, ends)
+		n.atLeast += least
+		n.atMost += widest.AtMost()
+		switch {
 		case len(ends) == 0 && !leaderless && r.Before.Find(at.Topic, at.Partition) != nil: // an election has its prediction
 			unread = append(unread, cover.Gap{Cause: cover.NotRead, What: "the log of " + at.Place().String(), Why: "its end was not read before the switch"})
 		case !compared:
 			unread = append(unread, cover.Gap{Cause: cover.NotRead, What: "the log of " + at.Place().String(), Why: "its leader epochs were not read"})
+		case !widest.Decided():
+			doubts = append(doubts, cover.Gap{Cause: cover.NotRead, What: "the log of " + at.Place().String(), Why: widest.Doubt()})
 		}
+	}
+	if n.atMost > p.Loss {
+		unread = append(unread, doubts...)
 	}
 	return n, unread
 }
 
-// lacks returns the most that a log lacks of its earlier ends, and whether all could be compared.
-func lacks(at *evidence.Partition, ends []boundary.Point) (most int64, compared bool) {
-	compared = true
+// lacks compares a log with its earlier ends. It returns what is lost at least, and the comparison that allows for the
+// largest loss.
+func (r *Reading) lacks(at *evidence.Partition, ends []boundary.Point) (least int64, widest epochlog.Parting, compared bool) {
+	log, read := at.LeaderLog()
+	before := r.logBefore(at)
 	for _, was := range ends {
-		if lost, ok := was.Next.Minus(at.EndOf(was.LeaderEpoch)); ok {
-			most = max(most, lost)
-		} else if was.Next != boundary.At(0) {
-			compared = false
+		next, _ := was.Next.Get()
+		if !read && next > 0 {
+			return 0, epochlog.Parting{}, false
+		}
+		parting := epochlog.Compare(before.Continued(was.LeaderEpoch, next), log)
+		least = max(least, parting.AtLeast())
+		if parting.AtMost() > widest.AtMost() {
+			widest = parting
 		}
 	}
-	return most, compared
+	return least, widest, true
+}
+
+// logBefore returns what the evidence from before shows of the committed records of a partition.
+func (r *Reading) logBefore(at *evidence.Partition) epochlog.Log {
+	was := r.Before.Find(at.Topic, at.Partition)
+	if was == nil || was.TopicID != at.TopicID {
+		return epochlog.Log{}
+	}
+	return r.Before.CommittedLog(was)
 }
 
 // verdict returns the first verdict of a group that stops the change, or "". The loss that

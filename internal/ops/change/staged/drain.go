@@ -43,7 +43,7 @@ func (p *Plan) silent(_ *State, r *Reading) Decision {
 }
 
 func endOf(at *evidence.Partition) boundary.Point {
-	return boundary.Point{Topic: at.Topic, TopicID: at.TopicID, Partition: at.Partition, Next: at.HighWatermark, LeaderEpoch: at.LeaderEpoch}
+	return boundary.Point{Topic: at.Topic, TopicID: at.TopicID, Partition: at.Partition, Next: at.HighWatermark, LeaderEpoch: at.CommittedEpoch()}
 }
 
 func newest(all []evidence.Producer, topic string) int {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
-	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // Offset is a number that may be absent.
@@ -127,10 +126,10 @@ func (p *Plan) reconciled(s *State, r *Reading) Decision {
 }
 
 // missing describes a loss that is within the allowed one.
-func (p *Plan) missing(gone int64) string {
+func (p *Plan) missing(gone cutSize) string {
 	switch {
-	case gone > 0:
-		return fmt.Sprintf("the logs lack %s, and %s", words.Of(gone, "committed record"), p.Allowed())
+	case gone.atMost > 0:
+		return fmt.Sprintf("the logs lack %s, and %s", gone, p.Allowed())
 	case p.Loss > 0:
 		return "no more is missing than allowed"
 	}

@@ -1,12 +1,15 @@
 package staged
 
 import (
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
 
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/epochlog"
+	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 )
 
 // TestElectionNeverLosesMoreThanAllowed hides the senders' ledger or lines of it, and lets the
@@ -58,5 +61,45 @@ func TestThePredictionIsForTheHeirThatTheSwitchNames(t *testing.T) {
 	r.HeirGaps = cover.Gaps{{Cause: cover.Silent, What: "the logs of broker 4"}}
 	if d := Ready(p, &State{Step: Switch}, r); d.Word != Open {
 		t.Errorf("with a replica that was not compared: %s, %s", d.Word, d.Text)
+	}
+}
+
+// The leader of epoch 3 has died with records in flight from offset 100 on. That of epoch 4 has acknowledged 20 others.
+func TestAReplicaOfAnEarlierLeaderIsNotTakenForAPrefix(t *testing.T) {
+	for _, c := range []struct {
+		end, allowed  int64
+		hasEvidence   bool
+		want          Word
+		says, counted string
+	}{
+		{end: 125, want: Open, says: "or with --loss 120"},
+		{end: 101, allowed: 19, want: Open, says: "at least 19 records, from an offset between 0 and 101 on; at most 120"},
+		{end: 125, allowed: 120, want: Holds, says: "at most 120", counted: "between 0 and 120 committed records"},
+		{end: 125, hasEvidence: true, want: Halt, says: "at least 20 records, from offset 100 on; at most that many"},
+		{end: 101, allowed: 20, hasEvidence: true, want: Holds, says: "from offset 100 on", counted: "lack 20 committed records, the prediction was 20"},
+	} {
+		p := &Plan{Kind: Unclean, Topic: "orders", Loss: c.allowed}
+		r := &Reading{Before: state(), Now: state()}
+		r.Before.Partitions[0].Epochs = []evidence.EpochEnd{{Epoch: 4, End: 101}, {Epoch: 3, End: 100}}
+		if !c.hasEvidence {
+			r.Before = r.Now
+		}
+		dead(r, c.end)
+		r.NextLogs = cluster.ReplicaLogs{{Topic: "orders"}: {Log: epochlog.Led(3, c.end)}}
+		sent(p, r, 120)
+		r.Sent = cover.Of(Sent{Acked: map[int32]int64{0: 120}, Unanswered: c.end - 100})
+		d := Ready(p, &State{Step: Switch}, r)
+		if d.Word != c.want || !strings.Contains(d.Text, c.says) {
+			t.Errorf("%+v: %s: %s", c, d.Word, d.Text)
+		}
+		if c.want != Holds {
+			continue
+		}
+		r.Now = state()
+		r.Now.Partitions[0].Epochs = []evidence.EpochEnd{{Epoch: 6, End: c.end}, {Epoch: 3, End: c.end}}
+		d = p.lossCounted(&State{Predicted: d.Predicted, Reached: d.Reached}, r)
+		if !strings.Contains(d.Text, c.counted) {
+			t.Errorf("%+v: afterwards, %s: %s", c, d.Word, d.Text)
+		}
 	}
 }

@@ -7,7 +7,9 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/epochlog"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
@@ -150,6 +152,10 @@ func TestJudge(t *testing.T) {
 		{"a log was cut", Retention, Reconcile, func(_ *Plan, _ *State, r *Reading) {
 			r.Now.Partitions[0].Epochs = []evidence.EpochEnd{{Epoch: 5, End: 101}, {Epoch: 4, End: 99}}
 		}, Halt, "CUT 2"},
+		{"a log has other records of an older epoch", Retention, Reconcile, func(_ *Plan, _ *State, r *Reading) {
+			r.Before.Partitions[0].Epochs = []evidence.EpochEnd{{Epoch: 4, End: 101}, {Epoch: 3, End: 90}}
+			r.Now.Partitions[0].Epochs = []evidence.EpochEnd{{Epoch: 6, End: 110}, {Epoch: 3, End: 110}}
+		}, Halt, "CUT 11"},
 		{"records from between the first step and the switch were cut", Retention, Reconcile, func(_ *Plan, s *State, r *Reading) {
 			s.Ends = []boundary.Point{{Topic: "orders", Next: at(150), LeaderEpoch: 4}}
 			r.Now.Partitions[0].Epochs = []evidence.EpochEnd{{Epoch: 5, End: 160}, {Epoch: 4, End: 120}}
@@ -186,7 +192,7 @@ func TestJudge(t *testing.T) {
 		{"that is too much", Unclean, Check, func(p *Plan, _ *State, r *Reading) { dead(r, 81); sent(p, r, 101); p.Loss = 19 }, Halt, "plan again with --loss 20"},
 		{"an evidence is a lower bound", Unclean, Check, func(_ *Plan, _ *State, r *Reading) { dead(r, 101) }, Open, "at least 0 records, from offset 101 on; nobody knows"},
 		{"a lower bound can be too much", Unclean, Check, func(_ *Plan, _ *State, r *Reading) { dead(r, 81) }, Halt, "at least 20 records"},
-		{"the ledger is older than the log", Unclean, Check, func(p *Plan, _ *State, r *Reading) { dead(r, 101); sent(p, r, 50) }, Open, "old or a sender is missing"},
+		{"the ledger is older than the log", Unclean, Check, func(p *Plan, _ *State, r *Reading) { dead(r, 101); sent(p, r, 50) }, Open, "old or a producer is missing"},
 		{"the replica has all that was sent", Unclean, Check, func(p *Plan, _ *State, r *Reading) { dead(r, 101); sent(p, r, 101) }, Holds, "at most that many"},
 		{"a lower bound is reported as one", Unclean, Reconcile, func(p *Plan, s *State, _ *Reading) {
 			p.Loss, s.Predicted, s.AtLeast, s.Reached = AnyLoss, at(0), true, []boundary.Point{{Topic: "orders", Next: at(101), LeaderEpoch: 4}}
@@ -355,6 +361,8 @@ func dead(r *Reading, end int64) {
 	p := &r.Now.Partitions[0]
 	p.Leader, p.ISR, p.Offline, p.HighWatermark, p.Epochs = -1, []int32{1}, []int32{1}, Offset{}, nil
 	p.Ends = []evidence.ReplicaEnd{{Replica: 2, LogEnd: end}, {Replica: 3, LogEnd: end + 5}}
+	p.LeaderEpoch = 5
+	r.NextLogs = cluster.ReplicaLogs{p.Place(): {Log: epochlog.Led(4, end)}}
 }
 
 func TestElectFollowsKafka(t *testing.T) {
