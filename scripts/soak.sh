@@ -92,6 +92,7 @@ part_fuzz() {
 }
 
 part_faults() {
+  step "the series of a cluster" slow ./tidemarktest -run '^TestSeries'
   step "a small node whose memory is full" slow -v -timeout 30m ./test/faults -run '^TestASmallNodeStaysWithinItsMemory'
   for ((i = 1; i <= rounds; i++)); do
     step "faults, round $i of $rounds" $GO test -count=1 -timeout 30m ./test/faults

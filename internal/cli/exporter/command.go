@@ -14,6 +14,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/lines"
 	"github.com/tidemark-io/tidemark/internal/cli/listen"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/recorder"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 )
 
@@ -23,6 +24,7 @@ type options struct {
 	groups  string
 	cluster string
 	share   time.Duration
+	history string
 }
 
 // Command returns the exporter command.
@@ -48,6 +50,7 @@ func Command(a *app.App) *cobra.Command {
 	cmd.Flags().StringVar(&o.groups, "groups", "", "only groups whose name this `REGEXP` matches")
 	cmd.Flags().StringVar(&o.cluster, "cluster", "", "put a label cluster with this `NAME` on every series, for one Prometheus that reads several clusters")
 	cmd.Flags().DurationVar(&o.share, "share", 2*time.Second, "scrapes within this time share one reading of the cluster")
+	cmd.Flags().StringVar(&o.history, "history-dir", "", "record Apache Kafka in this `DIR`, for \"tidemark history\"")
 	return cmd
 }
 
@@ -80,6 +83,10 @@ func run(ctx context.Context, a *app.App, o options) error {
 	}
 	if listener.Open() {
 		a.Note("note: other machines can read the names and offsets of all groups here; --tls-client-ca lets only some in")
+	}
+	if o.history != "" {
+		stop := recorder.New(from, recorder.Options{Dir: o.history, Groups: pattern.MatchString, Note: a.Note}).Start(ctx)
+		defer stop()
 	}
 	return listener.ServeMetrics(ctx, metrics, a.Timeout)
 }

@@ -63,6 +63,7 @@ type BrokerDeps struct {
 	Authorizer    *Authorizer
 	Exposure      Exposure
 	History       *chronicle.Chronicle
+	Series        Series
 	ClientMetrics *ClientMetrics // nil without client.telemetry.enable
 	Voters        Voters
 	NowMs         func() int64

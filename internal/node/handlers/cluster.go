@@ -50,6 +50,7 @@ func (b *Broker) describeCluster(ctx context.Context, r *network.Request, req *k
 	b.d.ClientMetrics.answer(b.dispatcher.caller(r), req, resp)
 	b.tellExposure(ctx, r, req, resp)
 	b.tellBackups(r, req, resp)
+	b.tellSeries(ctx, r, req, resp)
 	b.tellHistory(ctx, r, req, resp)
 	return resp
 }

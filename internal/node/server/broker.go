@@ -57,6 +57,7 @@ type brokerRole struct {
 	transactions *txnservice.Service
 	shares       shares
 	schemas      schemas
+	series       handlers.Series
 
 	clientMetrics *handlers.ClientMetrics // nil without client.telemetry.enable
 
@@ -274,6 +275,7 @@ func (b *brokerRole) serveClients(ctx context.Context) error {
 	if err := b.awaitOrDie(ctx, "the first metadata", b.seeingItself(ctx, func(br *image.Broker) bool { return !br.Fenced })); err != nil {
 		return err
 	}
+	b.keepSeries()
 	b.shares.creator.Store(handlers.NewBroker(b.deps()))
 	b.brokerAPIs.Handler = b.shares.creator.Load()
 	if b.schemas.serve != nil {
@@ -348,6 +350,7 @@ func (b *brokerRole) deps() handlers.BrokerDeps {
 		Queues:        b.shares.queues,
 		Schemas:       b.schemas.service,
 		Backups:       b.backups,
+		Series:        b.series,
 		Quotas:        b.quotas,
 		Authorizer:    b.authorizer,
 		Voters:        voters{b.base},

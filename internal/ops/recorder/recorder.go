@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -70,6 +71,17 @@ func (r *Recorder) Events(ctx context.Context, q history.Query) (cover.Reading[p
 // Series implements past.Source.
 func (r *Recorder) Series(ctx context.Context, q series.Question) (cover.Reading[[]series.Series], error) {
 	return r.source().Series(ctx, q)
+}
+
+// Start calls Run in the background. stop ends it, and waits until the files are written.
+func (r *Recorder) Start(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { r.Run(ctx) })
+	return func() {
+		cancel()
+		running.Wait()
+	}
 }
 
 // Run records until ctx ends, or the nodes keep a history themselves.

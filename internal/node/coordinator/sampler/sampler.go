@@ -48,7 +48,7 @@ func (s *Sampler) Run(ctx context.Context) {
 		topics := s.Replicas.Ends()
 		groups := s.sampleGroups(ctx, nowMs, all)
 		if ctx.Err() != nil {
-			return
+			break
 		}
 		affordableMs := s.Keeper.Round(nowMs, append(topics, groups...))
 		if !all { // groups that rest do not slow the others down

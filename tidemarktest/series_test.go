@@ -1,0 +1,109 @@
+package tidemarktest_test
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/tidemark-io/tidemark/internal/extension/series"
+	"github.com/tidemark-io/tidemark/internal/extension/series/keeper"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/past"
+	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/tidemarktest"
+)
+
+func clientAs(t *testing.T, c *tidemarktest.Cluster, user string, opts ...kgo.Opt) *kgo.Client {
+	login := kgo.SASL(scram.Auth{User: user, Pass: "secret"}.AsSha256Mechanism())
+	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(c.Addrs()...), login)...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(cl.Close)
+	return cl
+}
+
+// awaitSeries waits until all points together have these counts, and the last one this lag.
+func awaitSeries(t *testing.T, cl *kgo.Client, q series.Question, want string) {
+	t.Helper()
+	testkit.Await(t, want, func(ctx context.Context) error {
+		reading, err := past.Nodes(cluster.New(cl, 0)).Series(ctx, q)
+		list, gaps := cover.Seen(reading)
+		sum := series.Point{Lag: series.Unknown}
+		for _, p := range past.Total(list).Points {
+			sum.In += max(0, p.In)
+			sum.Read += max(0, p.Read)
+			sum.Committed += max(0, p.Committed)
+			sum.Lag = p.Lag
+		}
+		if got := fmt.Sprintf("in %d, read %d, committed %d, lag %d, gaps %d", sum.In, sum.Read, sum.Committed, sum.Lag, len(gaps)); got != want {
+			return fmt.Errorf("%s in %+v, without %v: %v", got, list, gaps, err)
+		}
+		return nil
+	})
+}
+
+func TestSeriesSurviveANewCoordinatorAndRestartsAndObeyACLs(t *testing.T) {
+	testkit.NeedSoak(t) // it waits for samples
+	c := tidemarktest.Start(t, tidemarktest.Options{
+		Nodes: 3, Topics: []tidemarktest.Topic{{Name: "orders", Partitions: 3}},
+		Users:    map[string]string{"admin": "secret", "guest": "secret"},
+		Settings: map[string]string{"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:admin"},
+	})
+	admin := clientAs(t, c, "admin", kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	member := clientAs(t, c, "admin", kgo.ClientID("billing"), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
+	work := func(records int32, commit bool) {
+		for i := range records {
+			if err := admin.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Partition: i % 3}).FirstErr(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for records > 0 {
+			records -= int32(member.PollFetches(t.Context()).NumRecords())
+		}
+		if commit {
+			testkit.Await(t, "a commit", member.CommitUncommittedOffsets)
+		}
+	}
+	ofGroup := series.Question{Groups: []string{"billing"}}
+	// sampled waits for a point that begins from now on, and returns the question for the time since.
+	sampled := func(want string) series.Question {
+		q := ofGroup
+		q.FromMs = (time.Now().UnixMilli()/keeper.IntervalMs + 1) * keeper.IntervalMs
+		awaitSeries(t, admin, q, want)
+		return q
+	}
+	work(3, true)
+	ofGroup = sampled("in 0, read 0, committed 0, lag 0, gaps 0")
+	work(9, true)
+	work(6, false)
+	awaitSeries(t, admin, ofGroup, "in 15, read 15, committed 9, lag 6, gaps 0")
+
+	coordinator := kadm.NewClient(admin).FindGroupCoordinators(t.Context(), "billing")["billing"].NodeID
+	c.Stop(coordinator)
+	sampled("in 0, read 0, committed 0, lag 6, gaps 1")
+	work(3, true)
+	sampled("in 0, read 0, committed 0, lag 0, gaps 1")
+	c.Restart(coordinator)
+	for _, node := range []int32{1, 2, 3} {
+		c.Stop(node)
+		c.Restart(node)
+	}
+	awaitSeries(t, admin, ofGroup, "in 18, read 18, committed 18, lag 0, gaps 0")
+	awaitSeries(t, admin, series.Question{}, "in 21, read 0, committed 0, lag -1, gaps 0")
+
+	guest := clientAs(t, c, "guest")
+	awaitSeries(t, guest, series.Question{}, "in 0, read 0, committed 0, lag -1, gaps 0")
+	describe := kadm.NewACLs().Allow("User:guest").Topics("orders").Operations(kadm.OpDescribe).ResourcePatternType(kadm.ACLPatternLiteral)
+	if _, err := kadm.NewClient(admin).CreateACLs(t.Context(), describe); err != nil {
+		t.Fatal(err)
+	}
+	awaitSeries(t, guest, series.Question{}, "in 21, read 0, committed 0, lag -1, gaps 0")
+	awaitSeries(t, guest, ofGroup, "in 0, read 0, committed 0, lag -1, gaps 1")
+}
