@@ -11,6 +11,13 @@ groups:
         annotations:
           summary: "{{ $labels.topic }}/{{ $labels.partition }} has no leader"
           description: "Nobody can write to it or read from it. `tidemark topic describe {{ $labels.topic }}` names its replicas; start one of their brokers."
+      # last_over_time bridges a restart of the nodes.
+      - alert: RecordsLost
+        expr: max by (cluster) (last_over_time(tidemark_unacknowledged_losses[15m])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "records are lost, or an unclean election may have lost some"
+          description: "`tidemark history` says when and which. This alert stays until somebody runs `tidemark history acknowledge`."
       # Nodes of older releases have only the second series.
       - alert: DataDirectoryOffline
         expr: tidemark_data_directory_offline == 1 or on (cluster, instance) increase(tidemark_fsync_errors_total[10m]) > 0

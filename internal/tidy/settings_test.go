@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/tidemark-io/tidemark/internal/extension/backupreport"
+	"github.com/tidemark-io/tidemark/internal/extension/history"
 	"github.com/tidemark-io/tidemark/internal/extension/lineage"
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/security/tlsconf"
@@ -47,7 +48,8 @@ func settingsRead(t *testing.T) map[string]bool {
 		t.Fatal(err)
 	}
 	c.read[lineage.Setting] = slices.ContainsFunc(files, readsLineage)
-	c.read[backupreport.OwnerSetting] = slices.ContainsFunc(files, readsOwners)
+	c.read[backupreport.OwnerSetting] = slices.ContainsFunc(files, readsFromMetadata("backupreport.OwnerSetting"))
+	c.read[history.AcknowledgedSetting] = slices.ContainsFunc(files, readsFromMetadata("history.AcknowledgedSetting"))
 	for _, key := range tlsconf.ServerKeys {
 		c.read[key] = true
 	}
@@ -73,14 +75,16 @@ func readsLineage(f *file) (found bool) {
 	return found
 }
 
-// readsOwners reports whether a file looks up the owners of the restore points. They count only if the metadata has them.
-func readsOwners(f *file) (found bool) {
-	ast.Inspect(f.tree, func(n ast.Node) bool {
-		call, ok := n.(*ast.CallExpr)
-		found = found || ok && types.ExprString(call) == `im.Configs.Value(image.ResourceBroker, "", backupreport.OwnerSetting)`
-		return !found
-	})
-	return found && !f.test
+// readsFromMetadata finds a file that looks up a setting which counts only if the metadata has it.
+func readsFromMetadata(constant string) func(*file) bool {
+	return func(f *file) (found bool) {
+		ast.Inspect(f.tree, func(n ast.Node) bool {
+			call, ok := n.(*ast.CallExpr)
+			found = found || ok && types.ExprString(call) == `im.Configs.Value(image.ResourceBroker, "", `+constant+")"
+			return !found
+		})
+		return found && !f.test
+	}
 }
 
 // checker finds out which settings code reads. It knows the types of this module only:

@@ -35,6 +35,7 @@ var table = []Format{
 	{Name: "HighestSchemaIDs", Where: "the settings `schema.registry.highest.id.*` of broker -1"},
 	{Name: "BackupOwner", Where: "the setting `backup.owner.ids` of all brokers"},
 	{Name: "RestoreHold", Where: "the setting `restore.hold` of all brokers"},
+	{Name: "AcknowledgedLosses", Where: "the setting `history.acknowledged.losses` of all brokers"},
 	{Name: "PointNotes", Where: "the setting `point.notes` of broker -1, in a restore point"},
 	{Name: "FirstProducerID", Where: "the setting `restore.first.producer.id` of broker -1"},
 

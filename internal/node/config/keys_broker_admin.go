@@ -1,6 +1,7 @@
 package config
 
-// brokerAdminRows are the broker settings of the logins and of HTTPS on the admin listener and the schema registry.
+// brokerAdminRows are the broker settings of the logins and of HTTPS on the admin listener and the schema registry,
+// and of what the console shows.
 var brokerAdminRows = []row{
 	{"admin.console.connect", TypePassword, null, readOnly | ours, into("Admin.Connect", as(SplitList)), webAddresses, "Addresses of the workers of a Kafka Connect cluster, separated by commas, whose connectors the console shows. Write http://USER:PASSWORD@HOST:PORT if it needs basic authentication. The value may contain a password, so it is never shown."},
 	{"admin.console.mask", TypeList, "", readOnly | ours, into("Admin.Masks"), listOf(true), "Rules for what the console hides of records, such as orders:value.card or header.authorization. With a wrong rule the console serves no page."},
@@ -15,5 +16,6 @@ var brokerAdminRows = []row{
 	{"admin.ssl.keystore.password", TypePassword, null, readOnly | ours | ofEachNode, byName, free, "The password of admin.ssl.keystore.location."},
 	{"admin.ssl.keystore.type", TypeString, "PEM", readOnly | ours | ofEachNode, byName, free, "The format of admin.ssl.keystore.location: PEM, PKCS12 or JKS."},
 	{"admin.ssl.listener", TypeString, null, readOnly | ours | ofEachNode, byName, free, "A listener with TLS whose certificate admin.listener uses for HTTPS. If it has the protocol SSL and asks for client certificates, those count as a login here too."},
+	{"history.acknowledged.losses", TypeList, "", clusterWide | ours | ofCluster, byName, free, "The ids of the losses that somebody has acknowledged, with the command history acknowledge or in the console. Without it, all losses that the nodes remember raise the alert again."},
 	{"schema.registry.listener", TypeString, "none", readOnly | ours, into("RegistryListener", unlessNone), adminAddress, "HOST:PORT on which a broker serves a schema registry with Confluent's REST API. Give it to all brokers. TLS and logins are those of admin.listener. Port 0 picks a free one; none opens no port."},
 }

@@ -31,6 +31,7 @@ func (b *Broker) tellHistory(ctx context.Context, r *network.Request, req *kmsg.
 		a.Error = fmt.Sprintf("node %d is no controller", *q.Controller)
 	}
 	a.Controllers = voters
+	a.Acknowledged = AcknowledgedLosses(b.d.Image())
 	b.dispatcher.caller(r).restrictHistory(&a)
 	a.AddTo(resp)
 }
@@ -49,7 +50,9 @@ func (c *Controller) tellHistory(ctx context.Context, r *network.Request, req *k
 }
 
 func ownHistory(ctx context.Context, c *chronicle.Chronicle, q *history.Query) history.Answer {
+	losses := c.Losses() // first, so that the answer has all of them that are stored
 	a, err := c.Answer(ctx, q)
+	addUnstoredLosses(&a, q, losses)
 	if err != nil {
 		a.Error = "its history was not read in time"
 	}

@@ -41,6 +41,7 @@ func (b *brokerRole) offlineDirectories() map[string]bool {
 // end, and an alert needs tidemark_controller_active to see that.
 func (s *base) collectQuorumMetrics(context.Context) error {
 	s.metrics.CollectMetadata(s.metadataSample)
+	s.metrics.CollectLosses(s.countOpenLosses)
 	return nil
 }
 

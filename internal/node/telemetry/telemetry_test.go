@@ -112,6 +112,7 @@ func filled() *Registry {
 	)
 	r.CollectMirrorCommits(func() []MirrorCommitsSample { return []MirrorCommitsSample{{Source: "old", Topic: "orders"}} })
 	r.CollectDifferences(func() int { return 0 })
+	r.CollectLosses(func() (int, bool) { return 1, true })
 	r.CollectDataDirectories(func() map[string]bool { return map[string]bool{"/data": false} })
 	r.CollectController(func() ControllerSample { return ControllerSample{Topics: 2, Partitions: 3, Offline: 1} })
 	r.CollectBackups(func() (BackupSample, bool) { return BackupSample{Takes: true}, true })

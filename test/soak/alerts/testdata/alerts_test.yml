@@ -329,6 +329,14 @@ tests:
       - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="TieredReadsFail"}', value: 1}]}
   - interval: 1m
     input_series:
+      - {series: 'tidemark_unacknowledged_losses{instance="a"}', values: 0 1x600 stale _x9 1x10 0x5}
+      - {series: 'tidemark_unacknowledged_losses{instance="b"}', values: 0 1x600 stale}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 0m, exp_samples: []}
+      - {expr: *firing, eval_time: 610m, exp_samples: [{labels: '{alertname="RecordsLost"}', value: 1}]}
+      - {expr: *firing, eval_time: 626m, exp_samples: []}
+  - interval: 1m
+    input_series:
       - {series: 'tidemark_restore_hold{instance="a"}', values: 1x370}
     promql_expr_test:
       - {expr: *firing, eval_time: 5h, exp_samples: []}
