@@ -27,7 +27,7 @@ var helpGroups = []struct{ title, commands string }{
 	{"To develop and test an application", "with schema push outbox connect drill bench"},
 	{"To run a cluster", "cluster config change disk mirror remote backup"},
 	{"To control access", "user acl quota security"},
-	{"To find out what an outage has done", "evidence reconcile quarantine log support"},
+	{"To find out what an outage has done", "history evidence reconcile quarantine log support"},
 	{"To set up this program", "context completion version"},
 }
 

@@ -24,6 +24,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/evidence"
 	"github.com/tidemark-io/tidemark/internal/cli/exporter"
 	"github.com/tidemark-io/tidemark/internal/cli/group"
+	"github.com/tidemark-io/tidemark/internal/cli/history"
 	"github.com/tidemark-io/tidemark/internal/cli/lines"
 	"github.com/tidemark-io/tidemark/internal/cli/logdump"
 	"github.com/tidemark-io/tidemark/internal/cli/mirror"
@@ -137,5 +138,6 @@ func addTools(root *cobra.Command, a *app.App, node serve.Node) {
 	root.AddCommand(contextcmd.Command(a), quota.Command(a))
 	root.AddCommand(push.Command(a), outbox.Command(a))
 	root.AddCommand(schema.Command(a), connect.Command(a), mirror.Command(a), remote.Command(a))
+	root.AddCommand(history.Command(a))
 	root.AddCommand(backup.Command(a, serve.RestoreCommand(a, node)))
 }

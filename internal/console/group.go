@@ -32,6 +32,7 @@ type groupPage struct {
 
 	// Unseen is what could not be read.
 	Unseen cover.Gaps
+	Past   glance
 
 	Topics      []string
 	View        groups.View
@@ -107,6 +108,7 @@ func (v *viewer) group(r *http.Request) (page, error) {
 	if left, ok := g.Left(); ok {
 		d.Left = words.Time(left)
 	}
+	d.Past = v.glanceAt(r, name)
 	d.Unseen = g.Verdict().Gaps()
 	d.All = d.All || !g.IsQueue() && len(g.Lines) <= fewPartitions
 	d.rows(r, slices.Clone(g.Lines))

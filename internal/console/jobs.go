@@ -13,7 +13,7 @@ const (
 	maxRunning  = 16
 	maxJobs     = 200
 	jobTimeout  = 30 * time.Second
-	jobFresh    = 2 * time.Second  // how long a finished result is shown again
+	jobFresh    = 2 * time.Second  // how long most results are shown again
 	jobKeep     = 30 * time.Second // how long it is shown while a newer one is being made
 	jobAbandons = 10 * time.Second // a job that nobody has asked for since then ends
 )
@@ -21,8 +21,9 @@ const (
 // jobs runs the readings that may take longer than a page should wait. A page starts a
 // job, or finds it by its key when it asks again.
 type jobs struct {
-	ctx  context.Context
-	stop context.CancelFunc
+	ctx   context.Context
+	stop  context.CancelFunc
+	fresh time.Duration // how long a finished result is shown again
 
 	mu    sync.Mutex
 	known map[string]*job
@@ -40,9 +41,9 @@ type job struct {
 	shown bool      // a page has got the final result, or the job was abandoned
 }
 
-func newJobs() *jobs {
+func newJobs(fresh time.Duration) *jobs {
 	ctx, cancel := context.WithCancel(context.Background())
-	return &jobs{ctx: ctx, stop: cancel, known: map[string]*job{}}
+	return &jobs{ctx: ctx, stop: cancel, fresh: fresh, known: map[string]*job{}}
 }
 
 // forget drops all finished results, because somebody has changed the cluster.
@@ -98,7 +99,7 @@ func (j *jobs) start(key string, run func(context.Context, func(any)) (any, erro
 	}
 	last := j.known[key]
 	// A page that asks seldom must get a result too, and not always start the next job.
-	if last != nil && (last.ended.IsZero() || !last.shown || now.Sub(last.ended) < jobFresh) {
+	if last != nil && (last.ended.IsZero() || !last.shown || now.Sub(last.ended) < j.fresh) {
 		last.asked = now
 		return last, nil
 	}

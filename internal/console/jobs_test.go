@@ -9,7 +9,7 @@ import (
 
 func TestPageThatAsksSeldomGetsTheResultOfASlowJob(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		j := newJobs()
+		j := newJobs(jobFresh)
 		defer j.stop()
 		for i, want := range []bool{true, false, true, false} {
 			_, running, err := later(j, "key", func(context.Context, func(int)) (int, error) {

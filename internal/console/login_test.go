@@ -221,6 +221,8 @@ var probes = map[string][]probe{
 	"GET /groups":             {{"/groups", "@-group"}},
 	"GET /group":              {{"/group?name=@-group", "@-topic"}},
 	"GET /why":                {{"/why?group=@-group&topic=@-topic&partition=0", "The record at offset"}},
+	"GET /history":            {{"/history", "Logged in as @"}},
+	"POST /change/losses":     {{"/change/losses", "Logged in as @"}}, // with losses: history_test.go
 	"GET /cluster":            {{"/cluster", "Logged in as @"}},
 	"GET /clients":            {{"/clients", "Logged in as @"}},
 	"GET /quarantine":         {{"/quarantine", "@-held"}, {"/quarantine?name=@-quarantine", "@-held"}},

@@ -7,6 +7,7 @@ type tab struct{ Nav, Path, Title string }
 func (f frame) Parts() []tab {
 	parts := []tab{
 		{"overview", "/", "Overview"},
+		{"history", "/history", "History"},
 		{"topics", "/topics", "Topics"},
 		{"groups", "/groups", "Groups"},
 		{"schemas", "/schemas", "Schemas"},

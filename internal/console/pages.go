@@ -12,7 +12,7 @@ import (
 )
 
 // overview shows whether everything is all right.
-func (v *viewer) overview(*http.Request) (page, error) {
+func (v *viewer) overview(r *http.Request) (page, error) {
 	s := v.watcher.Latest()
 	d := struct {
 		Headline   string
@@ -32,7 +32,8 @@ func (v *viewer) overview(*http.Request) (page, error) {
 		AllBehind  int // groups with something left to commit that are not up to date
 		Size       int64
 		Rate       float64
-	}{Findings: s.Findings(), Size: -1}
+		Past       glance
+	}{Past: v.glanceAt(r, ""), Findings: s.Findings(), Size: -1}
 	d.Headline, d.Level = headline(s.Verdict(d.Findings), d.Findings)
 	d.Whole = len(s.Verdict(d.Findings).Gaps()) == 0
 	d.Forbidden = s.Verdict(d.Findings).Gaps().Forbidden()

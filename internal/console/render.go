@@ -111,7 +111,6 @@ var functions = template.FuncMap{
 	"summary": func(l line.Line) line.Summary { return l.Summary() },
 	"rate":    words.Rate,
 	"took":    words.Time,
-	"curve":   curve,
 	"link":    link,
 	"utc":     utc,
 	"iso":     func(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") },
@@ -276,35 +275,4 @@ func assets(w http.ResponseWriter, r *http.Request, _ visitor) {
 	}
 	w.Header().Set("Cache-Control", "no-cache")
 	http.FileServerFS(files).ServeHTTP(w, r)
-}
-
-// curve returns the points of a line that shows values from left to right in a box of 100 by
-// 24, for the points attribute of an SVG polyline.
-func curve(values any) string {
-	var v []float64
-	switch values := values.(type) {
-	case []float32:
-		for _, f := range values {
-			v = append(v, float64(f))
-		}
-	case []int64:
-		for _, n := range values {
-			v = append(v, float64(n))
-		}
-	}
-	if len(v) < 2 {
-		return ""
-	}
-	most := 0.0
-	for _, f := range v {
-		most = max(most, f)
-	}
-	if most == 0 {
-		most = 1
-	}
-	var b strings.Builder
-	for i, f := range v {
-		fmt.Fprintf(&b, "%.1f,%.1f ", 100*float64(i)/float64(len(v)-1), 22-20*f/most)
-	}
-	return strings.TrimSpace(b.String())
 }

@@ -17,6 +17,7 @@ func (c *Console) routes() []route {
 	routes := []route{
 		{pattern: "GET /assets/", public: true, handle: assets},
 		{pattern: "GET /{$}", handle: c.page((*viewer).overview)},
+		{pattern: "GET /history", handle: c.page((*viewer).history)},
 		{pattern: "GET /topics", handle: c.page((*viewer).topics)},
 		{pattern: "GET /topic", handle: c.page((*viewer).topic)},
 		{pattern: "GET /messages", handle: c.page((*viewer).messages)},
@@ -30,6 +31,7 @@ func (c *Console) routes() []route {
 		{pattern: "GET /quarantine", handle: c.page((*viewer).quarantine)},
 		{pattern: "GET /compare", handle: c.page((*viewer).compare)},
 		{pattern: "GET /", handle: c.page(func(*viewer, *http.Request) (page, error) { return page{}, errNotFound })},
+		{pattern: "POST /change/losses", handle: c.change("history", (*viewer).acknowledgeLosses)},
 		{pattern: "POST /change/setting", handle: c.change("topics", (*viewer).changeSetting)},
 		{pattern: "POST /change/offsets", handle: c.change("groups", (*viewer).resetOffsets)},
 		{pattern: "POST /change/quarantine", handle: c.change("quarantine", (*viewer).sendBack)},

@@ -11,6 +11,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/connect"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/mask"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
+	"github.com/tidemark-io/tidemark/internal/ops/past"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
 )
 
@@ -26,6 +27,8 @@ type viewer struct {
 	watcher *watch.Watcher
 	decoder *payload.Decoder
 	jobs    *jobs
+	glances *jobs // the charts of pages about the present
+	past    past.Source
 
 	// These are the same for all principals. With a login, need guards the last two.
 	loggedIn   bool
@@ -36,9 +39,10 @@ type viewer struct {
 
 func newViewer(client *kgo.Client, registry *sr.Client, o Options) *viewer {
 	o.Watch.Lines.HideErrors = !o.Masks.Empty()
+	reader := cluster.New(client, o.Watch.Timeout)
 	return &viewer{
-		client: client, timeout: o.Watch.Timeout, reader: cluster.New(client, o.Watch.Timeout), watcher: watch.New(client, o.Watch),
-		decoder: payload.New(registry), jobs: newJobs(),
+		client: client, timeout: o.Watch.Timeout, reader: reader, watcher: watch.New(client, o.Watch),
+		decoder: payload.New(registry), jobs: newJobs(jobFresh), glances: newJobs(refreshHistory), past: past.Nodes(reader),
 		loggedIn: o.Login != nil, masks: o.Masks, connect: o.Connect, changeDirs: o.ChangeDirs,
 	}
 }
@@ -46,5 +50,6 @@ func newViewer(client *kgo.Client, registry *sr.Client, o Options) *viewer {
 // run reads the cluster until ctx ends.
 func (v *viewer) run(ctx context.Context) {
 	defer v.jobs.stop()
+	defer v.glances.stop()
 	v.watcher.Run(ctx)
 }

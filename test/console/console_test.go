@@ -113,6 +113,7 @@ func pages(t *testing.T, _ *scene, tab *tab) {
 		{"/group?name=shipping", []string{"shipping-1", "Partitions", "cooperative-sticky"}},
 		{"/why?group=shipping&topic=orders&partition=0", []string{"What would move it", "Would more members help?", "Sample: "}},
 		{"/cluster", []string{"Broker 1", "Metadata quorum", "leader"}},
+		{"/history?since=15m", []string{"History of the cluster", "Records per second", "What happened"}},
 		{"/nope", []string{"There is no such page"}},
 	} {
 		tab.scheme("light")

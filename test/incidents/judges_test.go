@@ -58,6 +58,7 @@ var judgedElsewhere = map[string]string{
 	"drill/command.go":     "it judges a rehearsal with clients of its own: drill_test.go in this package",
 	"exporter/command.go":  "TestAHiddenPartNeverGivesAFalsePass in test/views",
 	"group/check.go":       "TestAHiddenGroupTellsNothingOfItsRebalances in test/groups, and migration_test.go in internal/ops/groups",
+	"history/command.go":   "TestABadNightIsToldInOrderWithItsCosts in test/console",
 	"logdump/command.go":   "it reads files, and no cluster",
 	"mirror/check.go":      "TestMirrorCommandsPassAHealthyMirrorAndNeverOneThatIsHidden in this package",
 	"mirror/skip.go":       "the same",

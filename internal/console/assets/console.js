@@ -16,6 +16,9 @@ function zoneOf(d) {
   return `${west > 0 ? "-" : "+"}${two(Math.floor(Math.abs(west) / 60))}:${two(Math.abs(west) % 60)}`;
 }
 
+// The server labels the axes of charts, and needs the zone for that.
+document.cookie = `zone=${new Date().getTimezoneOffset()}; path=/; max-age=31536000; samesite=strict`;
+
 function localize(root) {
   for (const t of root.querySelectorAll("time[datetime]")) {
     if (t.closest("#age")) continue;
@@ -163,7 +166,7 @@ theme.addEventListener("click", () => {
 // --- keys -------------------------------------------------------------------------------
 
 const keys = $("#keys");
-const places = { o: "/", t: "/topics", g: "/groups", c: "/cluster", q: "/quarantine", s: "/schemas", m: "/mirrors", k: "/connectors" };
+const places = { o: "/", t: "/topics", g: "/groups", c: "/cluster", q: "/quarantine", s: "/schemas", m: "/mirrors", k: "/connectors", h: "/history" };
 const buttons = { p: "#pause", d: "#theme", l: "#live", a: '.top a[href$="/acls"]' };
 $("#help").hidden = false;
 $("#help").addEventListener("click", () => keys.showModal());

@@ -2,51 +2,27 @@ package watch
 
 import (
 	"math"
-	"slices"
 	"time"
 )
 
-const (
-	// history is how many earlier values a snapshot keeps for a curve.
-	history = 40
-	// smoothing is the time over which rates are averaged.
-	smoothing = 15 * time.Second
-)
+// smoothing is the time over which rates are averaged.
+const smoothing = 15 * time.Second
 
-// compare adds what can only be computed from two readings: the rates of the topics, and the
-// curves. prev is nil for the first reading.
+// compare adds what can only be computed from two readings: the rates of the topics.
+// prev is nil for the first reading.
 func (s *Snapshot) compare(prev *Snapshot) {
 	if prev == nil || prev.At.IsZero() {
 		prev = &Snapshot{At: s.At}
 	}
 	elapsed := s.At.Sub(prev.At)
 	s.watched = prev.watched + elapsed
-	drawn := s.watched >= time.Second // the first two readings follow each other at once
-	s.Rated = drawn
-	total := 0.0
+	s.Rated = s.watched >= time.Second // the first two readings follow each other at once
 	for i := range s.Topics {
 		t := &s.Topics[i]
 		if old := prev.Topic(t.Name); old != nil && old.ID == t.ID && t.Err == "" && old.Err == "" && !t.Partial && !old.Partial {
-			t.Rate, t.Rates = smooth(old.Rate, t.ends-old.ends, elapsed, s.watched), old.Rates
+			t.Rate = smooth(old.Rate, t.ends-old.ends, elapsed, s.watched)
 		}
-		t.Rated = drawn && prev.Topic(t.Name) != nil
-		if drawn {
-			t.Rates = next(t.Rates, float32(t.Rate))
-		}
-		if !t.Internal {
-			total += t.Rate
-		}
-	}
-	if drawn {
-		s.Rates = next(prev.Rates, float32(total))
-	}
-	for i := range s.Groups {
-		g := &s.Groups[i]
-		old := prev.Group(g.Name)
-		if old == nil {
-			old = &Group{}
-		}
-		g.Behinds = next(old.Behinds, g.Behind)
+		t.Rated = s.Rated && prev.Topic(t.Name) != nil
 	}
 }
 
@@ -62,10 +38,4 @@ func smooth(old float64, n int64, elapsed, watched time.Duration) float64 {
 		return 0
 	}
 	return rate
-}
-
-// next appends a value to a copy of a curve, without its oldest value if it is full.
-func next[T any](curve []T, v T) []T {
-	from := max(0, len(curve)-history+1)
-	return append(slices.Clone(curve[from:]), v)
 }

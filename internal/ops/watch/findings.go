@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
@@ -13,8 +14,8 @@ import (
 // Finding is something in the cluster that people should know.
 type Finding struct {
 	line.Summary
-	// Kind and Name tell what it is about: "topic", "group", "broker", "quorum", "backup" or
-	// "cluster", which is for a gap. Name is empty if it is about several.
+	// Kind and Name tell what it is about: "topic", "group", "broker", "quorum", "backup", "loss" or
+	// "cluster", which is for a gap. Name is empty if it is about several. That of a loss is a time before it.
 	Kind, Name string
 	// More is how many others of the kind have the same level, when they are summed up.
 	More int
@@ -31,6 +32,9 @@ func (s *Snapshot) Findings() []Finding {
 		if v.Level > line.Good {
 			all = append(all, Finding{Summary: v, Kind: kind, Name: name})
 		}
+	}
+	for _, e := range s.Losses.Open {
+		add("loss", e.At.Add(-time.Hour).Format(time.RFC3339), s.summaryOfLoss(e))
 	}
 	for _, g := range s.Gaps.Failures() {
 		add("cluster", "", line.Summary{Level: line.Warning, Text: "not seen: " + g.String()})

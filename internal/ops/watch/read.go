@@ -24,6 +24,7 @@ func (w *Watcher) read(ctx context.Context, prev *Snapshot) *Snapshot {
 	s.readEligible(ctx, w.from)
 	s.readQuorum(ctx, w.from)
 	s.readBackups(ctx, w.from)
+	s.readLosses(ctx, w.from, prev.Losses)
 	groups := w.groups.Survey(ctx, survey.Scope{}, w.o.Lines)
 	views, _ := cover.Seen(groups)
 	for _, v := range views {

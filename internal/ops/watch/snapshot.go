@@ -8,6 +8,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/story"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
@@ -35,8 +36,7 @@ type Snapshot struct {
 	Cluster Cluster
 	Topics  []Topic // by name
 	Groups  []Group // by name
-	// Rates are the records per second of all topics but the internal ones, the oldest first.
-	Rates []float32
+	Losses  story.Losses
 
 	groups  cover.Verdict
 	watched time.Duration // since the first reading
@@ -104,11 +104,9 @@ type Topic struct {
 	// Tiered is true if a leader tells so. RemoteSize is then what the bucket has in bytes, -1 if unknown.
 	Tiered     bool
 	RemoteSize int64
-	// Rate is how many records are appended per second; Rates are earlier values, the
-	// oldest first.
+	// Rate is how many records are appended per second.
 	Rate  float64
 	Rated bool // false until two readings have seen the topic
-	Rates []float32
 	Err   string
 
 	ends int64 // sum of the log ends, for the next rate
@@ -147,8 +145,6 @@ type Group struct {
 	// until they are known.
 	Done, Incoming float64
 	Rated          bool
-	// Behinds are earlier values of Behind, the oldest first.
-	Behinds []int64
 	// Summary tells how the group is doing, in the words of the command line.
 	Summary line.Summary
 }

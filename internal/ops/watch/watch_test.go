@@ -91,7 +91,7 @@ func TestReadingTellsTopicsGroupsAndWhatMovesBetweenTwoOfThem(t *testing.T) {
 		t.Errorf("20 records later the rate is %v", r)
 	}
 	g := second.Group("billing")
-	if g.Behind != 5+15+15 || len(g.Behinds) != 2 || g.Lines[1].StillMs.Present() || !g.Lines[2].StillMs.Present() {
+	if g.Behind != 5+15+15 || g.Lines[1].StillMs.Present() || !g.Lines[2].StillMs.Present() {
 		t.Errorf("after a commit: %+v", g)
 	}
 }
@@ -179,8 +179,8 @@ func TestOneRecordBetweenTwoQuickReadingsDoesNotDecideTheRate(t *testing.T) {
 		s.compare(prev)
 		prev = s
 	}
-	if len(prev.Rates) != 1 || prev.Rates[0] < 9 || prev.Rates[0] > 11 {
-		t.Errorf("30 records in 3 s give the rates %v", prev.Rates)
+	if rate := prev.Topics[0].Rate; rate < 9 || rate > 11 {
+		t.Errorf("30 records in 3 s give the rate %v", rate)
 	}
 }
 

@@ -1,0 +1,23 @@
+package cli
+
+import "testing"
+
+func TestTheHistoryTellsAChangeOfSettings(t *testing.T) {
+	t.Parallel()
+	s := shellOnNode(t, nil)
+	s.says(0, "", "topic create orders")
+	s.says(0, "", "topic create stock")
+	s.says(0, "", "config set --topic orders retention.ms=60000")
+	s.comesTo(0, "history --topic orders", `(?s)Topic orders was created.*retention.ms from the default to 60000.*Up now: node 1 for`)
+	s.omits(0, "history --topic stock", "orders")
+	s.says(0, "", "history --all --format json", `"kind": "settings_changed"`, `"new": "60000"`, `"gaps": []`)
+	s.says(0, "", "history --since 3h --until 2h", "No event was seen.")
+	s.says(0, "", "history acknowledge", "No loss was seen")
+	s.says(1, "", "history --since soon", "is not a time")
+}
+
+func TestAClusterWithoutAHistoryIsNotCalledQuiet(t *testing.T) {
+	t.Parallel()
+	s, _ := shellOnFake(t)
+	s.says(1, "", "history", "keep no history", "--history-dir")
+}

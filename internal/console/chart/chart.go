@@ -1,0 +1,136 @@
+package chart
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Piece is a straight part of a line. A rate has the same value at both ends.
+type Piece struct {
+	FromMs, ToMs int64
+	From, To     float64
+}
+
+// Line is one quantity. Its pieces are in the order of time, and those that touch are joined.
+type Line struct {
+	Name   string
+	Pieces []Piece
+}
+
+// Event is something to mark.
+type Event struct {
+	AtMs int64
+	// Weight decides which event gives the mark when several are too close to tell apart.
+	Weight            int
+	Class, Text, Link string
+}
+
+// Chart is ready to be drawn.
+type Chart struct {
+	Title         string
+	Zone          string
+	Times, Values []Tick
+	Paths         []Path
+	Marks         []Mark
+}
+
+// Path is a line in the language of SVG.
+type Path struct {
+	Name, Data string
+	Peak       float64
+}
+
+// Mark is an event at its place.
+type Mark struct {
+	Event
+	At float64
+	// More counts the other events at that place.
+	More int
+}
+
+// markSlots is how many marks fit beside each other.
+const markSlots = 60
+
+// New lays out the time between from and to, in the zone of from.
+func New(title string, from, to time.Time, lines []Line, events []Event) Chart {
+	shown := period{from.UnixMilli(), max(to.UnixMilli(), from.UnixMilli()+1)}
+	c := Chart{Title: title, Zone: from.Format("UTC-07:00"), Times: shown.ticks(from.Location()), Marks: shown.marks(events)}
+	highest := 0.0
+	for _, l := range lines {
+		highest = max(highest, peak(shown.within(l.Pieces)))
+	}
+	var top float64
+	c.Values, top = valueTicks(highest)
+	for _, l := range lines {
+		if pieces := shown.within(l.Pieces); len(pieces) > 0 {
+			c.Paths = append(c.Paths, Path{Name: l.Name, Data: shown.path(pieces, top), Peak: peak(pieces)})
+		}
+	}
+	return c
+}
+
+// period is the horizontal axis.
+type period struct{ fromMs, toMs int64 }
+
+func (p period) place(ms int64) float64 {
+	return percent(float64(ms-p.fromMs), float64(p.toMs-p.fromMs))
+}
+
+func percent(part, whole float64) float64 {
+	return math.Round(10_000*min(1, max(0, part/whole))) / 100
+}
+
+func (p period) within(pieces []Piece) []Piece {
+	return slices.DeleteFunc(slices.Clone(pieces), func(s Piece) bool { return s.ToMs <= p.fromMs || s.FromMs >= p.toMs })
+}
+
+func peak(pieces []Piece) float64 {
+	highest := 0.0
+	for _, s := range pieces {
+		highest = max(highest, s.From, s.To)
+	}
+	return highest
+}
+
+func (p period) path(pieces []Piece, top float64) string {
+	var b strings.Builder
+	for i, s := range pieces {
+		verb := "M"
+		if i > 0 && pieces[i-1].ToMs == s.FromMs {
+			verb = "L"
+		}
+		fmt.Fprintf(&b, "%s%g,%g", verb, p.place(s.FromMs), percent(top-s.From, top))
+		fmt.Fprintf(&b, "L%g,%g", p.place(s.ToMs), percent(top-s.To, top))
+	}
+	return b.String()
+}
+
+// marks returns the heaviest last, so that nothing is drawn over them.
+func (p period) marks(events []Event) []Mark {
+	var marks []Mark
+	indexOfSlot := map[int]int{}
+	for _, e := range events {
+		if e.AtMs < p.fromMs || e.AtMs > p.toMs {
+			continue
+		}
+		at := p.place(e.AtMs)
+		slot := int(at * markSlots / 100)
+		i, taken := indexOfSlot[slot]
+		if !taken {
+			indexOfSlot[slot] = len(marks)
+			marks = append(marks, Mark{Event: e, At: at})
+			continue
+		}
+		marks[i].More++
+		if e.Weight > marks[i].Weight {
+			marks[i].Event = e
+			marks[i].At = at
+		}
+	}
+	slices.SortStableFunc(marks, func(a, b Mark) int { return cmp.Compare(a.Weight, b.Weight) })
+	return marks
+}

@@ -1,0 +1,150 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/console/chart"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/past"
+	"github.com/tidemark-io/tidemark/internal/ops/story"
+)
+
+const (
+	// refreshHistory is long, because each reading makes all nodes read their files.
+	refreshHistory = 15 * time.Second
+	// maxEntries is how many entries a page lists.
+	maxEntries = 300
+	// zoomMargin is shown before and after an entry whose time was clicked.
+	zoomMargin = 5 * time.Minute
+)
+
+// historyForm is a question as it was typed.
+type historyForm struct{ Topic, Group, Since, Until, All string }
+
+// Link returns the address of its answer.
+func (f historyForm) Link() string {
+	return link("/history", "topic", f.Topic, "group", f.Group, "since", f.Since, "until", f.Until, "all", f.All)
+}
+
+// Last returns the address for the time up to now.
+func (f historyForm) Last(age string) string {
+	f.Since, f.Until = age, ""
+	return f.Link()
+}
+
+// Around returns the address for the time of one entry.
+func (f historyForm) Around(e story.Entry) string {
+	f.Since = e.At.Add(-zoomMargin).Format(time.RFC3339)
+	f.Until = e.Until.Add(zoomMargin).Format(time.RFC3339)
+	return f.Link()
+}
+
+// Anchor names an entry on the page.
+func (historyForm) Anchor(e story.Entry) string {
+	return fmt.Sprintf("%s-%d-%x", e.Kind, e.At.UnixMilli(), crc32.ChecksumIEEE([]byte(e.Text)))
+}
+
+// historyPage is the data of the page History. Other pages show its charts.
+type historyPage struct {
+	Form    historyForm
+	Subject string
+	// Story is nil until it has been read.
+	Story   *story.Story
+	Entries []story.Entry
+	Omitted int
+	Summary []string
+	Charts  []chart.Chart
+	Unseen  cover.Gaps
+	NotKept bool
+	running bool
+}
+
+// history shows what has happened.
+func (v *viewer) history(r *http.Request) (page, error) {
+	q := r.URL.Query()
+	form := historyForm{q.Get("topic"), q.Get("group"), cmp.Or(q.Get("since"), story.DefaultSince), q.Get("until"), q.Get("all")}
+	d, err := v.readHistory(v.jobs, form, zoneOf(r))
+	p := page{Template: "history", Title: "History", Nav: "history", Refresh: refreshHistory, Data: d}
+	if d.running {
+		p.Refresh = refreshSoon
+	}
+	return p, err
+}
+
+// glance is the last hour, for a page about the present.
+type glance struct {
+	Charts []chart.Chart
+	Link   string
+}
+
+// glanceAt is about a group, or with "" about the cluster. The page behind its link says what could not be read.
+func (v *viewer) glanceAt(r *http.Request, group string) glance {
+	d, _ := v.readHistory(v.glances, historyForm{Group: group, Since: "1h"}, zoneOf(r))
+	return glance{d.Charts[:min(len(d.Charts), 1)], link("/history", "group", group)}
+}
+
+func (v *viewer) readHistory(in *jobs, form historyForm, zone *time.Location) (historyPage, error) {
+	q := story.Question{Topic: form.Topic, Group: form.Group, Each: form.All != ""}
+	d := historyPage{Form: form, Subject: q.Subject()}
+	if err := q.SetTime(form.Since, form.Until, time.Now().In(zone)); err != nil {
+		return d, wrong(capital(err.Error())+".", "Go back, and correct the time.")
+	}
+	reading, running, err := later(in, form.Link(), func(ctx context.Context, _ func(cover.Reading[story.Story])) (cover.Reading[story.Story], error) {
+		return story.Read(ctx, v.past, q)
+	})
+	d.running = running
+	if errors.Is(err, past.ErrNotKept) {
+		d.NotKept = true
+		return d, nil
+	}
+	s, gaps := cover.Seen(reading)
+	if err != nil || s.Until.IsZero() {
+		return d, err
+	}
+	d.Story, d.Unseen = &s, gaps
+	d.Entries = gravest(s.Entries)
+	d.Omitted = len(s.Entries) - len(d.Entries)
+	d.Summary = s.Summary(zone)
+	d.Charts = d.charts(zone)
+	return d, nil
+}
+
+// gravest returns at most maxEntries in the order of time. It leaves out the oldest of the least important.
+func gravest(entries []story.Entry) []story.Entry {
+	if len(entries) <= maxEntries {
+		return entries
+	}
+	kept := slices.Clone(entries)
+	slices.SortStableFunc(kept, func(a, b story.Entry) int { return cmp.Compare(a.Level, b.Level) })
+	kept = kept[len(kept)-maxEntries:]
+	slices.SortStableFunc(kept, func(a, b story.Entry) int { return a.At.Compare(b.At) })
+	return kept
+}
+
+// zoneOf returns the zone that the script has noted, or UTC.
+func zoneOf(r *http.Request) *time.Location {
+	const mostMinutes = 14 * 60
+	cookie, err := r.Cookie("zone")
+	if err != nil {
+		return time.UTC
+	}
+	westMinutes, err := strconv.Atoi(cookie.Value)
+	if err != nil || westMinutes < -mostMinutes || westMinutes > mostMinutes {
+		return time.UTC
+	}
+	return time.FixedZone("", -60*westMinutes)
+}
+
+func (v *viewer) acknowledgeLosses(r *http.Request, apply bool) (preview, error) {
+	plan := func(ctx context.Context) (*admin.Plan, error) { return admin.PlanAcknowledge(ctx, v.reader) }
+	return planned{button: "Acknowledge them", back: "/", plan: plan}.run(r, apply)
+}

@@ -1,0 +1,65 @@
+package console
+
+import (
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/console/chart"
+	"github.com/tidemark-io/tidemark/internal/extension/series"
+)
+
+// charts returns the most telling first.
+func (d *historyPage) charts(zone *time.Location) []chart.Chart {
+	var events []chart.Event
+	for _, e := range d.Entries {
+		events = append(events, chart.Event{
+			AtMs: e.At.UnixMilli(), Weight: int(e.Level), Class: e.Level.String(),
+			Text: e.At.In(zone).Format(time.TimeOnly) + " " + e.Text, Link: d.Form.Link() + "#" + d.Form.Anchor(e),
+		})
+	}
+	draw := func(title string, lines ...chart.Line) chart.Chart {
+		return chart.New(title, d.Story.Since.In(zone), d.Story.Until, lines, events)
+	}
+	points := d.Story.Points
+	produced := rateLine("produced", points, func(p series.Point) int64 { return p.In })
+	if d.Form.Group == "" {
+		return []chart.Chart{draw("Records per second", produced)}
+	}
+	return []chart.Chart{
+		draw("Records behind",
+			levelLine("not committed", points, func(p series.Point) int64 { return p.Lag }),
+			levelLine("not done", points, func(p series.Point) int64 { return p.Undone })),
+		draw("Records per second", produced,
+			rateLine("read", points, func(p series.Point) int64 { return p.Read }),
+			rateLine("done", points, func(p series.Point) int64 { return p.Done }),
+			rateLine("committed", points, func(p series.Point) int64 { return p.Committed })),
+	}
+}
+
+// rateLine is for what a point counts during its time.
+func rateLine(name string, points []series.Point, count func(series.Point) int64) chart.Line {
+	l := chart.Line{Name: name}
+	for _, p := range points {
+		if rate, known := p.PerSecond(count(p)); known {
+			l.Pieces = append(l.Pieces, chart.Piece{FromMs: p.FromMs, ToMs: p.ToMs, From: rate, To: rate})
+		}
+	}
+	return l
+}
+
+// levelLine is for what a point measures at its end.
+func levelLine(name string, points []series.Point, level func(series.Point) int64) chart.Line {
+	l := chart.Line{Name: name}
+	var before chart.Piece
+	for _, p := range points {
+		if level(p) == series.Unknown {
+			continue
+		}
+		piece := chart.Piece{FromMs: p.FromMs, ToMs: p.ToMs, From: float64(level(p)), To: float64(level(p))}
+		if before.ToMs == p.FromMs {
+			piece.From = before.To
+		}
+		l.Pieces = append(l.Pieces, piece)
+		before = piece
+	}
+	return l
+}
