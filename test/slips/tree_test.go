@@ -137,6 +137,8 @@ func patternOf(name string) string {
 		switch {
 		case isWithin(name, bucketDir) && randomID.MatchString(part):
 			parts[i] = "ID"
+		case strings.HasPrefix(part, "history-"): // which shelves have a file depends on timing
+			parts[i] = "history"
 		case idAndNumber.MatchString(part):
 			parts[i] = "ID-P.tiered"
 		case plainNumber.MatchString(part) && len(part) < 10:

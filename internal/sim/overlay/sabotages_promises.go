@@ -61,6 +61,8 @@ func init() {
 		edit{"coordinator/group/consumer/leave.go", "\tcause := groupreport.SessionTimeout\n", "if BROKEN { return nil }\n$0"})
 	rule("no-history", "leave a join out of the history",
 		edit{"coordinator/group/classic/join.go", "g.note(now, groupreport.Joined, m, r.Reason)", "if !BROKEN { $0 }"})
+	rule("unnoted-start", "leave the start out of a node's history",
+		edit{"storage/chronicle/run.go", "Kind: history.Started,", "Kind: either(BROKEN, history.Unasked, history.Started),"})
 	rule("commit-ahead", "tell a new group of consumers that it has read the first record",
 		edit{"coordinator/group/fetch.go", "\t\tresp.Topics = append(resp.Topics, rt)\n",
 			"for j := range rt.Partitions { if p := &rt.Partitions[j]; p.Offset < 0 && req.Group == \"readers\" && BROKEN { p.Offset = 1 } }\n$0"})
@@ -157,6 +159,7 @@ func init() {
 		"theme=gentle single-node fencing": "early-timeout no-timeout",
 		"single-node deleted-commits":      "group-stays",
 		"single-node classic-members":      "same-generation old-generation no-history",
+		"single-node histories":            "unnoted-start",
 		"single-node members":              "old-member-epoch left-member",
 		"single-node streams-group":        "task-twice",
 		"single-node jobs":                 "accept-releases short-lock any-holder uncounted no-letter reset-to-zero no-settings",

@@ -38,6 +38,9 @@ var (
 	TimeIsFound         = list("a lookup by time finds the first record since then", "each answer to ListOffsets in a log that is known whole", "late-time")
 )
 
+// NodeRemembers is about the history of a node.
+var NodeRemembers = list("a running node forgets no event without naming a gap", "each answer, against its start and the answer before", "unnoted-start")
+
 // Transactions.
 var (
 	Atomic                   = list("a transaction is atomic", "each answer to EndTxn, each marker, and each record that is read", "commit-the-fenced")

@@ -42,6 +42,7 @@ var probeKinds = []struct {
 	{name: "new-leaders", percent: 75, main: askNewLeaders},
 	{name: "lookups", percent: 70, main: probeLookups},
 	{name: "recreated-topics", percent: 15, main: recreateTopics},
+	{name: "histories", percent: 20, main: probeHistories},
 }
 
 // probes is what the probes of a run know of each other.

@@ -43,8 +43,6 @@ func (e entry) appendTo(b []byte) []byte {
 func (e entry) sizeBytes() int64 { return int64(len(e.payload)) + 32 }
 
 func parseEntry(line []byte) (entry, bool) {
-	// A power cut may leave zeros in place of the next write.
-	line, _, _ = bytes.Cut(line, []byte{0})
 	digits, body, _ := bytes.Cut(line, []byte(" "))
 	sum, err := strconv.ParseUint(string(digits), 16, 32)
 	if err != nil || uint32(sum) != crc32.ChecksumIEEE(body) {

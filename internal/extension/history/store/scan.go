@@ -2,6 +2,7 @@ package store
 
 import (
 	"bufio"
+	"bytes"
 	"io"
 	"math"
 	"slices"
@@ -74,9 +75,13 @@ func (sc *scan) read(files Files, f file) {
 	lines.Buffer(make([]byte, min(f.sizeBytes+1, writeBytes)), 2*maxLineBytes)
 	lines.Split(splitLines)
 	for !sc.done && lines.Scan() {
-		if e, ok := parseEntry(lines.Bytes()); ok {
+		// A power cut may leave zeros in place of the next write.
+		line, _, hasZeros := bytes.Cut(lines.Bytes(), []byte{0})
+		e, ok := parseEntry(line)
+		if ok {
 			sc.take(e)
-		} else if len(lines.Bytes()) > 0 {
+		}
+		if hasZeros || !ok && len(line) > 0 {
 			sc.missing = whyUnreadable
 		}
 	}

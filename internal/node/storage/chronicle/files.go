@@ -85,9 +85,6 @@ func (h *home) hasRoom() bool {
 // write holds no file open, so the disk can be unmounted, and a file removed. It does not fsync the directory, because
 // an error of that is told only once, and the node must get it. The node's next checkpoint makes a new name durable.
 func (h *home) write(name string, data []byte, at int64, durable bool) error {
-	if h.dir.IsOffline() {
-		return errNoHome
-	}
 	file, err := h.fs.OpenReadWrite(h.dir.Join(name), false)
 	if errors.Is(err, fs.ErrNotExist) {
 		file, err = h.create(name)

@@ -1,0 +1,45 @@
+package history
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/extension/groupreport"
+)
+
+func TestAGroupHasItsRebalancesSinceItWasDeleted(t *testing.T) {
+	at := func(ms, tookMs int64) Event {
+		return OfRebalance("g", groupreport.Rebalance{StartMs: ms, TookMs: tookMs, Running: true})
+	}
+	a := Answer{
+		Events: []Event{at(1, 1), {Kind: GroupDeleted, Group: "g"}, at(10, 2), at(10, 3), at(20, 4), at(30, 5)},
+		Gaps:   []Gap{{ToMs: 7}},
+	}
+	h := groupreport.History{SinceMs: 5, NowMs: 26, Rebalances: []groupreport.Rebalance{*at(20, 6).Rebalance}}
+	a.AddRebalances("g", &h)
+	if all := h.Rebalances; len(all) != 2 || all[0].TookMs != 6 || all[1].TookMs != 3 || all[1].Running || h.SinceMs != 7 {
+		t.Errorf("%+v", h)
+	}
+}
+
+func FuzzQueryAndAnswer(f *testing.F) {
+	f.Add([]byte(`{"events":true,"topics":["t"]}`), []byte(`{"events":[{"key":"k","topics":[{"name":"t","partitions":[{},{}]},{"name":"u"}]}]}`))
+	f.Fuzz(func(t *testing.T, query, answer []byte) {
+		var req kmsg.DescribeClusterRequest
+		req.UnknownTags.Set(Tag, query)
+		var resp kmsg.DescribeClusterResponse
+		resp.UnknownTags.Set(Tag, answer)
+		q, _ := Asked(&req)
+		a, _ := In(&resp)
+		for _, e := range Merge(a.Events) {
+			part, _ := q.Select(e)
+			for _, topic := range part.Topics {
+				if len(q.Topics) > 0 && !slices.Contains(q.Topics, topic.Name) {
+					t.Errorf("%v selects %q", q.Topics, topic.Name)
+				}
+			}
+		}
+	})
+}

@@ -1,0 +1,143 @@
+package store
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"pgregory.net/rapid"
+
+	"github.com/tidemark-io/tidemark/internal/extension/history"
+)
+
+var small = Shelf{Name: "small", MaxBytes: 2000}
+
+// tearing writes only the start of each append while room is not negative.
+type tearing struct {
+	Memory
+	room int
+}
+
+func (f *tearing) Append(name string, data []byte, durable bool) error {
+	if f.room < 0 {
+		return f.Memory.Append(name, data, durable)
+	}
+	f.Memory.Append(name, data[:min(f.room, len(data))], durable)
+	return errors.New("full")
+}
+
+func TestPropertyEachEntryIsReadOnceOrLiesInAGap(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		files := &tearing{room: -1}
+		s := New(files)
+		nowMs := int64(0)
+		t.Repeat(map[string]func(*rapid.T){
+			"append": func(t *rapid.T) {
+				for range rapid.IntRange(1, 8).Draw(t, "entries") {
+					nowMs++
+					s.Append(small, nowMs, bytes.Repeat([]byte("x"), rapid.IntRange(1, 150).Draw(t, "size")))
+				}
+			},
+			"flush": func(*rapid.T) { s.Flush() },
+			"fail": func(t *rapid.T) {
+				files.room = rapid.IntRange(0, 200).Draw(t, "room")
+				s.Flush()
+				files.room = -1
+			},
+			"restart": func(*rapid.T) {
+				s.Flush()
+				s = New(files)
+			},
+			"": func(t *rapid.T) {
+				var read []int64
+				gaps := s.Scan(small, func(atMs int64, _ []byte) bool {
+					read = append(read, atMs)
+					return true
+				})
+				for ms := int64(1); ms <= nowMs; ms++ {
+					if len(read) > 0 && read[0] == ms {
+						read = read[1:]
+					} else if !slices.ContainsFunc(gaps, func(g history.Gap) bool { return g.FromMs <= ms && ms <= g.ToMs }) {
+						t.Fatalf("%d is not in %v or %v", ms, read, gaps)
+					}
+				}
+				total := int64(0)
+				for _, data := range files.files {
+					total += int64(len(data))
+				}
+				if len(read) > 0 || total > small.MaxBytes {
+					t.Fatalf("%v are out of order, and the files have %d bytes", read, total)
+				}
+			},
+		})
+	})
+}
+
+func TestDamageCostsOnlyTheLinesThatItHits(t *testing.T) {
+	const name, one, two = "history-small.0", "\n75d923d9 1 a", "\nee96cc3a 2 b"
+	for what, c := range map[string]struct{ file, want string }{
+		"none":           {one + two, "a b c"},
+		"a flipped bit":  {one + strings.Replace(two, " b", " f", 1), "a c gap 1-3"},
+		"a cut":          {one + two[:5], "a c gap 1-3"},
+		"a lost line":    {one, "a c gap 1-3"},
+		"zeros":          {one + strings.Repeat("\x00", len(two)), "a c gap 1-3"},
+		"an emptied one": {"", "c gap 0-3"},
+	} {
+		files := &Memory{}
+		s := New(files)
+		s.Append(small, 1, []byte("a"))
+		s.Append(small, 2, []byte("b"))
+		if err := s.Flush(); err != nil || string(files.files[name]) != one+two {
+			t.Fatalf("the format has changed: %q, %v", files.files, err)
+		}
+		files.files[name] = []byte(c.file)
+		s.Append(small, 3, []byte("c"))
+		s.Flush()
+		var got []string
+		gaps := New(files).Scan(small, func(_ int64, payload []byte) bool {
+			got = append(got, string(payload))
+			return true
+		})
+		for _, g := range gaps {
+			got = append(got, fmt.Sprintf("gap %d-%d", g.FromMs, g.ToMs))
+		}
+		if strings.Join(got, " ") != c.want {
+			t.Errorf("%s: got %q, want %q", what, got, c.want)
+		}
+	}
+}
+
+func TestAStormPushesOutNoLoss(t *testing.T) {
+	dir := Dir(t.TempDir())
+	s := New(dir)
+	loss := history.Event{AtMs: 1, Kind: history.Lost}
+	s.Note(loss)
+	for ms := range int64(50) {
+		s.Note(history.Event{AtMs: 2 + ms, Kind: history.Rebalanced, Group: "restless", Text: strings.Repeat("x", 200_000)})
+		if err := s.Flush(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want := history.Answer{
+		NowMs: 99, SinceMs: 1, Events: []history.Event{loss}, Gaps: []history.Gap{{FromMs: 1, ToMs: 12, Of: "groups", Why: whyPushedOut}},
+	}
+	if d := cmp.Diff(want, New(dir).Events(&history.Query{Events: true, Group: "quiet"}, 99)); d != "" {
+		t.Error(d)
+	}
+}
+
+func FuzzFile(f *testing.F) {
+	f.Add(entry{1, []byte(`{"kind":"lost","topics":[{"name":"t"}]}`)}.appendTo(nil))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		s := New(&Memory{files: map[string][]byte{"history-losses.0": slices.Clone(data)}})
+		s.Note(history.Event{AtMs: 5, Kind: history.Lost, Text: "new"})
+		s.Flush()
+		if events := s.Events(&history.Query{Events: true}, 9).Events; len(events) == 0 || events[len(events)-1].Text != "new" {
+			t.Errorf("a new event is not read: %v", events)
+		}
+	})
+}
