@@ -15,6 +15,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/extension/groupreport"
 	"github.com/tidemark-io/tidemark/internal/extension/history"
 	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 	"github.com/tidemark-io/tidemark/internal/testkit/rig"
@@ -96,11 +97,10 @@ func TestTheHistoryHasAnUncleanElectionAndItsCost(t *testing.T) {
 	s.awaitHistory(1, history.Query{}, "crashed 1", fmt.Sprintf("lost 1 t 0..%d end=%[1]d %s", end, history.AfterUncleanElection))
 }
 
-func TestTheHistoryOutlastsARestartAndObeysACLs(t *testing.T) {
+func TestTheHistoryOutlastsARestart(t *testing.T) {
 	t.Parallel()
 	s := startSide(t, testClusterID, rig.Spec{Settings: []string{
 		"log.retention.check.interval.ms=50", "group.initial.rebalance.delay.ms=0",
-		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true",
 	}}, 1, nil)
 	s.create("t", []int32{0}, nil)
 	s.write("t", 1, 5, "old")
@@ -136,11 +136,29 @@ func TestTheHistoryOutlastsARestartAndObeysACLs(t *testing.T) {
 		told, _ := apis.FindTag(&resp.Groups[0].UnknownTags, groupreport.RebalancesTag)
 		return strings.Contains(string(told), `"cause":"joined"`)
 	})
+}
 
-	_, err := s.admin.CreateACLs(t.Context(), kadm.NewACLs().Topics("t").Deny("User:ANONYMOUS").Operations(kadm.OpAll).ResourcePatternType(kadm.ACLPatternLiteral))
-	s.must(err)
-	askUntil(s.cluster, 0, (&history.Query{Events: true}).Request(), func(resp *kmsg.DescribeClusterResponse) bool {
+func TestTheHistoryHidesAForbiddenTopic(t *testing.T) {
+	t.Parallel()
+	n := startNodeOn(t, vfs.NewMem(), "/d", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true")
+	defer n.end(t)
+	cl := testkit.ClientOf(t, n.out.find(t, `clients +(\S+)`))
+	admin := kadm.NewClient(cl)
+	_, createErr := admin.CreateTopics(t.Context(), 1, 1, nil, "open", "hidden")
+	deny := kadm.NewACLs().Topics("hidden").Deny("User:ANONYMOUS").Operations(kadm.OpAll).ResourcePatternType(kadm.ACLPatternLiteral)
+	if _, err := admin.CreateACLs(t.Context(), deny); err != nil || createErr != nil {
+		t.Fatal(createErr, err)
+	}
+	q := history.Query{Events: true}
+	testkit.Await(t, "only the open topic", func(ctx context.Context) error {
+		resp, err := q.Request().RequestWith(ctx, cl.SeedBrokers()[0])
+		if err != nil {
+			return err
+		}
 		told, _ := apis.FindTag(&resp.UnknownTags, history.Tag)
-		return strings.Contains(string(told), `"members"`) && !strings.Contains(string(told), `"t"`)
+		if text := string(told); !strings.Contains(text, `"open"`) || strings.Contains(text, `"name":"hidden"`) {
+			return fmt.Errorf("the history is %s", text)
+		}
+		return nil
 	})
 }
