@@ -54,6 +54,7 @@ var unaskedActs = []struct{ act, lookAlike, allAtOnce string }{
 	{"Commits the start of a new partition", "allCoordinatorsCommitANewPartitionOnlyForItsReaders", "allCoordinatorsCommitANewPartitionOnlyForItsReaders"},
 	{"Uploads and deletes nothing", "TestAMarkerSettingFromAnotherClusterIsReplaced", "TestNoRecordLeavesTheDisksWhileTheBucketHasVanished"},
 	{"Writes a manifest again", "TestAFirstUploadWithoutItsManifestIsNoDamage", "allLeadersWriteTheirManifestsAgain"},
+	{"Writes its history", "TestAnEmptiedDirectoryStaysEmpty", "TestTheHistoryHasAnUncleanElectionAndItsCost"},
 	{"Refuses a new group", "TestAFloodOfGroupsLeavesRoomForThoseThatExist", "TestGroupsThatFillAllBrokersLockOutOnlyWhatIsNew"},
 	{"Refuses a new transactional id", "TestOnlyNewTransactionalIDsAreRefusedForMemory", "TestTransactionalIDsThatFillAllBrokersExpireWithoutARestart"},
 	{"Refuses a new topic or partition", "TestPartitionsAreRefusedForTheNodeThatLacksMemory", "TestGroupsThatFillAllBrokersLockOutOnlyWhatIsNew"},

@@ -127,8 +127,8 @@ func (w *world) auditDerived(a *audit, n *node) {
 	}
 }
 
-// history is what the batches say about one producer.
-type history struct {
+// producerPast is what the batches say about one producer.
+type producerPast struct {
 	epoch   int16
 	batches []record.Batch // of that epoch
 	// isLocal is set if the replica has a batch or a marker of the producer.
@@ -138,10 +138,10 @@ type history struct {
 }
 
 // histories has every producer that the log has or remembers.
-func (a *audit) histories() map[int64]*history {
-	all := map[int64]*history{}
+func (a *audit) histories() map[int64]*producerPast {
+	all := map[int64]*producerPast{}
 	for id, e := range a.producers {
-		all[id] = &history{epoch: e.Epoch, openFrom: -1}
+		all[id] = &producerPast{epoch: e.Epoch, openFrom: -1}
 	}
 	for _, b := range slices.Concat(a.batchesInBucket(), a.batches) {
 		if !b.HasProducerID() || b.IsControl() && b.Count() == 0 {
@@ -149,7 +149,7 @@ func (a *audit) histories() map[int64]*history {
 		}
 		h := all[b.ProducerID()]
 		if h == nil {
-			h = &history{openFrom: -1}
+			h = &producerPast{openFrom: -1}
 			all[b.ProducerID()] = h
 		}
 		if h.epoch != b.ProducerEpoch() {
@@ -189,7 +189,7 @@ func (a *audit) batchesInBucket() []record.Batch {
 }
 
 // compareBatches requires that a retry of the newest batches would be known again, and that of no other.
-func (a *audit) compareBatches(e *producerstate.Entry, h *history) error {
+func (a *audit) compareBatches(e *producerstate.Entry, h *producerPast) error {
 	isWhole := !a.p.topic.isCompacted
 	if e.Epoch != h.epoch {
 		if isWhole && h.isLocal {
@@ -216,7 +216,7 @@ func (a *audit) compareBatches(e *producerstate.Entry, h *history) error {
 }
 
 // compareTransaction allows that the first batches of a transaction are deleted or compacted.
-func (a *audit) compareTransaction(e *producerstate.Entry, h *history) error {
+func (a *audit) compareTransaction(e *producerstate.Entry, h *producerPast) error {
 	first := e.CurrentTxnFirstOffset
 	switch {
 	case h.openFrom >= 0 && (!e.InTransaction() || first > h.openFrom):

@@ -109,8 +109,8 @@ func (n *node) awaitMoved() {
 	}
 }
 
-// history is a disk on which both releases have run, and what a client must be told of it.
-type history struct {
+// usedDisk is a disk on which both releases have run, and what a client must be told of it.
+type usedDisk struct {
 	disk               *vfs.Mem
 	want               map[string][]string
 	classic, consumer  string // groups with a member
@@ -118,9 +118,9 @@ type history struct {
 	onlyOld, usedSince string
 }
 
-func newHistory(t *testing.T) history {
+func newUsedDisk(t *testing.T) usedDisk {
 	ids := strayIDs(5)
-	h := history{disk: vfs.NewMem(), onlyOld: ids[0], usedSince: ids[1], classic: ids[3], consumer: ids[4], want: map[string][]string{}}
+	h := usedDisk{disk: vfs.NewMem(), onlyOld: ids[0], usedSince: ids[1], classic: ids[3], consumer: ids[4], want: map[string][]string{}}
 	n := startNode(t, h.disk, 1, orders...)
 	defer n.stop(true)
 	for _, id := range ids {
@@ -151,7 +151,7 @@ func newHistory(t *testing.T) history {
 }
 
 // check asks the node that at returns for each group.
-func (h history) check(t *testing.T, at func(id string) *node) {
+func (h usedDisk) check(t *testing.T, at func(id string) *node) {
 	t.Helper()
 	for id, want := range h.want {
 		if got := at(id).offsets(id); !slices.Equal(got, want) {
@@ -167,7 +167,7 @@ func (h history) check(t *testing.T, at func(id string) *node) {
 }
 
 func TestGroupsOfTheFirstReleaseMoveHome(t *testing.T) {
-	h := newHistory(t)
+	h := newUsedDisk(t)
 	n := startNodeWith(t, h.disk, 2, moving, orders...)
 	h.check(t, func(string) *node { return n })
 	n.awaitMoved()
@@ -186,7 +186,7 @@ func TestGroupsOfTheFirstReleaseMoveHome(t *testing.T) {
 }
 
 func TestPowerCutAtEveryStepOfTheMove(t *testing.T) {
-	h := newHistory(t)
+	h := newUsedDisk(t)
 	var (
 		mu   sync.Mutex
 		cuts []*vfs.Mem
@@ -280,7 +280,7 @@ func serveLog(m *replica.Manager, req kmsg.Request) (kmsg.Response, error) {
 }
 
 func TestGroupsAreNotServedUntilTheOtherLeaderAnswers(t *testing.T) {
-	h, p := newHistory(t), &pair{}
+	h, p := newUsedDisk(t), &pair{}
 	for side := range p.nodes {
 		defer p.start(t, side, h.disk.CrashClone(vfs.CrashOptions{}), 2, true).stop(true)
 	}
@@ -302,7 +302,7 @@ func TestGroupsAreNotServedUntilTheOtherLeaderAnswers(t *testing.T) {
 
 // During a rolling upgrade the stray stays. Its group is served, but cannot be deleted yet.
 func TestMoveBesideALeaderOfTheLastRelease(t *testing.T) {
-	h, p := newHistory(t), &pair{}
+	h, p := newUsedDisk(t), &pair{}
 	side := sideOf(runtime.PartitionFor(h.onlyOld, partitions))
 	oldDisk := h.disk.CrashClone(vfs.CrashOptions{})
 	old, n := p.start(t, 1-side, oldDisk, 2, false), p.start(t, side, h.disk, 2, true)
@@ -330,7 +330,7 @@ func TestMoveBesideALeaderOfTheLastRelease(t *testing.T) {
 // A copy behind the record of an open transaction would win against its commit.
 func TestMoveWaitsForAnOpenTransaction(t *testing.T) {
 	for commit, want := range map[bool]string{true: "1:90 mark 90", false: "1:61 mark 61"} {
-		h := newHistory(t)
+		h := newUsedDisk(t)
 		n := startNode(t, h.disk, 2, orders...)
 		n.offsets(h.onlyOld)
 		n.now.Add(1000)

@@ -5,12 +5,10 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-
-	"github.com/tidemark-io/tidemark/internal/extension/history/store"
 )
 
 const (
-	pulseFile = store.FilePrefix + "alive"
+	pulseFile = "history-alive"
 	// pulseBytes never changes, so that the file can be written on a full disk.
 	pulseBytes  = 128
 	pulseFormat = "alive %d stopped %t behind %t metadata %d %d"
