@@ -201,99 +201,104 @@ groups:
 
   - name: tidemark-groups
     rules:
+      # A group has at most one incident, which keeps the word that it began with. So only one of these four fires.
       - alert: ConsumerStalled
-        expr: tidemark_line_verdict{verdict="STALLED"} == 1
+        expr: tidemark_group_incident{verdict="STALLED"} == 1
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.group }} makes no progress on {{ $labels.topic }}/{{ $labels.partition }}"
-          description: "`tidemark why {{ $labels.group }} {{ $labels.topic }}/{{ $labels.partition }}` names the record and what would move it."
-      # It has no "for": it takes over from ConsumerStalled when a consumer that hangs loses its membership.
+          summary: "{{ $labels.group }} makes no progress"
+          description: "`tidemark why {{ $labels.group }}` tells where it stands, and what would move it."
       - alert: ConsumerGone
-        expr: tidemark_line_verdict{verdict="DESERTED"} == 1
+        expr: tidemark_group_incident{verdict="DESERTED"} == 1
+        for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "records of {{ $labels.topic }}/{{ $labels.partition }} wait, and the members of {{ $labels.group }} have gone"
-          description: "The consumer has crashed, or has not polled within max.poll.interval.ms. Start it, or delete the group if it is not used any more. Name a batch job with the exporter's --runs-every."
+          summary: "records wait, and the members of {{ $labels.group }} have gone"
+          description: "The consumer has crashed, or has not polled within max.poll.interval.ms. Start it, or delete the group if it is not used any more. State a batch job with `tidemark group expect {{ $labels.group }} --runs-every 24h`."
       - alert: ConsumerTooSlow
-        expr: tidemark_line_verdict{verdict="TOO-SLOW"} == 1
-        for: 5m
+        expr: tidemark_group_incident{verdict="TOO-SLOW"} == 1
+        for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.group }} is behind on {{ $labels.topic }}/{{ $labels.partition }} and does not catch up"
-          description: "It commits less than is written. `tidemark lines` shows its pace; the exporter's --behind-after sets how old records may get."
-      # Each other rule waits for one word to last. A consumer that commits every other minute is stalled and too slow in turn.
+          summary: "{{ $labels.group }} is behind and does not catch up"
+          description: "`tidemark why {{ $labels.group }}` shows both rates, and whether more members would help."
+      - alert: ConsumerSkipsRecords
+        expr: tidemark_group_incident{verdict="COMMIT-AHEAD"} == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.group }} has committed records that are not done"
+          description: "A restart would skip them. `tidemark why {{ $labels.group }}` names the first."
+      # For a group that fails and is undecided in turn, or fails for a reason that has no rule of its own.
       - alert: ConsumerKeepsFailing
         expr: >-
           max by (cluster, group) (tidemark_group_verdict{verdict!="PASS"}) == 1
           unless on (cluster, group) ALERTS{alertstate="firing", alertname!="ConsumerKeepsFailing"}
+          unless on (cluster, group) tidemark_line_verdict{verdict="UNSTABLE"}
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.group }} has not been well for ten minutes, for changing reasons"
           description: "`tidemark why {{ $labels.group }}` tells the present one."
-      - alert: ConsumerSkipsRecords
-        expr: tidemark_line_verdict{verdict="COMMIT-AHEAD"} == 1
-        for: 2m
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.group }} has committed records of {{ $labels.topic }}/{{ $labels.partition }} that are not done"
-          description: "A restart would skip them."
       - alert: RecordsExpiredUnread
-        expr: tidemark_line_verdict{verdict="EXPIRED"} == 1
+        expr: max without (partition, verdict) (tidemark_line_verdict{verdict="EXPIRED"} == 1) unless on (cluster, group) tidemark_group_no_alert
         labels: {severity: critical}
         annotations:
-          summary: "retention deleted records of {{ $labels.topic }}/{{ $labels.partition }} before {{ $labels.group }} committed them"
+          summary: "retention deleted records of {{ $labels.topic }} before {{ $labels.group }} committed them"
           description: "Raise retention.ms of the topic until the group has caught up."
       - alert: RecordsQuarantined
-        expr: tidemark_line_verdict{verdict="QUARANTINED"} == 1
+        expr: max without (partition, verdict) (tidemark_line_verdict{verdict="QUARANTINED"} == 1) unless on (cluster, group) tidemark_group_no_alert
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.group }} has quarantined records of {{ $labels.topic }}/{{ $labels.partition }}"
+          summary: "{{ $labels.group }} has quarantined records of {{ $labels.topic }}"
           description: "They are not done. `tidemark quarantine list` shows those that still wait, and why."
       - alert: QueueGaveUpWithoutLetter
-        expr: tidemark_queue_given_up_without_letter > 0
+        expr: max without (partition, verdict) (tidemark_queue_given_up_without_letter > 0) unless on (cluster, group) tidemark_group_no_alert
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.group }} has given up records of {{ $labels.topic }}/{{ $labels.partition }}, and has no dead letters"
+          summary: "{{ $labels.group }} has given up records of {{ $labels.topic }}, and has no dead letters"
           description: "They used up their deliveries. `tidemark queue describe {{ $labels.group }}` lists them; read them before retention does."
       # A series that begins above 0 has no increase. The verdict tells that its last record is from this hour.
       - alert: QueueGivesUpRecords
         expr: >-
-          increase(tidemark_queue_given_up_total[15m]) > 0
+          max without (partition) (increase(tidemark_queue_given_up_total[15m]) > 0
           or ((tidemark_queue_given_up_total > 0 unless tidemark_queue_given_up_total offset 15m)
-          and ignoring (verdict) tidemark_line_verdict{verdict="GIVEN-UP"} == 1)
+          and ignoring (verdict) tidemark_line_verdict{verdict="GIVEN-UP"} == 1))
+          unless on (cluster, group) tidemark_group_no_alert
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.group }} gives up records of {{ $labels.topic }}/{{ $labels.partition }}"
+          summary: "{{ $labels.group }} gives up records of {{ $labels.topic }}"
           description: "`tidemark queue describe {{ $labels.group }}` says which and why, and `tidemark quarantine redrive` sends dead letters again."
       - alert: QueueFull
-        expr: tidemark_line_verdict{verdict="FULL"} == 1
+        expr: max without (partition, verdict) (tidemark_line_verdict{verdict="FULL"} == 1) unless on (cluster, group) tidemark_group_no_alert
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.group }} gets no new records of {{ $labels.topic }}/{{ $labels.partition }}, because too many are unfinished"
-          description: "`tidemark why {{ $labels.group }} {{ $labels.topic }}/{{ $labels.partition }}` tells whether they are held or wait for retries."
+          summary: "{{ $labels.group }} gets no new records of {{ $labels.topic }}, because too many are unfinished"
+          description: "`tidemark why {{ $labels.group }}` tells whether they are held or wait for retries."
       - alert: StreamsGroupDoesNotRun
-        expr: tidemark_group_not_running == 1
+        expr: tidemark_group_not_running == 1 unless on (cluster, group) tidemark_group_no_alert
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "the streams group {{ $labels.group }} has members, and does not run"
           description: "`tidemark why {{ $labels.group }}` gives the reason, such as a topic that is missing."
       - alert: LogWasTruncated
-        expr: tidemark_line_verdict{verdict=~"BEYOND-END|REPLACED"} == 1
+        expr: max without (partition, verdict) (tidemark_line_verdict{verdict=~"BEYOND-END|REPLACED"} == 1) unless on (cluster, group) tidemark_group_no_alert
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.group }} has read records of {{ $labels.topic }}/{{ $labels.partition }} that the log no longer has"
+          summary: "{{ $labels.group }} has read records of {{ $labels.topic }} that the log no longer has"
           description: "The log was truncated, or the topic was created again. Compare before you let the group go on."
       - alert: TransactionOpenForLong
-        expr: tidemark_line_verdict{verdict="UNSTABLE"} == 1
+        expr: >-
+          max by (cluster, topic) (tidemark_line_verdict{verdict="UNSTABLE"} == 1 unless on (cluster, group) tidemark_group_no_alert)
+          unless on (cluster, topic) tidemark_line_transaction{hanging="true"}
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "an open transaction holds {{ $labels.group }} on {{ $labels.topic }}/{{ $labels.partition }}"
+          summary: "an open transaction holds the consumers of {{ $labels.topic }}"
           description: "Consumers with read_committed wait for its end. `tidemark txn list --topic {{ $labels.topic }}` names it."
       - alert: TransactionHangs
         expr: max by (cluster, topic, partition, producer_id) (tidemark_line_transaction{hanging="true"}) == 1

@@ -375,7 +375,7 @@ func readAlertRules(t *testing.T) *alertRules {
 		t.Fatal(err)
 	}
 	a := &alertRules{}
-	simple := regexp.MustCompile(`- alert: (\w+)\n +expr: (tidemark_\w+)(?:\{verdict=~?"(.+?)"\})? (?:== 1|> 0).*\n(?: +for: (\d+)m\n)?`)
+	simple := regexp.MustCompile(`- alert: (\w+)\n +expr: (?:max without \(.*?\) \()?(tidemark_\w+)(?:\{verdict=~?"(.+?)"\})? (?:== 1|> 0).*\n(?: +for: (\d+)m\n)?`)
 	for _, m := range simple.FindAllStringSubmatch(string(text), -1) {
 		verdict, minutes := "", 0
 		if m[3] != "" {

@@ -145,7 +145,7 @@ func TestTheAlarmGoesOnWhenAStuckConsumerLeavesItsGroup(t *testing.T) {
 		leave := s.member(stuck, topic, 0)
 		exporter.shows("/metrics", verdict(stuck, "STALLED"))
 		leave()
-		exporter.shows("/metrics", verdict(stuck, "DESERTED"), verdict(finished, "COMMITTED"))
+		exporter.shows("/metrics", verdict(stuck, "DESERTED"), verdict(finished, "COMMITTED"), fmt.Sprintf(`^tidemark_group_incident\{group=%q`, stuck))
 		s.both("lines %s --once --stalled-after 1s", stuck).wants(2, "the members have gone")
 		s.both("lines %s --once --stalled-after 1s", finished).wants(0)
 		s.both("lines %s --once --stalled-after 1h", stuck).wants(0, "nobody is reading") // a restart

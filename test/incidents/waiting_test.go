@@ -40,7 +40,7 @@ func aRecordWithoutATimestampHasNoAge(s *site) {
 	s.serve("exporter").shows("/metrics", fmt.Sprintf(`^tidemark_line_uncommitted_records\{group=%q.* 6$`, waits)).
 		lacks(`^tidemark_line_(unread|uncommitted)_age_seconds`)
 	s.both("lines %s --once --stalled-after 1ms", waits).wants(3, "it has no timestamp").lacks("days")
-	s.tm("why %s --stalled-after 1ms", waits).wants(3, `held by offset 4 .*, no timestamp$`).lacks("1969|days")
+	s.tm("why %s --stalled-after 1ms", waits).wants(3, `records wait from offset 4, no timestamp$`).lacks("1969|days")
 	s.tm("lines %s --once --stalled-after 1ms", finished).wants(0)
 }
 

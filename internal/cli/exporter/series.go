@@ -43,9 +43,9 @@ var gauges = []struct {
 	{ours("quarantined_records", "Deprecated: use tidemark_line_effects_total. Records that this assignment closed by quarantine."), func(l *line.Line) boundary.Offset { return l.Quarantined }, 1},
 	{ours("unstable_records", "Offsets from the last stable one to the high watermark, behind an open transaction."), func(l *line.Line) boundary.Offset { return l.Unstable }, 1},
 	{ours("unstable_age_seconds", "Age of the transaction that holds the last stable offset back; no series if none holds up the group."), func(l *line.Line) boundary.Offset { return l.UnstableMs }, 1e-3},
-	{ours("assignment_generation", "Group generation, or member epoch, of the last beacon."), func(l *line.Line) boundary.Offset { return l.Generation }, 1},
+	{ours("assignment_generation", "Group generation, or member epoch, of the last report."), func(l *line.Line) boundary.Offset { return l.Generation }, 1},
 	{ours("partition_stopped_seconds", "Time without a sign of life before this assignment."), func(l *line.Line) boundary.Offset { return l.StoppedMs }, 1e-3},
-	{ours("beacon_age_seconds", "Age of the last beacon, which is that of the last commit."), func(l *line.Line) boundary.Offset { return l.BeaconAgeMs }, 1e-3},
+	{ours("beacon_age_seconds", "Age of the last report."), func(l *line.Line) boundary.Offset { return l.BeaconAgeMs }, 1e-3},
 	{ours("still_seconds", "Time for which no commit has moved although records wait; no series if one has."), func(l *line.Line) boundary.Offset { return l.StillMs }, 1e-3},
 	{ours("unread_age_seconds", "Time since the record at the position was written, by its timestamp; no series when there is none to read."), func(l *line.Line) boundary.Offset { return l.UnreadAgeMs }, 1e-3},
 	{ours("uncommitted_age_seconds", "Time since the record at the committed offset was written, by its timestamp."), func(l *line.Line) boundary.Offset { return l.CommitAgeMs }, 1e-3},
@@ -59,7 +59,7 @@ var (
 	delivered     = ours("delivered_total", "Records delivered to the consumer by this assignment.")
 	effects       = desc("tidemark_line_effects_total", "Handler results of this assignment by outcome; quarantined is not done.", append(partitionLabels, "outcome")...)
 	stageAge      = desc("tidemark_line_stage_age_seconds", "Time that the oldest record of a stage has been in it; no series for a stage without records.", append(partitionLabels, "stage")...)
-	pollAge       = ours("poll_age_seconds", "Time from the consumer's last poll to its last beacon.")
+	pollAge       = ours("poll_age_seconds", "Time from the consumer's last poll to its last report.")
 	inFlight      = desc("tidemark_line_inflight", "Records in the consumer's hands, by stage: running, queued, retry.", append(partitionLabels, "stage")...)
 	oldestAge     = ours("oldest_inflight_age_seconds", "Time since the oldest record that is not done was delivered.")
 	paused        = desc("tidemark_line_paused", "1 while fetching is held, with the bound that holds it.", append(partitionLabels, "reason")...)
@@ -69,6 +69,8 @@ var (
 	members       = desc("tidemark_group_members", "Members of the group.", "group")
 	unread        = desc("tidemark_group_read_failed", "1 when the group could not be read in this survey.", "group")
 	notRunning    = desc("tidemark_group_not_running", "1 for a streams group that has members and does not run; no series otherwise.", "group")
+	incident      = desc("tidemark_group_incident", "1 while the consumers of a group do not do their work, with the word that this began with; no series otherwise.", "group", "verdict")
+	noAlert       = desc("tidemark_group_no_alert", "1 if it is stated that the group shall raise no alert; no series otherwise.", "group")
 	problems      = ours("readings_failed", "Readings of the line that failed in this survey.")
 	surveyed      = desc("tidemark_survey_seconds", "How long the survey behind this scrape took.")
 	surveyAge     = desc("tidemark_survey_age_seconds", "How old the survey behind this scrape is.")
@@ -149,7 +151,10 @@ func (e *emitter) survey(groups cover.Reading[[]survey.View], layout cover.Readi
 func (e *emitter) view(v *survey.View) {
 	e.gauge(unread, one(v.Error != ""), v.Group)
 	e.gauge(groupVerdict, 1, v.Group, string(v.Verdict().Outcome()))
-	if v.Obstacle != "" {
+	if v.NoAlert {
+		e.gauge(noAlert, 1, v.Group)
+	}
+	if v.Obstacle != "" && !v.FailsToStart {
 		e.gauge(notRunning, 1, v.Group)
 	}
 	if !v.IsQueue() { // kafka_exporter knows no share groups

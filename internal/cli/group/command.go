@@ -10,7 +10,7 @@ import (
 func Command(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{Use: "group", Short: "Describe consumer groups, and reset, save, restore or delete their offsets"}
 	cmd.AddCommand(listCommand(a), describeCommand(a), membersCommand(a), offsetsCommand(a), resetCommand(a), deleteCommand(a))
-	cmd.AddCommand(saveCommand(a), restoreCommand(a), copyCommand(a), checkCommand(a))
+	cmd.AddCommand(saveCommand(a), restoreCommand(a), copyCommand(a), checkCommand(a), expectCommand(a))
 	return cmd
 }
 

@@ -19,6 +19,9 @@ func conclude(a *app.App, all reading, end app.Ending, given string) error {
 	end.Verdict = all.verdict
 	more, unknown := 0, ""
 	for _, v := range all.Groups {
+		if v.NoAlert {
+			continue
+		}
 		if name := words.Shell(v.Group); v.Obstacle != "" && end.Finding == "" {
 			end.Finding, end.Fix = name+" does not run", `see "tidemark why `+name+given+`"`
 		}

@@ -50,11 +50,24 @@ func Explanation(ans survey.Answer) []string {
 		}
 		add("%s", text)
 	}
+	if text := l.RatesText(); text != "" {
+		add("rates: %s", text)
+	}
+	if ans.NoAlert {
+		add(`alerts are off for this group; see "tidemark group expect"`)
+	}
 	if b := ans.Blocking; b != nil {
-		add("%s %s", holds, held(b))
+		if b.Certain {
+			add("%s %s%s", holds, held(b), written(b))
+		} else {
+			add("records wait from offset %d%s", b.Offset, written(b))
+		}
 		if b.Note != "" {
 			add("%s", b.Note)
 		}
+	}
+	if len(ans.Suspects) > 0 {
+		add("suspects: %s; the consumer does not report whether a record holds it, or which", ans.Suspects)
 	}
 	for _, text := range ans.Account {
 		add("%s", text)
@@ -103,16 +116,21 @@ func moreMembers(a *capacity.Answer) []string {
 
 // held describes the record that holds up the partition.
 func held(b *survey.Blocking) string {
-	text := fmt.Sprintf("offset %d (%s)", b.Offset, b.What)
+	text := fmt.Sprintf("offset %d (%s)", b.Offset, b.Role())
 	if b.Key != nil {
 		text += ", key " + *b.Key
 	} else if b.TimestampMs != nil {
 		text += ", no key"
 	}
-	if b.AgeMs != nil {
-		text += fmt.Sprintf(", written %s (%s ago)", time.UnixMilli(*b.TimestampMs).UTC().Format(moment.Layout), line.Age(boundary.At(*b.AgeMs)))
-	} else if b.TimestampMs != nil {
-		text += ", no timestamp"
-	}
 	return text
+}
+
+func written(b *survey.Blocking) string {
+	switch {
+	case b.AgeMs != nil:
+		return fmt.Sprintf(", written %s (%s ago)", time.UnixMilli(*b.TimestampMs).UTC().Format(moment.Layout), line.Age(boundary.At(*b.AgeMs)))
+	case b.TimestampMs != nil:
+		return ", no timestamp"
+	}
+	return ""
 }

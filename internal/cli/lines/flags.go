@@ -31,9 +31,9 @@ type Flags struct {
 // Bind adds the flags to a command.
 func (f *Flags) Bind(cmd *cobra.Command) {
 	fl := cmd.Flags()
-	fl.StringArrayVar(&f.Effects, "effects", nil, "`SOURCE` that lists effects: "+source.Forms+"; may be repeated")
+	fl.StringArrayVar(&f.Effects, "effects", nil, "`SOURCE` that lists what is done: "+source.Forms+"; may be repeated")
 	fl.StringVar(&f.EffectsQuery, "effects-query", "", "`SQL` of a database source: columns topic, partition and offset (or effect), $1 is the group; default: the inbox of consumer/effect")
-	fl.DurationVar(&f.BeaconInterval, "beacon-interval", line.DefaultBeaconIntervalMs*time.Millisecond, "how often consumers report their progress (a beacon); a report older than three intervals is out of date")
+	fl.DurationVar(&f.BeaconInterval, "beacon-interval", line.DefaultBeaconIntervalMs*time.Millisecond, "how often consumers report their progress; a report older than three intervals is out of date")
 	fl.DurationVar(&f.StalledAfter, "stalled-after", line.DefaultStalledMs*time.Millisecond, "a partition is STALLED once records have waited so long at the same commit, or DESERTED if the members have left")
 	fl.DurationVar(&f.WorkingUpTo, "working-up-to", line.DefaultWorkingMs*time.Millisecond, "a partition is WORKING while its oldest record in flight is at most this old")
 	f.RunsEvery.Bind(cmd)
@@ -44,7 +44,7 @@ func (f *Flags) Bind(cmd *cobra.Command) {
 func (f *Flags) BindWithPace(cmd *cobra.Command) {
 	f.Bind(cmd)
 	cmd.Flags().DurationVar(&f.BehindAfter, "behind-after", line.DefaultBehindMs*time.Millisecond,
-		"a group that does not catch up is TOO-SLOW once its oldest waiting record is this old; 0 turns that off")
+		"a group that does not catch up is TOO-SLOW once its oldest waiting record is this old, or it has lost ground for so long; 0 turns that off")
 }
 
 // Options returns the thresholds for line.Judge.

@@ -82,7 +82,7 @@ func showView(a *app.App, v survey.View, whole bool) {
 	a.Printf("%s: %s (%s)\n", v.Group, v.Summary(), state(v))
 	lines := slices.Clone(v.Lines)
 	line.Sort(lines)
-	quiet := slices.IndexFunc(lines, func(l line.Line) bool { return l.Summary().Level < line.Warning })
+	quiet := slices.IndexFunc(lines, func(l line.Line) bool { return v.NoAlert || l.Summary().Level < line.Warning })
 	if whole || quiet < 0 {
 		quiet = len(lines)
 	}

@@ -158,9 +158,9 @@ func (b *bench) why() {
 	b.want(0, "why stuck orders/0", "STALLED at 175 (1m35s), EFFECT-BEHIND 25", "held by offset 175", `key "kt"`, "Z (2h",
 		"failed attempts: 9", "24 queued, 1 waiting to retry", "last error: dial tcp: connection refused", "failed 9 times")
 	b.want(0, "why stuck orders/0 --command-config "+testkit.WriteProperties(b.t, "mask.rules=orders:key"), ", key ***,", "last error: ***")
-	b.want(0, "why ahead orders/0", "held by offset 175 (effect)", "offsets 175 to 179 are committed and not known to be done", "tidemark group reset ahead --topic orders:0 --to 175 --bootstrap-server "+b.broker+")")
+	b.want(0, "why ahead orders/0", "held by offset 175 (not done)", "offsets 175 to 179 are committed and not known to be done", "tidemark group reset ahead --topic orders:0 --to 175 --bootstrap-server "+b.broker+")")
 	b.want(0, "why ahead", "ahead orders/0: at most 5 records", "will be applied twice")
-	b.want(0, "why unread orders/0", "held by offset 180 (position)", "what moves it: ") // which advice depends on the time since the commit
+	b.want(0, "why unread orders/0", "records wait from offset 180, written", "what moves it: ") // which advice depends on the time since the commit
 	b.want(0, "why foreign orders/0", "COMMITTED", "everything is committed", "the consumer does not report what it has finished")
 	b.want(0, "why stuck orders/0 --format json", `"offset": 175`, `"what": "in flight"`, `"moves"`)
 	b.commit("idle", 200, func(c *beacon.Beacon) { c.Position, c.Effect = 200, 200 })

@@ -187,6 +187,7 @@ func Describe(ctx context.Context, cl Client, topics ...string) (map[string]Topi
 // field is a question that a listing carries along as a tagged field. Only Tidemark answers.
 type field struct {
 	tag   uint32
+	value []byte
 	asked func(topic string, partition int32) bool
 	take  func(topic string, partition int32, value []byte)
 }
@@ -195,6 +196,7 @@ type field struct {
 func (b *Bounds) readersField() field {
 	return field{
 		tag:   readerreport.Tag,
+		value: []byte(readerreport.WithBeginnings),
 		asked: func(string, int32) bool { return true },
 		take: func(topic string, partition int32, value []byte) {
 			if b.Readers[topic] == nil {
@@ -226,7 +228,7 @@ func list(ctx context.Context, cl Client, topics map[string]Topic, timestamp int
 			p.Partition, p.Timestamp = partition, timestamp
 			for _, f := range fields {
 				if f.asked(name, partition) {
-					p.UnknownTags.Set(f.tag, nil)
+					p.UnknownTags.Set(f.tag, f.value)
 				}
 			}
 			t.Partitions = append(t.Partitions, p)

@@ -19,7 +19,15 @@ type Reader struct {
 	Position int64
 	// IdleMs is the time since its last fetch, and ReadingMs since its first one.
 	IdleMs, ReadingMs int64
+	// Began is the offset of its first fetch. It is 0 if the leader does not tell.
+	Began int64
+	// RepeatedMs is for how long it has gone back to one offset again and again, or 0.
+	RepeatedMs int64
 }
+
+// WithBeginnings is the value of Tag in a request that also asks for Began and RepeatedMs. Older tools refuse such an
+// answer, and older leaders ignore the value.
+const WithBeginnings = "\x01"
 
 // MaxReaders bounds the readers of one partition.
 const MaxReaders = 16
@@ -40,9 +48,18 @@ func Append(dst []byte, readers []Reader) []byte {
 	return dst
 }
 
+// AppendBeginnings continues the output of Append.
+func AppendBeginnings(dst []byte, readers []Reader) []byte {
+	for i := range readers {
+		dst = binary.AppendUvarint(dst, uint64(max(0, readers[i].Began)))
+		dst = binary.AppendUvarint(dst, uint64(max(0, readers[i].RepeatedMs)))
+	}
+	return dst
+}
+
 var errReaders = errors.New("the readers of a partition are malformed")
 
-// Parse reads the output of Append.
+// Parse reads the output of Append, with or without that of AppendBeginnings.
 func Parse(b []byte) ([]Reader, error) {
 	var bad bool
 	number := func() int64 {
@@ -73,6 +90,11 @@ func Parse(b []byte) ([]Reader, error) {
 		r := &readers[i]
 		r.ClientID, r.Host = text(), text()
 		r.Position, r.IdleMs, r.ReadingMs = number(), number(), number()
+	}
+	if len(b) > 0 {
+		for i := range readers {
+			readers[i].Began, readers[i].RepeatedMs = number(), number()
+		}
 	}
 	if bad || len(b) > 0 {
 		return nil, errReaders

@@ -22,6 +22,11 @@ func TestReadersGolden(t *testing.T) {
 			t.Errorf("the first %d bytes are accepted", i)
 		}
 	}
+	readers[0].Began, readers[0].RepeatedMs = 1400, 7
+	b = AppendBeginnings(b, readers)
+	if got, err := Parse(b); err != nil || !slices.Equal(got, readers) || hex.EncodeToString(b) != want+"f80a07"+"0000" {
+		t.Errorf("%x gives %+v, %v", b, got, err)
+	}
 }
 
 func FuzzParseReaders(f *testing.F) {
@@ -32,7 +37,7 @@ func FuzzParseReaders(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if again, err := Parse(Append(nil, readers)); err != nil || !slices.Equal(again, readers) {
+		if again, err := Parse(AppendBeginnings(Append(nil, readers), readers)); err != nil || !slices.Equal(again, readers) {
 			t.Errorf("%+v became %+v, %v", readers, again, err)
 		}
 	})

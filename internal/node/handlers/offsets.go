@@ -46,13 +46,16 @@ func (b *Broker) listOffsets(ctx context.Context, r *network.Request, req *kmsg.
 		out.Topic = tp.Topic
 		out.Partitions = append(out.Partitions, op)
 	}
+	var beginnings bool
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			tp := types.TopicPartition{Topic: t.Topic, Partition: p.Partition}
 			switch count[tp] {
 			case 0: // already answered
 			case 1:
-				in.Readers = in.Readers || apis.HasTag(&p.UnknownTags, readerreport.Tag)
+				if value, asked := apis.FindTag(&p.UnknownTags, readerreport.Tag); asked {
+					in.Readers, beginnings = true, string(value) == readerreport.WithBeginnings
+				}
 				if group, asked := apis.FindTag(&p.UnknownTags, sharereport.Tag); asked {
 					queues[tp] = string(group)
 				}
@@ -80,7 +83,11 @@ func (b *Broker) listOffsets(ctx context.Context, r *network.Request, req *kmsg.
 		op.ErrorCode = int16(res.Code)
 		op.Timestamp, op.Offset, op.LeaderEpoch = res.Timestamp, res.Offset, res.LeaderEpoch
 		if seesAll || in.Readers && who.sees(acl.Read, acl.Topic.Named(in.Partitions[i].TP.Topic)) {
-			op.UnknownTags.Set(readerreport.Tag, readerreport.Append(nil, res.Readers))
+			report := readerreport.Append(nil, res.Readers)
+			if beginnings {
+				report = readerreport.AppendBeginnings(report, res.Readers)
+			}
+			op.UnknownTags.Set(readerreport.Tag, report)
 		}
 		add(in.Partitions[i].TP, op)
 	}

@@ -219,7 +219,7 @@ func (p *Partition) read(in *FetchInput, fp *FetchPartition, res *FetchResult, m
 	}
 	code := p.readLog(l, in, fp, res, maxBytes, minOne)
 	if code == kerrors.None {
-		p.readers.note(v.LeaderEpoch, &in.Client, res.next(fp, maxBytes), in.nowMs)
+		p.readers.note(v.LeaderEpoch, &in.Client, fp.FetchOffset, res.next(fp, maxBytes), in.nowMs)
 	}
 	return code
 }

@@ -33,8 +33,47 @@ type readers struct {
 type reader struct {
 	client    Client
 	position  int64
+	began     int64 // offset of the first fetch
 	firstMs   int64 // time of the first fetch
 	fetchedMs int64 // time of the last fetch
+	loop      seekLoop
+}
+
+// seekLoop follows a consumer that goes back to one offset again and again, as after an error or a crash.
+type seekLoop struct {
+	offset, firstMs, lastMs int64
+	times                   int64
+}
+
+const (
+	// maxSeekPauseMs is more than the five minutes for which Kubernetes waits before it starts a container again.
+	maxSeekPauseMs = 360_000
+	minSeeks       = 4
+)
+
+func (l *seekLoop) add(offset, nowMs int64) {
+	if l.times == 0 || offset != l.offset || nowMs-l.lastMs > maxSeekPauseMs {
+		*l = seekLoop{offset: offset, firstMs: nowMs}
+	}
+	l.lastMs = nowMs
+	l.times++
+}
+
+// lastedMs returns 0 unless the loop goes on. It is over after three of its usual pauses.
+func (l *seekLoop) lastedMs(nowMs int64) int64 {
+	ms := l.lastMs - l.firstMs
+	if l.times < minSeeks || nowMs-l.lastMs > 3*ms/(l.times-1)+1000 {
+		return 0
+	}
+	return ms
+}
+
+func (r *reader) fetch(from, position, nowMs int64) {
+	if from < r.position {
+		r.loop.add(from, nowMs)
+	}
+	r.began = min(r.began, from)
+	r.position, r.fetchedMs = position, nowMs
 }
 
 func (r *reader) gone() bool {
@@ -46,8 +85,8 @@ func (r *reader) gone() bool {
 	}
 }
 
-// note remembers a fetch in a leader epoch.
-func (r *readers) note(epoch int32, c *Client, position, nowMs int64) {
+// note remembers a fetch in a leader epoch, which has led from one offset to a position.
+func (r *readers) note(epoch int32, c *Client, from, position, nowMs int64) {
 	if c.Unlisted {
 		return
 	}
@@ -58,15 +97,16 @@ func (r *readers) note(epoch int32, c *Client, position, nowMs int64) {
 	}
 	for i := range r.list {
 		if r.list[i].client.Conn == c.Conn {
-			r.list[i].position, r.list[i].fetchedMs = position, nowMs
+			r.list[i].fetch(from, position, nowMs)
 			return
 		}
 	}
 	known := r.place(c, nowMs)
-	if position < known.position { // another consumer with the same client.id, such as that of a new group
-		known.firstMs = nowMs
+	if from != known.position { // another consumer with the same client.id, such as that of a new group
+		known.began, known.firstMs = from, nowMs
 	}
-	known.client, known.position, known.fetchedMs = *c, position, nowMs
+	known.client = *c
+	known.fetch(from, position, nowMs)
 }
 
 // forget removes a consumer that reads from a follower from now on.
@@ -112,8 +152,8 @@ func (r *readers) all(epoch int32, nowMs int64) []readerreport.Reader {
 	for i := range r.list {
 		known := &r.list[i]
 		out[i] = readerreport.Reader{
-			ClientID: known.client.ID, Host: known.client.Host, Position: known.position,
-			IdleMs: nowMs - known.fetchedMs, ReadingMs: nowMs - known.firstMs,
+			ClientID: known.client.ID, Host: known.client.Host, Position: known.position, Began: known.began,
+			IdleMs: nowMs - known.fetchedMs, ReadingMs: nowMs - known.firstMs, RepeatedMs: known.loop.lastedMs(nowMs),
 		}
 	}
 	return out

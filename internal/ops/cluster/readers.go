@@ -69,7 +69,7 @@ func (r *Reader) readersOn(ctx context.Context, broker int32, partitions []Topic
 		req := r.logEndsRequest(some)
 		for _, t := range req.Topics {
 			for i := range t.Partitions {
-				t.Partitions[i].UnknownTags.Set(readerreport.Tag, nil)
+				t.Partitions[i].UnknownTags.Set(readerreport.Tag, []byte(readerreport.WithBeginnings))
 			}
 		}
 		resp, err := r.Ask(ctx, broker, req)

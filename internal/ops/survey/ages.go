@@ -8,7 +8,7 @@ import (
 )
 
 // moments are the places of a line whose records have an age to show. Each may be nil.
-type moments struct{ committed, unread, unstable, replaced *Place }
+type moments struct{ committed, unread, unstable, replaced, began *Place }
 
 // date sets the timestamps. Which records are needed depends on the line, so the line is
 // first judged without them.
@@ -20,7 +20,7 @@ func (s *Surveyor) date(ctx context.Context, readings []line.Reading, o line.Opt
 		all[i] = momentsOf(&l, &readings[i])
 		gone, _ := l.Expired.Get()
 		expired[i] = gone > 0
-		for _, p := range []*Place{all[i].committed, all[i].unstable, all[i].replaced, all[i].unread} {
+		for _, p := range []*Place{all[i].committed, all[i].unstable, all[i].replaced, all[i].began, all[i].unread} {
 			switch {
 			case p == nil:
 			case p == all[i].unread && l.Queue == nil, p == all[i].committed && l.Pace != nil && l.Pace.Cleared:
@@ -41,6 +41,9 @@ func (s *Surveyor) date(ctx context.Context, readings []line.Reading, o line.Opt
 		}
 		if at.replaced != nil {
 			r.ReplacedMs = found[*at.replaced].ms
+		}
+		if at.began != nil {
+			r.BeganMs = found[*at.began].ms
 		}
 		if at.committed == nil {
 			continue
@@ -82,6 +85,8 @@ func momentsOf(l *line.Line, r *line.Reading) moments {
 	}
 	if l.NoCommit {
 		m.committed = place(l.LogStart, l.Waiting())
+		own, _ := l.HighWatermark.Minus(l.Began)
+		m.began = place(l.Began, boundary.At(own))
 	}
 	if l.Verdict.Has(line.Unstable) {
 		m.unstable = place(l.LastStable, l.Unstable)

@@ -15,6 +15,9 @@
 // Timestamps and leader epochs are a client's word. Where a verdict rests on one, it is checked against earlier
 // readings, and a command that reads once reads again (Surveyor.Settle).
 //
+// A line is first judged by the view's own readings. Only if that leaves a doubt are the stored expectations and the
+// nodes' history asked (recall.go). If they do not answer, the first verdict stands.
+//
 // The losses of a share group that a cluster does not report are a gap of the judgement, if the group is named.
 // They are no gap of the reading, because an evidence or a change needs only the offsets. Held records and retries
 // do not count as waiting, or one long retry would look like a backlog.

@@ -20,9 +20,10 @@ func fetchesOf(m *cluster.Member, readers []readerreport.Reader) *line.Fetches {
 			continue
 		}
 		if found == nil {
-			found = &line.Fetches{Position: r.Position, IdleMs: r.IdleMs, ReadingMs: r.ReadingMs}
+			found = &line.Fetches{Position: r.Position, Began: r.Began, RepeatedMs: r.RepeatedMs, IdleMs: r.IdleMs, ReadingMs: r.ReadingMs}
 		}
 		found.Alike++
+		found.Began, found.RepeatedMs = min(found.Began, r.Began), min(found.RepeatedMs, r.RepeatedMs)
 		found.Differ = found.Differ || r.Position != found.Position
 		found.IdleMs, found.ReadingMs = min(found.IdleMs, r.IdleMs), min(found.ReadingMs, r.ReadingMs)
 	}

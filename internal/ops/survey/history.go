@@ -4,8 +4,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/extension/series"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/habit"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
@@ -35,6 +37,9 @@ type sighting struct {
 	topicID types.UUID
 	epoch   oldEpoch
 
+	rhythm habit.Rhythm
+	member string // the id of the last owner
+
 	beaconMs int64 // the time in the last beacon
 	// beforeMs is when the previous beacon was still there, 0 if unknown.
 	beforeMs int64
@@ -62,8 +67,9 @@ func PaceTime(o line.Options) time.Duration {
 // group has made no progress, how fast it is, and that a beacon is new although the clock
 // of its consumer is behind.
 type history struct {
-	mu    sync.Mutex
-	known map[partition]sighting
+	mu     sync.Mutex
+	known  map[partition]sighting
+	trends map[series.Key]habit.Trend
 }
 
 // see remembers the readings, which began at nowMs. From earlier readings it sets their
@@ -111,6 +117,7 @@ func (h *history) nothingWaits(r *line.Reading) {
 	key := partition{r.Group, r.Topic, r.Partition}
 	if s, ok := h.known[key]; ok {
 		s.stillMs, s.emptyMs = 0, s.last.ms
+		s.rhythm.NothingWaits()
 		h.known[key] = s
 	}
 }

@@ -45,5 +45,5 @@ func moved(r *line.Reading) (committed, end boundary.Offset) {
 		report := r.Queue.Report
 		return boundary.At(report.Start + report.Finished), boundary.At(report.End)
 	}
-	return r.Committed.Or(r.LogStart), r.LastStable.Or(r.HighWatermark)
+	return r.Committed.Or(r.Began()).Or(r.LogStart), r.LastStable.Or(r.HighWatermark)
 }

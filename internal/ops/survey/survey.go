@@ -29,6 +29,10 @@ type Surveyor struct {
 	history *history
 	effects EffectSource
 	timeout time.Duration
+
+	expected expected
+	lessons  lessons
+	starts   starts
 }
 
 // Options configure a Surveyor.
@@ -106,6 +110,10 @@ func (s *Surveyor) Survey(ctx context.Context, scope Scope, o line.Options) cove
 			scope.Progress(len(views), len(names))
 		}
 	}
+	if scope.Topics == nil {
+		s.judgeStarts(ctx, views, o)
+	}
+	s.mute(ctx, views)
 	// A group that is known to have nothing to do with the topics is of no interest.
 	if scope.Groups == nil && scope.Topics != nil {
 		views = slices.DeleteFunc(views, func(v View) bool { return len(v.Lines) == 0 && len(v.Gaps) == 0 })
@@ -230,9 +238,8 @@ func (s *Surveyor) read(ctx context.Context, names []string, scope Scope, o line
 		if g.err == nil {
 			g.Readings = offsets.gather(found, g.State, epochs)
 			reports.addTo(g.Readings, found, at.UnixMilli(), o)
-			s.history.see(g.Readings, at.UnixMilli(), o)
 			g.owners = ownersOf(found)
-			g.progress()
+			s.history.observe(&g, o)
 		}
 		groups[i] = g
 	}
@@ -268,6 +275,7 @@ func (s *Surveyor) judge(ctx context.Context, groups []Group, o line.Options) []
 		lines[i] = line.Judge(readings[i], o)
 	}
 	s.nameTransactions(ctx, readings, lines, o)
+	s.reconsider(ctx, readings, lines, o)
 	each := make([][]line.Line, len(groups))
 	for i := range groups {
 		n := len(groups[i].Readings)

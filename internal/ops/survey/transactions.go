@@ -20,7 +20,7 @@ import (
 func (s *Surveyor) nameTransactions(ctx context.Context, readings []line.Reading, lines []line.Line, o line.Options) {
 	held := map[cluster.TopicPartition]bool{}
 	for i := range lines {
-		if lines[i].Verdict.Has(line.Unstable) {
+		if lines[i].BehindTransaction(o) {
 			held[cluster.TopicPartition{Topic: lines[i].Topic, Partition: lines[i].Partition}] = true
 		}
 	}

@@ -18,8 +18,12 @@ type View struct {
 	AtMs    int64           `json:"at_ms"`
 	Error   string          `json:"error,omitempty"`
 	Lines   []line.Line     `json:"lines"`
-	// Obstacle tells why a streams group that has members does not run.
+	// Obstacle tells why a streams group that has members does not run, or a group that FailsToStart.
 	Obstacle string `json:"obstacle,omitempty"`
+	// FailsToStart is true if the group has never committed, and its members do not last.
+	FailsToStart bool `json:"fails_to_start,omitempty"`
+	// NoAlert is true if it is stated that the group shall fail no verdict. Its lines keep their words.
+	NoAlert bool `json:"no_alert,omitempty"`
 	// Gaps is what may be missing besides the gaps of the lines.
 	Gaps cover.Gaps `json:"gaps,omitempty"`
 
@@ -113,6 +117,10 @@ func Unlisted(r cover.Reading[[]View]) cover.Gaps {
 // their verdict from it.
 func Judge(r cover.Reading[[]View]) cover.Verdict {
 	seen, _ := cover.Seen(r)
+	if muted := func(v View) bool { return v.NoAlert }; slices.ContainsFunc(seen, muted) {
+		seen = slices.DeleteFunc(slices.Clone(seen), muted)
+		r = Covering(seen, Unlisted(r)...)
+	}
 	return cover.Judge(cover.Lacking(r, unreportedLosses(seen)...), func(views []View) bool {
 		return slices.ContainsFunc(views, func(v View) bool {
 			return v.Obstacle != "" || slices.ContainsFunc(v.Lines, func(l line.Line) bool { return l.Verdict.NeedsAttention() })
@@ -139,6 +147,14 @@ func (v *View) Verdict() cover.Verdict { return Judge(Covering([]View{*v})) }
 // Summary tells people how the group is doing. Its level is Bad exactly if the verdict fails,
 // and Warning if it is undecided for another reason than the rights of the user.
 func (v *View) Summary() line.Summary {
+	s := v.summary()
+	if v.NoAlert && s.Level > line.Note {
+		return line.Summary{Level: line.Note, Text: "alerts are off", Detail: s.String()}
+	}
+	return s
+}
+
+func (v *View) summary() line.Summary {
 	if v.Forbidden() {
 		return line.Summary{Level: line.Note, Text: "your user may see none of its offsets"}
 	}
@@ -173,5 +189,5 @@ func (v *View) Forbidden() bool {
 
 // unrated reports whether a later reading can tell more about the group.
 func (v *View) unrated() bool {
-	return slices.ContainsFunc(v.Lines, func(l line.Line) bool { return l.Unrated })
+	return !v.NoAlert && slices.ContainsFunc(v.Lines, func(l line.Line) bool { return l.Unrated })
 }

@@ -24,6 +24,10 @@ type Answer struct {
 	Line line.Line `json:"line,omitzero"`
 	// Blocking is the record that holds up the partition, nil if there is none.
 	Blocking *Blocking `json:"blocking,omitempty"`
+	// Suspects tells where a consumer that stands still may hang, if it does not report that.
+	Suspects Suspects `json:"suspects,omitempty"`
+	// NoAlert is that of the view.
+	NoAlert bool `json:"no_alert,omitempty"`
 	// Account tells who holds what in a queue, and what it has given up.
 	Account []string `json:"account,omitempty"`
 	// Store says what is wrong with the tiered storage of the partition, and StoreFix what to do about it.
@@ -31,7 +35,7 @@ type Answer struct {
 	StoreFix string `json:"store_fix,omitempty"`
 	// Moves tells for every word of the verdict what to do about it.
 	Moves []string `json:"moves"`
-	// Obstacle says that a streams group does not run, and why. Such a group may have no line.
+	// Obstacle says that a group does not run, and why. Such a group may have no line.
 	Obstacle string `json:"obstacle,omitempty"`
 	// MoreMembers tells whether they would help this partition. It is nil without a line, and for a queue.
 	MoreMembers *capacity.Answer `json:"more_members,omitempty"`
@@ -46,6 +50,8 @@ type Blocking struct {
 	Offset int64 `json:"offset"`
 	// What tells which offset this is; see line.Line.Blocking.
 	What string `json:"what"`
+	// Certain is true if the record is known to be the cause. Otherwise it is only the first that waits.
+	Certain bool `json:"certain"`
 	// Key is null if the record has no key or could not be read. In the second case Note
 	// contains the reason.
 	Key         *string `json:"key"`
@@ -54,6 +60,14 @@ type Blocking struct {
 	Note        string  `json:"note,omitempty"`
 
 	record *kgo.Record // nil if it was not read
+}
+
+// Role is What in the words of the manual.
+func (b *Blocking) Role() string {
+	if b.What == "effect" {
+		return "not done"
+	}
+	return b.What
 }
 
 // MaskKeys hides the keys that an answer names. Only a record tells which rules apply to it, so hot keys,
@@ -77,12 +91,17 @@ type NoLineError struct {
 	Have      []string // some partitions that the group has, as TOPIC/PARTITION
 	// IsRefused is set if the coordinator has no memory for a member of the group.
 	IsRefused bool
+	// Obstacle is the sentence about a group that does not run, or "".
+	Obstacle string
 }
 
 // Error implements error.
 func (e *NoLineError) Error() string {
 	if e.IsRefused {
 		return fmt.Sprintf("group %s has no offsets, and %s", e.Group, line.NoMemory)
+	}
+	if e.Obstacle != "" {
+		return e.Obstacle
 	}
 	if len(e.Have) == 0 {
 		return fmt.Sprintf("group %s has no offsets and no members", e.Group)
@@ -95,6 +114,7 @@ func (e *NoLineError) Error() string {
 // Then the answer has only those. If waiting is not nil, Why reads as Settle does.
 func (s *Surveyor) Why(ctx context.Context, group, topic string, partition int32, o line.Options, waiting func(time.Duration)) (Answer, error) {
 	scope := Scope{Groups: []string{group}, AllEffects: true}
+	o.WantsRates = true
 	var views []View
 	if waiting != nil {
 		views, _ = cover.Seen(s.Settle(ctx, scope, o, waiting))
@@ -110,13 +130,17 @@ func (s *Surveyor) Why(ctx context.Context, group, topic string, partition int32
 		}
 	}
 	obstacle := ""
-	if v.Obstacle != "" {
+	switch {
+	case v.FailsToStart:
+		obstacle = fmt.Sprintf("the group %s does not run: %s. Look in its log at what it does with its first records", group, v.Obstacle)
+	case v.Obstacle != "":
 		obstacle = fmt.Sprintf("the streams group %s does not run: %s", group, v.Obstacle)
 	}
-	if err != nil && len(v.Gaps) == 0 && (obstacle == "" || topic != "") {
+	if err != nil && len(v.Gaps) == 0 && (obstacle == "" || topic != "" || v.FailsToStart) {
 		var none *NoLineError
 		if errors.As(err, &none) && len(none.Have) == 0 {
 			none.IsRefused = s.isRefused(ctx, group)
+			none.Obstacle = obstacle
 		}
 		return Answer{}, err
 	}
@@ -132,6 +156,10 @@ func (s *Surveyor) Why(ctx context.Context, group, topic string, partition int32
 		l.Refused = s.isRefused(ctx, group)
 	}
 	answer := Answer{Line: l, Moves: l.Moves(), Verdict: v.Verdict(), Elsewhere: v.Gaps, Obstacle: obstacle}
+	answer.NoAlert = v.NoAlert
+	if l.Queue == nil && obstacle == "" {
+		answer.Suspects = suspectsOf(&whole.Lines[i], whole.Lines)
+	}
 	trouble := line.TroubleOf(l.Tier)
 	answer.Store = trouble.Text
 	answer.StoreFix = trouble.Fix
@@ -140,7 +168,7 @@ func (s *Surveyor) Why(ctx context.Context, group, topic string, partition int32
 	}
 	if at, what := l.Blocking(); at.Present() {
 		offset, _ := at.Get()
-		answer.Blocking = &Blocking{Offset: offset, What: what}
+		answer.Blocking = &Blocking{Offset: offset, What: what, Certain: l.KnowsBlocking()}
 		s.readBlocking(ctx, answer.Blocking, &l, v.AtMs)
 	}
 	if l.Queue == nil { // the advice for a queue says when more workers help

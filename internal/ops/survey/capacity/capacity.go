@@ -142,18 +142,29 @@ func regardless(l *line.Line, members []Member) (Help, string) {
 		return No, "the group keeps the partition for a static member that has left"
 	case l.Verdict.Has(line.Stalled):
 		return No, "the partition does not move at all; find out first what holds it"
-	case keepsUp(l):
-		return No, "the group keeps up with this partition, in which no record has waited for a minute"
+	case l.WithoutCommits && l.Unread == boundary.At(0):
+		return No, "its client has fetched everything"
 	}
-	return "", ""
+	return byRates(l)
 }
 
 // keepsUpMs is well above the five seconds for which a record waits for the automatic commit of a healthy consumer.
 const keepsUpMs = 60_000
 
-func keepsUp(l *line.Line) bool {
+// byRates answers for a partition whose records are young. That alone does not show that the group keeps up.
+func byRates(l *line.Line) (Help, string) {
 	ageMs, known := l.CommitAgeMs.Get()
-	return known && ageMs < keepsUpMs && !l.Verdict.NeedsAttention()
+	switch {
+	case !known, ageMs >= keepsUpMs+l.CommitsEveryMs, l.Verdict.NeedsAttention():
+		return "", ""
+	case ageMs < line.DefaultWorkingMs:
+		return No, "so far, no record of this partition has waited for ten seconds"
+	case l.Rates == nil:
+		return Unknown, "no record has waited for long, and the rates are not measured yet"
+	case l.Rates.Loses():
+		return "", ""
+	}
+	return No, "the group keeps up: it commits as much as comes in, and no record of this partition has waited for long"
 }
 
 // littleElse is the share of its owner's waiting records above which a partition would gain less than

@@ -8,12 +8,17 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/habit"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
 func waits(n int64) line.Line {
 	end := boundary.At(1000 + n)
 	return line.Line{Topic: "orders", State: "Stable", LogStart: boundary.At(0), Committed: boundary.At(1000), HighWatermark: end, LastStable: end}
+}
+
+func aged(ageMs int64, rates *habit.Rates) func([]line.Line) {
+	return func(l []line.Line) { l[0].CommitAgeMs, l[0].Rates = boundary.At(ageMs), rates }
 }
 
 func TestWouldMoreMembersHelp(t *testing.T) {
@@ -33,7 +38,10 @@ func TestWouldMoreMembersHelp(t *testing.T) {
 		"too few were read":                           {waiting: []int64{500}, owns: [][]int{{0}}},
 		"4 members, 2 idle; the topic has 2":          {waiting: []int64{500, 500}, owns: [][]int{{0}, {1}, {}, {}}},
 		"no: its reader has 2 partitions, but":        {waiting: []int64{500, 500}, owns: [][]int{{0, 1}, {}}},
-		"no: the group keeps up":                      {waiting: []int64{5, 5}, owns: [][]int{{0, 1}}, change: func(l []line.Line) { l[0].CommitAgeMs = boundary.At(4000) }},
+		"no: the group keeps up":                      {waiting: []int64{5, 5}, owns: [][]int{{0, 1}}, change: aged(20_000, &habit.Rates{InPerSec: 1000, CommittedPerSec: 990})},
+		"yes: its reader has":                         {waiting: []int64{5, 5}, owns: [][]int{{0, 1}}, change: aged(20_000, &habit.Rates{InPerSec: 1000, CommittedPerSec: 700})},
+		"not known: no record has waited":             {waiting: []int64{5, 5}, owns: [][]int{{0, 1}}, change: aged(20_000, nil)},
+		"no: so far, no record":                       {waiting: []int64{5, 5}, owns: [][]int{{0, 1}}, change: aged(4000, nil)},
 		"yes: its reader has 2":                       {waiting: []int64{5, 5}, owns: [][]int{{0, 1}}, change: func(l []line.Line) { l[0].CommitAgeMs = boundary.At(keepsUpMs) }},
 		"no: nothing waits":                           {waiting: []int64{0, 500}, owns: [][]int{{0, 1}}},
 		"yes: the group has no member":                {waiting: []int64{500}, owns: [][]int{}},

@@ -40,6 +40,7 @@
 //   - If records wait and the commit stands still, the line does not pass (standstill.go). Tidemark tells since when;
 //     on Apache Kafka a view has to watch. An exception to that must be in the line's sentence and in the table of
 //     docs/reference/lines.md.
+//   - A group that has shown that it commits rarely, or never, is judged by that habit (habit.go).
 //   - With a beacon, the first unfinished record can make a line STALLED too. One that has only waited in the queue of
 //     a consumer whose commit moves does not.
 //   - A consumer that hangs is STALLED until max.poll.interval.ms has passed, and DESERTED from then on. A restart is

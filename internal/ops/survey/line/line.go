@@ -8,6 +8,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/habit"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/text/moment"
 )
@@ -106,6 +107,9 @@ type Reading struct {
 	// Pace is how the commit and the log end moved between earlier readings, nil if there
 	// were none.
 	Pace *Pace
+	Past
+	// BeganMs is the timestamp of the record at Began, if it was read.
+	BeganMs Offset
 
 	// Queue is nil unless the group is a share group.
 	Queue *Queue
@@ -176,6 +180,10 @@ func (t *Transaction) String() string {
 type Fetches struct {
 	// Position is the next offset that the consumer will fetch.
 	Position int64
+	// Began is the offset of its first fetch, 0 if the leader does not tell.
+	Began int64
+	// RepeatedMs is for how long it has gone back to one offset again and again.
+	RepeatedMs int64
 	// IdleMs is the time since the last fetch, and ReadingMs since the first one.
 	IdleMs, ReadingMs int64
 	// Alike counts the consumers with the same client.id and host, this one included.
@@ -219,6 +227,8 @@ type Options struct {
 	BehindMs int64
 	// Schedules name the groups that run only now and then.
 	Schedules []Schedule
+	// WantsRates asks for both rates, even if no verdict depends on them.
+	WantsRates bool
 	// HideErrors leaves out the errors that consumers report, because they may quote a record.
 	HideErrors bool
 }
@@ -339,8 +349,16 @@ type Line struct {
 	StillMs Offset `json:"still_ms"`
 	// Elsewhere is true if the owner works off a backlog in other partitions meanwhile.
 	Elsewhere bool `json:"busy_elsewhere,omitempty"`
-	// RunsEveryMs is from the group's Schedule, 0 without one. Its records may wait so much longer.
+	// RunsEveryMs is what is stated about the group, or 0. Its records may wait so much longer.
 	RunsEveryMs int64 `json:"runs_every_ms,omitempty"`
+	// CommitsEveryMs is the rhythm that the group has shown, 0 unless that gives its records more time.
+	CommitsEveryMs int64 `json:"commits_every_ms,omitempty"`
+	// WithoutCommits is true if the consumer reads on, and has never committed in the topic.
+	WithoutCommits bool `json:"reads_without_commits,omitempty"`
+	// Began is that of the reading.
+	Began Offset `json:"began,omitzero"`
+	// Rates are those of the group in the whole topic, nil if they are not measured.
+	Rates *habit.Rates `json:"rates,omitempty"`
 	// LeftMs is how long the group will take to reach the log end at its present pace. It
 	// is absent if the pace is not known, or the group is not catching up.
 	LeftMs Offset `json:"left_ms"`
@@ -404,8 +422,9 @@ func Judge(r Reading, o Options) Line {
 		LogStart: r.LogStart, Committed: r.Committed, HighWatermark: r.HighWatermark, LastStable: r.LastStable,
 		NoCommit: r.NoCommit, Problems: r.Problems, Transaction: r.Transaction, OnlyMarkers: r.OnlyMarkers,
 		Static: r.Static, Away: r.Away, Ledger: r.Ledger, Pace: r.Pace, Unowned: r.Unowned, NotFetched: r.NotFetched,
-		Mirror: r.Mirror, Tier: r.Tier, AgeAtLeast: r.AgeAtLeast, RunsEveryMs: o.runsEveryMs(r.Group),
+		Mirror: r.Mirror, Tier: r.Tier, AgeAtLeast: r.AgeAtLeast, RunsEveryMs: o.RunsEveryMs(r.Group),
 	}
+	l.readPast(r, o)
 	if r.Queue != nil {
 		l.judgeQueue(r, o)
 		return l
@@ -571,6 +590,7 @@ func (l *Line) measure(r Reading, o Options) {
 	l.CommitAgeMs = since(r.UncommittedMs)
 	l.UnchangedMs = since(r.CommittedSinceMs)
 	l.UnstableMs = since(r.UnstableMs)
+	l.WithoutCommits = l.readsWithoutCommits(r, o)
 	if l.OnlyMarkers && l.Uncommitted == boundary.At(0) {
 		return
 	}
@@ -587,9 +607,9 @@ func (l *Line) measure(r Reading, o Options) {
 	}
 	// A group that has never committed has made no progress since its consumer began to
 	// read.
-	if r.NoCommit && l.PositionSource == "fetches" && l.read() > 0 {
+	if r.NoCommit && l.PositionSource == "fetches" && !l.awaitsFirstRecord() {
 		seen, _ := l.StillMs.Get()
-		began := r.Fetches.ReadingMs
+		began := max(r.Fetches.ReadingMs, r.Fetches.RepeatedMs)
 		if age, ok := since(r.writtenMs(o)).Get(); ok {
 			began = min(began, age)
 		}
@@ -629,7 +649,7 @@ func (l *Line) pace(p *Pace) {
 func (l *Line) read() int64 {
 	from := l.Committed
 	if l.NoCommit {
-		from = l.LogStart
+		from = l.Began.Or(l.LogStart)
 	}
 	n, ok := l.Position.Minus(from)
 	if !ok {

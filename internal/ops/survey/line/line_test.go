@@ -289,7 +289,7 @@ func TestMoves(t *testing.T) {
 		{held("503", 3), "failed 3 times and is tried again"},
 		{held("500", 3), "with push, answer 422"},
 		{held("quarantine held, the budget is spent: 500", 3), "with push, answer 422"},
-		{stuck, "what the consumer does with the record at 180"},
+		{stuck, "what the consumer does with the records from 180 on"},
 		{hangs, "the consumer no longer asks for records"},
 		{nothing, "the consumer holds no record of the partition"},
 		{owned, "the consumer reads on by itself"},

@@ -142,7 +142,7 @@ const evicted = "If it runs, it has not polled within max.poll.interval.ms and h
 
 // unused tells what to do if nothing is broken.
 func (l *Line) unused() string {
-	return fmt.Sprintf("If it runs only now and then, say so with --runs-every. If the group is not used any more, delete it (tidemark group delete %s)", words.Shell(l.Group))
+	return fmt.Sprintf("If it runs only now and then, say how often (tidemark group expect %s --runs-every 24h). If the group is not used any more, delete it (tidemark group delete %[1]s)", words.Shell(l.Group))
 }
 
 // standstill advises about STALLED. Unless the consumer holds a record that explains it, the commit is what stands still.
@@ -159,11 +159,11 @@ func (l *Line) standstill(stalled Finding) string {
 	case f != nil && l.Paused != "":
 		return fmt.Sprintf("the commit stands still, and the consumer has paused the partition (%s): look in its log for the reason", words.Name(l.Paused))
 	case withoutMembers:
-		return fmt.Sprintf("the commit stands still. It was made without joining the group, as with assign(), so the broker knows no consumer: look whether the program runs, and what it does with the record at %v. %s", stalled.Offset, l.unused())
+		return fmt.Sprintf("the commit stands still. It was made without joining the group, as with assign(), so the broker knows no consumer: look whether the program runs, and what it does with the records from %v on. %s", stalled.Offset, l.unused())
 	case slices.Contains([]string{"PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling"}, l.State):
 		return "the commit stands still, and the group is rebalancing. Look for members that keep restarting, or that take longer than max.poll.interval.ms between two polls"
 	case f != nil:
-		return fmt.Sprintf("the commit stands still, although the consumer's last report has no old record. It has stopped since, or starts again and again before it commits, as after max.poll.interval.ms: look in its log at what it does with the record at %v", stalled.Offset)
+		return fmt.Sprintf("the commit stands still, although the consumer's last report has no old record. It has stopped since, or starts again and again before it commits, as after max.poll.interval.ms: look in its log at what it does with the records from %v on", stalled.Offset)
 	}
 	return l.inHand()
 }
@@ -191,7 +191,7 @@ func (l *Line) unstable() string {
 	case t != nil && t.Hanging:
 		return fmt.Sprintf("%s: no coordinator is going to end it (tidemark txn abort --partition %s/%d --offset %d)", text, l.Topic, l.Partition, t.FirstOffset)
 	case t != nil && t.ID != "":
-		return fmt.Sprintf("%s: end it in its producer, wait for its timeout, or abort it (tidemark txn abort %s)", text, words.Shell(t.ID))
+		return fmt.Sprintf("%s: end it in its producer, wait for its timeout, or abort it (tidemark txn abort %s). Do not abort that of a Flink job: the job commits it when it is restored, and its records would be lost", text, words.Shell(t.ID))
 	}
 	return fmt.Sprintf("%s: find out whose it is (tidemark txn list --topic %s)", text, l.Topic)
 }
@@ -203,19 +203,19 @@ func (l *Line) inHand() string {
 	f := l.InFlight
 	switch {
 	case l.Stopped():
-		return fmt.Sprintf("nobody works on it: the effects from %v on have to be completed, and what lies below the committed offset is not delivered again", l.Effect)
+		return fmt.Sprintf("nobody works on it: the records from %v on are not done, and what lies below the committed offset is not delivered again", l.Effect)
 	case l.Away:
 		return l.awaited()
 	case l.Static && l.Verdict.Has(Stalled) && f == nil && (l.silent() || !l.FetchAgeMs.Present()):
-		return fmt.Sprintf("%s is a static member, which stays in the group until its session.timeout.ms has passed. If its process has ended, start it again with the same group.instance.id, or wait. If it runs, look in its log at what it does with the record at %v", words.Name(l.Owner), l.Committed.Or(l.LogStart))
+		return fmt.Sprintf("%s is a static member, which stays in the group until its session.timeout.ms has passed. If its process has ended, start it again with the same group.instance.id, or wait. If it runs, look in its log at what it does with the records from %v on", words.Name(l.Owner), l.Committed.Or(l.LogStart))
 	case f == nil && l.Effect.Present() && !l.silent():
-		return fmt.Sprintf("the effects from %v on have to be completed; what the consumer holds is not known", l.Effect)
+		return fmt.Sprintf("the records from %v on are not done; what the consumer holds is not known", l.Effect)
 	case f == nil && l.silent():
 		return fmt.Sprintf("the consumer no longer asks for records: it hangs in what it does with the record at %v or a later one, or its process stands still. Look at its log or a thread dump. After max.poll.interval.ms it loses its membership", l.Committed.Or(l.LogStart))
 	case f == nil:
-		return fmt.Sprintf("the commit stands still: look at what the consumer does with the record at %v, in its log or a thread dump. It may have paused the partition, hold its commit back, or be evicted again and again by max.poll.interval.ms. Clients that commit on delivery, as librdkafka does, may hang in the record before it, or in another partition", l.Committed.Or(l.LogStart))
+		return fmt.Sprintf("the commit stands still: look at what the consumer does with the records from %v on, in its log or a thread dump. It may have paused the partition, hold its commit back, or be evicted again and again by max.poll.interval.ms. Clients that commit on delivery, as librdkafka does, may hang in the record before them, or in another partition", l.Committed.Or(l.LogStart))
 	case f.Total() == 0:
-		return fmt.Sprintf("the consumer holds no record of the partition, so nobody completes the effects from %v on", l.Effect)
+		return fmt.Sprintf("the consumer holds no record of the partition, so nobody finishes those from %v on", l.Effect)
 	case strings.HasPrefix(f.LastError, "quarantine held, the budget"):
 		return fmt.Sprintf("the record failed %s and waits until others succeed, because QuarantineBudget lets only some records into quarantine: fix what the error says, raise the budget (push --quarantine-budget), or %s", times(f.Attempts), quarantineIt)
 	case strings.HasPrefix(f.LastError, "quarantine held"):
@@ -274,6 +274,9 @@ func (l *Line) unread() string {
 	if l.Elsewhere {
 		return "the consumer works off a backlog in its other partitions, and this one may only wait for its turn"
 	}
+	if l.CommitsEveryMs > 0 {
+		return "the next commit moves it: the group usually commits about every " + took(l.CommitsEveryMs)
+	}
 	if l.NoCommit {
 		return "the group has not committed anything here, so a restart begins where its auto.offset.reset says: look whether the consumer gets records and commits them"
 	}
@@ -284,7 +287,7 @@ func (l *Line) unread() string {
 		return fmt.Sprintf("the cluster does not tell whether the consumer reads. %s is a static member: if its process has ended, the group waits for it until its session.timeout.ms has passed", words.Name(l.Owner))
 	}
 	if still, _ := l.StillMs.Get(); still >= noticedMs {
-		return fmt.Sprintf("no commit has moved for %s: the consumer commits rarely, is slow with the record at %v, or has stopped. Look at its log if it stays so", ageText(still), l.Committed)
+		return fmt.Sprintf("no commit has moved for %s: the consumer commits rarely, is slow with the records from %v on, or has stopped. Look at its log if it stays so", ageText(still), l.Committed)
 	}
 	return "the consumer reads on by itself; if the number keeps growing, the input is faster than the handlers"
 }

@@ -170,7 +170,7 @@ func (l *Line) moveInQueue(f Finding) string {
 	group := words.Shell(l.Group)
 	switch f.Word {
 	case CommitAhead:
-		return fmt.Sprintf("the record at %v is finished and has no effect. Tell what was accepted from what was given up (tidemark reconcile %s --group %s --effects ...)", l.Effect, l.Topic, group)
+		return fmt.Sprintf("the record at %v is finished and not known to be done. Tell what was accepted from what was given up (tidemark reconcile %s --group %s --effects ...)", l.Effect, l.Topic, group)
 	case Expired:
 		return "retention has deleted records before they were finished, and the share group goes on behind them. Decide about the loss, and raise retention before it happens again"
 	case Stalled:

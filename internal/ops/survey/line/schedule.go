@@ -31,8 +31,8 @@ func (s Schedule) String() string {
 	return fmt.Sprintf("%s=%v", s.Group, time.Duration(s.EveryMs)*time.Millisecond)
 }
 
-// runsEveryMs returns the time of the first schedule that names a group, 0 if none does.
-func (o Options) runsEveryMs(group string) int64 {
+// RunsEveryMs returns the time of the first schedule that names a group, 0 if none does.
+func (o Options) RunsEveryMs(group string) int64 {
 	for _, s := range o.Schedules {
 		if prefix, open := strings.CutSuffix(s.Group, "*"); s.Group == group || open && strings.HasPrefix(group, prefix) {
 			return s.EveryMs
@@ -43,13 +43,22 @@ func (o Options) runsEveryMs(group string) int64 {
 
 // withSchedule adds to a summary that its group was given more time.
 func withSchedule(s Summary, lines []Line) Summary {
-	everyMs := lines[0].RunsEveryMs
-	if everyMs == 0 {
+	var shownMs int64
+	for i := range lines {
+		shownMs = max(shownMs, lines[i].CommitsEveryMs)
+	}
+	var text string
+	switch {
+	case lines[0].RunsEveryMs > 0:
+		text = "expected to run every " + took(lines[0].RunsEveryMs)
+	case shownMs > 0:
+		text = "usually commits about every " + took(shownMs)
+	default:
 		return s
 	}
 	if s.Detail != "" {
 		s.Detail += ", "
 	}
-	s.Detail += "expected to run every " + took(everyMs)
+	s.Detail += text
 	return s
 }

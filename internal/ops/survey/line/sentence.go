@@ -146,6 +146,7 @@ type total struct {
 	positions    bool
 	unowned      int // partitions with records and without an owner
 	none         int // partitions with records and without a commit
+	readers      int // partitions in which records do not wait for a commit
 	oldestMs     int64
 	olderMaybe   bool // an age is only a bound
 	leftMs       int64
@@ -162,6 +163,10 @@ type total struct {
 func (t *total) add(l *Line) {
 	first := t.waiting == 0
 	n, _ := l.Waiting().Get()
+	if l.needsNoCommit() {
+		n = 0
+		t.readers++
+	}
 	t.waiting += n
 	for _, f := range []struct {
 		to   *int64
@@ -187,7 +192,7 @@ func (t *total) add(l *Line) {
 	t.positions = (first || t.positions) && l.Position.Present() && !l.PositionAtLeast && !l.Stopped()
 	t.gone = (first || t.gone) && l.Stopped()
 	t.members = t.members || l.State != "" && !l.Stopped()
-	t.scheduled = l.RunsEveryMs > 0
+	t.scheduled = l.graceMs() > 0
 	t.read += l.read()
 	if l.NoCommit {
 		t.none++
@@ -272,6 +277,9 @@ func (t *total) summary(topic Word) Summary {
 	case Idle:
 		return Summary{Good, "everything is read, done and committed", t.rest()}
 	}
+	if t.readers > 0 && t.waiting == 0 {
+		return t.summaryOfReaders()
+	}
 	s := Summary{Note, t.amounts(), t.trend()}
 	switch {
 	case t.gone:
@@ -290,6 +298,22 @@ func (t *total) summary(topic Word) Summary {
 		}
 	case t.oldestMs > 0 && t.oldestMs < DefaultWorkingMs:
 		s.Level = Good // consumers commit every few seconds
+	}
+	return s
+}
+
+// needsNoCommit reports whether the consumer does well without one: it reads on, or has got no record yet.
+func (l *Line) needsNoCommit() bool {
+	return !l.Verdict.NeedsAttention() && (l.WithoutCommits || l.Began.Present() && l.awaitsFirstRecord())
+}
+
+func (t *total) summaryOfReaders() Summary {
+	s := Summary{Good, "at the end of the log", "no commit yet"}
+	if t.unread > 0 {
+		s.Level, s.Text = Note, words.Count(t.unread)+" not read yet"
+	}
+	if t.lines > 1 {
+		s.Detail = "no commit in " + words.Of(t.readers, "partition")
 	}
 	return s
 }

@@ -9,7 +9,7 @@ import (
 // the consumer is written, and whatever it reports. For a group without members, wait.go calls it DESERTED.
 
 // mayStandMs returns for how long the commit may stand still while records wait.
-func (l *Line) mayStandMs(o Options) int64 { return o.StalledMs + l.RunsEveryMs }
+func (l *Line) mayStandMs(o Options) int64 { return o.StalledMs + l.graceMs() }
 
 // judgeStandstill adds STALLED for a record that the consumer has held for long, or else for a commit that stands still.
 func (l *Line) judgeStandstill(r Reading, o Options) {
@@ -20,11 +20,13 @@ func (l *Line) judgeStandstill(r Reading, o Options) {
 	case f != nil && f.Oldest.Present() && f.OldestMs >= o.StalledMs && !l.worksOffQueue(o):
 		l.Verdict = append(l.Verdict, Finding{Word: Stalled, Offset: f.Oldest, AgeMs: boundary.At(f.OldestMs)})
 	case waiting == 0, stillMs < l.mayStandMs(o), l.Stopped(), l.awaitsFirstRecord():
+	case l.WithoutCommits:
+		l.judgeReader(r, o)
 	case l.Elsewhere:
 		l.lacks("whether a record blocks the partition",
 			"its commit stands still, but its consumer works off a backlog in other partitions and may not have come to it")
 	default:
-		l.Verdict = append(l.Verdict, Finding{Word: Stalled, Offset: l.Committed.Or(l.LogStart), AgeMs: l.StillMs})
+		l.Verdict = append(l.Verdict, Finding{Word: Stalled, Offset: l.Committed.Or(l.Began).Or(l.LogStart), AgeMs: l.StillMs})
 		// Unless it was watched, that rests on a timestamp. It may be the time of an old event, in a record that
 		// has only just come to an idle partition.
 		watched := r.Pace != nil && r.Pace.StillSinceMs.Present()
@@ -34,7 +36,11 @@ func (l *Line) judgeStandstill(r Reading, o Options) {
 
 // awaitsFirstRecord reports whether the group has neither committed nor read anything here. A consumer that starts at
 // the log end looks so, and the older records are not its own.
-func (l *Line) awaitsFirstRecord() bool { return l.NoCommit && l.read() == 0 }
+func (l *Line) awaitsFirstRecord() bool {
+	unread, _ := l.Unread.Get()
+	missed := l.Began.Present() && unread > 0
+	return l.NoCommit && l.read() == 0 && !missed
+}
 
 // worksOffQueue reports whether the first unfinished record is old only because it has waited for its turn: it has not
 // failed, no handler has run for long, and either the commit has moved lately or a handler has begun lately. Such a

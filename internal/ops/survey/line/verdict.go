@@ -233,12 +233,18 @@ func (l *Line) judge(r Reading, o Options) {
 	}
 }
 
-// judgeUnstable adds a transaction that holds the group up, unless it is known to be young.
+// judgeUnstable adds a transaction that holds the group up for longer than its commit may stand still.
 func (l *Line) judgeUnstable(o Options) {
-	if age, known := l.UnstableMs.Get(); l.hidden() && (!known || age >= o.StalledMs) {
-		hanging := l.Transaction != nil && l.Transaction.Hanging
+	hanging := l.Transaction != nil && l.Transaction.Hanging
+	if age, known := l.UnstableMs.Get(); l.BehindTransaction(o) && (hanging || !known || age >= l.mayStandMs(o)) {
 		l.Verdict = append(l.Verdict, Finding{Word: Unstable, N: l.Unstable, AgeMs: l.UnstableMs, Hanging: hanging})
 	}
+}
+
+// BehindTransaction reports whether a transaction holds the group up that is not known to be young.
+func (l *Line) BehindTransaction(o Options) bool {
+	age, known := l.UnstableMs.Get()
+	return l.hidden() && (!known || age >= o.withDefaults().StalledMs)
 }
 
 // undone returns how many records below the commit are not finished, at most.
@@ -332,7 +338,7 @@ func (l *Line) explain(r Reading) {
 		}
 	}
 	if r.EffectFailed {
-		add("the effects")
+		add("what is done")
 	}
 	if !l.Committed.Present() && !l.NoCommit {
 		add("the committed offset")

@@ -15,7 +15,8 @@ func (l *Line) judgeWait(r Reading, o Options) {
 			return
 		}
 	}
-	if o.BehindMs <= 0 || l.awaitsFirstRecord() && !l.Stopped() || r.Pace != nil && r.Pace.Cleared {
+	noPace := l.awaitsFirstRecord() || l.WithoutCommits || l.Began.Present()
+	if o.BehindMs <= 0 || noPace && !l.Stopped() || r.Pace != nil && r.Pace.Cleared {
 		return
 	}
 	l.judgePace(r, o)
@@ -33,7 +34,10 @@ func (l *Line) judgePace(r Reading, o Options) {
 		l.lacks("the age of the oldest waiting record", "the record could not be read; --no-ages judges without it")
 	case r.Undated:
 		l.judgeUndated(r, o)
-	case age < o.BehindMs+l.RunsEveryMs, l.Stopped():
+	case l.losesGround(o):
+		l.Verdict = append(l.Verdict, Finding{Word: TooSlow, N: l.Waiting(), AgeMs: l.CommitAgeMs})
+	case age < o.BehindMs+l.graceMs(), l.Stopped():
+	case l.CommitsEveryMs > 0 && l.Rates != nil && l.Rates.Gains(): // its pace is 0 between two commits
 	case p == nil || !p.Rated:
 		l.Unrated = true
 		l.lacks("the pace", "old records wait, and it takes some seconds to see whether the group catches up")
@@ -53,7 +57,7 @@ func (l *Line) judgeUndated(r Reading, o Options) {
 	}
 	switch p := r.Pace; {
 	case p != nil && within(p.EmptyMs, o.BehindMs):
-	case (l.Stopped() || l.RunsEveryMs > 0) && within(r.lastSignOfLife(), l.mayStandMs(o)):
+	case (l.Stopped() || l.graceMs() > 0) && within(r.lastSignOfLife(), l.mayStandMs(o)):
 	case !l.Stopped() && p != nil && p.Rated && (l.LeftMs.Present() || p.OwnerGains):
 	default:
 		l.Unrated = !l.Stopped() && (p == nil || !p.Rated)
@@ -91,12 +95,13 @@ func (l *Line) neglected() bool { return l.Unowned || l.NotFetched && l.Paused =
 // writtenMs returns when the first uncommitted record was written. That is its timestamp, unless
 // an earlier reading has shown that the log did not have the record by then.
 func (r *Reading) writtenMs(o Options) Offset {
+	stampMs := r.BeganMs.Or(r.UncommittedMs)
 	if r.Pace != nil {
-		if early, ok := r.Pace.EmptyMs.Minus(r.UncommittedMs); ok && early > 0 {
+		if early, ok := r.Pace.EmptyMs.Minus(stampMs); ok && early > 0 {
 			return r.Pace.StillSinceMs.Or(boundary.At(o.NowMs))
 		}
 	}
-	return r.UncommittedMs
+	return stampMs
 }
 
 // deserted returns for how long records have waited for a group without members. A consumer

@@ -20,7 +20,7 @@ tests:
       - {series: 'tidemark_tls_certificate_expiry_seconds{listener="SSL"}', values: 8640000x20}
       - {series: 'tidemark_panics_total{where="fetch"}', values: 1x20}
       - {series: 'tidemark_line_verdict{group="billing",topic="orders",partition="0",verdict="UNCOMMITTED"}', values: 1x20}
-      - {series: 'tidemark_line_verdict{group="billing",topic="orders",partition="0",verdict="STALLED"}', values: _x19 1 1}
+      - {series: 'tidemark_group_incident{group="billing",verdict="STALLED"}', values: _x19 1 1}
       - {series: 'tidemark_line_transaction{group="billing",topic="orders",partition="0",producer_id="7",hanging="false"}', values: 1x20}
       - {series: 'tidemark_group_verdict{group="billing",verdict="PASS"}', values: 1x20}
       - {series: 'tidemark_survey_ok', values: 1x18 0 0}
@@ -49,25 +49,26 @@ tests:
       - expr: &firing count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 20m
         exp_samples: []
-  - name: the alarm goes on when a consumer that hangs loses its membership
+  - name: one alert for many partitions, and none for a group whose alerts are off
     interval: 1m
     input_series:
-      - {series: 'tidemark_line_verdict{group="billing",topic="orders",partition="0",verdict="STALLED"}', values: 1x4 stale}
-      - {series: 'tidemark_line_verdict{group="billing",topic="orders",partition="0",verdict="DESERTED"}', values: _x5 1x15}
+      - {series: 'tidemark_line_verdict{group="billing",topic="orders",partition="0",verdict="EXPIRED"}', values: 1x20}
+      - {series: 'tidemark_line_verdict{group="billing",topic="orders",partition="1",verdict="EXPIRED"}', values: 1x20}
+      - {series: 'tidemark_line_verdict{group="trial",topic="orders",partition="0",verdict="EXPIRED"}', values: 1x20}
+      - {series: 'tidemark_line_verdict{group="trial",topic="orders",partition="0",verdict="UNSTABLE"}', values: 1x20}
+      - {series: 'tidemark_group_no_alert{group="trial"}', values: 1x20}
     promql_expr_test:
-      - {expr: *firing, eval_time: 4m, exp_samples: [{labels: '{alertname="ConsumerStalled"}', value: 1}]}
-      - {expr: *firing, eval_time: 5m, exp_samples: [{labels: '{alertname="ConsumerGone"}', value: 1}]}
-      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="ConsumerGone"}', value: 1}]}
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="RecordsExpiredUnread"}', value: 1}]}
   - name: a group whose verdict changes before any other rule fires, and one that has its alert already
     interval: 1m
     input_series:
       - {series: 'tidemark_group_verdict{group="billing",verdict="FAIL"}', values: 1x13}
-      - series: 'tidemark_line_verdict{group="billing",topic="orders",partition="0",verdict="STALLED"}'
+      - series: 'tidemark_group_incident{group="billing",verdict="STALLED"}'
         values: 1 stale 1 stale 1 stale 1 stale 1 stale 1 stale 1 stale
-      - series: 'tidemark_line_verdict{group="billing",topic="orders",partition="0",verdict="TOO-SLOW"}'
+      - series: 'tidemark_group_incident{group="billing",verdict="TOO-SLOW"}'
         values: _ 1 stale 1 stale 1 stale 1 stale 1 stale 1 stale 1
       - {series: 'tidemark_group_verdict{group="shipping",verdict="FAIL"}', values: 1x13}
-      - {series: 'tidemark_line_verdict{group="shipping",topic="orders",partition="0",verdict="DESERTED"}', values: 1x13}
+      - {series: 'tidemark_group_incident{group="shipping",verdict="DESERTED"}', values: 1x13}
       - {series: 'tidemark_group_verdict{group="reports",verdict="PASS"}', values: 1x13}
     promql_expr_test:
       - {expr: *firing, eval_time: 9m, exp_samples: [{labels: '{alertname="ConsumerGone"}', value: 1}]}
@@ -164,22 +165,22 @@ tests:
       - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="BugContained"}', value: 1}]}
   - interval: 1m
     input_series:
-      - {series: 'tidemark_line_verdict{group="billing",topic="orders",partition="0",verdict="STALLED"}', values: 1x20}
+      - {series: 'tidemark_group_incident{group="billing",verdict="STALLED"}', values: 1x20}
     promql_expr_test:
       - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="ConsumerStalled"}', value: 1}]}
   - interval: 1m
     input_series:
-      - {series: 'tidemark_line_verdict{group="billing",topic="orders",partition="0",verdict="DESERTED"}', values: 1x20}
+      - {series: 'tidemark_group_incident{group="billing",verdict="DESERTED"}', values: 1x20}
     promql_expr_test:
       - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="ConsumerGone"}', value: 1}]}
   - interval: 1m
     input_series:
-      - {series: 'tidemark_line_verdict{group="billing",topic="orders",partition="0",verdict="TOO-SLOW"}', values: 1x20}
+      - {series: 'tidemark_group_incident{group="billing",verdict="TOO-SLOW"}', values: 1x20}
     promql_expr_test:
       - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="ConsumerTooSlow"}', value: 1}]}
   - interval: 1m
     input_series:
-      - {series: 'tidemark_line_verdict{group="billing",topic="orders",partition="0",verdict="COMMIT-AHEAD"}', values: 1x20}
+      - {series: 'tidemark_group_incident{group="billing",verdict="COMMIT-AHEAD"}', values: 1x20}
     promql_expr_test:
       - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="ConsumerSkipsRecords"}', value: 1}]}
   - interval: 1m

@@ -1,0 +1,75 @@
+package expect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tidemark-io/tidemark/internal/client/logbounds"
+	"github.com/tidemark-io/tidemark/internal/client/logread"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+)
+
+// Topic holds the expectations, in partition 0.
+const Topic = "_tidemark_expectations"
+
+const (
+	maxNames = 100_000
+	replicas = 3
+)
+
+// Read returns all expectations. It returns nil if the topic does not exist.
+func Read(ctx context.Context, from *cluster.Reader) (Set, error) {
+	logs, err := logbounds.Read(ctx, from, Topic)
+	if err != nil || errors.Is(logs.Topics[Topic].Err, kerr.UnknownTopicOrPartition) {
+		return nil, err
+	}
+	end, err := logs.Find(logs.HighWatermark, Topic, 0)
+	if err != nil {
+		return nil, err
+	}
+	log := logread.New(from, logread.Spans{}, kgo.ReadUncommitted())
+	log.Left.Put(Topic, 0, logread.Span{End: end.Offset})
+	set := Set{}
+	for len(log.Left) > 0 {
+		records, err := log.Next(ctx)
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range records {
+			set.replay(r.Key, r.Value)
+		}
+		if len(set) > maxNames {
+			return nil, fmt.Errorf("%s has more than %d names", Topic, maxNames)
+		}
+	}
+	return set, nil
+}
+
+// CreateTopic creates the topic, unless it exists.
+func CreateTopic(ctx context.Context, in *cluster.Reader) error {
+	nodes, err := in.Nodes(ctx)
+	if err != nil {
+		return err
+	}
+	settings := map[string]*string{"cleanup.policy": new("compact")}
+	_, err = kadm.NewClient(in.Client()).CreateTopic(ctx, 1, int16(min(replicas, len(nodes.IDs()))), settings, Topic)
+	if errors.Is(err, kerr.TopicAlreadyExists) {
+		return nil
+	}
+	return err
+}
+
+// ProducerOptions are those that the client of Write needs. Its broker may not have heard of the topic yet.
+func ProducerOptions() []kgo.Opt {
+	return []kgo.Opt{kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.UnknownTopicRetries(-1), kgo.DisableIdempotentWrite()}
+}
+
+// Write replaces what is stated under a name.
+func Write(ctx context.Context, producer *kgo.Client, name string, e Expectation) error {
+	return producer.ProduceSync(ctx, &kgo.Record{Topic: Topic, Key: []byte(name), Value: e.value()}).FirstErr()
+}

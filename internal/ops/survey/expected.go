@@ -1,0 +1,54 @@
+package survey
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/ops/survey/expect"
+)
+
+// expectedFor is how long a view goes by the expectations that it has read.
+const expectedFor = 10 * time.Second
+
+// expected has the last expectations that could be read. They hold while their topic is unavailable.
+type expected struct {
+	mu   sync.Mutex // held during a reading, so that others use its result
+	at   time.Time
+	set  expect.Set // nil while the topic is not known to exist
+	fail error      // why it was never read, although it exists
+}
+
+// expectations returns what is stated about groups. It looks for the topic only if that is needed.
+func (s *Surveyor) expectations(ctx context.Context, needed bool) (expect.Set, error) {
+	e := &s.expected
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if time.Since(e.at) < expectedFor || !needed && e.set == nil {
+		return e.set, e.fail
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.timeout/2)
+	defer cancel()
+	defer func() { e.at = time.Now() }()
+	if e.set == nil {
+		// A question by name would be logged as a denial for every user with few rights, also without such a topic.
+		if names, _ := s.from.TopicNames(ctx); !slices.Contains(names, expect.Topic) {
+			e.fail = nil
+			return nil, nil
+		}
+	}
+	set, err := expect.Read(ctx, s.from)
+	if err == nil || e.set == nil {
+		e.set, e.fail = set, err
+	}
+	return e.set, e.fail
+}
+
+// mute marks the views of the groups that are to raise no alert.
+func (s *Surveyor) mute(ctx context.Context, views []View) {
+	set, _ := s.expectations(ctx, slices.ContainsFunc(views, func(v View) bool { return v.Obstacle != "" }))
+	for i := range views {
+		views[i].NoAlert = set.Of(views[i].Group).NoAlert
+	}
+}

@@ -1,0 +1,30 @@
+package survey
+
+import (
+	"testing"
+
+	"github.com/tidemark-io/tidemark/consumer/beacon"
+	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
+)
+
+func TestARecordIsNamedOnlyIfItIsKnown(t *testing.T) {
+	const nowMs = 1_796_055_153_123
+	judge := func(partition int32, owner string, committed int64, report *beacon.Beacon) line.Line {
+		return line.Judge(line.Reading{
+			Topic: "orders", Partition: partition, State: "Stable", Owner: owner, Beacon: report, Fetches: &line.Fetches{Position: 200},
+			LogStart: boundary.At(0), HighWatermark: boundary.At(200), Committed: boundary.At(committed),
+			CommittedSinceMs: boundary.At(nowMs - 90_000), UncommittedMs: boundary.At(nowMs - 90_000),
+		}, line.Options{NowMs: nowMs})
+	}
+	for want, report := range map[string]*beacon.Beacon{
+		"orders/0 at 99 to 199, orders/1 at 199":  nil,
+		"orders/0 at 100 to 199, orders/1 at 199": {AtMs: nowMs, Position: 100, Effect: 100, OldestOffset: -1},
+		"": {AtMs: nowMs, Position: 200, Effect: 137, OldestOffset: 137, OldestAgeMs: 90_000, Running: 1},
+	} {
+		lines := []line.Line{judge(0, "a", 100, report), judge(1, "a", 200, nil), judge(2, "b", 100, nil)}
+		if got := suspectsOf(&lines[0], lines).String(); got != want || lines[0].KnowsBlocking() != (want == "") {
+			t.Errorf("the suspects are %q, want %q", got, want)
+		}
+	}
+}

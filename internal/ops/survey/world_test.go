@@ -1,0 +1,256 @@
+package survey
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/tidemark-io/tidemark/consumer/beacon"
+	"github.com/tidemark-io/tidemark/internal/extension/groupreport"
+	"github.com/tidemark-io/tidemark/internal/extension/series"
+	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/expect"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/habit"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
+)
+
+// This file simulates a cluster with one group and one topic for consumers_test.go. Times are in seconds.
+
+const (
+	tick   = 5
+	minute = 60
+	hour   = 3600
+	never  = -1
+)
+
+func msOf(second int64) int64 { return 1_796_000_000_000 + second*1000 }
+
+type simulatedLog struct {
+	ends                   []int64 // after each tick
+	end, stable            int64
+	committed, committedAt int64
+	began, position        int64
+	fetchedAt, repeatedMs  int64
+	report                 *beacon.Beacon
+}
+
+type world struct {
+	now  int64
+	logs [3]simulatedLog
+	// eventAge is how old the timestamps of new records are.
+	eventAge int64
+	// assigns is true for a consumer that joins no group, and markers if each log ends with one.
+	assigns, markers bool
+	members          []cluster.Member
+	joinedAt         int64
+	stated           expect.Expectation
+
+	rebalances groupreport.History
+	points     []series.Point
+	sampled    habit.Sample
+}
+
+func newWorld() *world {
+	w := &world{}
+	w.each(func(l *simulatedLog) { l.committed = never })
+	return w
+}
+
+func (w *world) each(do func(*simulatedLog)) {
+	for i := range w.logs {
+		do(&w.logs[i])
+	}
+}
+
+func (w *world) every(seconds int64) bool { return w.now%seconds == 0 }
+
+// write adds records to each partition, and writeOpen does so in a transaction.
+func (w *world) write(n int64) {
+	w.writeOpen(n)
+	w.each(func(l *simulatedLog) { l.stable = l.end })
+}
+
+func (w *world) writeOpen(n int64) { w.each(func(l *simulatedLog) { l.end += n }) }
+
+func (w *world) fetch() {
+	w.each(func(l *simulatedLog) { l.position, l.fetchedAt = l.stable, w.now })
+}
+
+func (w *world) commitIn(l *simulatedLog, offset int64) {
+	if offset != l.committed && offset > l.began {
+		l.committed, l.committedAt = offset, w.now
+	}
+}
+
+// work fetches everything, and commits up to n more records in each partition.
+func (w *world) work(n int64) {
+	w.fetch()
+	w.each(func(l *simulatedLog) { w.commitIn(l, min(l.stable, max(0, l.committed)+n)) })
+}
+
+func (w *world) join() {
+	w.members = append(w.members, cluster.Member{ID: fmt.Sprint(w.now, "-", len(w.members))})
+	w.joinedAt = w.now
+	w.note(groupreport.Joined, w.members[len(w.members)-1].ID)
+}
+
+func (w *world) leave() {
+	for _, m := range w.members {
+		w.note(groupreport.Left, m.ID)
+	}
+	w.members = nil
+}
+
+func (w *world) restart() {
+	w.leave()
+	w.join()
+}
+
+func (w *world) note(cause groupreport.Cause, member string) {
+	event := groupreport.Event{AtMs: msOf(w.now), Cause: cause, Member: member, TimeoutMs: 300_000}
+	list := slices.Insert(w.rebalances.Rebalances, 0, groupreport.Rebalance{StartMs: event.AtMs, Events: []groupreport.Event{event}})
+	w.rebalances.Rebalances = list[:min(len(list), groupreport.MaxRebalances)]
+}
+
+// record ends a tick, and adds a point to the series of the nodes.
+func (w *world) record() {
+	var sum habit.Sample
+	w.each(func(l *simulatedLog) {
+		l.ends = append(l.ends, l.end)
+		sum.End += l.end
+		sum.Committed += l.committed
+	})
+	p := series.Point{
+		FromMs: msOf(w.now - tick), ToMs: msOf(w.now), Members: int64(len(w.members)),
+		In: sum.End - w.sampled.End, Committed: sum.Committed - w.sampled.Committed, Lag: sum.End - sum.Committed,
+	}
+	if sum.Committed < 0 {
+		p.Committed, p.Lag = series.Unknown, series.Unknown
+	}
+	w.points, w.sampled = series.Append(w.points, p, recallStepMs), sum
+}
+
+func (w *world) timestamp(l *simulatedLog, offset, below int64) line.Offset {
+	if offset >= below {
+		return line.Offset{}
+	}
+	i, _ := slices.BinarySearch(l.ends, offset+1)
+	return boundary.At(msOf(int64(i)*tick - w.eventAge))
+}
+
+// viewer does what a Surveyor does, without requests.
+type viewer struct {
+	onKafka bool
+	history history
+	lesson  lesson
+	start   start
+}
+
+func newViewer(onKafka bool) *viewer {
+	return &viewer{onKafka: onKafka, history: history{known: map[partition]sighting{}}}
+}
+
+func (v *viewer) read(w *world) *Group {
+	g := &Group{Name: "g", At: time.UnixMilli(msOf(w.now)), described: w.members, owners: map[cluster.TopicPartition]*cluster.Member{}}
+	switch {
+	case w.assigns:
+	case len(w.members) > 0:
+		g.State = "Stable"
+	default:
+		g.State = "Empty"
+	}
+	if len(w.members) == 0 && w.logs[0].committed == never {
+		return g
+	}
+	for i := range w.logs {
+		r := w.reading(&w.logs[i])
+		r.Partition, r.State = int32(i), g.State
+		if g.State == "Stable" {
+			g.owners[cluster.TopicPartition{Partition: r.Partition}] = &w.members[i%len(w.members)]
+		}
+		if v.onKafka || g.State != "Stable" {
+			r.Fetches = nil
+		}
+		if v.onKafka {
+			r.CommittedSinceMs = line.Offset{}
+		}
+		g.Readings = append(g.Readings, r)
+	}
+	return g
+}
+
+func (w *world) reading(l *simulatedLog) line.Reading {
+	r := line.Reading{
+		LogStart: boundary.At(0), HighWatermark: boundary.At(l.end), LastStable: boundary.At(l.stable), NoCommit: l.committed == never,
+		UncommittedMs: w.timestamp(l, max(0, l.committed), l.stable), UnreadMs: w.timestamp(l, l.position, l.stable),
+		UnstableMs: w.timestamp(l, l.stable, l.end), OnlyMarkers: w.markers && l.committed == l.end-1, Beacon: l.report,
+		Fetches: &line.Fetches{
+			Position: l.position, Began: l.began, RepeatedMs: l.repeatedMs,
+			IdleMs: (w.now - l.fetchedAt) * 1000, ReadingMs: (w.now - w.joinedAt) * 1000,
+		},
+	}
+	r.RunsEveryMs = w.stated.RunsEveryMs
+	if r.NoCommit {
+		r.BeganMs = w.timestamp(l, l.began, l.stable)
+	} else {
+		r.Committed, r.CommittedSinceMs = boundary.At(l.committed), boundary.At(msOf(l.committedAt))
+	}
+	return r
+}
+
+func (v *viewer) survey(w *world) View {
+	o := line.Options{NowMs: msOf(w.now), BehindMs: line.DefaultBehindMs}
+	g := v.read(w)
+	v.history.observe(g, o)
+	g.backlogs(g.Readings, o)
+	var lines []line.Line
+	for _, r := range g.Readings {
+		if r.OnlyMarkers {
+			v.history.nothingWaits(&r)
+		}
+		l := line.Judge(r, o)
+		if !v.onKafka && l.NeedsPast(o) && o.NowMs-v.lesson.atMs >= recallAgainMs {
+			every, trend := habit.FromSeries(w.points, len(w.logs), &w.rebalances)
+			v.lesson = lesson{habit.Best(every, v.lesson.every), trend, o.NowMs}
+		}
+		if v.lesson.atMs > 0 {
+			v.lesson.teach(&r, o.NowMs)
+			l = line.Judge(r, o)
+		}
+		lines = append(lines, l)
+	}
+	view := g.view(lines, nil)
+	view.NoAlert = w.stated.NoAlert
+	if view.neverCommitted() {
+		if !v.onKafka {
+			v.start.told = habit.LivesOf(&w.rebalances)
+		}
+		view.Obstacle = v.start.see(&view, o)
+		view.FailsToStart = view.Obstacle != ""
+	}
+	return view
+}
+
+// pager does what the shipped alerts do with the scrapes of an exporter.
+type pager struct {
+	incidents Incidents
+	word      line.Word
+	since     int64
+	firing    bool
+}
+
+// scrape reports whether a new alert fires.
+func (p *pager) scrape(v View, now int64) bool {
+	p.incidents.See([]View{v}, msOf(now))
+	word, lasts := p.incidents.Open()[v.Group], int64(2*minute)
+	if word == "" && v.Verdict().Outcome() != "PASS" { // TransactionOpenForLong or GroupUnreadable
+		word, lasts = line.Word(v.Verdict().Outcome()), 5*minute
+	}
+	if word != p.word {
+		p.word, p.since, p.firing = word, now, false
+	}
+	fires := word != "" && !p.firing && now-p.since >= lasts
+	p.firing = p.firing || fires
+	return fires
+}
