@@ -247,6 +247,14 @@ groups:
         annotations:
           summary: "retention deleted records of {{ $labels.topic }} before {{ $labels.group }} committed them"
           description: "Raise retention.ms of the topic until the group has caught up."
+      - alert: ConsumerGivesUpRecords
+        expr: >-
+          max without (partition, verdict) (tidemark_line_verdict{verdict="GIVEN-UP"} == 1)
+          unless on (cluster, group) (tidemark_group_no_alert or tidemark_queue_given_up_total)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.group }} has given up records of {{ $labels.topic }}"
+          description: "They are not done. `tidemark why {{ $labels.group }}` tells more."
       - alert: RecordsQuarantined
         expr: max without (partition, verdict) (tidemark_line_verdict{verdict="QUARANTINED"} == 1) unless on (cluster, group) tidemark_group_no_alert
         labels: {severity: warning}

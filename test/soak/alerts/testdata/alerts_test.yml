@@ -59,6 +59,12 @@ tests:
       - {series: 'tidemark_group_no_alert{group="trial"}', values: 1x20}
     promql_expr_test:
       - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="RecordsExpiredUnread"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'tidemark_line_verdict{group="billing",topic="orders",partition="0",verdict="GIVEN-UP"}', values: 1x20}
+      - {series: 'tidemark_group_verdict{group="billing",verdict="FAIL"}', values: 1x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="ConsumerGivesUpRecords"}', value: 1}]}
   - name: a group whose verdict changes before any other rule fires, and one that has its alert already
     interval: 1m
     input_series:
