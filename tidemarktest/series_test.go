@@ -19,6 +19,14 @@ import (
 	"github.com/tidemark-io/tidemark/tidemarktest"
 )
 
+func startWithACLs(t *testing.T, nodes int) *tidemarktest.Cluster {
+	return tidemarktest.Start(t, tidemarktest.Options{
+		Nodes: nodes, Topics: []tidemarktest.Topic{{Name: "orders", Partitions: 3}},
+		Users:    map[string]string{"admin": "secret", "guest": "secret"},
+		Settings: map[string]string{"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:admin"},
+	})
+}
+
 func clientAs(t *testing.T, c *tidemarktest.Cluster, user string, opts ...kgo.Opt) *kgo.Client {
 	login := kgo.SASL(scram.Auth{User: user, Pass: "secret"}.AsSha256Mechanism())
 	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(c.Addrs()...), login)...)
@@ -49,13 +57,9 @@ func awaitSeries(t *testing.T, cl *kgo.Client, q series.Question, want string) {
 	})
 }
 
-func TestSeriesSurviveANewCoordinatorAndRestartsAndObeyACLs(t *testing.T) {
+func TestSeriesSurviveANewCoordinatorAndRestarts(t *testing.T) {
 	testkit.NeedSoak(t) // it waits for samples
-	c := tidemarktest.Start(t, tidemarktest.Options{
-		Nodes: 3, Topics: []tidemarktest.Topic{{Name: "orders", Partitions: 3}},
-		Users:    map[string]string{"admin": "secret", "guest": "secret"},
-		Settings: map[string]string{"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:admin"},
-	})
+	c := startWithACLs(t, 3)
 	admin := clientAs(t, c, "admin", kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	member := clientAs(t, c, "admin", kgo.ClientID("billing"), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
 	work := func(records int32, commit bool) {
@@ -97,6 +101,26 @@ func TestSeriesSurviveANewCoordinatorAndRestartsAndObeyACLs(t *testing.T) {
 	}
 	awaitSeries(t, admin, ofGroup, "in 18, read 18, committed 18, lag 0, gaps 0")
 	awaitSeries(t, admin, series.Question{}, "in 21, read 0, committed 0, lag -1, gaps 0")
+}
+
+func TestSeriesTakeDescribeOnTheirTopicAndGroup(t *testing.T) {
+	testkit.NeedSoak(t) // it waits for samples
+	c := startWithACLs(t, 1)
+	admin := clientAs(t, c, "admin")
+	for range 21 {
+		if err := admin.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	offsets := kadm.Offsets{}
+	for p := range int32(3) {
+		offsets.AddOffset("orders", p, 0, -1)
+	}
+	testkit.Await(t, "a commit", func(ctx context.Context) error {
+		return kadm.NewClient(admin).CommitAllOffsets(ctx, "billing", offsets)
+	})
+	ofGroup := series.Question{Groups: []string{"billing"}}
+	awaitSeries(t, admin, ofGroup, "in 0, read 0, committed 0, lag 21, gaps 0")
 
 	guest := clientAs(t, c, "guest")
 	awaitSeries(t, guest, series.Question{}, "in 0, read 0, committed 0, lag -1, gaps 0")

@@ -32,8 +32,11 @@ type Keeper struct {
 
 // New returns a keeper that writes to st. The caller flushes that.
 func New(st *store.Store) *Keeper {
-	return &Keeper{store: st, tracker: tracker{tracks: map[series.Key]*track{}}}
+	return &Keeper{store: st, tracker: tracker{tracks: map[series.Key]*track{}, maxBytes: MaxTrackedBytes}}
 }
+
+// LimitTo replaces MaxTrackedBytes. Call it before the first round.
+func (k *Keeper) LimitTo(maxBytes int) { k.tracker.maxBytes = maxBytes }
 
 // Round takes the samples of one moment, and does no I/O. It returns the interval at which such rounds are affordable.
 func (k *Keeper) Round(nowMs int64, samples []series.Sample) (intervalMs int64) {

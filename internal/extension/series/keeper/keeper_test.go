@@ -184,12 +184,27 @@ func TestDamageAndOverloadAreNamed(t *testing.T) {
 		many = append(many, sample(fmt.Sprint(i, strings.Repeat("x", 30_000)), 0, 0))
 	}
 	n.after(5000, many...)
-	if a := n.ask("g"); n.tracker.sizeBytes > maxTrackedBytes || !strings.Contains(a.Problem, "more groups") {
+	if a := n.ask("g"); n.tracker.sizeBytes > MaxTrackedBytes || !strings.Contains(a.Problem, "more groups") {
 		t.Errorf("%d bytes, and %+v", n.tracker.sizeBytes, a)
 	}
 	n.after(forgetMs + 1)
 	if n.tracker.sizeBytes != 0 {
 		t.Errorf("%d bytes for groups that are gone", n.tracker.sizeBytes)
+	}
+}
+
+func TestAbandonedGroupsLeaveRoomForOneThatWorks(t *testing.T) {
+	n := newNode()
+	n.LimitTo(10_000)
+	for i := range 100 {
+		s := sample(fmt.Sprint(i), 0, 0)
+		s.Members = 0
+		n.after(1, s)
+	}
+	n.after(5000, sample("billing", 0, 0))
+	n.after(5000, sample("billing", 7, 0))
+	if a := n.ask("billing"); cameIn(a) != 7 {
+		t.Errorf("got %+v", a)
 	}
 }
 

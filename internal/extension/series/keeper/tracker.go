@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// maxTrackedBytes limits the tracker's memory, by the two estimates after it.
-	maxTrackedBytes = 16 << 20
+	// MaxTrackedBytes is the usual limit of what is remembered between rounds, by the two estimates after it.
+	MaxTrackedBytes = 16 << 20
 	trackBytes      = 300
 	markBytes       = 40
 
@@ -30,6 +30,7 @@ const (
 type tracker struct {
 	tracks    map[series.Key]*track
 	sizeBytes int
+	maxBytes  int
 	roundMs   int64 // of the last round
 	refusedMs int64 // when a sample last found no room
 }
@@ -135,7 +136,11 @@ func (t *tracker) trackFor(key series.Key, s *series.Sample, out *output) *track
 	if tr != nil {
 		growth -= sizeOf(key, len(tr.marks))
 	}
-	if t.sizeBytes+growth > maxTrackedBytes {
+	maxBytes := t.maxBytes
+	if key.Group != "" && !key.Companion && s.Members == 0 { // abandoned groups must leave room for those that work
+		maxBytes = maxBytes / 4 * 3
+	}
+	if growth > 0 && t.sizeBytes+growth > maxBytes {
 		return nil
 	}
 	t.sizeBytes += growth

@@ -12,21 +12,23 @@ import (
 const (
 	// partitionsPerTurn is after how many partitions sampling lets the requests of a shard go first.
 	partitionsPerTurn = 128
-	// maxSampledBytes limits one round. It is more than the keeper follows, so that one notices and says so.
-	maxSampledBytes = 48 << 20
-	sampleBytes     = 300
-	offsetsBytes    = 80
+	// These estimate the memory of a round.
+	sampleBytes  = 300
+	offsetsBytes = 80
 )
 
 // Progress samples the groups of a Service for the series of the history. One goroutine uses it.
 type Progress struct {
-	s *Service
+	s        *Service
+	maxBytes int
 	// resting has the next offset of each shard in which all groups rested at the last round.
 	resting map[types.TopicPartition]int64
 }
 
-// Progress returns a new sampler.
-func (s *Service) Progress() *Progress { return &Progress{s, map[types.TopicPartition]int64{}} }
+// Progress returns a sampler whose rounds end when they have taken maxBytes.
+func (s *Service) Progress(maxBytes int) *Progress {
+	return &Progress{s, maxBytes, map[types.TopicPartition]int64{}}
+}
 
 // Samples returns the commits and owners of the groups. It includes those that rest only if all is true. It leaves out
 // a shard that is loading, or does not answer before ctx ends.
@@ -38,7 +40,7 @@ func (p *Progress) Samples(ctx context.Context, nowMs int64, all bool) (samples 
 	}
 	sizeBytes := 0
 	for _, tp := range p.s.runtime.Shards() {
-		for ids := p.active(ctx, tp, sinceMs); len(ids) > 0 && sizeBytes < maxSampledBytes; {
+		for ids := p.active(ctx, tp, sinceMs); len(ids) > 0 && sizeBytes < p.maxBytes; {
 			turn, err := p.turn(ctx, tp, ids)
 			if err != nil {
 				break
