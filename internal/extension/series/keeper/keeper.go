@@ -25,6 +25,7 @@ type Keeper struct {
 	store *store.Store
 	// uncoarsenedMs is, for each tier, the time of its first entry that the next tier lacks. It is 0 if there is none.
 	uncoarsenedMs [len(tiers)]int64
+	writtenMs     [len(tiers)]int64
 
 	mu      sync.Mutex
 	tracker tracker
@@ -68,6 +69,7 @@ func (k *Keeper) End() {
 func (k *Keeper) write(tier int, nowMs int64, rows []series.Row) {
 	for _, entry := range series.Encode(rows) {
 		k.store.Append(tiers[tier].Shelf, nowMs, entry)
+		k.writtenMs[tier] = nowMs
 		k.uncoarsenedMs[tier] = cmp.Or(k.uncoarsenedMs[tier], nowMs)
 	}
 }

@@ -18,7 +18,7 @@ type tier struct {
 var tiers = [...]tier{
 	{store.Shelf{Name: "seconds", MaxBytes: 16 << 20}, IntervalMs},
 	{store.Shelf{Name: "minutes", MaxBytes: 32 << 20}, 5 * 60_000},
-	{store.Shelf{Name: "hours", MaxBytes: 96 << 20}, 3600_000},
+	{store.Shelf{Name: "hours", MaxBytes: 112 << 20}, 3600_000},
 }
 
 // maxJoining limits the series that Coarsen has in memory.
@@ -35,14 +35,22 @@ func (k *Keeper) Coarsen(nowMs int64) {
 	}
 }
 
-func (k *Keeper) coarsen(to int, nowMs int64) {
-	var coveredMs int64
-	k.store.Scan(tiers[to].Shelf, func(atMs int64, _ []byte) bool {
+// coveredBy returns the time of a tier's newest entry. It reads the tier only after a start, or if the clock was set back.
+func (k *Keeper) coveredBy(tier int, nowMs int64) (coveredMs int64) {
+	if ms := k.writtenMs[tier]; ms != 0 && ms <= nowMs {
+		return ms
+	}
+	k.store.Scan(tiers[tier].Shelf, func(atMs int64, _ []byte) bool {
 		if atMs <= nowMs {
 			coveredMs = max(coveredMs, atMs)
 		}
 		return true
 	})
+	return coveredMs
+}
+
+func (k *Keeper) coarsen(to int, nowMs int64) {
+	coveredMs := k.coveredBy(to, nowMs)
 	joined := map[series.Key][]series.Point{}
 	write := func() {
 		out := output{rows: make([]series.Row, 0, len(joined))}
