@@ -11,6 +11,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/ops/connect"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/mask"
+	"github.com/tidemark-io/tidemark/internal/ops/recorder"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
 	"github.com/tidemark-io/tidemark/internal/security/httplimit"
 )
@@ -30,6 +31,8 @@ type Options struct {
 	Masks mask.Rules
 	// ChangeDirs are directories of "tidemark change", or have such directories in them.
 	ChangeDirs []string
+	// Record has a console without a Login record a cluster that keeps no history. It may be nil.
+	Record *recorder.Options
 	// AllowChanges lets people change the cluster.
 	AllowChanges bool
 	// Access serves the pages of users and ACLs without a login too.

@@ -12,6 +12,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/messages/mask"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
 	"github.com/tidemark-io/tidemark/internal/ops/past"
+	"github.com/tidemark-io/tidemark/internal/ops/recorder"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
 )
 
@@ -40,16 +41,24 @@ type viewer struct {
 func newViewer(client *kgo.Client, registry *sr.Client, o Options) *viewer {
 	o.Watch.Lines.HideErrors = !o.Masks.Empty()
 	reader := cluster.New(client, o.Watch.Timeout)
-	return &viewer{
+	v := &viewer{
 		client: client, timeout: o.Watch.Timeout, reader: reader, watcher: watch.New(client, o.Watch),
 		decoder: payload.New(registry), jobs: newJobs(jobFresh), glances: newJobs(refreshHistory), past: past.Nodes(reader),
 		loggedIn: o.Login != nil, masks: o.Masks, connect: o.Connect, changeDirs: o.ChangeDirs,
 	}
+	if o.Record != nil && o.Login == nil {
+		v.past = recorder.New(reader, *o.Record)
+	}
+	return v
 }
 
 // run reads the cluster until ctx ends.
 func (v *viewer) run(ctx context.Context) {
 	defer v.jobs.stop()
 	defer v.glances.stop()
+	if own, records := v.past.(*recorder.Recorder); records {
+		stop := own.Start(ctx)
+		defer stop()
+	}
 	v.watcher.Run(ctx)
 }

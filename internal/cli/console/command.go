@@ -13,6 +13,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/lines"
 	"github.com/tidemark-io/tidemark/internal/cli/listen"
 	"github.com/tidemark-io/tidemark/internal/console"
+	"github.com/tidemark-io/tidemark/internal/ops/recorder"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
 )
@@ -24,6 +25,7 @@ type options struct {
 	allowChanges, access      bool
 	registry                  []string
 	connect, masks, changes   []string
+	historyDir                string
 	hosts                     []string
 	stalledAfter, behindAfter time.Duration
 	runsEvery                 lines.Schedules
@@ -52,6 +54,7 @@ func Command(a *app.App, version string) *cobra.Command {
 	app.BindConnect(cmd, &o.connect)
 	app.BindMasks(cmd, &o.masks)
 	f.StringArrayVar(&o.changes, "changes", nil, "show the progress of the changes in this `DIR`, or in the directories in it; may be repeated")
+	f.StringVar(&o.historyDir, "history-dir", "", "record Apache Kafka in this `DIR`, or in DIR/NAME with --contexts; without it, the history ends with the console")
 	f.StringSliceVar(&o.hosts, "host", nil, "`NAME` under which browsers open the pages, beside localhost, this machine's name, IP addresses and the names in --tls-cert")
 	f.DurationVar(&o.stalledAfter, "stalled-after", line.DefaultStalledMs*time.Millisecond, "a group needs attention after this long without progress, as for \"tidemark lines\"")
 	f.DurationVar(&o.behindAfter, "behind-after", line.DefaultBehindMs*time.Millisecond, "a group that does not catch up is too slow once its oldest waiting record is this old; 0 turns that off")
@@ -63,6 +66,9 @@ func run(cmd *cobra.Command, a *app.App, o options, version string) error {
 	ctx := cmd.Context()
 	if err := o.login.check(cmd, a.WithoutLogin); err != nil {
 		return err
+	}
+	if o.historyDir != "" && a.WithoutLogin {
+		return app.Usage("--history-dir does not go with --login, where the console has no rights of its own; give it to \"tidemark exporter\"")
 	}
 	apps, err := o.contexts.choose(cmd, a)
 	if err != nil {
@@ -113,6 +119,7 @@ func pagesOf(ctx context.Context, a *app.App, o options, version string) (consol
 		Watch: watch.Options{Timeout: a.Timeout, Lines: thresholds},
 	}
 	pages.ChangeDirs = o.changes
+	pages.Record = &recorder.Options{Dir: o.historyDir, Note: a.Note}
 	if pages.Connect, err = a.Connect(o.connect); err != nil {
 		return pages, err
 	}

@@ -3,6 +3,7 @@ package console
 import (
 	"context"
 	"errors"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -95,6 +96,9 @@ func (c *contextFlags) chosen(cmd *cobra.Command, a *app.App) ([]string, error) 
 // named returns the cluster of a context. It is connected when somebody first opens it.
 func named(ctx context.Context, a *app.App, o options, version string) console.Cluster {
 	o.allowChanges = o.allowChanges && !slices.Contains(o.contexts.readOnly, a.Context.Name)
+	if o.historyDir != "" {
+		o.historyDir = filepath.Join(o.historyDir, a.Context.Name)
+	}
 	var failure error
 	var failed time.Time
 	connect := func() (console.Options, error) { // the console makes one call at a time
