@@ -156,13 +156,7 @@ func applyCommand(a *app.App) *cobra.Command {
 			if prune && len(entries) == 0 {
 				return app.Refused("%s has no ACL, so --prune would remove all", args[0]).Fix("remove them with \"tidemark acl remove USER --all\"")
 			}
-			return c.run(cmd.Context(), a, func(rules access.Rules) (access.Change, error) {
-				change := access.Change{Add: access.Without(entries, rules.Entries)}
-				if prune {
-					change.Remove = access.Without(rules.Entries, entries)
-				}
-				return change, nil
-			})
+			return c.run(cmd.Context(), a, func(rules access.Rules) (access.Change, error) { return rules.ChangeTo(entries, prune), nil })
 		},
 	}
 	cmd.Flags().BoolVar(&prune, "prune", false, "also remove all ACLs that the file does not have")

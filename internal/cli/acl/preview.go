@@ -26,33 +26,11 @@ func (c *changer) bind(cmd *cobra.Command) {
 }
 
 // consequences is a change with what follows from it.
-type consequences struct {
-	access.Change
-	losses, gains []access.Effect
-	notes         []string
-}
-
-func consequencesOf(rules access.Rules, c access.Change) consequences {
-	p := consequences{Change: c}
-	if c.Empty() {
-		return p
-	}
-	if rules.Unsure {
-		rules.Open = false
-		p.notes = append(p.notes, "the cluster does not tell allow.everyone.if.no.acl.found; if it is true, "+
-			"the first ACL on a resource also locks everybody else out, and removing the last one opens it")
-	}
-	p.losses, p.gains = rules.Effects(c)
-	p.notes = append(p.notes, rules.Caveats(c)...)
-	if rules.Observing && len(p.losses) > 0 {
-		p.notes = append(p.notes, "authorizer.mode is observe, so most requests pass until it is enforce")
-	}
-	return p
-}
+type consequences struct{ access.Consequences }
 
 // needsYes does not depend on the losses alone, so that a script behaves the same on every cluster.
 func (p consequences) needsYes() bool {
-	return len(p.losses)+len(p.Remove) > 0 || slices.ContainsFunc(p.Add, func(e acl.Entry) bool { return e.Permission == acl.Deny })
+	return len(p.Losses)+len(p.Remove) > 0 || slices.ContainsFunc(p.Add, func(e acl.Entry) bool { return e.Permission == acl.Deny })
 }
 
 func (c *changer) run(ctx context.Context, a *app.App, changeOf func(access.Rules) (access.Change, error)) error {
@@ -82,25 +60,18 @@ func readConsequences(ctx context.Context, r *cluster.Reader, changeOf func(acce
 	if err != nil {
 		return nil, err
 	}
-	if err := access.CheckNetworks(ctx, r, change.Add); err != nil {
+	weighed, err := access.Weigh(ctx, r, rules, change)
+	if err != nil {
 		return nil, err
 	}
-	p := consequencesOf(rules, change)
-	if len(change.Add) > 0 {
-		doubts, err := access.ReadKnown(ctx, r, rules).CheckNew(change.Add)
-		if err != nil {
-			return nil, app.Usage("%w", err)
-		}
-		p.notes = append(doubts, p.notes...)
-	}
-	return &p, nil
+	return &consequences{weighed}, nil
 }
 
 // plan returns the plan of the change. Its Apply puts what it has changed into done.
 func (p consequences) plan(a *app.App, r *cluster.Reader, done *access.Change) *admin.Plan {
 	plan := &admin.Plan{
 		Title: "Change " + words.Of(len(p.Add)+len(p.Remove), "ACL"), Harmless: !p.needsYes(),
-		Basis:   fmt.Sprintf("%q %q %q", p.Change, p.losses, p.gains),
+		Basis:   fmt.Sprintf("%q %q %q", p.Change, p.Losses, p.Gains),
 		Timeout: a.Timeout * time.Duration(access.Requests(p.Change)),
 	}
 	if p.Empty() {
@@ -126,19 +97,17 @@ func (p consequences) print(a *app.App, dryRun bool) {
 		some(a, p.Add, func(e acl.Entry) { a.Printf("+ %s\n", access.Sentence(e)) })
 		some(a, p.Remove, func(e acl.Entry) { a.Printf("- %s\n", access.Sentence(e)) })
 		effect := func(verb string) func(access.Effect) {
-			return func(e access.Effect) {
-				a.Printf("%s %s %s on %s\n", e.Who(), verb, access.JoinOperations(e.Operations, ", "), e.Scope)
-			}
+			return func(e access.Effect) { a.Printf("%s\n", e.Sentence(verb)) }
 		}
-		some(a, p.losses, effect("loses"))
+		some(a, p.Losses, effect("loses"))
 		if dryRun || p.needsYes() {
-			some(a, p.gains, effect("gains"))
+			some(a, p.Gains, effect("gains"))
 		}
-		if p.needsYes() && len(p.losses) == 0 {
+		if p.needsYes() && len(p.Losses) == 0 {
 			a.Printf("nobody loses a right\n")
 		}
 	}
-	for _, note := range p.notes[:min(len(p.notes), maxShown)] {
+	for _, note := range p.Notes[:min(len(p.Notes), maxShown)] {
 		a.Note("note: %s", note)
 	}
 }
@@ -201,7 +170,7 @@ func (p consequences) end(a *app.App, done access.Change, applied bool, failure 
 	case a.JSON():
 		if err := a.Emit(changeResult{
 			Applied: applied, Add: access.Records(p.Add...), Remove: access.Records(p.Remove...), Added: len(done.Add), Removed: len(done.Remove),
-			Losses: effectsOf(p.losses), Gains: effectsOf(p.gains), Notes: append([]string{}, p.notes...),
+			Losses: effectsOf(p.Losses), Gains: effectsOf(p.Gains), Notes: append([]string{}, p.Notes...),
 		}); err != nil {
 			return err
 		}

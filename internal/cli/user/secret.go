@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -51,16 +50,7 @@ func (s *passwordSource) read(cmd *cobra.Command, a *app.App) (password string, 
 	if err != nil {
 		return "", app.Usage("read the password: %w", err)
 	}
-	for line := range strings.Lines(string(text)) {
-		switch {
-		case strings.TrimSpace(line) == "":
-		case password != "":
-			return "", app.Usage("the password has more than one line")
-		default:
-			password = strings.TrimRight(line, "\r\n")
-		}
-	}
-	if err := access.CheckPassword(password); err != nil {
+	if password, err = access.PasswordIn(string(text)); err != nil {
 		return "", app.Usage("%w", err)
 	}
 	return password, nil

@@ -14,8 +14,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
-// maxFileEntries bounds a file of ACLs.
-const maxFileEntries = 500_000
+// MaxFileEntries bounds a file of ACLs.
+const MaxFileEntries = 500_000
 
 // ReadFile reads a file of ACLs. Each line is a command "allow" or "deny" as it is typed after
 // "tidemark acl", and # begins a comment. Nothing in it is expanded or run.
@@ -23,9 +23,9 @@ func ReadFile(name string, src io.Reader) ([]acl.Entry, error) {
 	var all []acl.Entry
 	lines := textfile.NewLines(name, src)
 	for lines.Next() {
-		entries, err := parseLine(string(lines.Bytes()))
-		if err == nil && len(all)+len(entries) > maxFileEntries {
-			err = fmt.Errorf("the file has more than the limit of %s ACLs", words.Count(maxFileEntries))
+		entries, err := ParseLine(string(lines.Bytes()))
+		if err == nil && len(all)+len(entries) > MaxFileEntries {
+			err = fmt.Errorf("the file has more than the limit of %s ACLs", words.Count(MaxFileEntries))
 		}
 		if err != nil {
 			return nil, lines.Wrap(err)
@@ -38,7 +38,8 @@ func ReadFile(name string, src io.Reader) ([]acl.Entry, error) {
 	return Sorted(all), nil
 }
 
-func parseLine(line string) ([]acl.Entry, error) {
+// ParseLine returns the ACLs of one line of such a file.
+func ParseLine(line string) ([]acl.Entry, error) {
 	args, err := split(line)
 	if len(args) > 2 && args[0] == "tidemark" && args[1] == "acl" { // as "acl why" prints it
 		args = args[2:]
@@ -120,7 +121,7 @@ func noBreakSpace(text string) bool {
 // acl". It is safe in a shell and on a terminal. There is none for an entry that cannot be typed.
 func Line(e acl.Entry) (line string, ok bool) {
 	line = strings.ToLower(e.Permission.String()) + " " + flagsOf(e)
-	made, err := parseLine(line)
+	made, err := ParseLine(line)
 	return line, err == nil && len(made) == 1 && made[0] == Canonical(e) && words.Name(line) == line
 }
 

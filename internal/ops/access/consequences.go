@@ -1,0 +1,66 @@
+package access
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/security/acl"
+)
+
+// ChangeTo returns the change after which the cluster has the wanted entries, and with prune no others.
+func (r Rules) ChangeTo(wanted []acl.Entry, prune bool) Change {
+	change := Change{Add: Without(wanted, r.Entries)}
+	if prune {
+		change.Remove = Without(r.Entries, wanted)
+	}
+	return change
+}
+
+// Consequences is a change with what follows from it.
+type Consequences struct {
+	Change
+	Losses, Gains []Effect
+	Notes         []string
+}
+
+// Weigh returns the consequences of a change, or an error if the cluster cannot have one of the new ACLs. coming are
+// the names of users that are added along with it.
+func Weigh(ctx context.Context, r *cluster.Reader, rules Rules, c Change, coming ...string) (Consequences, error) {
+	if err := CheckNetworks(ctx, r, c.Add); err != nil {
+		return Consequences{}, err
+	}
+	weighed := rules.consequencesOf(c)
+	if len(c.Add) == 0 {
+		return weighed, nil
+	}
+	known := ReadKnown(ctx, r, rules)
+	known.stored = slices.Sorted(slices.Values(slices.Concat(known.stored, coming)))
+	doubts, err := known.CheckNew(c.Add)
+	weighed.Notes = append(doubts, weighed.Notes...)
+	return weighed, err
+}
+
+func (r Rules) consequencesOf(c Change) Consequences {
+	p := Consequences{Change: c}
+	if c.Empty() {
+		return p
+	}
+	if r.Unsure {
+		r.Open = false
+		p.Notes = append(p.Notes, "the cluster does not tell allow.everyone.if.no.acl.found; if it is true, "+
+			"the first ACL on a resource also locks everybody else out, and removing the last one opens it")
+	}
+	p.Losses, p.Gains = r.Effects(c)
+	p.Notes = append(p.Notes, r.Caveats(c)...)
+	if r.Observing && len(p.Losses) > 0 {
+		p.Notes = append(p.Notes, "authorizer.mode is observe, so most requests pass until it is enforce")
+	}
+	return p
+}
+
+// Sentence writes the effect for people. verb is "loses" or "gains".
+func (e Effect) Sentence(verb string) string {
+	return fmt.Sprintf("%s %s %s on %s", e.Who(), verb, JoinOperations(e.Operations, ", "), e.Scope)
+}
