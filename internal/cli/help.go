@@ -25,7 +25,7 @@ var helpGroups = []struct{ title, commands string }{
 	{"The usual commands", "server topic produce consume lines"},
 	{"To see what is going on", "console why group queue offsets txn exporter"},
 	{"To develop and test an application", "with schema push outbox connect drill bench"},
-	{"To run a cluster", "cluster config change disk mirror remote backup"},
+	{"To run a cluster", "cluster config apply change disk mirror remote backup"},
 	{"To control access", "user acl quota security"},
 	{"To find out what an outage has done", "history evidence reconcile quarantine log support"},
 	{"To set up this program", "context completion version"},

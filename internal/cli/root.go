@@ -11,6 +11,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/acl"
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/apply"
 	"github.com/tidemark-io/tidemark/internal/cli/backup"
 	"github.com/tidemark-io/tidemark/internal/cli/bench"
 	"github.com/tidemark-io/tidemark/internal/cli/change"
@@ -135,7 +136,7 @@ func addTools(root *cobra.Command, a *app.App, node serve.Node) {
 	root.AddCommand(clusterCommand(a, node), with.Command(a, node))
 	root.AddCommand(disk.Command(a), support.Command(a, Version()))
 	root.AddCommand(user.Command(a), acl.Command(a), security.Command(a))
-	root.AddCommand(contextcmd.Command(a), quota.Command(a))
+	root.AddCommand(contextcmd.Command(a), quota.Command(a), apply.Command(a))
 	root.AddCommand(push.Command(a), outbox.Command(a))
 	root.AddCommand(schema.Command(a), connect.Command(a), mirror.Command(a), remote.Command(a))
 	root.AddCommand(history.Command(a))

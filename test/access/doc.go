@@ -1,4 +1,4 @@
-// Package access tests "tidemark user" and "tidemark acl", observe mode, the audit log and
+// Package access tests "tidemark user", "tidemark acl" and "tidemark apply", observe mode, the audit log and
 // examples/secure against real processes. What needs only the standard protocol also runs on Apache
 // Kafka in "make soak".
 package access

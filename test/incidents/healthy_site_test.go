@@ -32,6 +32,7 @@ import (
 //	{streams}     is a streams group that runs
 //	{quarantine}  is a quarantine topic whose records were all handled
 //	pruned.db     is the inbox of {idle} and {aged}, whose rows were all pruned
+//	cluster.yaml  declares {busy}, and the user of {app} with its password
 //	{open}        is an open transaction and its topic, and {taker} a queue of {twin}; see prepareDisturbance
 //	{disk}        is the data directory of node 1
 //	{avro}        is a topic that order.avsc can read, with the schemas of the registry at {registry}
@@ -78,6 +79,9 @@ func newHealthySite(t *testing.T, system rig.System) *healthySite {
 		rights = append(rights, testkit.ACLs("app", kmsg.ACLResourceTypeGroup, group, kadm.OpRead)...)
 	}
 	k.Grant(rights...)
+	declared := fmt.Sprintf("topics: {%s: {partitions: 3}}\nusers: {app: {passwordFile: app.password}}\nacls: [allow app --consume %[1]s]", s.name("busy"))
+	s.must(os.WriteFile(s.path("cluster.yaml"), []byte(declared), 0o600))
+	s.must(os.WriteFile(s.path("app.password"), []byte(rig.PasswordOf("app")), 0o600))
 	s.until("all replicas in sync", "cluster describe")
 	s.flags = s.flags[:2]
 	return h

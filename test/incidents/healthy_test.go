@@ -74,6 +74,8 @@ var calmRows = []calmRow{
 	{"change verify", "change verify grown"},
 	{"acl/acl.go", "acl list --as-file"},
 	{"acl/why.go", "acl why app --consume {busy} --group {busy}"},
+	{"apply/export.go", "apply --export"},
+	{"apply/run.go", "apply cluster.yaml --dry-run"},
 	{"bench/consume.go", "bench consume --topic {idle} --records 20"},
 	{"consume/run.go", "consume {paid} --from end -e; consume {aged} --from start -e"},
 	{"disk/list.go", "disk list"},

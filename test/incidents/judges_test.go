@@ -49,6 +49,8 @@ var judgedElsewhere = map[string]string{
 	"acl/acl.go":           "it judges whether a file can name each ACL, and has them all or none",
 	"acl/propose.go":       "TestWhyAsksAllNodesAndSaysWhichItCouldNot in test/access",
 	"acl/why.go":           "TestWhyAsksAllNodesAndSaysWhichItCouldNot in test/access",
+	"apply/export.go":      "TestApplyKeepsAClusterAsItsFileSays in test/access",
+	"apply/run.go":         "the same",
 	"backup/list.go":       "TestAStoreThatFailsNeverLetsAPointPass in internal/ops/remote",
 	"bench/consume.go":     "it measures, and gives up on a log that ends early",
 	"consume/run.go":       "it prints records, and gives up on a log that ends early",

@@ -32,6 +32,8 @@ type Plan struct {
 	Rows [][]string `json:"rows,omitempty"`
 	// Typed is the name that a person must type, because the change may lose records.
 	Typed string `json:"type_to_confirm,omitempty"`
+	// Losing has the edits of a topic's settings that may lose records, now or later.
+	Losing []LosingEdit `json:"-"`
 	// Blocked tells why the change cannot be made, and Needless why there is nothing to do.
 	Blocked  string `json:"blocked,omitempty"`
 	Needless string `json:"needless,omitempty"`

@@ -30,6 +30,9 @@ var topicNames = map[string]string{
 // losing has the settings of topics for which consequence can say that an edit loses records.
 var losing = []string{"cleanup.policy", "retention.bytes", "retention.ms", "unclean.leader.election.enable", tiering.EnableSetting}
 
+// LosingEdit is an edit of a setting that may lose records. After is the value that would be in force, and Why a sentence.
+type LosingEdit struct{ Setting, After, Why string }
+
 // Losses returns the warnings of PlanSettings, for a change that is made without a question. It asks the cluster only
 // if the change has a setting that can lose records. What could not be counted gets a warning too, because silence
 // would mean that nothing is lost.
@@ -141,6 +144,9 @@ func (p *Plan) weighTopic(ctx context.Context, r *cluster.Reader, timeout time.D
 	topic := of.topics[0]
 	shorter := map[string]string{}
 	for _, e := range edits {
+		if why, loses := e.consequence(); loses {
+			p.Losing = append(p.Losing, LosingEdit{e.name, e.after, why})
+		}
 		if p.weigh(ctx, r, e, of) {
 			p.Typed = topic
 		}

@@ -1,0 +1,102 @@
+package desired
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/ops/access"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/security/acl"
+	"github.com/tidemark-io/tidemark/internal/text/words"
+)
+
+const anybodyMayBeANode = "the nodes may log in with SCRAM, and the cluster does not tell as whom"
+
+func (d *Difference) diffUsers(want []User, have State, o Options) {
+	if len(want) == 0 {
+		return
+	}
+	vital := vitalUsers(have.Rules, o.Self)
+	others := maps.Clone(have.Users)
+	for _, u := range want {
+		now, exists := have.Users[u.Name]
+		delete(others, u.Name)
+		why := vital["User:"+u.Name]
+		if why == "" && have.NodesMayBeAnybody {
+			why = anybodyMayBeANode
+		}
+		switch {
+		case !exists:
+			d.addUser(u)
+		case u.hasPassword():
+			d.diffPassword(now, have.Logins[u.Name], why)
+		}
+	}
+	if !o.Prune {
+		return
+	}
+	var kept []string
+	for _, name := range slices.Sorted(maps.Keys(others)) {
+		if vital["User:"+name] != "" {
+			kept = append(kept, name)
+			continue
+		}
+		d.line(Remove, "user", name, "")
+		d.deleteUsers = append(d.deleteUsers, others[name])
+		if have.NodesMayBeAnybody {
+			d.refuse("deleting user "+name+" may stop the cluster: "+anybodyMayBeANode,
+				"name the user in the file, or delete it with \"tidemark user delete %s\"", words.Shell(name))
+		}
+	}
+	d.noteNames("--prune keeps the users as which this command or a node may log in", kept)
+}
+
+// vitalUsers returns the principals whose logins must go on working, each with the reason.
+func vitalUsers(rules access.Rules, self string) map[string]string {
+	vital := map[string]string{}
+	for _, who := range slices.Concat(rules.SuperUsers, rules.Allowing(acl.ClusterAction)) {
+		vital[who] = "it has the rights of a node"
+	}
+	if self != "" {
+		vital[self] = "this command logs in as that user"
+		return vital
+	}
+	for _, who := range rules.Allowing(acl.Alter) {
+		vital[who] = "this command may act as that user"
+	}
+	return vital
+}
+
+func (d *Difference) addUser(u User) {
+	d.line(Add, "user", u.Name, "")
+	switch err := access.CheckName(u.Name); {
+	case err != nil:
+		d.refuse("user "+u.Name+" cannot be added: "+err.Error(), "choose another name")
+	case !u.hasPassword():
+		d.refuse("user "+u.Name+" is not there, and the file names no password for it", "give it passwordFile or passwordEnv")
+	default:
+		d.setPasswords = append(d.setPasswords, access.User{Name: u.Name})
+	}
+}
+
+// diffPassword compares the password of a user that exists. vital is why it must not change, or "".
+func (d *Difference) diffPassword(u access.User, login Login, vital string) {
+	switch login {
+	case Accepted:
+	case Rejected:
+		d.line(Change, "user", u.Name, "another password")
+		d.setPasswords = append(d.setPasswords, u)
+		if vital != "" {
+			d.refuse("another password for "+u.Name+" may lock this command or the nodes out: "+vital,
+				"change it with \"tidemark user password %s\", and in the files of all who use it", words.Shell(u.Name))
+		}
+	case NotServed:
+		d.Gaps = append(d.Gaps, cover.Gap{Cause: cover.NotRead, What: "the password of " + u.Name, Why: "only a login shows it, and this listener does not serve its SCRAM"})
+		if vital != "" {
+			d.Notes = append(d.Notes, "the password of "+u.Name+" cannot be compared, and stays as it is: "+vital)
+			return
+		}
+		d.line(Renew, "user", u.Name, "the password cannot be compared on this listener, so it is set again")
+		d.setPasswords = append(d.setPasswords, u)
+	}
+}

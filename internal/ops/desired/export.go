@@ -1,0 +1,103 @@
+package desired
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+	"strconv"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/tidemark-io/tidemark/internal/ops/access"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/text/words"
+)
+
+// Document is a file as it is written, in YAML or JSON. Its users have no source of a password.
+type Document struct {
+	Topics map[string]writtenTopic `json:"topics" yaml:"topics"`
+	Users  map[string]struct{}     `json:"users,omitempty" yaml:"users,omitempty"`
+	ACLs   []string                `json:"acls,omitempty" yaml:"acls,omitempty"`
+	Quotas []writtenQuota          `json:"quotas,omitempty" yaml:"quotas,omitempty"`
+}
+
+type writtenTopic struct {
+	Partitions int32             `json:"partitions" yaml:"partitions"`
+	Replicas   int16             `json:"replicationFactor,omitempty" yaml:"replicationFactor,omitempty"`
+	Settings   map[string]string `json:"config,omitempty" yaml:"config,omitempty"`
+}
+
+// writtenQuota has the parts of an entity, and its limits.
+type writtenQuota map[string]string
+
+// Export writes a cluster as a file that does not differ from it. What no file can name is left out, as a gap.
+func Export(s State) cover.Reading[Document] {
+	doc := Document{Topics: map[string]writtenTopic{}, Users: map[string]struct{}{}}
+	var gaps cover.Gaps
+	leaveOut := func(what string) {
+		gaps = append(gaps, cover.Gap{Cause: cover.NotRead, What: what, Why: "the file cannot name it"})
+	}
+	for name, t := range s.Topics {
+		written := writtenTopic{t.Partitions, t.Replicas, map[string]string{}}
+		for setting, value := range t.Settings {
+			written.Settings[setting] = readable(setting, value)
+		}
+		doc.Topics[name] = written
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.Users)) {
+		if name == "" || name == "<<" || words.Name(name) != name { // YAML reads << as a merge
+			leaveOut("user " + name)
+			continue
+		}
+		doc.Users[name] = struct{}{}
+	}
+	for _, e := range s.Rules.Entries {
+		if line, ok := access.Line(e); ok && e == access.Canonical(e) {
+			doc.ACLs = append(doc.ACLs, line)
+			continue
+		}
+		leaveOut(access.Sentence(e))
+	}
+	for _, q := range s.Quotas {
+		if written, ok := writeQuota(q); ok {
+			doc.Quotas = append(doc.Quotas, written)
+			continue
+		}
+		leaveOut("the quota of " + q.String())
+	}
+	return cover.Of(doc, gaps...)
+}
+
+// writeQuota reports false unless the result is read as the same quota.
+func writeQuota(q admin.Quota) (writtenQuota, bool) {
+	written := writtenQuota{}
+	for i, part := range []*string{q.User, q.ClientID, q.IP} {
+		if part != nil {
+			written[entityKeys[i]] = *part
+		}
+	}
+	for name, limit := range q.Limits {
+		written[name] = decimal(limit)
+	}
+	text, err := Document{Quotas: []writtenQuota{written}}.YAML()
+	if err != nil {
+		return nil, false
+	}
+	read, err := Parse("", text)
+	return written, err == nil && read.Quotas[0].String() == q.String() && maps.Equal(read.Quotas[0].Limits, q.Limits) && words.Name(q.String()) == q.String()
+}
+
+func decimal(limit float64) string { return strconv.FormatFloat(limit, 'f', -1, 64) }
+
+// YAML returns the text of the file.
+func (d Document) YAML() ([]byte, error) {
+	var text bytes.Buffer
+	encoder := yaml.NewEncoder(&text)
+	encoder.SetIndent(2)
+	if err := encoder.Encode(d); err != nil {
+		return nil, err
+	}
+	err := encoder.Close()
+	return text.Bytes(), err
+}

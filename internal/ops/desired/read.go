@@ -1,0 +1,209 @@
+package desired
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/tidemark-io/tidemark/internal/ops/access"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+)
+
+// Cluster is the cluster that a file is about.
+type Cluster struct {
+	Reader *cluster.Reader
+	// Timeout is that of one request.
+	Timeout time.Duration
+	// LogIn makes a new connection with a user's password, and returns the cluster's error.
+	LogIn func(ctx context.Context, m access.Mechanism, user, password string) error
+}
+
+// step returns the context of one reading or plan, which take several requests. A file may need any number of steps.
+func (c Cluster) step(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, 3*c.Timeout)
+}
+
+// reading collects the state of a cluster.
+type reading struct {
+	Cluster
+	state State
+	gaps  cover.Gaps
+}
+
+// part reads a part of the state. A failure becomes a gap.
+func (r *reading) part(ctx context.Context, what string, read func(context.Context) error) {
+	ctx, cancel := r.step(ctx)
+	defer cancel()
+	if err := read(ctx); err != nil {
+		r.gaps = append(r.gaps, cluster.GapOf(what, err))
+	}
+}
+
+// ReadAll reads all that a file can have. A cluster without an authorizer has no ACLs.
+func (c Cluster) ReadAll(ctx context.Context) cover.Reading[State] {
+	r := &reading{Cluster: c}
+	r.part(ctx, "the topics", func(ctx context.Context) error { return r.topics(ctx, nil) })
+	r.part(ctx, "the users", func(ctx context.Context) error { return unlessAbsent(r.users(ctx)) })
+	r.part(ctx, "the ACLs", func(ctx context.Context) (err error) {
+		r.state.Rules.Entries, err = access.ReadACLs(ctx, c.Reader)
+		return unlessAbsent(err)
+	})
+	r.part(ctx, "the quotas", func(ctx context.Context) error { return unlessAbsent(r.quotas(ctx)) })
+	return cover.Of(r.state, r.gaps...)
+}
+
+// unlessAbsent drops the error of a cluster that does not have a feature.
+func unlessAbsent(err error) error {
+	if errors.Is(err, kerr.SecurityDisabled) || cluster.Unsupported(err) {
+		return nil
+	}
+	return err
+}
+
+// ReadState reads the kinds of things that a file has, so it needs no right on others. It tries the passwords, which are
+// by user. The error means that the file has ACLs, and the cluster no authorizer.
+func (c Cluster) ReadState(ctx context.Context, f File, passwords map[string]string, o Options) (cover.Reading[State], error) {
+	r := &reading{Cluster: c}
+	if len(f.Topics) > 0 {
+		r.part(ctx, "the topics", func(ctx context.Context) error { return r.topicsOf(ctx, f, o.Prune) })
+	}
+	var noAuthorizer error
+	if len(f.ACLs)+len(f.Users) > 0 {
+		r.part(ctx, "the ACLs", func(ctx context.Context) (err error) {
+			r.state.Rules, _, err = access.ReadChange(ctx, c.Reader, func(rules access.Rules) (access.Change, error) {
+				return rules.ChangeTo(f.ACLs, o.Prune), nil
+			})
+			if errors.Is(err, kerr.SecurityDisabled) {
+				noAuthorizer, err = err, nil
+			}
+			return err
+		})
+	}
+	if len(f.ACLs) > 0 && noAuthorizer != nil {
+		return cover.Reading[State]{}, noAuthorizer
+	}
+	if len(f.Users) > 0 {
+		r.part(ctx, "the users", r.users)
+		r.part(ctx, "the logins of the nodes", r.nodeLogins)
+		r.tryPasswords(ctx, passwords)
+	}
+	if len(f.Quotas) > 0 {
+		r.part(ctx, "the quotas", r.quotas)
+	}
+	return cover.Of(r.state, r.gaps...), nil
+}
+
+// topicsOf reads the topics of a file. With prune it adds the names of the others, which only a note needs.
+func (r *reading) topicsOf(ctx context.Context, f File, prune bool) error {
+	names := make([]string, len(f.Topics))
+	for i, t := range f.Topics {
+		names[i] = t.Name
+	}
+	if err := r.topics(ctx, names); err != nil || !prune {
+		return err
+	}
+	all, err := r.Reader.TopicNames(ctx)
+	for _, name := range all {
+		if _, inFile := slices.BinarySearch(names, name); !inFile && !isClustersTopic(name) {
+			r.state.Topics[name] = Topic{Name: name}
+		}
+	}
+	return err
+}
+
+// topics reads some topics, or all for nil.
+func (r *reading) topics(ctx context.Context, names []string) error {
+	read, err := r.Reader.Layout(ctx, names)
+	if err != nil {
+		return err
+	}
+	layout, hidden := cover.Seen(read)
+	found := slices.DeleteFunc(layout.Topics, func(t cluster.Topic) bool { return t.Err != nil || t.Internal || isClustersTopic(t.Name) })
+	names = make([]string, len(found))
+	for i, t := range found {
+		names[i] = t.Name
+	}
+	settings, unread := cover.Seen(r.Reader.TopicSettings(ctx, names))
+	r.gaps = slices.Concat(r.gaps, hidden, unread)
+	targets := r.targetsOfMoves(ctx)
+	r.state.Topics = map[string]Topic{}
+	for _, t := range found {
+		if described, ok := settings[t.Name]; ok {
+			r.state.Topics[t.Name] = Topic{Name: t.Name, Partitions: int32(len(t.Partitions)), Replicas: replicasOf(t, targets), Settings: overrides(described)}
+		}
+	}
+	return nil
+}
+
+// targetsOfMoves returns how many replicas each moving partition is going to have. Meanwhile it has more. A user who may
+// not list the moves sees those.
+func (r *reading) targetsOfMoves(ctx context.Context) map[cluster.TopicPartition]int {
+	moves, _ := r.Reader.Reassignments(ctx)
+	targets := map[cluster.TopicPartition]int{}
+	for _, m := range moves {
+		targets[m.Place()] = len(m.To)
+	}
+	return targets
+}
+
+// replicasOf returns the replication factor of a topic, or 0 if its partitions differ.
+func replicasOf(t cluster.Topic, targets map[cluster.TopicPartition]int) int16 {
+	factor := 0
+	for i, p := range t.Partitions {
+		n, moves := targets[cluster.TopicPartition{Topic: t.Name, Partition: p.ID}]
+		if !moves {
+			n = len(p.Replicas)
+		}
+		if i > 0 && n != factor {
+			return 0
+		}
+		factor = n
+	}
+	return int16(factor)
+}
+
+func overrides(settings []cluster.Setting) map[string]string {
+	own := map[string]string{}
+	for _, s := range settings {
+		if s.Layer() == "topic" && s.Value != nil && !isClustersSetting(s.Name) {
+			own[s.Name] = *s.Value
+		}
+	}
+	return own
+}
+
+func (r *reading) users(ctx context.Context) error {
+	users, err := access.Users(ctx, r.Reader)
+	r.state.Users = map[string]access.User{}
+	for _, u := range users {
+		r.state.Users[u.Name] = u
+	}
+	return err
+}
+
+func (r *reading) quotas(ctx context.Context) (err error) {
+	r.state.Quotas, err = admin.Quotas(ctx, r.Reader)
+	return err
+}
+
+// nodeLogins finds out whether any stored user may be that of a node. If the cluster names its super users and gives no
+// right without an ACL, the nodes are among those with their rights.
+func (r *reading) nodeLogins(ctx context.Context) error {
+	if r.state.Rules.SuperUsersKnown && !r.state.Rules.Open {
+		return nil
+	}
+	brokers, err := admin.BrokerValues(ctx, r.Reader, []string{"sasl.mechanism.inter.broker.protocol", "sasl.mechanism.controller.protocol"})
+	r.state.NodesMayBeAnybody = err != nil // the safe side, which matters only if a user is to change
+	for _, mechanisms := range brokers {
+		for _, m := range mechanisms {
+			r.state.NodesMayBeAnybody = r.state.NodesMayBeAnybody || strings.HasPrefix(m, "SCRAM")
+		}
+	}
+	return nil
+}
