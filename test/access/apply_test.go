@@ -60,6 +60,7 @@ func TestApplyKeepsAClusterAsItsFileSays(t *testing.T) {
 
 func applyOnce(root person) {
 	root.applies(2, "--dry-run", nil, "+ topic orders: 2 partitions, 1 replica", "+ user billing", "+ acl ALLOW User:ci", "+ quota user billing", "!no stored user")
+	root.applies(2, "--dry-run", []string{"{user: billing", "{user: rooot"}, "did you mean root?")
 	root.applies(4, "", nil, "add --yes")
 	root.applies(1, "--yes", []string{"ratio: 1", "ratio: much"}, "cluster.yaml, line 8")
 	root.types(0, "tidemark topic list && tidemark user list", "!prices", "!billing")
@@ -143,4 +144,10 @@ func TestApplySetsAPasswordThatTheListenerCannotTry(t *testing.T) {
 		anybody.types(0, "tidemark apply --export -b "+c.Bootstrap(), "app: {}")
 		anybody.types(1, "echo 'acls: [allow app --admin]' | tidemark apply - --yes -b "+c.Bootstrap(), "authorizer.class.name")
 	})
+}
+
+func TestApplyDeletesNoUserThatMayBeThatOfTheNodes(t *testing.T) {
+	t.Parallel()
+	c := testkit.Start(t, rig.Spec{Security: &rig.Security{Nodes: rig.SASLSSL, NoAuthorizer: true, Users: []string{"other"}}})
+	personOf(t, c, testkit.Superuser).types(4, "echo 'users: {root: }' | tidemark apply - --prune --yes", "deleting user other may stop the cluster")
 }

@@ -32,6 +32,8 @@ type Plan struct {
 	Rows [][]string `json:"rows,omitempty"`
 	// Typed is the name that a person must type, because the change may lose records.
 	Typed string `json:"type_to_confirm,omitempty"`
+	// Doubts are those of the notes that tell of a likely slip in the request.
+	Doubts []string `json:"-"`
 	// Losing has the edits of a topic's settings that may lose records, now or later.
 	Losing []LosingEdit `json:"-"`
 	// Blocked tells why the change cannot be made, and Needless why there is nothing to do.
@@ -77,6 +79,11 @@ func (p *Plan) Dangerous() bool { return p.Typed != "" || len(p.Warnings) > 0 }
 
 func (p *Plan) note(format string, args ...any) {
 	p.Notes = append(p.Notes, fmt.Sprintf(format, args...))
+}
+
+func (p *Plan) doubt(format string, args ...any) {
+	p.note(format, args...)
+	p.Doubts = append(p.Doubts, p.Notes[len(p.Notes)-1])
 }
 
 func (p *Plan) warn(format string, args ...any) {

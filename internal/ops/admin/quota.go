@@ -219,7 +219,7 @@ func (p *Plan) checkUser(ctx context.Context, r *cluster.Reader, name string) er
 		return wrong("change a quota", "", "%v", err)
 	}
 	if doubt := known.Doubt("User:"+name, true); doubt != "" {
-		p.note("Check the name: %s", doubt)
+		p.doubt("Check the name: %s", doubt)
 	}
 	return nil
 }

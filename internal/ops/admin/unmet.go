@@ -94,6 +94,6 @@ func valueOf(settings []cluster.Setting, name string) string {
 // noteUnmet adds a result of Unmet, unless it is "".
 func (p *Plan) noteUnmet(why string) {
 	if why != "" {
-		p.note("Note that %s.", why)
+		p.doubt("Note that %s.", why)
 	}
 }

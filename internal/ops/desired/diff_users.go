@@ -10,7 +10,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
-const anybodyMayBeANode = "the nodes may log in with SCRAM, and the cluster does not tell as whom"
+const anybodyMayBeANode = "the nodes may log in as a stored user, and the cluster does not tell as which"
 
 func (d *Difference) diffUsers(want []User, have State, o Options) {
 	if len(want) == 0 {

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"go.yaml.in/yaml/v3"
 
@@ -46,7 +47,7 @@ func Export(s State) cover.Reading[Document] {
 		doc.Topics[name] = written
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Users)) {
-		if name == "" || name == "<<" || words.Name(name) != name { // YAML reads << as a merge
+		if name == "" || name == "<<" || strings.HasPrefix(name, noBreakSpace) || words.Name(name) != name { // YAML reads << as a merge
 			leaveOut("user " + name)
 			continue
 		}

@@ -18,6 +18,9 @@ type File struct {
 	Users  []User
 	ACLs   []acl.Entry
 	Quotas []admin.Quota
+
+	// quotaLines has the line of each quota, by its entity.
+	quotaLines map[string]int
 }
 
 // Topic is a topic with the settings that it does not inherit. A number that is 0 is left to the cluster.

@@ -38,7 +38,8 @@ func Parse(name string, text []byte) (File, error) {
 		case "acls":
 			file.ACLs, err = t.acls(f.value)
 		case "quotas":
-			file.Quotas, err = t.quotas(f.value)
+			file.quotaLines = map[string]int{}
+			file.Quotas, err = t.quotas(f.value, file.quotaLines)
 		default:
 			err = t.unknown(f, "the file", sections)
 		}
@@ -46,7 +47,20 @@ func Parse(name string, text []byte) (File, error) {
 			return File{}, err
 		}
 	}
-	return file, nil
+	return file, t.checkCollisions(file.Topics)
+}
+
+// checkCollisions finds two topics of which a cluster would take each alone, but not both (Topic.hasCollision).
+func (t *tree) checkCollisions(topics []Topic) error {
+	names := map[string]string{}
+	for _, topic := range topics {
+		unified := strings.ReplaceAll(topic.Name, ".", "_")
+		if other := names[unified]; other != "" {
+			return t.wrong(topic.line, "topic %s collides with %s: Kafka does not tell dots from underscores", topic.Name, other)
+		}
+		names[unified] = topic.Name
+	}
+	return nil
 }
 
 // named reads a section whose keys are names.
@@ -194,13 +208,13 @@ func (t *tree) acls(n *yaml.Node) ([]acl.Entry, error) {
 	return access.Sorted(all), nil
 }
 
-func (t *tree) quotas(n *yaml.Node) ([]admin.Quota, error) {
+// quotas notes the line of each in lines.
+func (t *tree) quotas(n *yaml.Node, lines map[string]int) ([]admin.Quota, error) {
 	items, err := t.items(n, "quotas")
 	if err != nil {
 		return nil, err
 	}
 	var all []admin.Quota
-	lines := map[string]int{}
 	for _, item := range items {
 		q, err := t.quota(item)
 		if err != nil {

@@ -62,7 +62,7 @@ func TestAFileMeansTheSameHoweverItWasSaved(t *testing.T) {
 		t.Errorf("got %+v\n%s", want, diff)
 	}
 	for name, text := range sameFiles {
-		if diff := cmp.Diff(want, parsed(t, text), cmpopts.IgnoreUnexported(Topic{}, User{})); diff != "" {
+		if diff := cmp.Diff(want, parsed(t, text), cmpopts.IgnoreUnexported(File{}, Topic{}, User{})); diff != "" {
 			t.Errorf("%s:\n%s", name, diff)
 		}
 	}
@@ -82,37 +82,40 @@ func TestValuesAreTakenAsTheyWereWritten(t *testing.T) {
 }
 
 var wrongFiles = map[string]string{
-	"# nothing\n":                                          "f: the file is empty",
-	"topics:\n  a:\n\tpartitions: 1\n":                     "line 3: it is indented with a tab",
-	"topics:\n  a: {}\n  b: {}\n  a: {}\n":                 "line 4: topics has this key already, in line 2",
-	"topic:\n  a: {}\n":                                    "line 1: the file has no such key; did you mean topics?",
-	"topics:\n  a:\n    retention.ms: 1\n":                 "line 3: topic a has no such key; it can have partitions",
-	"topics:\n  - name: a\n":                               "line 2: topics must have indented lines",
-	"topics:\n  a b: {}\n":                                 `line 2: "a b" is no name of a topic`,
-	"topics:\n  _schemas: {}\n":                            "line 2: the cluster keeps topic _schemas",
-	"topics:\n  a: {partitions: 0}\n":                      "line 2: partitions must be a whole number from 1",
-	"topics:\n  a: {config: {mirror.state: x}}\n":          "line 2: the cluster keeps mirror.state",
-	"topics:\n  a: {config: {remote.log.id: x}}\n":         "line 2: the cluster keeps remote.log.id",
-	"topics:\n  a:\n    config:\n      retention.ms:\n":    "line 4: retention.ms has no value",
-	"topics:\n  a: {config: {retention.ms: 1M}}\n":         "line 2: retention.ms: \"1M\" may mean minutes or months",
-	"topics:\n  a: {config: {retention.ms: 60.000}}\n":     "line 2: retention.ms: \"60.000\" is no whole number",
-	"topics:\n  a: {config: {retention.ms: 1e30}}\n":       "is no whole number of at most 19 digits",
-	"topics:\n  a: {config: {retention.bytes: 1G}}\n":      "line 2: retention.bytes: \"1G\" is no size",
-	"topics: {}\n---\nusers: {}\n":                         "line 2: a second document",
-	"topics: &a\n  <<: *a\n":                               "merges are nested",
-	"users:\n  a:\n    password: hunter2\n":                "line 3: a password does not belong",
-	"users:\n  a: hunter2\n":                               "line 2: a user must have",
-	"users:\n  a: {password:hunter2}\n":                    "line 2: a user has no such key",
-	"users:\n  a:\n    password: *hunter2\n":               "line 3: * begins an alias",
-	"users:\n  a:\n    passwordEnv: !hunter2\n":            "line 3: ! begins a tag",
-	"users:\n  a: {passwordEnv: A, passwordFile: b}\n":     "line 2: a user has either",
-	"users:\n  a: {passwordFile: ''}\n":                    "line 2: passwordFile is empty",
-	"acls:\n  - allow a --consume b\n  - allow a\n":        "line 3: no right is named",
-	"acls:\n  - allow a --group b: c\n":                    "line 2: an item of acls must be one value",
-	"quotas:\n  - {user: '', request_percentage: 1}\n":     "line 2: user is empty",
-	"quotas:\n  - {user: a}\n":                             "line 2: the quota has no limit",
-	"quotas:\n  - {request_percentage: 1}\n":               "line 2: a quota is for a user",
-	"quotas:\n- &q {user: a, request_percentage: 1}\n- *q": "line 3: user a has a quota already, in line 2",
+	"# nothing\n":                                             "f: the file is empty",
+	"topics:\n  a:\n\tpartitions: 1\n":                        "line 3: it is indented with a tab",
+	"topics:\n  a: {}\n  b: {}\n  a: {}\n":                    "line 4: topics has this key already, in line 2",
+	"topics:\n\u00a0\u00a0a: {}\n":                            "line 2: it has a no-break space",
+	"topics:\n  a:\n    partitions:\u00a01\n    config: {}\n": "line 3: it has a no-break space",
+	"topics:\n  a.b:\n  a_b:\n":                               "line 3: topic a_b collides with a.b",
+	"topic:\n  a: {}\n":                                       "line 1: the file has no such key; did you mean topics?",
+	"topics:\n  a:\n    retention.ms: 1\n":                    "line 3: topic a has no such key; it can have partitions",
+	"topics:\n  - name: a\n":                                  "line 2: topics must have indented lines",
+	"topics:\n  a b: {}\n":                                    `line 2: "a b" is no name of a topic`,
+	"topics:\n  _schemas: {}\n":                               "line 2: the cluster keeps topic _schemas",
+	"topics:\n  a: {partitions: 0}\n":                         "line 2: partitions must be a whole number from 1",
+	"topics:\n  a: {config: {mirror.state: x}}\n":             "line 2: the cluster keeps mirror.state",
+	"topics:\n  a: {config: {remote.log.id: x}}\n":            "line 2: the cluster keeps remote.log.id",
+	"topics:\n  a:\n    config:\n      retention.ms:\n":       "line 4: retention.ms has no value",
+	"topics:\n  a: {config: {retention.ms: 1M}}\n":            "line 2: retention.ms: \"1M\" may mean minutes or months",
+	"topics:\n  a: {config: {retention.ms: 60.000}}\n":        "line 2: retention.ms: \"60.000\" is no whole number",
+	"topics:\n  a: {config: {retention.ms: 1e30}}\n":          "is no whole number of at most 19 digits",
+	"topics:\n  a: {config: {retention.bytes: 1G}}\n":         "line 2: retention.bytes: \"1G\" is no size",
+	"topics: {}\n---\nusers: {}\n":                            "line 2: a second document",
+	"topics: &a\n  <<: *a\n":                                  "merges are nested",
+	"users:\n  a:\n    password: hunter2\n":                   "line 3: a password does not belong",
+	"users:\n  a: hunter2\n":                                  "line 2: a user must have",
+	"users:\n  a: {password:hunter2}\n":                       "line 2: a user has no such key",
+	"users:\n  a:\n    password: *hunter2\n":                  "line 3: * begins an alias",
+	"users:\n  a:\n    passwordEnv: !hunter2\n":               "line 3: ! begins a tag",
+	"users:\n  a: {passwordEnv: A, passwordFile: b}\n":        "line 2: a user has either",
+	"users:\n  a: {passwordFile: ''}\n":                       "line 2: passwordFile is empty",
+	"acls:\n  - allow a --consume b\n  - allow a\n":           "line 3: no right is named",
+	"acls:\n  - allow a --group b: c\n":                       "line 2: an item of acls must be one value",
+	"quotas:\n  - {user: '', request_percentage: 1}\n":        "line 2: user is empty",
+	"quotas:\n  - {user: a}\n":                                "line 2: the quota has no limit",
+	"quotas:\n  - {request_percentage: 1}\n":                  "line 2: a quota is for a user",
+	"quotas:\n- &q {user: a, request_percentage: 1}\n- *q":    "line 3: user a has a quota already, in line 2",
 }
 
 func TestAMistakeIsToldWithItsLineAndWithoutAPassword(t *testing.T) {

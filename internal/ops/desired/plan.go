@@ -47,9 +47,7 @@ func (c Cluster) Prepare(ctx context.Context, f File, d *Difference, rules acces
 		add(func(ctx context.Context) (*admin.Plan, error) { return c.planACLs(ctx, d, rules) })
 	}
 	for _, q := range d.quotas {
-		add(func(ctx context.Context) (*admin.Plan, error) {
-			return admin.PlanQuota(ctx, c.Reader, q.entity, q.set, q.unset)
-		})
+		add(func(ctx context.Context) (*admin.Plan, error) { return c.planQuota(ctx, f, d, q) })
 	}
 	for _, u := range d.deleteUsers {
 		add(func(context.Context) (*admin.Plan, error) { return c.planDeletion(u), nil })
@@ -63,6 +61,7 @@ func (c Cluster) Prepare(ctx context.Context, f File, d *Difference, rules acces
 		}
 		p.Steps = append(p.Steps, step)
 		p.Warnings = append(p.Warnings, step.Warnings...)
+		p.Notes = append(p.Notes, step.Doubts...)
 	}
 	return p, nil
 }
@@ -71,7 +70,7 @@ func (c Cluster) planTopic(ctx context.Context, f File, t Topic) (*admin.Plan, e
 	asked := admin.NewTopic{Name: t.Name, Partitions: cmp.Or(t.Partitions, -1), Replicas: cmp.Or(t.Replicas, -1), Settings: t.Settings}
 	plan, err := admin.PlanCreate(ctx, c.Reader, asked)
 	if err != nil {
-		return nil, f.locate(t, err)
+		return nil, f.locate(t.lineOf(err), err)
 	}
 	return about(t, plan), nil
 }
@@ -79,7 +78,7 @@ func (c Cluster) planTopic(ctx context.Context, f File, t Topic) (*admin.Plan, e
 func (c Cluster) planSettings(ctx context.Context, f File, d *Difference, a alteration) (*admin.Plan, error) {
 	plan, err := admin.PlanSettings(ctx, c.Reader, c.Timeout, cluster.OfTopic(a.topic.Name), a.change)
 	if err != nil {
-		return nil, f.locate(a.topic, err)
+		return nil, f.locate(a.topic.lineOf(err), err)
 	}
 	for _, e := range plan.Losing {
 		d.refuseLoss(a, e)
@@ -88,25 +87,32 @@ func (c Cluster) planSettings(ctx context.Context, f File, d *Difference, a alte
 	return about(a.topic, plan), nil
 }
 
-// about names the topic in the warnings of its plan, which are shown among others.
+// about names the topic in the warnings and doubts of its plan, which are shown among others.
 func about(t Topic, plan *admin.Plan) *admin.Plan {
-	for i, warning := range plan.Warnings {
-		plan.Warnings[i] = "topic " + t.Name + ": " + warning
+	for _, sentences := range [][]string{plan.Warnings, plan.Doubts} {
+		for i, sentence := range sentences {
+			sentences[i] = "topic " + t.Name + ": " + sentence
+		}
 	}
 	return plan
 }
 
-// locate adds the line of a topic to an error of the cluster, or that of the setting which the error names.
-func (f File) locate(t Topic, err error) error {
-	failed, ok := errors.AsType[*cluster.Error](err)
-	if !ok {
-		return err
-	}
+// lineOf returns the line of the setting that an error of the cluster names, or else that of the topic.
+func (t Topic) lineOf(err error) int {
 	line, longest := t.line, 0
 	for _, name := range slices.Sorted(maps.Keys(t.lines)) {
-		if strings.Contains(failed.Message+failed.Err.Error(), name) && len(name) > longest {
+		if strings.Contains(err.Error(), name) && len(name) > longest {
 			line, longest = t.lines[name], len(name)
 		}
+	}
+	return line
+}
+
+// locate adds a line of the file to an error of the cluster, unless it is 0.
+func (f File) locate(line int, err error) error {
+	failed, ok := errors.AsType[*cluster.Error](err)
+	if !ok || line == 0 {
+		return err
 	}
 	located := *failed
 	located.What = fmt.Sprintf("%s, line %d: %s", f.Name, line, failed.What)
@@ -136,10 +142,10 @@ func (c Cluster) planACLs(ctx context.Context, d *Difference, rules access.Rules
 	if err != nil {
 		return nil, err
 	}
-	d.Notes = append(d.Notes, weighed.Notes...)
 	plan := &admin.Plan{
 		Done:    "changed " + words.Of(len(d.acls.Add)+len(d.acls.Remove), "ACL"),
 		Timeout: c.Timeout * time.Duration(access.Requests(d.acls)),
+		Doubts:  weighed.Notes,
 	}
 	for _, loss := range weighed.Losses {
 		plan.Warnings = append(plan.Warnings, loss.Sentence("loses"))
@@ -148,6 +154,18 @@ func (c Cluster) planACLs(ctx context.Context, d *Difference, rules access.Rules
 		_, err := access.Apply(ctx, c.Reader, d.acls)
 		return err
 	}), nil
+}
+
+func (c Cluster) planQuota(ctx context.Context, f File, d *Difference, q quotaChange) (*admin.Plan, error) {
+	plan, err := admin.PlanQuota(ctx, c.Reader, q.entity, q.set, q.unset)
+	if err != nil {
+		return nil, f.locate(f.quotaLines[q.entity.String()], err)
+	}
+	isItsUser := func(u access.User) bool { return q.entity.User != nil && u.Name == *q.entity.User }
+	if slices.ContainsFunc(d.setPasswords, isItsUser) {
+		plan.Doubts = nil // the user is not there yet, but its name is no slip
+	}
+	return plan, nil
 }
 
 // How long and how often the brokers are asked whether they show a file.

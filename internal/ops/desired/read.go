@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/tidemark-io/tidemark/internal/extension/exposure"
 	"github.com/tidemark-io/tidemark/internal/ops/access"
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
@@ -198,11 +199,15 @@ func (r *reading) nodeLogins(ctx context.Context) error {
 	if r.state.Rules.SuperUsersKnown && !r.state.Rules.Open {
 		return nil
 	}
-	brokers, err := admin.BrokerValues(ctx, r.Reader, []string{"sasl.mechanism.inter.broker.protocol", "sasl.mechanism.controller.protocol"})
+	mechanisms := []string{"sasl.mechanism.inter.broker.protocol", "sasl.mechanism.controller.protocol"}
+	brokers, err := admin.BrokerValues(ctx, r.Reader, append(mechanisms, exposure.Setting))
 	r.state.NodesMayBeAnybody = err != nil // the safe side, which matters only if a user is to change
-	for _, mechanisms := range brokers {
-		for _, m := range mechanisms {
-			r.state.NodesMayBeAnybody = r.state.NodesMayBeAnybody || strings.HasPrefix(m, "SCRAM")
+	for _, values := range brokers {
+		_, isTidemark := values[exposure.Setting] // whose stored users can log in with PLAIN too
+		for _, name := range mechanisms {
+			if strings.HasPrefix(values[name], "SCRAM") || values[name] == "PLAIN" && isTidemark {
+				r.state.NodesMayBeAnybody = true
+			}
 		}
 	}
 	return nil

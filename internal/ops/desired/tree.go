@@ -66,6 +66,11 @@ func (t *tree) document(text []byte) (*yaml.Node, error) {
 
 var syntaxError = pattern.Lazy(`(?s)^yaml: (?:line (\d+): )?(.*)$`)
 
+const (
+	noBreakSpace    = "\u00a0"
+	hasNoBreakSpace = "it has a no-break space, as web pages write them; type a plain one"
+)
+
 // notYAML explains an error of the library. Its line may be that in which the faulty part begins.
 func (t *tree) notYAML(text []byte, err error) error {
 	line, problem := 0, err.Error()
@@ -77,12 +82,19 @@ func (t *tree) notYAML(text []byte, err error) error {
 		before, _, _ := bytes.Cut(text, []byte("*"+strings.TrimSuffix(anchor, "' referenced")))
 		return t.wrong(1+bytes.Count(before, []byte("\n")), "* begins an alias, and no anchor has its name; put the value in quotes")
 	}
+	isJSON := bytes.HasPrefix(bytes.TrimSpace(text), []byte("{"))
 	number := 0
 	for content := range bytes.Lines(text) {
 		number++
 		indent := content[:len(content)-len(bytes.TrimLeft(content, " \t"))]
-		if number >= line && number <= line+1 && bytes.Contains(indent, []byte("\t")) && !bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
+		switch {
+		case number < line-1 || number > max(line, 1)+1:
+		case bytes.Contains(indent, []byte("\t")) && !isJSON && number >= line:
 			return t.wrong(number, "it is indented with a tab; YAML takes only spaces")
+		case bytes.Contains(content, []byte(noBreakSpace)):
+			return t.wrong(number, hasNoBreakSpace)
+		case bytes.HasPrefix(content, []byte("```")):
+			return t.wrong(number, "``` belongs to Markdown; remove the line")
 		}
 	}
 	return t.wrong(max(line, 1), "the YAML is wrong here or further down: %s", problem)
@@ -161,6 +173,8 @@ func (t *tree) merged(n *yaml.Node, what string, depth int) ([]field, error) {
 			return nil, err
 		case key.Kind != yaml.ScalarNode || key.Value == "":
 			return nil, t.wrong(line, "a key of %s is no name", what)
+		case strings.HasPrefix(key.Value, noBreakSpace): // it looks indented
+			return nil, t.wrong(line, hasNoBreakSpace)
 		case lines[key.Value] > 0:
 			return nil, t.wrong(line, "%s has this key already, in line %d", what, lines[key.Value])
 		case key.ShortTag() != "!!merge":
