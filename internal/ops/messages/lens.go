@@ -82,6 +82,16 @@ func (p *part) readable() []byte {
 	return p.plain
 }
 
+// writable returns plain in a spelling that an Encoder takes again.
+func (p *part) writable() []byte {
+	if p.types.HasBytes && p.node() != nil {
+		if escaped := p.node().Writable(); escaped != nil {
+			return escaped
+		}
+	}
+	return p.plain
+}
+
 // Masked reports whether anything is hidden.
 func (m *Message) Masked() bool { return m.KeyMasked || m.ValueMasked || m.HeadersMasked }
 
@@ -133,8 +143,10 @@ func (l Lens) lookAt(ctx context.Context, data payload.Part, as payload.Format, 
 	if p.plain, p.isMasked = hide(whole); p.isMasked {
 		p.stored = p.plain
 	}
-	if p.shown = p.plain; as == payload.AsSchema {
+	if as == payload.AsSchema {
 		p.shown = p.readable()
+	} else {
+		p.shown = p.writable()
 	}
 	p.isDecoded = !bytes.Equal(whole, data.Data) || !bytes.Equal(p.shown, p.plain)
 	return p

@@ -232,6 +232,48 @@ func TestWhatCouldMeanTwoValuesIsNotWritten(t *testing.T) {
 	}
 }
 
+func TestNoTextBecomesAnAmountOrAnID(t *testing.T) {
+	const inBase64 = `{"type":"string","title":"org.apache.kafka.connect.data.Decimal","connect.parameters":{"scale":"2"}}`
+	texts := []string{
+		`"n/a"`, `"n\/a"`, `"$5"`, `"-"`, `"9 EUR"`, `"9EUR"`, `""`, `" "`, `"NULL"`, `"None"`, `"1234"`, `"\u00a35"`, `"\u003c5"`, `"£5"`,
+		`"5\t"`, `"1\u00a0000"`, `"not applicable!!"`, `"P1Y2M3DT4.5S"`,
+	}
+	for _, schema := range [][2]string{
+		{"", money}, {"", `["null",` + money + `]`}, {"", `{"type":"bytes","logicalType":"big-decimal"}`}, {"JSON", inBase64},
+		{"", `{"type":"fixed","name":"M","size":2,"logicalType":"decimal","precision":4,"scale":2}`},
+		{"", `{"type":"bytes","connect.name":"org.apache.kafka.connect.data.Decimal","connect.parameters":{"scale":"2"}}`},
+		{"", `{"type":"fixed","name":"Id","size":16,"logicalType":"uuid"}`},
+		{"", `{"type":"fixed","name":"D","size":12,"logicalType":"duration"}`}, {"", timestamp},
+	} {
+		d := registryOf(t, schema[0], schema[1])
+		for _, text := range texts {
+			if data, err := encode(t, d, text); err == nil {
+				t.Errorf("%s is stored as %x with %s", text, data, schema[1])
+			}
+		}
+	}
+}
+
+// The bytes of 92.69 are "$5", and the Base64 of 34905.07 is "NULL".
+func TestBytesThatReadAsATextSurviveAPipe(t *testing.T) {
+	for _, c := range []struct{ kind, schema, typed, text string }{
+		{"", payment, strings.Replace(paid, "49.50", "92.69", 1), "$5"},
+		{"JSON", row, `{"amount":34905.07}`, "NULL"},
+		{"JSON", row, `{"amount":1234.56}`, "AeJA"},
+	} {
+		d := registryOf(t, c.kind, c.schema)
+		r := recordOf(t, d, c.typed)
+		piped := Lens{Decoder: d}.Look(t.Context(), r).Value
+		var forPrograms struct{ Amount string }
+		if err := json.Unmarshal(piped, &forPrograms); err != nil || forPrograms.Amount != c.text {
+			t.Errorf("a program finds %q in %s, want %q; %v", forPrograms.Amount, piped, c.text, err)
+		}
+		if again := recordOf(t, d, string(piped)); !bytes.Equal(again.Value, r.Value) {
+			t.Errorf("%s is written as %q, not %q", piped, again.Value, r.Value)
+		}
+	}
+}
+
 func TestNoFormAndNoFormatGetsAroundAMask(t *testing.T) {
 	d := registryOf(t, "PROTOBUF", prices)
 	r := recordOf(t, d, `{"net":49.50,"bornOn":"1990-05-01","rates":{"a":1.5}}`)

@@ -102,6 +102,8 @@ func avroCodec(t *avro.SchemaNode) *codec {
 		return spelled(UUID)
 	case name == "fixed uuid" && t.Size == UUIDBytes:
 		return fixedUUID()
+	case name == "fixed duration":
+		return duration()
 	}
 	connectName, _ := t.Props["connect.name"].(string)
 	parameters, _ := t.Props["connect.parameters"].(map[string]any)

@@ -39,11 +39,7 @@ func connectCodec(name, scale string, kinds Kind, form byteForm) *codec {
 	case isTime && kinds&Number != 0:
 		return counted(known.kind, known.unit)
 	case name == connectDecimal && err == nil && kinds&(String|Number) != 0:
-		c := decimalType{bytes: form, hasScale: true, scale: places}.plain()
-		if kinds&Number != 0 { // the schema takes the number as it is typed
-			c.write = func(n *Node) (*Node, error) { return n, nil }
-		}
-		return c
+		return decimalType{bytes: form, hasScale: true, scale: places, keepsNumbers: kinds&Number != 0}.plain()
 	case name == "io.debezium.data.VariableScaleDecimal" && kinds&Object != 0:
 		return decimalType{bytes: form}.inObject(false)
 	case name == "io.debezium.time.ZonedTimestamp":

@@ -1,58 +1,15 @@
 package logical
 
 import (
-	"encoding/base64"
 	"encoding/binary"
 	"fmt"
 	"math/big"
 	"strconv"
 	"strings"
-
-	"github.com/tidemark-io/tidemark/internal/text/pattern"
 )
 
 // maxDigits bounds the scale of a decimal, and the bytes of its digits. Oracle's scale can be 127.
 const maxDigits = 1000
-
-// typedNumber matches a JSON string that a person may have meant as a number.
-var typedNumber = pattern.Lazy(`^"-?\d+([.,]\d+)?"$`)
-
-// byteForm is how a JSON string holds bytes.
-type byteForm int
-
-const (
-	asCharacters byteForm = iota // Avro: each byte is the character with its number
-	asBase64                     // Protobuf and Kafka Connect
-)
-
-func (f byteForm) read(n *Node) ([]byte, bool) {
-	if n == nil || n.Kind != String {
-		return nil, false
-	}
-	if f == asBase64 {
-		b, err := base64.StdEncoding.DecodeString(n.Text())
-		return b, err == nil
-	}
-	var b []byte
-	for _, r := range n.Text() {
-		if r > 0xff {
-			return nil, false
-		}
-		b = append(b, byte(r))
-	}
-	return b, true
-}
-
-func (f byteForm) write(b []byte) *Node {
-	if f == asBase64 {
-		return NewString(base64.StdEncoding.EncodeToString(b))
-	}
-	var text strings.Builder
-	for _, one := range b {
-		fmt.Fprintf(&text, `\u%04x`, one)
-	}
-	return &Node{Kind: String, raw: `"` + text.String() + `"`}
-}
 
 // decimalOf returns the value of digits in two's complement, of which scale are behind the point.
 func decimalOf(b []byte, scale int64) *Value {
@@ -99,6 +56,8 @@ type decimalType struct {
 	scale    int64
 	// precision is the most digits, and sizeBytes the size of an Avro fixed. Each is 0 if there is no such limit.
 	precision, sizeBytes int
+	// keepsNumbers is true if the schema takes a number as it is typed.
+	keepsNumbers bool
 }
 
 // digitsOf returns the digits of a number that was typed, and how many of them are behind the point.
@@ -136,28 +95,30 @@ func (d decimalType) inBytes(unpack func([]byte) *Value, pack func(*big.Int, int
 			return &Value{Type: Decimal, Text: n.raw}
 		}
 		if b, ok := d.bytes.read(n); ok {
-			return unpack(b)
+			return d.bytes.marked(unpack(b), n)
 		}
 		return nil
 	}
 	write := func(n *Node) (*Node, error) {
-		if n.Kind == Number {
+		switch {
+		case n.Kind == Number && !d.keepsNumbers:
 			digits, scale, err := d.digitsOf(n.raw)
 			if err != nil {
 				return nil, err
 			}
 			return d.bytes.write(pack(digits, scale)), nil
+		case n.Kind != String:
+			return n, nil
+		case d.bytes.isMeant(n):
+			return d.bytes.stored(n), nil
 		}
-		// An escape shows that bytes are meant, so the string is looked at as it was typed.
-		if n.Kind == String && typedNumber().MatchString(n.raw) {
-			if v := read(n); v != nil {
-				return nil, fmt.Errorf("%.40s could be that number, or the bytes of %.40s; write the number without quotes, with a point", n.raw, v.Text)
-			}
-			return nil, fmt.Errorf("%.40s is a text; write a decimal without quotes, with a point", n.raw)
+		const how = `write a decimal without quotes, with a point, such as 49.50, or each character of its stored form as \u00XX`
+		if v := read(n); v != nil && n.Text() != "" {
+			return nil, fmt.Errorf("%.40s could be a text, or the bytes of %.40s; %s", n.raw, v.Text, how)
 		}
-		return n, nil
+		return nil, fmt.Errorf("%.40s is a text; %s", n.raw, how)
 	}
-	return &codec{typed: Number, read: read, write: write}
+	return &codec{typed: Number, read: read, write: write, inBytes: true}
 }
 
 // plain returns the codec for Avro's decimal and for Kafka Connect's, whose scale is in the schema.

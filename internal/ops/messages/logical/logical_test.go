@@ -21,6 +21,16 @@ func roundTrip(t *rapid.T, c *codec, readable string) {
 	if got := s.Read(stored).Readable(); string(got) != readable {
 		t.Fatalf("%s is stored as %s, and read as %s", readable, stored, got)
 	}
+	piped := stored
+	if n := Parse(stored); n.Kind == String { // as a decoder spells it
+		piped = AppendString(nil, n.Text())
+	}
+	if escaped := s.Read(piped).Writable(); escaped != nil {
+		piped = escaped
+	}
+	if again, err := s.Write(piped); err != nil || string(s.Read(again).Readable()) != readable {
+		t.Fatalf("%s is piped as %s, and stored again as %s: %v", readable, piped, again, err)
+	}
 }
 
 func TestEveryDecimalComesBack(t *testing.T) {

@@ -103,6 +103,18 @@ func newObject(names []string, items ...*Node) *Node {
 	return &Node{Kind: Object, Names: names, Items: items}
 }
 
+// with returns n with another item. The original is never changed: n is either that, or its copy from an earlier call.
+func (n *Node) with(original *Node, i int, item *Node) *Node {
+	if item == original.Items[i] {
+		return n
+	}
+	if n == original {
+		n = &Node{Kind: n.Kind, Names: n.Names, Items: slices.Clone(n.Items)}
+	}
+	n.Items[i] = item
+	return n
+}
+
 // AppendString appends a text as a JSON string, without the escapes that HTML would need.
 func AppendString(out []byte, text string) []byte {
 	b := bytes.NewBuffer(out)

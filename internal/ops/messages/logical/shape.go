@@ -23,6 +23,8 @@ type codec struct {
 	// write returns the same node if that is not in the readable form. It is nil if the two forms are the same.
 	write func(typed *Node) (*Node, error)
 	typed Kind // the kinds of the readable form
+	// inBytes is true if the stored form is a string of bytes.
+	inBytes bool
 }
 
 // Shape tells where the values of a schema have logical types. Shapes may form cycles. A nil shape has no such types.
@@ -41,17 +43,19 @@ type Shape struct {
 	isInteger bool
 	symbols   []string
 
-	// Rewrites is true if some value may have two forms. It is set only in the shape of a whole schema.
-	Rewrites bool
+	// Rewrites is true if some value may have two forms, and HasBytes if one may be stored as a string of bytes. They are
+	// set only in the shape of a whole schema.
+	Rewrites, HasBytes bool
 }
 
 // builder notes which codecs a schema has.
-type builder struct{ hasTypes, rewrites bool }
+type builder struct{ hasTypes, rewrites, hasBytes bool }
 
 func (b *builder) note(c *codec) *codec {
 	if c != nil {
 		b.hasTypes = true
 		b.rewrites = b.rewrites || c.write != nil
+		b.hasBytes = b.hasBytes || c.inBytes
 	}
 	return c
 }
@@ -62,6 +66,7 @@ func (b *builder) finish(root *Shape) *Shape {
 		return nil
 	}
 	root.Rewrites = b.rewrites
+	root.HasBytes = b.hasBytes
 	return root
 }
 
@@ -243,13 +248,7 @@ func (w *walk) writeItems(s *Shape, n *Node, path string, depth int) (*Node, err
 		if err != nil {
 			return nil, err
 		}
-		if written == item {
-			continue
-		}
-		if out == n {
-			out = &Node{Kind: n.Kind, Names: n.Names, Items: slices.Clone(n.Items)}
-		}
-		out.Items[i] = written
+		out = out.with(n, i, written)
 	}
 	return out, nil
 }

@@ -162,3 +162,15 @@ func googleTimeOfDay() *codec {
 		func(p []int) time.Time { return time.Date(1970, time.January, 1, p[0], p[1], p[2], p[3], time.UTC) },
 		func(at time.Time) []int { return []int{at.Hour(), at.Minute(), at.Second(), at.Nanosecond()} })
 }
+
+// duration returns the codec for Avro's duration, which has no readable form. It keeps a text of twelve characters, such
+// as P1Y2M3DT4H5M, from becoming its months, days and milliseconds.
+func duration() *codec {
+	write := func(n *Node) (*Node, error) {
+		if n.Kind == String && !asCharacters.isMeant(n) {
+			return nil, fmt.Errorf(`%.40s is a text; write each of the 12 bytes of a duration as \u00XX`, n.raw)
+		}
+		return n, nil
+	}
+	return &codec{read: func(*Node) *Value { return nil }, write: write}
+}

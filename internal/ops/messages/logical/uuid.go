@@ -30,16 +30,16 @@ func ParseUUID(text string) ([]byte, error) {
 func fixedUUID() *codec {
 	read := func(n *Node) *Value {
 		if b, ok := asCharacters.read(n); ok && len(b) == UUIDBytes {
-			return &Value{Type: UUID, Text: FormatUUID(b)}
+			return asCharacters.marked(&Value{Type: UUID, Text: FormatUUID(b)}, n)
 		}
 		return spelled(UUID).read(n)
 	}
 	write := func(n *Node) (*Node, error) {
-		if b, ok := asCharacters.read(n); n.Kind != String || ok && len(b) == UUIDBytes {
+		if b, ok := asCharacters.read(n); n.Kind != String || ok && len(b) == UUIDBytes && asCharacters.isMeant(n) {
 			return n, nil
 		}
 		b, err := ParseUUID(n.Text())
 		return asCharacters.write(b), err
 	}
-	return &codec{typed: String, read: read, write: write}
+	return &codec{typed: String, read: read, write: write, inBytes: true}
 }

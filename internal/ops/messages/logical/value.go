@@ -40,6 +40,8 @@ type Value struct {
 
 	// at is set for dates and times. What has no zone is in UTC, and a time of day is on the first day of 1970.
 	at time.Time
+	// looksLikeText is true if it is stored as bytes that read as a text.
+	looksLikeText bool
 }
 
 // A longer number is compared as text.

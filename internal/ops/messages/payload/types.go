@@ -15,6 +15,8 @@ import (
 type Types struct {
 	// Rewrites is true if the schema has a type whose stored form is not the readable one.
 	Rewrites bool
+	// HasBytes is true if the schema has one that is stored as a string of bytes.
+	HasBytes bool
 
 	read func() *logical.Node
 }
@@ -49,7 +51,7 @@ func (d *Decoder) Types(ctx context.Context, p Part, plain []byte) Types {
 	if shape == nil {
 		return Types{}
 	}
-	return Types{Rewrites: shape.Rewrites, read: func() *logical.Node {
+	return Types{Rewrites: shape.Rewrites, HasBytes: shape.HasBytes, read: func() *logical.Node {
 		if s.kind == Avro {
 			return shape.Read(unescape(taggedJSON(s.avro, rest), showable))
 		}
@@ -88,6 +90,9 @@ func (d *Decoder) Editable(ctx context.Context, p Part) (text, choice string) {
 	tree := d.Types(ctx, p, plain).Read()
 	if tree == nil {
 		return stored, choice
+	}
+	if writable := tree.Writable(); writable != nil {
+		stored = ViewOf(writable).Text
 	}
 	e, err := d.Encoder(ctx, choice, p.subject)
 	if err != nil {
