@@ -2,7 +2,8 @@
 // the names of Java's client or of librdkafka.
 //
 // It turns them into addresses, TLS, a login, a client of a schema registry, and options of
-// franz-go. Nothing here opens a connection until a client logs in or asks.
+// franz-go. Nothing here opens a connection until a client logs in or asks. ReadLogins takes only the
+// users and passwords from the file of an application, which may also be one of Spring Boot.
 //
 // Invariant: no error and no note contains a secret. They name settings and lines, and
 // quote only values that cannot be one.

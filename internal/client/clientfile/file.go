@@ -15,11 +15,12 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 
 	"github.com/tidemark-io/tidemark/internal/text/pattern"
-	"github.com/tidemark-io/tidemark/internal/text/textfile"
 )
 
 // maxFileBytes leaves room for certificates within the file.
 const maxFileBytes = 1 << 20
+
+var errTooLarge = errors.New("it is larger than the limit of 1 MiB")
 
 // File is a client file that has been checked. The zero value is an empty file.
 type File struct {
@@ -54,12 +55,9 @@ type Reading struct {
 
 // Read reads and checks a file, and the keys and certificates that it names. Errors begin with the path.
 func (r Reading) Read(path string) (*File, error) {
-	text, err := textfile.ReadProperties(path)
-	if _, located := errors.AsType[*textfile.Error](err); located {
-		return nil, err
-	}
+	text, err := readText(path)
 	if err != nil {
-		return nil, fmt.Errorf("%s cannot be read: %w", path, pathCause(err))
+		return nil, err
 	}
 	f, err := (&File{withoutLogin: r.WithoutLogin, getenv: r.Getenv}).parse(text, r.Timeout)
 	if err != nil {
@@ -70,7 +68,7 @@ func (r Reading) Read(path string) (*File, error) {
 
 func (f *File) parse(text []byte, timeout time.Duration) (*File, error) {
 	if len(text) > maxFileBytes {
-		return nil, errors.New("it is larger than the limit of 1 MiB")
+		return nil, errTooLarge
 	}
 	s, keys, err := parseProperties(text)
 	if err != nil {

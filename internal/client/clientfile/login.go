@@ -27,6 +27,8 @@ var mechanismOf = map[string]string{
 
 const mechanisms = "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or AWS_MSK_IAM"
 
+var errNoMechanism = errors.New("sasl.mechanism is missing: it must be " + mechanisms)
+
 const jaasKey = "sasl.jaas.config"
 
 // module is a login module of JAAS.
@@ -77,7 +79,7 @@ func (f *File) logIn(timeout time.Duration) error {
 	case "GSSAPI":
 		return errors.New("Kerberos (GSSAPI) is not served: sasl.mechanism must be " + mechanisms) //nolint:staticcheck // a name
 	case "":
-		return errors.New("sasl.mechanism is missing: it must be " + mechanisms)
+		return errNoMechanism
 	}
 	return fmt.Errorf("%s: must be %s", f.s.shown(key), mechanisms)
 }

@@ -1,0 +1,172 @@
+package clientfile
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/sasl"
+
+	"github.com/tidemark-io/tidemark/internal/security/jaas"
+	"github.com/tidemark-io/tidemark/internal/text/pattern"
+	"github.com/tidemark-io/tidemark/internal/text/textfile"
+)
+
+// PasswordLogin is a login by PLAIN or SCRAM in the file of an application.
+type PasswordLogin struct {
+	User, Password string
+	// Login and Who are as in File.
+	Login sasl.Mechanism
+	Who   string
+	// InClear is true if the file itself has no TLS.
+	InClear bool
+}
+
+// literal matches what no template, shell or store of secrets is known to take for a reference of its own.
+var literal = pattern.Lazy(`^[\pL\pN+/-][\pL\pN+/_.,;=!?*&^~@#%-]*$`)
+
+// IsLiteral reports whether the user and the password are spelled so that they can only stand for themselves. Any other
+// may be right too, but only a cluster can tell.
+func (l PasswordLogin) IsLiteral() bool {
+	return literal().MatchString(l.User) && literal().MatchString(l.Password)
+}
+
+// ReadLogins returns the logins with a password in a client file, or in the properties or the YAML of Spring Boot. The
+// file may be that of another machine, so no store of keys or certificates is opened. Errors begin with the path.
+func ReadLogins(path string) ([]PasswordLogin, error) {
+	text, err := readText(path)
+	if err != nil {
+		return nil, err
+	}
+	split := propertyDocuments
+	if extension := strings.ToLower(filepath.Ext(path)); extension == ".yml" || extension == ".yaml" {
+		split = yamlDocuments
+	}
+	documents, err := split(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	logins, err := loginsIn(documents)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return logins, nil
+}
+
+// readText reads a file of settings. Errors begin with the path.
+func readText(path string) ([]byte, error) {
+	text, err := textfile.ReadProperties(path)
+	if _, located := errors.AsType[*textfile.Error](err); located {
+		return nil, err
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s cannot be read: %w", path, pathCause(err))
+	}
+	if len(text) > maxFileBytes {
+		return nil, fmt.Errorf("%s: %w", path, errTooLarge)
+	}
+	return text, nil
+}
+
+// documentMark divides the profiles in a properties file of Spring Boot.
+var documentMark = pattern.Lazy(`(?m)^[#!]---[ \t\r]*$`)
+
+func propertyDocuments(text []byte) (documents []settings, err error) {
+	for _, part := range documentMark().Split(string(text), -1) {
+		s, _, err := parseProperties([]byte(part))
+		if err != nil {
+			return nil, err
+		}
+		documents = append(documents, s)
+	}
+	return documents, nil
+}
+
+// loginsIn refuses a file with logins in several profiles, because that of a developer's machine is no user to add.
+func loginsIn(documents []settings) (logins []PasswordLogin, err error) {
+	var clients []settings
+	for _, document := range documents {
+		found := clientsIn(document)
+		if len(found) > 0 && len(clients) > 0 {
+			return nil, errors.New("several of its profiles have a login; copy the one in use into a file of its own")
+		}
+		clients = append(clients, found...)
+	}
+	if len(clients) == 0 && len(documents) == 1 { // a slip in a name may be the cause
+		return nil, (&File{s: documents[0]}).checkKeys(slices.Sorted(maps.Keys(documents[0])))
+	}
+	for _, s := range clients {
+		login, err := passwordLoginOf(s)
+		if err != nil {
+			return nil, err
+		}
+		if login != nil {
+			logins = append(logins, *login)
+		}
+	}
+	return logins, nil
+}
+
+// frameworkKey splits a key of Spring Boot, Spring Cloud Stream, Quarkus or Micronaut into the role of the client, which
+// is "" for all, and Kafka's name of the setting.
+var frameworkKey = pattern.Lazy(`^(?:spring\.kafka|spring\.cloud\.stream\.kafka\.binder|kafka)\.` +
+	`(?:(producer|consumer|admin|streams)\.)?(?:properties\.|configuration\.)?(.*)$`)
+
+// clientsIn returns the settings of each client of a document that has a login, by Kafka's names.
+func clientsIn(document settings) (clients []settings) {
+	byRole := map[string]settings{"": {}}
+	unbracket := strings.NewReplacer(".[", ".", "[", ".", "]", "")
+	for _, key := range slices.Sorted(maps.Keys(document)) {
+		role, name := "", key
+		if m := frameworkKey().FindStringSubmatch(unbracket.Replace(key)); m != nil {
+			role, name = m[1], m[2]
+		}
+		if byRole[role] == nil {
+			byRole[role] = settings{}
+		}
+		byRole[role][name] = document[key]
+	}
+	for _, role := range slices.Sorted(maps.Keys(byRole)) {
+		s := maps.Clone(byRole[""])
+		maps.Copy(s, byRole[role])
+		if s[jaasKey] == "" && s.is("jaas.enabled", "true") { // Spring makes the login module itself
+			s[jaasKey] = fmt.Sprintf("%s required username=%s password=%s;", cmp.Or(s.get("jaas.login-module", "jaas.loginModule"), "Krb5LoginModule"),
+				jaas.Quote(s["jaas.options.username"]), jaas.Quote(s["jaas.options.password"]))
+		}
+		hasLogin := s.get(jaasKey, "sasl.username", "sasl.password") != ""
+		isOwn := role == "" || byRole[role].get(jaasKey, "sasl.mechanism") != ""
+		if hasLogin && isOwn {
+			clients = append(clients, s)
+		}
+	}
+	return clients
+}
+
+// passwordLoginOf returns nil for a login of another kind.
+func passwordLoginOf(s settings) (*PasswordLogin, error) {
+	if err := s.expand([]string{jaasKey, "sasl.username", "sasl.password"}); err != nil {
+		return nil, err
+	}
+	f := &File{s: s}
+	m, err := f.module()
+	if err != nil {
+		return nil, err
+	}
+	mechanism := strings.ToUpper(cmp.Or(s.get("sasl.mechanism", "sasl.mechanisms"), mechanismOf[m.name]))
+	if mechanism == "" {
+		return nil, errNoMechanism
+	}
+	if !slices.Contains([]string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"}, mechanism) {
+		return nil, nil
+	}
+	if err := f.withPassword(mechanism, m); err != nil || f.password == nil {
+		return nil, err
+	}
+	password, _ := f.password.Password()
+	inClear := s.is("security.protocol", "SASL_PLAINTEXT")
+	return &PasswordLogin{User: f.password.Username(), Password: password, Login: f.Login, Who: f.Who, InClear: inClear}, nil
+}

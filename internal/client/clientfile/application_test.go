@@ -1,0 +1,87 @@
+package clientfile
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/tidemark-io/tidemark/internal/testkit"
+)
+
+const (
+	shopEntry  = `x.ScramLoginModule required username="shop" password="hunter2";`
+	springYAML = "spring:\n  kafka:\n    bootstrap-servers: [a, b]\n    properties:\n      sasl.mechanism: SCRAM-SHA-512\n" +
+		"      \"[sasl.jaas.config]\": >\n        " + shopEntry + "\n"
+	springProperties = "server.port=80\nspring.kafka.properties.sasl.mechanism=SCRAM-SHA-512\nspring.kafka.properties.sasl.jaas.config=" + shopEntry + "\n"
+)
+
+func TestTheLoginsInTheFileOfAnApplication(t *testing.T) {
+	const shop = "shop hunter2 SCRAM-SHA-512;"
+	for _, c := range []struct{ name, text, want string }{
+		{"a.properties", "security.protocol=SASL_SSL\nssl.truststore.location=/no/such\nssl.truststore.password=${file:/no/such:pw}\n" +
+			"sasl.mechanism=SCRAM-SHA-512\nsasl.jaas.config=" + shopEntry, shop},
+		{"a.conf", "sasl.mechanisms=plain\nsasl.username=ann\nsasl.password=a\\b\nssl.ca.location=/no/such", `ann a\b PLAIN;`},
+		{"a.properties", springProperties, shop},
+		{"a.properties", springProperties + "spring.kafka.consumer.group-id=x\n#---\nserver.port=81", shop},
+		{"a.properties", springProperties + `spring.kafka.producer.properties[sasl.jaas.config]=x.ScramLoginModule required username="w" password="p";`,
+			shop + "w p SCRAM-SHA-512;"},
+		{"a.properties", "kafka.sasl.mechanism=SCRAM-SHA-512\nkafka.sasl.jaas.config=" + shopEntry, shop},
+		{"a.yml", springYAML + "---\nserver: {port: 81}", shop},
+		{"a.YAML", "base: &b {username: ann, password: other}\nspring.kafka.jaas:\n  enabled: true\n  login-module: x.PlainLoginModule\n" +
+			"  options:\n    password: 0123\n    <<: *b", "ann 0123 PLAIN;"},
+
+		{"a.properties", "listener.name.a.plain.sasl.jaas.config=" + shopEntry, ""},
+		{"a.properties", "sasl.mechanism=SCRAM-SHA-512\nsasl.jaas.config=x.ScramLoginModule required username=a password=b tokenauth=true;", ""},
+		{"a.properties", "sasl.mechanism=GSSAPI\nsasl.jaas.config=x.Krb5LoginModule required;", ""},
+		{"a.properties", "sasl.jaas.conifg=" + shopEntry, "did you mean sasl.jaas.config"},
+		{"a.properties", "sasl.jaas.config=" + shopEntry, "sasl.mechanism is missing"},
+		{"a.properties", springProperties + "#---\n" + springProperties, "several of its profiles"},
+		{"a.yml", springYAML + "---\n" + springYAML, "several of its profiles"},
+		{"a.yml", "sasl.mechanism: PLAIN\nsasl.username: ann\nsasl.password: !vault hunter2", "the password is missing"},
+		{"a.yml", "a: 1\nb: *hunter2", "it is not YAML"},
+		{"a.yml", "a: &a {b: *a}", "nested too deeply"},
+	} {
+		logins, err := ReadLogins(testkit.WriteFile(t, c.name, []byte(c.text)))
+		got := ""
+		for _, l := range logins {
+			got += fmt.Sprintf("%s %s %s;", l.User, l.Password, l.Login.Name())
+		}
+		if err == nil && got != c.want || err != nil && (c.want == "" || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), secret)) {
+			t.Errorf("%q: %q, %v; want %q", c.text, got, err, c.want)
+		}
+	}
+}
+
+func TestOnlyAPlainSpellingIsTakenAtItsWord(t *testing.T) {
+	for want, texts := range map[bool][]string{
+		true: {"hunter2", "Zm9v+/x=", "-a_b", "Müller!", "ann@example.org", "50%#1"},
+		false: {
+			"${kafka.password}", "$SHOP_PASSWORD", "{{ kafka_password }}", "${PW:x}", "pre${x}", "$(cat pw)", "`cat pw`", "%PASSWORD%", "@pw@", "#{pw}",
+			"<password>", "[password]", "ENC(abc)", "{cipher}abc", "vault:kafka#pw", "op://a/b", "__PASSWORD__", "****", "your password", "((pw))",
+		},
+	} {
+		for _, text := range texts {
+			asUser, asPassword := PasswordLogin{User: text, Password: "p"}, PasswordLogin{User: "u", Password: text}
+			if asUser.IsLiteral() != want || asPassword.IsLiteral() != want {
+				t.Errorf("%s: literal must be %v", text, want)
+			}
+		}
+	}
+}
+
+// FuzzApplicationFiles leaves out the step that opens the files which a text names.
+func FuzzApplicationFiles(f *testing.F) {
+	f.Add(springYAML + "a: &a {<<: *a}")
+	f.Add(springProperties + "#---\nkafka.admin.[=")
+	f.Fuzz(func(t *testing.T, text string) {
+		inYAML, _ := yamlDocuments([]byte(text))
+		inProperties, _ := propertyDocuments([]byte(text))
+		for _, document := range append(inYAML, inProperties...) {
+			for _, s := range clientsIn(document) {
+				if s.get(jaasKey, "sasl.username", "sasl.password") == "" {
+					t.Errorf("a client without a login: %v", s)
+				}
+			}
+		}
+	})
+}
