@@ -22,6 +22,7 @@ func clusterCommand(a *app.App, node serve.Node) *cobra.Command {
 		provision.InitCommand(a, node),
 		provision.AddCommand(a, node),
 		provision.CertCommand(a, node),
+		provision.SecureCommand(a),
 		serve.FormatCommand(a, node),
 		serve.JoinCommand(a, node),
 		serve.RecoverCommand(a, node),

@@ -56,7 +56,7 @@ func run(args ...string) (*formats, string, error) {
 	var out bytes.Buffer
 	a, server := &app.App{Out: &out, Err: &out}, &formats{}
 	root := &cobra.Command{SilenceErrors: true, SilenceUsage: true}
-	root.AddCommand(InitCommand(a, server), AddCommand(a, server), CertCommand(a, server))
+	root.AddCommand(InitCommand(a, server), AddCommand(a, server), CertCommand(a, server), SecureCommand(a))
 	root.AddCommand(serve.FormatCommand(a, server), serve.JoinCommand(a, server), serve.Command(a, server))
 	root.SetArgs(args)
 	err := root.Execute()

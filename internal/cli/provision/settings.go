@@ -49,6 +49,13 @@ const (
 	brokersKey     = "bootstrap.servers"
 )
 
+// What the file of a node has only while the cluster is open.
+const (
+	openComment   = "The cluster is open: whoever reaches this node may do everything."
+	protocolsKey  = "listener.security.protocol.map"
+	openProtocols = "CLIENTS:PLAINTEXT,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT"
+)
+
 // serverSettings returns the server.properties of a node. dir is the operator's directory.
 func (p *plan) serverSettings(n node, dir string) []byte {
 	configDir, dataDir := p.places(n, dir)
@@ -59,8 +66,8 @@ func (p *plan) serverSettings(n node, dir string) []byte {
 	s.set("log.dirs", filepath.Join(dataDir, "data"))
 	p.listeners(&s, n)
 	if p.Open {
-		s.comment("The cluster is open: whoever reaches this node may do everything.")
-		s.set("listener.security.protocol.map", "CLIENTS:PLAINTEXT,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT")
+		s.comment(openComment)
+		s.set(protocolsKey, openProtocols)
 	} else {
 		p.security(&s, n, configDir, dataDir)
 	}
@@ -82,7 +89,7 @@ func (p *plan) serverSettings(n node, dir string) []byte {
 
 func (p *plan) security(s *settings, n node, configDir, dataDir string) {
 	s.comment("Clients log in by SCRAM. Nodes show each other their certificates.")
-	s.set("listener.security.protocol.map", "CLIENTS:SASL_SSL,INTERNAL:SSL,CONTROLLER:SSL")
+	s.set(protocolsKey, "CLIENTS:SASL_SSL,INTERNAL:SSL,CONTROLLER:SSL")
 	s.set("ssl.keystore.type", "PEM")
 	s.set("ssl.keystore.location", filepath.Join(configDir, keyFile))
 	s.set("ssl.truststore.type", "PEM")
@@ -100,6 +107,18 @@ func (p *plan) security(s *settings, n node, configDir, dataDir string) {
 	s.set("authorizer.class.name", config.StandardAuthorizer)
 	s.set("super.users", "User:CN="+nodeName+";User:"+p.Admin)
 	s.set("audit.log.file", filepath.Join(dataDir, "audit.log"))
+}
+
+// transitionSettings returns what secures a node of an open cluster, while its clients go on as they are.
+func (p *plan) transitionSettings(n node, dir string) string {
+	configDir, dataDir := p.places(n, dir)
+	var s settings
+	p.security(&s, n, configDir, dataDir)
+	s.comment(`Clients without TLS or a login are still served. Remove this after "tidemark security finish".`)
+	s.set("security.transition", "true")
+	s.comment("What the ACLs would deny is noted, and allowed. See docs/operations/acls.md.")
+	s.set("authorizer.mode", "observe")
+	return s.String()
 }
 
 func (p *plan) listeners(s *settings, n node) {
@@ -149,15 +168,18 @@ func (p *plan) adminSettings(password, dir string) []byte {
 		}
 	}
 	s.set(brokersKey, strings.Join(addresses, ","))
-	if p.Open {
-		return []byte(s.String())
+	if !p.Open {
+		p.adminLogin(&s, password, dir)
 	}
+	return []byte(s.String())
+}
+
+func (p *plan) adminLogin(s *settings, password, dir string) {
 	s.set("security.protocol", "SASL_SSL")
 	s.set("ssl.truststore.type", "PEM")
 	s.set("ssl.truststore.location", filepath.Join(dir, trustFile))
 	s.set("sasl.mechanism", "SCRAM-SHA-512")
 	s.set("sasl.jaas.config", fmt.Sprintf("%s required username=%q password=%q;", scramModule, p.Admin, password))
-	return []byte(s.String())
 }
 
 // firstUser returns the value of --add-scram for the first user. It is the same for all controllers, and
