@@ -103,7 +103,7 @@ func TestTwoUnitsMoveWithTheirUsersAndGoBackTogether(t *testing.T) {
 	awaitLog := func(text string) { testkit.Until(t, text, func() bool { return strings.Contains(run.Log(), text) }) }
 	awaitLog("share.isolation.level is read_committed now")
 	s.tm("user import checkout.properties contexts/none.properties").wants(1, "none.properties")
-	s.tm("user import checkout.properties profiles.properties intern.properties").wants(0, "added user checkout", "added user intern")
+	s.tm("user import checkout.properties profiles.properties intern.properties --mirror old").wants(0, "added user checkout", "added user intern")
 	s.tm("user import checkout.properties").wants(0, "already there")
 	for _, topic := range []string{"users", "orders"} {
 		s.untilCode(0, "change plan cutover %s --mirror old --fence %s", topic, briefly).lacks("will stop")

@@ -104,6 +104,7 @@ func toolsOfPair(ctx context.Context, a *app.App, p *staged.Plan) (change.Tools,
 	}
 	t := change.NewTools(pair.Here, a.Timeout, nil)
 	t.Source = pair.Source
+	t.ClientFiles = pair.Files
 	t.ClusterFlags = a.ClusterFlags()
 	return t, pair.Close, nil
 }

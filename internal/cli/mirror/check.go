@@ -73,7 +73,7 @@ func showReadiness(a *app.App, source string, r mirror.Readiness) {
 	if len(r.Users) > 0 {
 		a.Printf("\nthis cluster lacks %s of the source:\n", words.Of(len(r.Users), "user"))
 		showSome(a, r.Users, func(name string) { a.Printf("  %s\n", name) })
-		a.Printf("  no cluster gives passwords away, so add them from their client files with \"tidemark user import\"\n")
+		a.Printf("  no cluster gives passwords away, so add them from their client files with \"tidemark user import FILE... --mirror %s\"\n", source)
 	}
 	showAdvice(a, "note", r.Remarks)
 	showAdvice(a, "OBSTACLE", r.Obstacles)

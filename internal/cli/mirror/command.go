@@ -58,7 +58,12 @@ func Connect(ctx context.Context, a *app.App, source string) (*mirror.Pair, erro
 		}
 		return nil, err
 	}
-	return &mirror.Pair{Name: source, Source: there, Here: here, Timeout: a.Timeout}, nil
+	files := mirror.ClientFiles{Source: clientFileOf(other), Here: clientFileOf(a)}
+	return &mirror.Pair{Name: source, Source: there, Here: here, Files: files, Timeout: a.Timeout}, nil
+}
+
+func clientFileOf(a *app.App) mirror.ClientFile {
+	return mirror.ClientFile{TLS: a.File.TLS, SASL: a.File.Login != nil}
 }
 
 // bindTopics adds --topics to a command. Pass its value to selection.

@@ -113,6 +113,7 @@ func (p *Pair) Check(ctx context.Context, chosen Selection) (cover.Reading[Readi
 	c.checkUnits(units, names)
 	c.checkAccess(ctx, here)
 	c.checkQuotas(ctx)
+	c.checkLimits(ctx)
 	c.checkGroupSettings(ctx, names)
 	return cover.Of(c.Readiness, distinct(c.gaps)...), nil
 }

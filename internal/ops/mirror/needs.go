@@ -53,14 +53,12 @@ func ReadSide(ctx context.Context, from *cluster.Reader, topics []string) cover.
 	replicas, gaps := readReplicas(ctx, from, topics)
 	side := needs.Side{Replicas: replicas}
 	note := func(kind needs.Kind, err error) {
-		if err == nil {
-			return
-		}
-		failed, refused := WithoutRefusals(cover.Gaps{cluster.GapOf("the "+string(kind), err)})
-		if refused || errors.Is(err, kerr.ClusterAuthorizationFailed) || cluster.Unsupported(err) {
+		switch {
+		case err == nil:
+		case isRefusal(err):
 			side.Refused = append(side.Refused, kind)
-		} else {
-			gaps = append(gaps, failed...)
+		default:
+			gaps = append(gaps, cluster.GapOf("the "+string(kind), err))
 		}
 	}
 	var err error
@@ -104,12 +102,7 @@ func OtherTopicsOfGroups(ctx context.Context, from *cluster.Reader, groups, topi
 		return cover.Of[[]needs.Other](nil, cluster.GapOf("the topics", err))
 	}
 	layout, gaps := cover.Seen(reading)
-	further := map[string]bool{}
-	for i := range layout.Topics {
-		if t := &layout.Topics[i]; isUsers(t) && !slices.Contains(topics, t.Name) {
-			further[t.Name] = true
-		}
-	}
+	further := furtherTopics(&layout, topics)
 	all, unread := dependents.AllGroups(ctx, from) // the names of all decide who owns a changelog
 	owned, untold := cover.Seen(dependents.StreamsTopics(ctx, from, all, slices.Sorted(maps.Keys(further))))
 	var others []needs.Other
@@ -129,6 +122,46 @@ func OtherTopicsOfGroups(ctx context.Context, from *cluster.Reader, groups, topi
 		}
 	}
 	return cover.Of(others, slices.Concat(gaps.Failures(), unread, untold)...)
+}
+
+// OtherTopicsOfUsers returns the topics, beside some, that the ACLs of their clients name, and the clients that may write
+// any topic; see access.Ties. It finds nothing in a cluster that does not tell its ACLs, which ReadSide notes.
+func OtherTopicsOfUsers(
+	ctx context.Context, from *cluster.Reader, topics []string, login string,
+) (others []needs.Other, unbounded []string, gaps cover.Gaps) {
+	rules, _, err := ReadRules(ctx, from)
+	if err != nil && isRefusal(err) {
+		return nil, nil, nil
+	}
+	if err != nil {
+		return nil, nil, cover.Gaps{cluster.GapOf("the ACLs", err)}
+	}
+	reading, err := from.Layout(ctx, nil)
+	if err != nil {
+		return nil, nil, cover.Gaps{cluster.GapOf("the topics", err)}
+	}
+	layout, gaps := cover.Seen(reading)
+	further := furtherTopics(&layout, append([]string{SchemasTopic}, topics...))
+	if len(further) == 0 {
+		return nil, nil, gaps.Failures()
+	}
+	attended := slices.DeleteFunc(slices.Clone(topics), func(name string) bool { return name == SchemasTopic })
+	ties, unbounded := access.Ties(rules, attended, slices.Sorted(maps.Keys(further)), login)
+	for _, t := range ties {
+		others = append(others, needs.Other{Name: t.Topic, Principal: t.Principal, Writes: t.Writes})
+	}
+	return others, unbounded, gaps.Failures()
+}
+
+// furtherTopics returns the topics of users, beside some.
+func furtherTopics(layout *cluster.Layout, topics []string) map[string]bool {
+	further := map[string]bool{}
+	for i := range layout.Topics {
+		if t := &layout.Topics[i]; isUsers(t) && !slices.Contains(topics, t.Name) {
+			further[t.Name] = true
+		}
+	}
+	return further
 }
 
 // MovedHere returns those of some topics of the source that this cluster has taken over. The lineage of such a topic

@@ -15,6 +15,8 @@ type Pair struct {
 	// Name is that of the source: the value of mirror.source, and the name of its context.
 	Name         string
 	Source, Here *cluster.Reader
+	// Files are needed only by ReadBrokers.
+	Files ClientFiles
 	// Timeout is how long a partition may be without a leader that answers.
 	Timeout time.Duration
 }

@@ -48,7 +48,7 @@ type tie struct {
 // means that the source has not answered. The groups in apart tie nothing.
 //
 // Brokers do not tell which group a producer belongs to, so the input of an application is not tied to its output,
-// unless one transaction writes that and a changelog.
+// unless one transaction writes that and a changelog. A move looks for that tie in the ACLs; see OtherTopicsOfUsers.
 func (p *Pair) Units(ctx context.Context, topics []string, apart ...string) (cover.Reading[Units], error) {
 	reading, err := p.Source.Layout(ctx, nil)
 	if err != nil {

@@ -69,7 +69,7 @@ func (h *Engine) readPrerequisites(ctx context.Context, r *staged.HandoverReadin
 		ctx, cancel := context.WithTimeout(ctx, 10*h.t.Timeout)
 		defer cancel()
 		found := &staged.HandoverReading{Logs: slices.Clone(r.Logs), Groups: r.Groups}
-		h.readNeeds(ctx, found, h.readOtherTopics(ctx, found, groupNames(found)))
+		h.readNeeds(ctx, found, true)
 		h.readDefaults(ctx, found)
 		h.readUnreplicated(ctx, found) // the drain needs it, so a refusal must show before clients stop
 		if len(found.Gaps) > 0 {
@@ -79,6 +79,9 @@ func (h *Engine) readPrerequisites(ctx context.Context, r *staged.HandoverReadin
 		h.prerequisites = found
 	}
 	r.Differences = append(r.Differences, h.prerequisites.Differences...)
+	if !h.toSource() {
+		r.Differences = append(r.Differences, kafkaJSStops(r.Groups)...)
+	}
 }
 
 // runsKafkaJS reports whether a group shows the assignor or the client id that KafkaJS has by default. Other clients
@@ -88,8 +91,8 @@ func runsKafkaJS(g *cluster.Group) bool {
 	return g.Assignor == "RoundRobinAssigner" || slices.ContainsFunc(g.Members, hasItsID)
 }
 
-// kafkaJSNotes warns of the loss that a fast failover brings out in the producer of KafkaJS.
-func kafkaJSNotes(groups []staged.Group) []string {
+// kafkaJSStops warns of the producer of KafkaJS: it does not wait for the switch, and a fast failover brings out a loss.
+func kafkaJSStops(groups []staged.Group) []string {
 	var names []string
 	for _, g := range groups {
 		if g.KafkaJS {
@@ -99,7 +102,8 @@ func kafkaJSNotes(groups []staged.Group) []string {
 	if len(names) == 0 {
 		return nil
 	}
-	return []string{"the consumers of " + someOf(names, ", ") + " look like KafkaJS. A producer of KafkaJS can confirm records that " +
-		"were never written when a broker stops or fails. Give each one \"retry: { retries: 0 }\", and retry in the application " +
+	return []string{"KAFKAJS: the consumers of " + someOf(names, ", ") + " look like KafkaJS. A producer of KafkaJS gives up after " +
+		"about ten seconds, so stop it with the consumers, and start it after the switch. It can also confirm records that were never " +
+		"written when a broker stops or fails. Give each one \"retry: { retries: 0 }\", and retry in the application " +
 		"(docs/reference/compatibility.md)"}
 }

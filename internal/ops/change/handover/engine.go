@@ -61,7 +61,7 @@ func New(p *staged.Plan, s *staged.State, t loop.Tools, write func(staged.Entry)
 	return &Engine{
 		plan: p, state: s, t: t, write: write, proofs: s.Handed.Proofs, translated: map[commitAt]int64{},
 		firstRead: map[cluster.TopicPartition]staged.Log{},
-		pair:      &mirror.Pair{Name: p.Handover.Mirror, Source: t.Source, Here: t.Cluster, Timeout: t.Timeout},
+		pair:      &mirror.Pair{Name: p.Handover.Mirror, Source: t.Source, Here: t.Cluster, Files: t.ClientFiles, Timeout: t.Timeout},
 	}
 }
 

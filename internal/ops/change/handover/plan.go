@@ -70,9 +70,6 @@ func Plan(ctx context.Context, p *staged.Plan, t loop.Tools) (notes []string, ga
 	for _, other := range h.defaults.Others {
 		notes = append(notes, other.String())
 	}
-	if !h.toSource() {
-		notes = append(notes, kafkaJSNotes(r.Groups)...)
-	}
 	if len(r.Groups) > 0 {
 		notes = append(notes, "the committed offsets of "+someOf(groupNames(r), ", ")+" move too, but the groups' generations do not. "+
 			"If a database refuses writes with a lower kafkageneration or Record.GroupGeneration, reset its stored generations "+

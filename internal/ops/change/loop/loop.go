@@ -10,6 +10,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror"
 	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
@@ -46,6 +47,8 @@ type Tools struct {
 	// Source is the other cluster of a change that hands topics over, and Moved names further groups that it leaves alone.
 	Source *cluster.Reader
 	Moved  []string
+	// ClientFiles are those of Source and Cluster.
+	ClientFiles mirror.ClientFiles
 	// ClusterFlags name Cluster in the commands that a stop advises. They begin with a space, or are "".
 	ClusterFlags string
 	// FromStart are the groups that begin a partition without a commit at its start.

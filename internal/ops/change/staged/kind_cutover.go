@@ -15,6 +15,10 @@ const Cutover Kind = "cutover"
 // closeMs is how far the copy may be behind when producers begin to wait for it.
 const closeMs = 5000
 
+// drainHint names KafkaJS also if no group looks like it, because no request tells the library of a producer.
+const drainHint = "restart the producers against this cluster, and stop the consumers. Stop also each producer that cannot " +
+	"wait for the switch: KafkaJS gives up after about ten seconds"
+
 func cutoverRules() Rules {
 	return Rules{
 		Kind:      Cutover,
@@ -24,7 +28,7 @@ func cutoverRules() Rules {
 		Direction: FromSource,
 		steps: []step{
 			{name: Stop, handover: (*Plan).closeBehind},
-			{name: Drain, handover: (*Plan).sourceDrained, hint: "restart the producers against this cluster, and stop the consumers"},
+			{name: Drain, handover: (*Plan).sourceDrained, hint: drainHint},
 			{name: Switch, handover: (*Plan).promoted},
 			{name: Reconcile, handover: (*Plan).sourceSilent, hint: "start the consumers against this cluster"},
 		},

@@ -1,9 +1,10 @@
 // Package needs decides what the clients of some topics need in order to move to another cluster. It does no I/O.
 //
 // List starts from the clients, and is the same for a cut-over and for a rollback. It has an Item for each thing that
-// they need: the topics that they read or write, the replicas of those, their logins, their rights and their quotas.
+// they need: the topics that they read or write, the replicas of those, their logins, their rights, their quotas, a
+// listener that fits their client files, and brokers that refuse no more than before (limits_table.go lists how).
 // An item is proved, or has a sentence that stops the move. What a cluster will not tell is a stop too. Only
-// hidden super users are not, because Apache Kafka always hides them: an item then says that they are not proved.
+// what would stop every move is not, such as the super users that Apache Kafka hides: an item then says so.
 //
 // Follower says which ACLs and quotas "mirror run --clients" copies. The source decides only about what has not come
 // here yet, because people lock the old cluster and clean it up once its clients have left. Invariants:

@@ -18,15 +18,19 @@ type Move struct {
 	Back bool
 	// Topics move, and Groups read them.
 	Topics, Groups []string
-	// Others are the further topics that those groups and the producers of Topics use.
+	// Others are the further topics that those groups, and the producers and the users of Topics use.
 	Others []Other
+	// Unbounded are the clients that may write any topic, if there are others. No ACL shows what they do write.
+	Unbounded []string
 }
 
 // Other is a topic that moving clients use, and that the move does not have.
 type Other struct {
 	Name string
-	// Group reads or owns it. It is "" if a producer writes it.
-	Group string
+	// Group reads or owns it. Or the ACLs of Principal name it, which Writes or only reads it. With neither, a producer
+	// writes it.
+	Group, Principal string
+	Writes           bool
 	// Moved is true if the target is known to have taken the topic over already.
 	Moved bool
 }
@@ -42,7 +46,10 @@ type Side struct {
 	Rules  access.Rules
 	Users  []access.User
 	Quotas []admin.Quota
-	// Refused has those of Logins, Rights and Quotas that the cluster will not tell.
+	// Entrance and Brokers are zero where they were not read, and then nothing is compared.
+	Entrance
+	Brokers []Broker
+	// Refused has those of Logins, Rights, Quotas and Limits that the cluster will not tell.
 	Refused []Kind
 }
 
@@ -69,6 +76,7 @@ const (
 	Logins      Kind = "users"
 	Rights      Kind = "ACLs"
 	Quotas      Kind = "quotas"
+	Limits      Kind = "limits of brokers"
 )
 
 // Item is something that the clients need.
@@ -105,6 +113,7 @@ func List(m Move) []Item {
 		m.unlessRefused(Logins, m.logins(rights.Clients)),
 		m.unlessRefused(Rights, append(m.rights(rights), m.unproved(rights)...)),
 		m.unlessRefused(Quotas, m.quotas(rights.Clients)),
+		Brokers(m),
 	)
 }
 
@@ -133,7 +142,7 @@ func Unproved(items []Item) (sentences []string) {
 // Proved says in a few words which items are proved, or returns "".
 func Proved(items []Item) string {
 	var parts []string
-	for _, kind := range []Kind{Topics, Replication, Logins, Rights, Quotas} {
+	for _, kind := range []Kind{Topics, Replication, Logins, Rights, Quotas, Limits} {
 		var names []string
 		for _, item := range items {
 			if item.Kind == kind && item.Stop == "" {
@@ -174,11 +183,14 @@ func (m *Move) unlessRefused(kind Kind, items []Item) []Item {
 func (m *Move) topics() []Item {
 	present := slices.Clone(m.Topics)
 	behind := map[string][]string{} // by group
+	var permitted []Other
 	for _, o := range m.Others {
 		switch {
 		case o.Name == schemasTopic: // it moves with the registry, whoever else reads it
 		case o.Moved:
 			present = append(present, o.Name)
+		case o.Principal != "":
+			permitted = append(permitted, o)
 		default:
 			behind[o.Group] = append(behind[o.Group], o.Name)
 		}
@@ -199,7 +211,40 @@ func (m *Move) topics() []Item {
 		}
 		items = append(items, Item{Kind: Topics, Names: names, Stop: stop})
 	}
-	return items
+	return slices.Concat(items, m.permittedTopics(permitted, remedy), m.unknownOutputs())
+}
+
+// permittedTopics names the topics that stay behind, and that only the ACLs of a client show. Brokers do not tell which
+// producer belongs to a group, so nothing else ties the output of a service to its input.
+func (m *Move) permittedTopics(others []Other, remedy string) []Item {
+	topicsBy := map[string][]string{}
+	for _, o := range others {
+		who := o.Principal + " may read "
+		if o.Writes {
+			who = o.Principal + " may write "
+		}
+		topicsBy[who] = append(topicsBy[who], o.Name)
+	}
+	var uses []string
+	for _, who := range slices.Sorted(maps.Keys(topicsBy)) {
+		uses = append(uses, who+Some(topicsBy[who], ", "))
+	}
+	if len(uses) == 0 {
+		return nil
+	}
+	return []Item{{Kind: Topics, Stop: fmt.Sprintf("CLIENT: the ACLs of clients of these topics name others, which this change leaves "+
+		"in %s: %s. In %s such a client would miss those records, or have its own refused while it commits their input. %s",
+		m.Left.Name, Some(uses, "; "), m.Target.Name, remedy)}}
+}
+
+// unknownOutputs says that the consumers may write to topics which nothing shows. That is so in every open cluster.
+func (m *Move) unknownOutputs() []Item {
+	if len(m.Unbounded) == 0 || len(m.Groups) == 0 {
+		return nil
+	}
+	return []Item{{Kind: Topics, Unproved: fmt.Sprintf("what the consumers of %s write is not proved to move too, because %s lets %s "+
+		"write any topic. Make sure yourself that the plan has the output of each service that reads these topics",
+		Some(m.Groups, ", "), m.Left.Name, Some(m.Unbounded, ", "))}}
 }
 
 // replicas has one stop for all topics that are weaker in the same way.
