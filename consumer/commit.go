@@ -185,7 +185,7 @@ func (l *loop) committed(b *commitBatch, resp *kmsg.OffsetCommitResponse, err er
 func (l *loop) bookCommit(e commitEntry, m commitplan.Member, r commitplan.Result, cause error, now int64) {
 	if r == commitplan.Shrink {
 		l.limit /= 2
-		cause = fmt.Errorf("%w: beacons are now at most %d bytes", cause, l.limit)
+		cause = fmt.Errorf("%w: progress reports are now at most %d bytes", cause, l.limit)
 		r = commitplan.Defer
 	}
 	switch r {

@@ -49,7 +49,7 @@ var lineMetrics = []metric[Line]{
 	offsetMetric("stable_offset", "Last stable offset.", func(l Line) int64 { return l.LastStable }),
 	offsetMetric("log_end_offset", "High watermark.", func(l Line) int64 { return l.LogEnd }),
 	offsetMetric("inflight_bytes", "Bytes of delivered records that are not closed.", func(l Line) int64 { return l.Bytes }),
-	offsetMetric("completed_ahead", "Completed records above the effect watermark.", func(l Line) int64 { return int64(l.CompletedAhead) }),
+	offsetMetric("completed_ahead", "Completed records above the first one that is not done.", func(l Line) int64 { return int64(l.CompletedAhead) }),
 	offsetMetric("expired_records", "Offsets that retention removed before they were read.", func(l Line) int64 { return l.Expired }),
 	offsetMetric("assignment_generation", "Number of this assignment of the partition.", func(l Line) int64 { return l.Generation }),
 	staged("inflight", "Delivered records that are not closed, by stage.", func(l Line) [4]float64 {

@@ -426,7 +426,7 @@ func (l *loop) beginEvents(p *part, bg begin) {
 		l.partEvent(EventMoved, p, bg.committed, "the commit was made for another topic, with the id "+bg.before.TopicID, nil)
 	}
 	if bg.movedFrom != Absent {
-		l.partEvent(EventMoved, p, bg.committed, fmt.Sprintf("the beacon says %d: somebody moved the offset", bg.movedFrom), nil)
+		l.partEvent(EventMoved, p, bg.committed, fmt.Sprintf("the progress report says %d: somebody moved the offset", bg.movedFrom), nil)
 	}
 	l.partEvent(EventAssigned, p, bg.start, detail, nil)
 }

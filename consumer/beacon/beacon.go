@@ -39,10 +39,10 @@ const maxErrorBytes = 96
 // Errors of Decode.
 var (
 	// ErrForeign means that the text was written by other software. Ignore it.
-	ErrForeign = errors.New("commit metadata is not a beacon")
+	ErrForeign = errors.New("commit metadata is not a progress report")
 	// ErrCorrupt means that the text starts like a beacon but cannot be read. Treat it as
 	// if there were no metadata.
-	ErrCorrupt = errors.New("beacon is damaged")
+	ErrCorrupt = errors.New("progress report is damaged")
 )
 
 // Beacon is the state of one partition when its consumer committed.

@@ -114,7 +114,7 @@ func (d *demo) phases(ctx context.Context) error {
 	}{
 		{"Quiet: every order is read, booked and committed.", d.quiet},
 		{"The payment provider is slow: records are read faster than they are done, and fetching pauses at the bound.", d.slow},
-		{"The provider fails for one order: its record holds the effect watermark, other orders go on behind it.", d.broken},
+		{"The provider fails for one order: its record is not done, and other orders go on behind it.", d.broken},
 		{"The provider refuses that order: its events go to quarantine, which is not success, and the partition moves on.", d.refused},
 		{"The refusal is cleared: the quarantined events are redriven and booked, in their order.", d.redriven},
 		{"Billing stops, the shop goes on: its orders wait, and nothing is half done.", d.stopped},

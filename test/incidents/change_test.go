@@ -64,7 +64,7 @@ func grownWithSender(s *site) (topic string, paused *kgo.Client) {
 	paused = s.client(kgo.MetadataMinAge(time.Hour/2), kgo.MetadataMaxAge(time.Hour))
 	s.sendWith(paused, topic, ids("k", 30))
 	s.tm(grow+"--dir grow --to 6", topic).wants(0)
-	s.tm("change run grow --all").wants(0, "start the senders again", "change verify grow")
+	s.tm("change run grow --all").wants(0, "start the producers again", "change verify grow")
 	s.awaitLeaders(topic, 6)
 	return topic, paused
 }
@@ -74,7 +74,7 @@ func TestSenderThatWasOnlyPausedIsFound(t *testing.T) {
 		topic, paused := grownWithSender(s)
 		s.sendWith(paused, topic, ids("k", 30))
 		// No key is in two partitions yet.
-		s.both("change verify grow --watch").wants(2, "6 partitions, before 3; the senders place keys by murmur2$", `producer \d+ has used the old generation`)
+		s.both("change verify grow --watch").wants(2, "6 partitions, before 3; the producers place keys by murmur2$", `producer \d+ has used the old generation`)
 		s.send(topic, ids("k", 30))
 		s.both("change verify grow").wants(2, `the order of \d+ keys is not kept`)
 	})
@@ -85,8 +85,8 @@ func TestChangeOfPartitionsLastsUntilAPausedSenderKnowsThem(t *testing.T) {
 		topic := s.topic("t", 3)
 		s.send(topic, ids("k", 30))
 		s.tm(grow+"--dir grow --to 6 --refresh 1h", topic).wants(0)
-		s.until("keep the senders paused", "change run grow --all --wait 2s").wants(3, "--senders-ended").lacks("start the senders")
-		s.tm("change run grow --senders-ended").wants(0, "start the senders again, as new processes", "only paused .* breaks the order of keys")
+		s.until("keep the producers paused", "change run grow --all --wait 2s").wants(3, "--senders-ended").lacks("start the producers")
+		s.tm("change run grow --senders-ended").wants(0, "start the producers again, as new processes", "only paused .* breaks the order of keys")
 	})
 }
 

@@ -90,7 +90,7 @@ func planCommand(a *app.App) *cobra.Command {
 	f.StringVar(&o.Before, "before", "", "`DIR` of \"tidemark evidence take\" from when the partition had a leader; it shows where the logs part, and the minimum of the loss")
 	f.StringSliceVar(&o.Groups, "group", nil, "groups that must not miss anything (all that read the topic)")
 	f.BoolVar(&o.CommitsAreEffects, "commits-are-effects", false, "trust that the groups commit only finished records; for consumers that neither report their progress nor keep a ledger")
-	f.StringArrayVar(&o.Sent, "sent", nil, "`SOURCE` of a sender's ledger, as in \"tidemark reconcile\"")
+	f.StringArrayVar(&o.Sent, "sent", nil, "`SOURCE` of a producer's ledger, as in \"tidemark reconcile\"")
 	f.StringVar(&o.SentQuery, "sent-query", "", "`SQL` for --sent")
 	f.StringArrayVar(&o.Effects, "effects", nil, "`SOURCE` of a consumer's ledger, as in \"tidemark reconcile\"")
 	f.StringVar(&o.EffectsQuery, "effects-query", "", "`SQL` for --effects: columns id, topic, partition and offset, $1 is the group")

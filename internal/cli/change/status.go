@@ -166,8 +166,8 @@ func abort(ctx context.Context, a *app.App, dir, why string) error {
 		return explain(err, "abort the change")
 	}
 	if early {
-		a.Note("the abort lifts the write fence early: a running sender may not know the new partitions yet, which can reorder " +
-			"the records of a key. Restart the senders")
+		a.Note("the abort lifts the write fence early: a running producer may not know the new partitions yet, which can reorder " +
+			"the records of a key. Restart the producers")
 	}
 	return status(a, dir)
 }

@@ -19,7 +19,7 @@ func verifyCommand(a *app.App) *cobra.Command {
 	var watch bool
 	cmd := &cobra.Command{
 		Use:   "verify DIR",
-		Short: "After more partitions, find senders that still use the old number",
+		Short: "After more partitions, find producers that still use the old number",
 		Long: "Checks that each key stays in one partition after partitions were added. It reads what was written since the switch\n" +
 			"step. A producer that was paused and not restarted keeps using the old partition count until it refreshes its\n" +
 			"metadata. A key is then in two partitions, and its order is lost.\n\n" +
@@ -67,7 +67,7 @@ func verify(ctx context.Context, a *app.App, dir string, watch bool) error {
 			app.Judged
 		}{r, app.JudgedBy(v)},
 		Text: func() { showRouting(a, r) }, Finding: finding,
-		Fix: "restart the senders that have run since before the switch",
+		Fix: "restart the producers that have run since before the switch",
 	})
 }
 
@@ -79,7 +79,7 @@ func showRouting(a *app.App, r change.Routing) {
 	for _, s := range r.Senders {
 		who := fmt.Sprint("producer ", s.ProducerID)
 		if s.ProducerID < 0 {
-			who = "a sender without a producer id"
+			who = "a producer without an id"
 		}
 		a.Printf("%s has used the old generation for %s, such as %s; last at %s\n", who, words.Of(s.Records, "record"), s.First,
 			moment.Describe(time.UnixMilli(s.LastMs), time.Now()))

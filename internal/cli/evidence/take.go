@@ -56,7 +56,7 @@ func takeCommand(a *app.App) *cobra.Command {
 	o.BindWithPace(cmd)
 	f := cmd.Flags()
 	f.Lookup("effects-query").Usage = "`SQL` of a database with --effects: columns id, topic, partition and offset, $1 is the group; default: the inbox of consumer/effect"
-	f.StringArrayVar(&o.sent, "sent", nil, "`SOURCE` of a sender's ledger to copy: "+source.Forms+"; may be repeated")
+	f.StringArrayVar(&o.sent, "sent", nil, "`SOURCE` of a producer's ledger to copy: "+source.Forms+"; may be repeated")
 	f.StringVar(&o.sentQuery, "sent-query", "", "`SQL` of a database with --sent: columns id, topic, partition, offset, outcome and at_ms; default: the outbox of consumer/outbox")
 	f.StringVar(&o.why, "why", "", "the reason for the snapshot, which is saved with it")
 	f.StringSliceVar(&o.topics, "topic", nil, "only these topics")

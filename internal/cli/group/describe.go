@@ -148,7 +148,7 @@ func printPositions(a *app.App, rows []groups.Position) {
 	effects := slices.ContainsFunc(rows, func(r groups.Position) bool { return r.Effect != nil })
 	titles := []string{"TOPIC", ">PARTITION", ">LOG START", ">COMMITTED"}
 	if effects {
-		titles = append(titles, ">EFFECT")
+		titles = append(titles, ">DONE")
 	}
 	t := app.NewTable(append(titles, ">POSITION", ">LOG END", ">UNCOMMITTED", "MEMBER", "NOTE")...)
 	for _, r := range rows {

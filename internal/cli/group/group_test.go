@@ -218,7 +218,7 @@ func TestBeacon(t *testing.T) {
 	if err := kadm.NewClient(b.client()).CommitAllOffsets(b.ctx(), "g", offsetsOf("orders", 0, 6, meta)); err != nil {
 		t.Fatal(err)
 	}
-	b.want(0, []string{"describe", "g"}, "COMMITTED  EFFECT  POSITION  LOG END  UNCOMMITTED", "orders          0          0          6       6         9       10            4")
+	b.want(0, []string{"describe", "g"}, "COMMITTED  DONE  POSITION  LOG END  UNCOMMITTED", "orders          0          0          6     6         9       10            4")
 	b.want(0, []string{"offsets", "g"}, "tm1 at=")
 }
 

@@ -94,7 +94,7 @@ func Command(a *app.App) *cobra.Command {
 		RunE:              func(cmd *cobra.Command, args []string) error { return run(cmd.Context(), a, args[0], o) },
 	}
 	f := cmd.Flags()
-	f.StringArrayVar(&o.sent, "sent", nil, "`SOURCE` of a sender's ledger: "+source.Forms+" (an outbox); may be repeated")
+	f.StringArrayVar(&o.sent, "sent", nil, "`SOURCE` of a producer's ledger: "+source.Forms+" (an outbox); may be repeated")
 	f.StringVar(&o.sentQuery, "sent-query", "", "`SQL` of a database with --sent: columns id, and if known topic, partition, offset, outcome and at_ms; $1 is the topic; default: the outbox of consumer/outbox")
 	f.StringArrayVar(&o.effects, "effects", nil, "`SOURCE` of a consumer's ledger: "+source.Forms+" (an inbox), or a quarantine topic; may be repeated")
 	f.StringVar(&o.effectsQuery, "effects-query", "", "`SQL` of a database with --effects or --keys: columns as in --sent-query, and entity and seq; $1 is the group; default: the inbox of consumer/effect")

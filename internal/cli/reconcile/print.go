@@ -61,13 +61,13 @@ func showLedgers(a *app.App, o reconcile.Options, r reconcile.Result) {
 		more += fmt.Sprintf(", %s without an id", words.Of(r.NoID, "record"))
 	}
 	if r.Unlisted > 0 {
-		more += fmt.Sprintf(", %s not in the sender's ledger", words.Of(r.Unlisted, "id"))
+		more += fmt.Sprintf(", %s not in the producer's ledger", words.Of(r.Unlisted, "id"))
 	}
 	row(a, "log", r.Records, "records of %s%s", words.Of(r.IDs, "id"), more)
 	if q := r.Sequences; q != nil && q.HolesChecked {
 		row(a, "entities", q.Entities, "checked for their order and for skipped numbers")
 	} else if q != nil {
-		row(a, "entities", q.Entities, "checked for their order alone, because compaction or the sender may skip numbers")
+		row(a, "entities", q.Entities, "checked for their order alone, because compaction or the producer may skip numbers")
 	}
 	if r.Removed > 0 {
 		unchecked := ""
@@ -194,10 +194,10 @@ var hints = map[match.Word]string{
 	match.NoRecord:     "these events have had their effect, and other consumers of the topic miss them. Do not send them again unless this consumer skips what it has done (docs/applications/effects.md)",
 	match.SecondEffect: "undo one of the effects, and apply events only with an inbox (docs/applications/effects.md)",
 	match.Disorder:     "check the entities, and make the version a condition of the update (docs/applications/effects.md)",
-	match.OutOfOrder:   "turn on enable.idempotence in the sender, and let only one sender write an entity at a time",
+	match.OutOfOrder:   "turn on enable.idempotence in the producer, and let only one producer write an entity at a time",
 	match.Skipped:      "send the missing events; if the numbers need not count up by one, pass --seq-may-skip",
-	match.SameNumber:   "let the sender take the number in the transaction that changes the entity",
-	match.Split:        "give all senders the same key and partitioner, and restart those that ran before a change of the partitions",
+	match.SameNumber:   "let the producer take the number in the transaction that changes the entity",
+	match.Split:        "give all producers the same key and partitioner, and restart those that ran before a change of the partitions",
 	match.StaleValue:   "load these keys again, or build the cache again",
 	match.OnlyOld:      "publish them to the new topic before consumers move there",
 	match.StaleKey:     "delete these keys from the cache, or build it again",

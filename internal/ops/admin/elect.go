@@ -231,7 +231,7 @@ func (p *Plan) unclean(topic string, leaderless []cluster.Partition, ends map[in
 	p.stake("offsets", lost)
 	p.warn("The topic loses all that the new leaders lack, also when a complete replica returns. Groups have committed %s beyond their ends; nobody here knows how much more was acknowledged.", words.Of(lost, "offset"))
 	p.note("A replica that returns may keep a copy of the lost records in a stray directory (docs/reference/replication.md). Apache Kafka keeps none.")
-	p.note("\"tidemark change plan unclean-election %s\" does the same election and keeps evidence. With the ledgers of the senders, it bounds the loss.", words.Shell(topic))
+	p.note("\"tidemark change plan unclean-election %s\" does the same election and keeps evidence. With the ledgers of the producers, it bounds the loss.", words.Shell(topic))
 	p.Done = "elected a leader for " + words.Of(len(elected), "partition") + " of " + topic
 	return elected
 }

@@ -47,7 +47,7 @@ func TestDualPublishWarnsOfEventsThatAnInboxWouldApplyTwice(t *testing.T) {
 
 		send("old", c.inOld)
 		if noted() != c.atPlan {
-			t.Errorf("%+v: wrong before the senders publish to both", c)
+			t.Errorf("%+v: wrong before the producers publish to both", c)
 		}
 		send("new", c.inNew)
 		if noted() != c.atPublish {

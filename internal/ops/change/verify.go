@@ -87,7 +87,7 @@ func (c *Change) Verify(ctx context.Context, t Tools, watch bool) (cover.Reading
 			return cover.Of(r.Routing, slices.Concat(gaps, r.missed)...), nil
 		}
 		if !watch || r.Faulty() || len(r.missed) > 0 || wait.Sleep(ctx, t.Interval()) != nil {
-			return cover.Lacking(cover.Of(r.Routing, slices.Concat(gaps, r.missed)...), cover.Gap{Cause: cover.NotRead, What: "what the senders will still write",
+			return cover.Lacking(cover.Of(r.Routing, slices.Concat(gaps, r.missed)...), cover.Gap{Cause: cover.NotRead, What: "what the producers will still write",
 					Why: "one that was not restarted may use the old partitions until " + moment.Describe(refreshed, began)}),
 				nil
 		}

@@ -103,7 +103,7 @@ func (s *Set) OfGrowth() (effects []Effect) {
 		effects = append(effects, breaks("the topic %s is compacted, and with more partitions the deletes and updates of a key "+
 			"miss its old record: deleted keys and old values come back", s.Topic))
 	}
-	return slices.Concat(effects, s.otherReaders(), s.sources(touches, "it is one of the senders"))
+	return slices.Concat(effects, s.otherReaders(), s.sources(touches, "it is one of the producers"))
 }
 
 func keeping(topics []string) string {

@@ -112,7 +112,7 @@ func (d *ackDrill) close() {
 }
 
 func (d *ackDrill) play(ctx context.Context, o Options) error {
-	d.try(ctx, "acks=0, min ISR 2", d.strict, 0, 2, "nobody answers, so the sender learns of no loss")
+	d.try(ctx, "acks=0, min ISR 2", d.strict, 0, 2, "nobody answers, so the producer learns of no loss")
 	d.try(ctx, "acks=1, min ISR 2", d.strict, 1, 2, "the leader answers before the follower has the records")
 	d.try(ctx, "acks=all, min ISR 2", d.strict, -1, 2, "both replicas have them")
 	o.say("broker %d (%s:%d) is the follower, and dies now", d.follower.ID, d.follower.Host, d.follower.Port)
@@ -151,7 +151,7 @@ func (d *ackDrill) withoutFollower(ctx context.Context, o Options) error {
 	}
 	d.try(ctx, "acks=all, min ISR 1", d.lax, -1, 1, "all is one replica now: if its disk fails, these records are lost")
 	d.try(ctx, "acks=1, min ISR 2", d.strict, 1, 1, "min ISR does not stop them: they have one copy")
-	d.try(ctx, "acks=all, min ISR 2", d.strict, -1, 1, "the sender is refused, and can keep its records")
+	d.try(ctx, "acks=all, min ISR 2", d.strict, -1, 1, "the producer is refused, and can keep its records")
 	if o.Producer != "" {
 		if err := d.tryOwn(ctx); err != nil {
 			return fmt.Errorf("your producer: %w", err)

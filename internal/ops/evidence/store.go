@@ -53,7 +53,7 @@ func Prepare(dir string) error {
 }
 
 // ledgerTitles name the ledgers in a message. The user has not chosen the names of their copies, and does not know them.
-var ledgerTitles = map[string]string{SentFile: "the sender's ledger", EffectsFile: "the consumer's ledger"}
+var ledgerTitles = map[string]string{SentFile: "the producer's ledger", EffectsFile: "the consumer's ledger"}
 
 // Save writes an evidence to a prepared directory, together with copies of the ledgers, by
 // the names of their files. A ledger that cannot be read is listed as missing. Save returns

@@ -191,7 +191,7 @@ func (c *comparison) cover(res *Result) {
 	switch {
 	case slices.ContainsFunc(res.Ledgers, func(t source.Tally) bool { return len(t.Closed) > 0 }): // all may be done and forgotten
 	case len(c.Sent) > 0 && r.Acked+r.Rejected+r.Unknown == 0:
-		c.lacksAll("every line of the sender's ledger is from before the start of the search")
+		c.lacksAll("every line of the producer's ledger is from before the start of the search")
 	case r.Records+r.Removed+r.Acked+r.Rejected+r.Unknown == 0 && len(r.Classes) == 0:
 		c.lacksAll("the searched part of the log is empty")
 	}

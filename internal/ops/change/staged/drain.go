@@ -13,7 +13,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
-func stopStep() step { return step{name: Stop, judge: (*Plan).silent, hint: "stop the senders"} }
+func stopStep() step { return step{name: Stop, judge: (*Plan).silent, hint: "stop the producers"} }
 
 func drainStep() step {
 	return step{name: Drain, judge: (*Plan).drained, needs: NeedSharedEffects, hint: "let the consumers run"}
@@ -35,7 +35,7 @@ func (p *Plan) silent(_ *State, r *Reading) Decision {
 			w := r.Now.Producers[i]
 			last = fmt.Sprintf("; producer %d wrote to %s/%d %ds ago", w.ID, w.Topic, w.Partition, max(0, r.NowMs-w.LastMs)/1000)
 		}
-		return is(Waits, "stop the senders of %s: its ends must stand still for %ds, and have for %ds%s", p.Topic, p.QuietMs/1000, r.StillMs/1000, last)
+		return is(Waits, "stop the producers of %s: its ends must stand still for %ds, and have for %ds%s", p.Topic, p.QuietMs/1000, r.StillMs/1000, last)
 	}
 	d := is(Holds, "no log end has moved for %ds", r.StillMs/1000)
 	d.Barrier = barrier
@@ -67,10 +67,10 @@ func (p *Plan) disturbed(s *State, r *Reading) string {
 	for _, now := range partitions {
 		at, old := s.Barrier.Of(now.Topic, now.Partition)
 		if end, _ := now.HighWatermark.Get(); !old && !ours && end > 0 {
-			return fmt.Sprintf("somebody else has added %v, and it got %s after the senders had stopped", now.Place(), words.Of(end, "record"))
+			return fmt.Sprintf("somebody else has added %v, and it got %s after the producers had stopped", now.Place(), words.Of(end, "record"))
 		}
 		if n, known := now.HighWatermark.Minus(at.Next); known && n > 0 {
-			return fmt.Sprintf("%v got %s after the senders had stopped: one of them still writes", now.Place(), words.Of(n, "record"))
+			return fmt.Sprintf("%v got %s after the producers had stopped: one of them still writes", now.Place(), words.Of(n, "record"))
 		}
 	}
 	return ""
@@ -127,7 +127,7 @@ func (p *Plan) drained(s *State, r *Reading) Decision {
 		if start, _ := l.LogStart.Get(); !ok || at.Next == boundary.At(start) {
 			continue // there was nothing to do
 		}
-		reached, name := l.Effect, "effect"
+		reached, name := l.Effect, "done"
 		if p.CommitsAreEffects {
 			reached, name = l.Committed, "committed"
 		}
@@ -136,9 +136,9 @@ func (p *Plan) drained(s *State, r *Reading) Decision {
 		case !known && p.CommitsAreEffects:
 			return is(Waits, "%s has no commit, the barrier is %v", place(l), at.Next)
 		case !known && l.NoCommit && len(p.Effects) > 0: // effects are looked up where there is a commit
-			return is(Waits, "%s has no commit and no effect, the barrier is %v", place(l), at.Next)
+			return is(Waits, "%s has no commit and has done nothing, the barrier is %v", place(l), at.Next)
 		case !known:
-			return unseen(place(l), "its effects are not known. Abort the change, and plan it again with --effects, "+
+			return unseen(place(l), "what it has done is not known. Abort the change, and plan it again with --effects, "+
 				"or with --commits-are-effects if the group commits only what is done")
 		case l.OnlyMarkers && reached == l.Committed && l.LastStable == at.Next: // no record is left, only the end of a transaction
 		case p.CommitsAreEffects && finishedUnreported(l) && l.LastStable == at.Next:

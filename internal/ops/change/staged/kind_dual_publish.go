@@ -18,12 +18,12 @@ const DualPublish Kind = "dual-publish"
 func dualPublishRules() Rules {
 	return Rules{
 		Kind:      DualPublish,
-		Summary:   "to a new topic, while senders publish to both",
+		Summary:   "to a new topic, while producers publish to both",
 		Subject:   OfTopic,
 		Flags:     []string{"new"},
 		PlanNeeds: NeedSources,
 		steps: []step{
-			{name: Publish, judge: (*Plan).publish, needs: NeedNewTopic | NeedSources, hint: "let the senders publish to both topics"},
+			{name: Publish, judge: (*Plan).publish, needs: NeedNewTopic | NeedSources, hint: "let the producers publish to both topics"},
 			stopStep(),
 			drainStep(),
 			{name: Reconcile, judge: (*Plan).paired, needs: NeedNewTopic},
@@ -68,7 +68,7 @@ func (p *Plan) compareSources(r *Reading) (paired bool, apart string) {
 // vetDualPublish tells of the header while the senders can still be written to set it.
 func (p *Plan) vetDualPublish(r *Reading) (notes []string, gaps cover.Gaps, err error) {
 	if source := mirrorSource(r.Now, p.Topic); source != "" {
-		return nil, nil, fmt.Errorf("%s is a mirror of %s, so senders cannot write to it. Make this change after the cut-over", p.Topic, source)
+		return nil, nil, fmt.Errorf("%s is a mirror of %s, so producers cannot write to it. Make this change after the cut-over", p.Topic, source)
 	}
 	paired, apart := p.compareSources(r)
 	lacking := slices.Contains(slices.Collect(maps.Values(r.Sources[p.Topic])), ownSource(p.Topic))
@@ -79,12 +79,12 @@ func (p *Plan) vetDualPublish(r *Reading) (notes []string, gaps cover.Gaps, err 
 }
 
 func (p *Plan) undoDualPublish() string {
-	return fmt.Sprintf("the senders can go back to %[1]s, but consumers there miss what \"tidemark reconcile %[1]s --pair %[2]s\" "+
+	return fmt.Sprintf("the producers can go back to %[1]s, but consumers there miss what \"tidemark reconcile %[1]s --pair %[2]s\" "+
 		"lists as ONLY NEW", p.Topic, p.New)
 }
 
 func (p *Plan) adviseNewTopic(*State, string, time.Time) Advice {
-	return Advice{Now: "start the senders again, and let them publish only to " + p.New}
+	return Advice{Now: "start the producers again, and let them publish only to " + p.New}
 }
 
 // HasRecords reports whether a record was ever written to a topic.
@@ -104,7 +104,7 @@ func (p *Plan) publish(_ *State, r *Reading) Decision {
 	}
 	switch {
 	case !HasRecords(r.Now, p.New):
-		return is(Waits, "let the senders publish to %s and %s", p.Topic, p.New)
+		return is(Waits, "let the producers publish to %s and %s", p.Topic, p.New)
 	case !r.Compared:
 		return unseen("the events of "+p.New, "they were not compared with those of %s yet", p.Topic)
 	case r.Missing > 0:

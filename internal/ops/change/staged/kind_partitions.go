@@ -184,20 +184,20 @@ func (p *Plan) sendersRefreshed(s *State, r *Reading) Decision {
 	case p.Outbox != "":
 		return is(Waits, "%s; the outbox is held for %ds more, until its publisher knows the new partitions", d.Text, leftMs/1000)
 	case p.Fence && !r.SendersEnded:
-		return is(Waits, "%s; the write fence stands for %ds more, until running senders know the new partitions. If all their "+
+		return is(Waits, "%s; the write fence stands for %ds more, until running producers know the new partitions. If all their "+
 			"processes have ended, run the change again with --senders-ended", d.Text, leftMs/1000)
 	case !r.SendersEnded:
-		return is(Waits, "%s; keep the senders paused for %ds more, until they know the new partitions. If all their processes have ended, "+
+		return is(Waits, "%s; keep the producers paused for %ds more, until they know the new partitions. If all their processes have ended, "+
 			"run the change again with --senders-ended", d.Text, leftMs/1000)
 	}
 	return d
 }
 
 func (p *Plan) adviseRestart(s *State, dir string, now time.Time) Advice {
-	a := Advice{Now: "start the senders again"}
+	a := Advice{Now: "start the producers again"}
 	if refreshed := time.UnixMilli(p.RefreshedAtMs(s)); now.Before(refreshed) {
 		a.Now += ", as new processes"
-		a.Notes = append(a.Notes, "a sender that was only paused goes on with the old partitions, and breaks the order of keys: "+
+		a.Notes = append(a.Notes, "a producer that was only paused goes on with the old partitions, and breaks the order of keys: "+
 			"restart it, or keep it paused until "+moment.Describe(refreshed, now))
 	}
 	a.Notes = append(a.Notes, fmt.Sprintf("when they have written again, \"tidemark change verify %s\" checks that all use "+
@@ -218,9 +218,9 @@ type Generation struct {
 
 // String describes the change for people.
 func (g *Generation) String() string {
-	how := "the senders' partitioner is not known"
+	how := "the producers' partitioner is not known"
 	if len(g.Partitioners) > 0 {
-		how = "the senders place keys by " + strings.Join(g.Partitioners, " or ")
+		how = "the producers place keys by " + strings.Join(g.Partitioners, " or ")
 	}
 	return fmt.Sprintf("routing generation: %d partitions, before %d; %s", g.Partitions, g.OldPartitions, how)
 }

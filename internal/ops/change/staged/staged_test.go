@@ -63,11 +63,11 @@ func TestJudge(t *testing.T) {
 		want   Word
 		text   string
 	}{
-		{"a sender still writes", Partitions, Stop, func(_ *Plan, _ *State, r *Reading) {
+		{"a producer still writes", Partitions, Stop, func(_ *Plan, _ *State, r *Reading) {
 			r.StillMs = 2000
 			r.Now.Producers = []evidence.Producer{{Topic: "orders", Partition: 1, ID: 5, LastMs: 98_000}}
 		}, Waits, "producer 5 wrote to orders/1 2s ago"},
-		{"the senders are silent", Partitions, Stop, func(_ *Plan, _ *State, r *Reading) { r.StillMs = 30_000 }, Holds, "no log end has moved for 30s"},
+		{"the producers are silent", Partitions, Stop, func(_ *Plan, _ *State, r *Reading) { r.StillMs = 30_000 }, Holds, "no log end has moved for 30s"},
 		{"an end is not known", Partitions, Stop, func(_ *Plan, _ *State, r *Reading) { r.Now.Partitions[0].HighWatermark = Offset{} }, Open, "orders/0: its end is not known"},
 
 		{"all done", Partitions, Drain, nil, Holds, "everything below the barrier is done"},
@@ -75,8 +75,8 @@ func TestJudge(t *testing.T) {
 		{"E2 is not applied yet", Partitions, Drain, func(_ *Plan, s *State, r *Reading) {
 			s.Barrier.Points[1].Next, r.Now.Partitions[1].HighWatermark, r.Now.Groups[0].Lines[1] = at(102), at(102), judged(1, 101, 101, 102)
 			r.Now.Partitions[1].Epochs[0].End = 102
-		}, Waits, "billing orders/1: effect 101, barrier 102"},
-		{"the effects are not known", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) { r.Now.Groups[0].Lines[1].Effect = Offset{} }, Open, "its effects are not known"},
+		}, Waits, "billing orders/1: done 101, barrier 102"},
+		{"the effects are not known", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) { r.Now.Groups[0].Lines[1].Effect = Offset{} }, Open, "what it has done is not known"},
 		{"commits count when the plan says so", Partitions, Drain, func(p *Plan, _ *State, r *Reading) {
 			p.CommitsAreEffects, r.Now.Groups[0].Lines[1].Effect = true, Offset{}
 		}, Holds, ""},
@@ -104,7 +104,7 @@ func TestJudge(t *testing.T) {
 			leftBehind(r.Now, 7)
 		}, Halt, "EXPIRED 7"},
 		{"a group is missing", Partitions, Drain, func(p *Plan, _ *State, _ *Reading) { p.Groups = []string{"billing", "mail"} }, Open, "group mail: it does not exist"},
-		{"somebody writes again", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) { r.Now.Partitions[2].HighWatermark = at(103) }, Halt, "orders/2 got 2 records after the senders had stopped"},
+		{"somebody writes again", Partitions, Drain, func(_ *Plan, _ *State, r *Reading) { r.Now.Partitions[2].HighWatermark = at(103) }, Halt, "orders/2 got 2 records after the producers had stopped"},
 
 		{"not grown yet", Partitions, Switch, nil, Waits, "3 partitions, not yet 6"},
 		{"the group has not noticed", Partitions, Switch, func(_ *Plan, _ *State, r *Reading) { grow(r.Now, false) }, Waits, "billing does not read orders/3 yet"},
@@ -127,13 +127,13 @@ func TestJudge(t *testing.T) {
 		{"the publisher of the outbox has kept running", Partitions, Reconcile, func(p *Plan, s *State, _ *Reading) {
 			p.Outbox, p.RefreshMs, s.SwitchedAtMs = "sqlite:shop.db", 60_000, 90_000
 		}, Waits, "the outbox is held for 50s more"},
-		{"a sender may only be paused", Partitions, Reconcile, func(p *Plan, s *State, _ *Reading) {
+		{"a producer may only be paused", Partitions, Reconcile, func(p *Plan, s *State, _ *Reading) {
 			p.RefreshMs, s.SwitchedAtMs = 60_000, 90_000
-		}, Waits, "keep the senders paused for 50s more"},
-		{"a paused sender has had its time", Partitions, Reconcile, func(p *Plan, s *State, _ *Reading) {
+		}, Waits, "keep the producers paused for 50s more"},
+		{"a paused producer has had its time", Partitions, Reconcile, func(p *Plan, s *State, _ *Reading) {
 			p.RefreshMs, s.SwitchedAtMs = 10_000, 90_000
 		}, Holds, "nothing is missing"},
-		{"all senders have ended", Partitions, Reconcile, func(p *Plan, s *State, r *Reading) {
+		{"all producers have ended", Partitions, Reconcile, func(p *Plan, s *State, r *Reading) {
 			p.RefreshMs, s.SwitchedAtMs, r.SendersEnded = 60_000, 90_000, true
 		}, Holds, "nothing is missing"},
 
@@ -182,7 +182,7 @@ func TestJudge(t *testing.T) {
 			p.Settings, r.Now.Partitions[1].ISR = map[string]string{minISR: "3"}, []int32{1, 2}
 		}, Halt, "orders/1 has 2 replicas in sync"},
 
-		{"the new topic is empty", DualPublish, Publish, nil, Waits, "let the senders publish to orders and orders-2"},
+		{"the new topic is empty", DualPublish, Publish, nil, Waits, "let the producers publish to orders and orders-2"},
 		{"it lacks events", DualPublish, Publish, func(_ *Plan, _ *State, r *Reading) { second(r, 3) }, Waits, "orders-2 lacks 3 events"},
 		{"it has all", DualPublish, Publish, func(_ *Plan, _ *State, r *Reading) { second(r, 0) }, Holds, ""},
 		{"going back would lose", DualPublish, Reconcile, func(_ *Plan, _ *State, r *Reading) { r.Extra = 4 }, Holds, "going back to orders would lose 4 events"},
@@ -205,7 +205,7 @@ func TestJudge(t *testing.T) {
 			dead(r, 81)
 			p.Loss, r.Before = AnyLoss, r.Now
 		}, Holds, "at least 20"},
-		{"the sender knows more", Unclean, Check, func(p *Plan, _ *State, r *Reading) {
+		{"the producer knows more", Unclean, Check, func(p *Plan, _ *State, r *Reading) {
 			dead(r, 81)
 			sent(p, r, 109)
 			p.Loss, r.Before = 28, r.Now
@@ -331,7 +331,7 @@ func TestSwitchChecksAgain(t *testing.T) {
 
 func TestResumeDropsTheBarrier(t *testing.T) {
 	for switched, want := range map[bool]Name{false: Stop, true: Switch} {
-		s := State{Step: Switch, Switched: switched, Barrier: barrier(), Stopped: "a sender still writes"}
+		s := State{Step: Switch, Switched: switched, Barrier: barrier(), Stopped: "a producer still writes"}
 		if s.Replay(Partitions, Entry{Step: Switch, Event: Resumed}); s.Step != want || len(s.Barrier.Points) > 0 {
 			t.Errorf("%+v, want step %s and no barrier", s, want)
 		}

@@ -237,7 +237,7 @@ func (l *Ledgers) SentAgain(e *ledger.Entry) {
 func (l *Ledgers) absentUnknown(e *ledger.Entry, s *slot) {
 	s.state |= settled
 	l.report.Unknown++
-	told := "the sender got no answer"
+	told := "the producer got no answer"
 	if s.state&appended != 0 {
 		l.report.AfterAppend++
 		told = "refused after the append"

@@ -405,9 +405,9 @@ func (l *Ledgers) Record(id []byte, partition int32, offset, atMs int64) error {
 	case s.state&(unknown|appended) == unknown|appended:
 		l.found(Appended, string(id), "refused after the append, and it is at %v", at)
 	case s.state&unknown != 0:
-		l.found(Recovered, string(id), "the sender got no answer, and it is at %v", at)
+		l.found(Recovered, string(id), "the producer got no answer, and it is at %v", at)
 	case s.state&rejected != 0:
-		l.found(Refused, string(id), "the sender was refused, and it is at %v", at)
+		l.found(Refused, string(id), "the producer was refused, and it is at %v", at)
 	}
 	switch {
 	case s.state&doneTwice != 0:
