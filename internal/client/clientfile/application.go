@@ -97,7 +97,8 @@ func loginsIn(documents []settings) (logins []PasswordLogin, err error) {
 		clients = append(clients, found...)
 	}
 	if len(clients) == 0 && len(documents) == 1 { // a slip in a name may be the cause
-		return nil, (&File{s: documents[0]}).checkKeys(slices.Sorted(maps.Keys(documents[0])))
+		keys := slices.DeleteFunc(slices.Sorted(maps.Keys(documents[0])), frameworkKey().MatchString)
+		return nil, (&File{s: documents[0]}).checkKeys(keys)
 	}
 	for _, s := range clients {
 		login, err := passwordLoginOf(s)
@@ -156,12 +157,15 @@ func passwordLoginOf(s settings) (*PasswordLogin, error) {
 	if err != nil {
 		return nil, err
 	}
-	mechanism := strings.ToUpper(cmp.Or(s.get("sasl.mechanism", "sasl.mechanisms"), mechanismOf[m.name]))
-	if mechanism == "" {
-		return nil, errNoMechanism
-	}
-	if !slices.Contains([]string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"}, mechanism) {
+	key, mechanism := s.first("sasl.mechanism", "sasl.mechanisms")
+	switch mechanism = strings.ToUpper(cmp.Or(mechanism, mechanismOf[m.name])); mechanism {
+	case "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512":
+	case "OAUTHBEARER", "AWS_MSK_IAM", "GSSAPI":
 		return nil, nil
+	case "":
+		return nil, errNoMechanism
+	default:
+		return nil, fmt.Errorf("%s: must be %s", s.shown(key), mechanisms)
 	}
 	if err := f.withPassword(mechanism, m); err != nil || f.password == nil {
 		return nil, err

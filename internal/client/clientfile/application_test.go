@@ -33,6 +33,8 @@ func TestTheLoginsInTheFileOfAnApplication(t *testing.T) {
 		{"a.properties", "listener.name.a.plain.sasl.jaas.config=" + shopEntry, ""},
 		{"a.properties", "sasl.mechanism=SCRAM-SHA-512\nsasl.jaas.config=x.ScramLoginModule required username=a password=b tokenauth=true;", ""},
 		{"a.properties", "sasl.mechanism=GSSAPI\nsasl.jaas.config=x.Krb5LoginModule required;", ""},
+		{"a.properties", "spring.kafka.properties.sasl.mechanism=PLAIN", ""},
+		{"a.properties", "sasl.mechanism='PLAIN'\nsasl.jaas.config=" + shopEntry, "sasl.mechanism='PLAIN': must be"},
 		{"a.properties", "sasl.jaas.conifg=" + shopEntry, "did you mean sasl.jaas.config"},
 		{"a.properties", "sasl.jaas.config=" + shopEntry, "sasl.mechanism is missing"},
 		{"a.properties", springProperties + "#---\n" + springProperties, "several of its profiles"},
