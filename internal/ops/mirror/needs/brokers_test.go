@@ -59,8 +59,10 @@ func TestAMoveStopsAtBrokersThatRefuseMore(t *testing.T) {
 	wantStop(t, "not told", m, "UNCHECKED: old does not tell its limits of brokers")
 }
 
-func TestEachSettingOfTheTableIsComparedAndNoneStopsAtItself(t *testing.T) {
-	const mechanisms = "sasl.enabled.mechanisms=GSSAPI,OAUTHBEARER "
+// mechanisms are those that have settings of their own.
+const mechanisms = "sasl.enabled.mechanisms=GSSAPI,OAUTHBEARER "
+
+func TestEachSettingOfTheTableIsCompared(t *testing.T) {
 	servesAndRefuses := map[refusal][2]string{
 		ifLower: {"2", "1"}, ifHigher: {"1", "2"}, ifOff: {"true", "false"}, ifLacking: {"a,b", "a"}, ifOther: {"a", "b"}, ifNarrowed: {"a", "b"},
 	}
@@ -69,6 +71,9 @@ func TestEachSettingOfTheTableIsComparedAndNoneStopsAtItself(t *testing.T) {
 		m.Left.Brokers, m.Target.Brokers = brokersWith(mechanisms+l.name+"="+values[0]), brokersWith(mechanisms+l.name+"="+values[1])
 		wantStop(t, l.name, m, l.name+"=")
 	}
+}
+
+func TestNoSettingStopsAtItsOwnValue(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l := rapid.SampledFrom(brokerLimits).Filter(func(l brokerLimit) bool { return l.remedy != notServed }).Draw(t, "limit")
 		m := securedMove()
