@@ -1,0 +1,24 @@
+package io.tidemark.reporter;
+
+import org.apache.kafka.clients.consumer.ConsumerRecord;
+
+/** For the few things in a Spring application that the reporter cannot see by itself. */
+public final class Listeners {
+    private Listeners() { }
+
+    /**
+     * Returns a task that keeps the listener's record unfinished until it has run. Call it in the listener, for an
+     * executor that is none of Spring's beans.
+     */
+    public static Runnable follow(Runnable task) {
+        return Task.of(task, task);
+    }
+
+    /** Says that a recoverer, a listener or its task has kept the record for later, so that it is not given up. */
+    public static void setAside(ConsumerRecord<?, ?> record) {
+        Work work = Work.CURRENT.get();
+        if (work != null) {
+            work.setAside(record);
+        }
+    }
+}

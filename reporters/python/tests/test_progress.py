@@ -1,0 +1,66 @@
+import random
+from collections.abc import Iterable
+
+import pytest
+
+from tidemark_reporter._handling import Handling
+from tidemark_reporter._progress import Progress
+from tidemark_reporter._tracker import Place, Tracker
+
+PARTITION = ("orders", 0)
+
+
+def test_names_the_first_unfinished_record_or_none_whatever_its_limit() -> None:
+    for seed in range(100):
+        draw = random.Random(seed)
+        progress = Progress(draw.randint(1, 40))
+        unfinished: list[int] = []
+        position = 0
+        while position < 100 or unfinished:
+            if position < 100 and (not unfinished or draw.randrange(3) > 0):
+                progress.receive(position, 0)
+                unfinished.append(position)
+                position += 1
+            else:
+                offset = unfinished.pop(draw.randrange(len(unfinished)))
+                progress.begin(offset, 0)
+                progress.end(offset, 0)
+            report = progress.report(position, "member", 0, 0)
+            assert report is None or report.effect == min(unfinished, default=position), seed
+        assert report is not None, seed
+
+
+def test_keeps_no_more_than_its_limit() -> None:
+    progress = Progress(2)
+    for offset in range(10):
+        progress.receive(offset, 0)
+    for offset in range(10):
+        progress.begin(offset, 0)
+        progress.fail(offset, 0, "no")
+    report = progress.report(10, "", 0, 0)
+    assert report is not None
+    assert " wait=4 " in report.text
+    assert " gaveup=6@" in report.text
+
+
+class Offsets(Handling[int]):
+    def __init__(self) -> None:
+        self._tracker = Tracker()
+
+    def _places(self, records: Iterable[int]) -> list[Place]:
+        return [(PARTITION, offset) for offset in records]
+
+
+class UnprintableError(Exception):
+    def __str__(self) -> str:
+        raise ValueError
+
+
+def test_the_application_gets_its_own_exception() -> None:
+    consumer = Offsets()
+    consumer._tracker.receive(consumer._places([0, 1]))
+    with pytest.raises(UnprintableError), consumer.handling(0, 1):
+        raise UnprintableError
+    text = consumer._tracker.reports({PARTITION: 2}, 0)[PARTITION].text
+    assert " retry=2 " in text
+    assert text.endswith('@0 try=1 err="UnprintableError"')

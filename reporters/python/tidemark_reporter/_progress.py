@@ -1,0 +1,182 @@
+"""What is unfinished in one partition. Times are by a clock that never jumps."""
+
+from dataclasses import dataclass
+from enum import Enum, auto
+from typing import NamedTuple
+
+from ._beacon import clip, member_hash, quote, time_text
+
+# A failed record that is committed, and is not tried again within this time, was given up.
+_PATIENCE_MS = 300_000
+_TALLY_LIFETIME_MS = 3_600_000
+
+
+class Report(NamedTuple):
+    effect: int
+    text: str
+
+
+class _Stage(Enum):
+    QUEUED = auto()
+    RUNNING = auto()
+    FAILED = auto()
+
+
+@dataclass(slots=True)
+class _Entry:
+    received_ms: int
+    since_ms: int
+    stage: _Stage = _Stage.QUEUED
+    attempts: int = 0
+    error: str = ""
+
+
+@dataclass
+class _Tally:
+    count: int = 0
+    last_ms: int = 0
+
+    def is_recent(self, now_ms: int) -> bool:
+        return self.count > 0 and now_ms - self.last_ms < _TALLY_LIFETIME_MS
+
+    def add(self, now_ms: int) -> None:
+        self.count = self.count + 1 if self.is_recent(now_ms) else 1
+        self.last_ms = now_ms
+
+    def text(self, skew_ms: int) -> str:
+        return f"{self.count}@{time_text(self.last_ms + skew_ms)}"
+
+
+class Progress:
+    def __init__(self, limit: int) -> None:
+        self.limit = limit
+        self._open: dict[int, _Entry] = {}
+        self._set_aside = _Tally()
+        self._given_up = _Tally()
+        self._given_up_offset = 0
+        self._given_up_error = ""
+        self._position = 0
+        self._delivered = 0
+        self._succeeded = 0
+        # The consumer has lost the partition since its last record, so it goes on at the commit.
+        self._resumes_at_commit = False
+        # Records that found no room are only counted. None is below _blind_from.
+        self._unfollowed = 0
+        self._blind_from = 0
+
+    def receive(self, offset: int, now_ms: int) -> None:
+        if offset < self._position:
+            self._rewind(offset)
+        self._position = offset + 1
+        self._resumes_at_commit = False
+        self._delivered += 1
+        if offset in self._open:
+            return
+        if len(self._open) < self.limit:
+            self._open[offset] = _Entry(now_ms, now_ms)
+            return
+        if self._unfollowed == 0:
+            self._blind_from = offset
+        self._unfollowed += 1
+
+    def _rewind(self, offset: int) -> None:
+        """The records from this offset on will be delivered again."""
+        self._open = {o: e for o, e in self._open.items() if o < offset or e.stage is not _Stage.QUEUED}
+        self._unfollowed = max(0, min(self._unfollowed, offset - self._blind_from))
+
+    def revoke(self) -> None:
+        """The next owner gets all else again, or it is committed and nothing more will be learned about it."""
+        self._open = {o: e for o, e in self._open.items() if e.stage is _Stage.RUNNING}
+        self._unfollowed = 0
+        self._resumes_at_commit = True
+
+    def begin(self, offset: int, now_ms: int) -> None:
+        entry = self._follow(offset, now_ms)
+        entry.stage = _Stage.RUNNING
+        entry.since_ms = now_ms
+
+    def end(self, offset: int, now_ms: int) -> None:
+        """The handler has returned. That changes nothing if the record's fate was told meanwhile."""
+        if offset in self._open:
+            self.done(offset, now_ms)
+
+    def fail(self, offset: int, now_ms: int, error: str) -> None:
+        entry = self._open.get(offset)
+        if entry is None:  # its fate was told meanwhile
+            return
+        entry.stage = _Stage.FAILED
+        entry.since_ms = now_ms
+        entry.attempts += 1
+        entry.error = clip(error)
+        if len(self._open) > 2 * self.limit:
+            self.give_up(offset, now_ms, error)
+
+    def done(self, offset: int, now_ms: int) -> None:
+        if self._close(offset):
+            self._succeeded += 1
+
+    def set_aside(self, offset: int, now_ms: int) -> None:
+        self._close(offset)
+        self._set_aside.add(now_ms)
+
+    def give_up(self, offset: int, now_ms: int, error: str) -> None:
+        self._close(offset)
+        self._given_up.add(now_ms)
+        self._given_up_offset = offset
+        self._given_up_error = clip(error)
+
+    def has_news(self, now_ms: int) -> bool:
+        return bool(self._open) or self._given_up.is_recent(now_ms) or self._set_aside.is_recent(now_ms)
+
+    def _follow(self, offset: int, now_ms: int) -> _Entry:
+        if offset not in self._open:
+            self._take_unfollowed(offset)
+            self._open[offset] = _Entry(now_ms, now_ms)
+        return self._open[offset]
+
+    def _close(self, offset: int) -> bool:
+        return self._open.pop(offset, None) is not None or self._take_unfollowed(offset)
+
+    def _take_unfollowed(self, offset: int) -> bool:
+        if self._unfollowed == 0 or offset < self._blind_from:
+            return False
+        self._unfollowed -= 1
+        return True
+
+    def _settle(self, committed: int, now_ms: int) -> None:
+        failed = sorted(o for o, e in self._open.items() if e.stage is _Stage.FAILED and o < committed)
+        for offset in failed:
+            entry = self._open[offset]
+            if now_ms - entry.since_ms >= _PATIENCE_MS:
+                self.give_up(offset, now_ms, entry.error)
+
+    def report(self, committed: int, member_id: str, now_ms: int, skew_ms: int) -> Report | None:
+        """Returns None if the first unfinished record is not known.
+
+        The commit must have been read before this call. skew_ms turns now_ms into the time of day.
+        """
+        self._settle(committed, now_ms)
+        read = min(self._position, committed) if self._resumes_at_commit else self._position
+        first = min(self._open, default=None)
+        effect = read if first is None else min(read, first)
+        is_blind = self._unfollowed > 0 and self._blind_from <= effect
+        if self._delivered == 0 or is_blind:
+            return None
+        text = f"tm1 at={time_text(now_ms + skew_ms)} pos={read} eff={effect} com={committed}"
+        text += f" by={member_hash(member_id)} n={self._delivered} ok={self._succeeded}"
+        if first is not None:
+            oldest = self._open[first]
+            text += f"{self._stages(now_ms)} old={now_ms - oldest.received_ms}ms@{first} try={oldest.attempts}"
+            text += f" err={quote(oldest.error)}" if oldest.error else ""
+        if self._set_aside.is_recent(now_ms):
+            text += f" aside={self._set_aside.text(skew_ms)}"
+        if self._given_up.is_recent(now_ms):
+            text += f" gaveup={self._given_up.text(skew_ms)}"
+            text += f" last={self._given_up_offset} cause={quote(self._given_up_error)}"
+        return Report(effect, text)
+
+    def _stages(self, now_ms: int) -> str:
+        queued, running, failed = ([e.since_ms for e in self._open.values() if e.stage is stage] for stage in _Stage)
+        ages = "/".join(f"{now_ms - min(since, default=now_ms)}ms" for since in (queued, running, failed))
+        waiting = len(queued) + len(failed) + self._unfollowed
+        return f" run={len(running)} wait={waiting} retry={len(failed)} ages={ages}"
