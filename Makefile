@@ -43,7 +43,7 @@ CORES = $(shell $(QUICK) $(GO) run ./internal/tidy/cores)
 SERVER := ./internal/node/server
 SLOW := $(SERVER) $(addprefix ./,consumer internal/cli internal/console internal/ops/drill \
 	consumer/outbox internal/node/metadata/quorum internal/node/storage/log)
-SLOW_SUITES := conformance incidents console mirror cluster packaging groups releases faults slips
+SLOW_SUITES := conformance incidents console mirror cluster packaging reporters groups releases faults slips
 # $(call unit_without,PATTERNS) has the slow packages first.
 unit_without = $(filter-out $(shell $(GO) list $(1)),$(shell $(GO) list $(SLOW) $(UNIT)))
 # Suites that start servers and peers as processes: every package right below test/.

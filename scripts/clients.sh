@@ -5,6 +5,9 @@
 #   scripts/clients.sh node       FOLDER/node_modules
 #   scripts/clients.sh browser    the same, with what the tests load into a browser
 #   scripts/clients.sh registry   both, with the clients of a schema registry
+#   scripts/clients.sh reporter   a virtual environment with the clients and the checkers of reporters/python
+#   scripts/clients.sh spring     the jars of Spring Boot in FOLDER/jars, and what Maven needs for reporters/java
+#   scripts/clients.sh spring3    the jars of Spring Boot 3
 #
 # They stay in the user's cache directory, one directory for each set of versions, so
 # that only the first run after a change of versions has to install them.
@@ -18,12 +21,15 @@ case $kind in
   node) files=(package.json package-lock.json) ;;
   browser) cd browser; files=(package.json package-lock.json) ;;
   registry) cd registry; files=(requirements.txt package.json package-lock.json) ;;
-  *) echo "usage: $0 python|node|browser|registry" >&2; exit 1 ;;
+  reporter) cd reporter; files=(requirements.txt) ;;
+  spring | spring3) cd spring; files=(pom.xml ../../../reporters/java/pom.xml) ;;
+  *) echo "usage: $0 python|node|browser|registry|reporter|spring|spring3" >&2; exit 1 ;;
 esac
 
 can_install() {
   case $kind in
-    python) python3 -c 'import ensurepip' ;;
+    spring | spring3) type mvn javac ;;
+    python | reporter) python3 -c 'import ensurepip' ;;
     node) type node npm && printf '#include <%s>\n' zlib.h zstd.h | g++ -x c++ -E - ;;
     browser) type npm ;;
     registry) type node npm && python3 -c 'import ensurepip' ;;
@@ -64,6 +70,19 @@ install_registry() {
   install_python
   cp package.json package-lock.json "$dir"
   npm ci --prefix "$dir" --no-audit --no-fund --silent --ignore-scripts
+}
+
+install_reporter() { install_python; }
+
+maven() { MAVEN_OPTS="-XX:TieredStopAtLevel=1 -XX:+UseSerialGC" mvn -q -B "$@"; }
+
+install_spring3() { maven -P "$kind" dependency:copy-dependencies -DoutputDirectory="$dir/jars"; }
+
+# A build without the sources fetches the library's plug-ins.
+install_spring() {
+  install_spring3
+  cp ../../../reporters/java/{pom,checkstyle}.xml "$dir"
+  maven -f "$dir/pom.xml" verify
 }
 
 if [ ! -e "$dir/complete" ]; then

@@ -13,7 +13,7 @@ needs=(
   "g++:g++:confluent-kafka-javascript is compiled with it"
   "make:make:this file is run by it"
   "java:default-jre-headless:Apache Kafka and its tools, to compare with"
-  "javac:default-jdk-headless:compiles the Java example of docs/operations/lines.md"
+  "javac:default-jdk-headless:compiles reporters/java"
   "mvn:maven:fetches Apache Kafka's jars"
   "kcat:kcat:a client on librdkafka"
   "krb5kdc:krb5-kdc:a Kerberos server for the tests of GSSAPI"
@@ -102,7 +102,7 @@ if command -v java >/dev/null && command -v mvn >/dev/null; then
     test/apachekafka/run.sh --compile # with all of javac's warnings as errors
   fi
 fi
-for kind in python node browser registry; do
+for kind in python node browser registry reporter spring; do
   scripts/clients.sh "$kind" >/dev/null || [ $? -eq 3 ] # the tests say what they leave out
 done
 

@@ -161,6 +161,7 @@ part_tools() {
     slow -p 1 -parallel 1 -timeout 60m ./internal/cli/... ./internal/ops/... ./consumer/... ./examples/...
   step "incidents, on Apache Kafka too" slow -parallel 2 -timeout 60m ./test/incidents
   step "push and the outbox, on Apache Kafka too" slow -parallel 2 -timeout 30m ./test/push
+  step "the reporters, with ACLs, Spring Boot 3 and the new protocol of groups too" slow -parallel 1 -timeout 30m ./test/reporters
 }
 
 part_mirrors() {

@@ -45,6 +45,21 @@ func foreign(t testing.TB, clients func() (string, error), what, debian string) 
 	return dir, dir != ""
 }
 
+// Libraries returns the directory with one kind of libraries of scripts/clients.sh. It calls Missing if this machine
+// cannot install them. debian names the packages that it then needs.
+func Libraries(t testing.TB, kind, debian string) string {
+	t.Helper()
+	NeedMoreThanGo(t)
+	dir, err := installClients(kind)
+	if err != nil {
+		t.Fatalf("install client libraries: %v", err)
+	}
+	if dir == "" {
+		Missing(t, "the libraries for "+kind, "apt-get install "+debian)
+	}
+	return dir
+}
+
 // Python returns a Python that has the libraries of test/clients/requirements.txt. It
 // returns false if this machine has no Python.
 func Python(t testing.TB) (string, bool) {

@@ -1,0 +1,189 @@
+package shop;
+
+import java.io.IOException;
+import java.util.HashMap;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import java.util.concurrent.Executors;
+import java.util.concurrent.atomic.AtomicBoolean;
+import org.apache.kafka.clients.consumer.ConsumerRecord;
+import org.springframework.beans.factory.annotation.Qualifier;
+import org.springframework.boot.SpringApplication;
+import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
+import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Configuration;
+import org.springframework.context.annotation.Import;
+import org.springframework.core.task.TaskDecorator;
+import org.springframework.kafka.annotation.KafkaListener;
+import org.springframework.kafka.annotation.RetryableTopic;
+import org.springframework.kafka.config.ContainerCustomizer;
+import org.springframework.kafka.config.KafkaListenerEndpointRegistry;
+import org.springframework.kafka.core.DefaultKafkaProducerFactory;
+import org.springframework.kafka.core.KafkaTemplate;
+import org.springframework.kafka.listener.BatchListenerFailedException;
+import org.springframework.kafka.listener.ConcurrentMessageListenerContainer;
+import org.springframework.kafka.listener.ContainerProperties;
+import org.springframework.kafka.listener.DeadLetterPublishingRecoverer;
+import org.springframework.kafka.listener.DefaultAfterRollbackProcessor;
+import org.springframework.kafka.listener.DefaultErrorHandler;
+import org.springframework.kafka.support.Acknowledgment;
+import org.springframework.kafka.transaction.KafkaTransactionManager;
+import org.springframework.scheduling.annotation.Async;
+import org.springframework.scheduling.annotation.EnableAsync;
+import org.springframework.util.backoff.FixedBackOff;
+
+/**
+ * Shop SETTINGS GROUP...: a Spring Boot application that starts the listeners of these groups. Only spring-own-pool and
+ * spring-recoverer know of the reporter.
+ */
+@Configuration(proxyBeanMethods = false)
+@EnableAutoConfiguration
+@EnableAsync
+@Import({Shop.Orders.class, Shop.Payments.class})
+class Shop {
+    private static final String AUTO_COMMIT = "enable.auto.commit=true";
+
+    public static void main(String[] args) throws IOException {
+        var settings = new HashMap<String, Object>();
+        Plain.read(args[0]).forEach((name, value) -> settings.put("spring.kafka.properties." + name, value));
+        settings.put("spring.kafka.bootstrap-servers", settings.remove("spring.kafka.properties.bootstrap.servers"));
+        settings.put("spring.kafka.listener.auto-startup", "false");
+        settings.put("spring.kafka.listener.poll-timeout", "1s");
+        settings.put("logging.config", "testdata/logback.xml");
+        settings.put("spring.main.log-startup-info", "false");
+        var application = new SpringApplication(Shop.class);
+        application.setDefaultProperties(settings);
+        var listeners = application.run().getBean(KafkaListenerEndpointRegistry.class);
+        List.of(args).subList(1, args.length).forEach(group -> listeners.getListenerContainer(group).start());
+    }
+
+    @Bean
+    TaskDecorator decorator() {
+        return task -> () -> {
+            System.out.println("own decorator ran");
+            task.run();
+        };
+    }
+
+    @Bean
+    ContainerCustomizer<Object, Object, ConcurrentMessageListenerContainer<Object, Object>> customizer(
+            KafkaTemplate<Object, Object> template) {
+        var once = new FixedBackOff(0, 1);
+        return container -> {
+            ContainerProperties properties = container.getContainerProperties();
+            switch (container.getGroupId()) {
+                case "spring-manual" -> properties.setAckMode(ContainerProperties.AckMode.MANUAL);
+                case "spring-retries" -> {
+                    var handler = new DefaultErrorHandler(new FixedBackOff(500, FixedBackOff.UNLIMITED_ATTEMPTS));
+                    handler.setRetryListeners((r, e, n) -> System.out.println("own retry listener saw " + r.key()));
+                    container.setCommonErrorHandler(handler);
+                }
+                case "spring-batch" -> container.setCommonErrorHandler(new DefaultErrorHandler(once));
+                case "spring-letters" -> container.setCommonErrorHandler(
+                        new DefaultErrorHandler(new DeadLetterPublishingRecoverer(template), once));
+                case "spring-recoverer" -> container.setCommonErrorHandler(
+                        new DefaultErrorHandler((record, e) -> io.tidemark.reporter.Listeners.setAside(record), once));
+                case "spring-transactions" -> {
+                    var producers = new DefaultKafkaProducerFactory<>(
+                            template.getProducerFactory().getConfigurationProperties());
+                    producers.setTransactionIdPrefix("shop-");
+                    properties.setKafkaAwareTransactionManager(new KafkaTransactionManager<>(producers));
+                    container.setAfterRollbackProcessor(new DefaultAfterRollbackProcessor<>(once));
+                }
+                case "spring-healthy" -> container.setRecordInterceptor((record, consumer) -> {
+                    System.out.println("own interceptor saw " + record.key());
+                    return record.key().equals("c5") ? null : record;
+                });
+                default -> { }
+            }
+        };
+    }
+
+    static class Payments {
+        @Async
+        public void charge(String key) {
+            Plain.fail(key);
+        }
+    }
+
+    static class Orders {
+        private final Executor workers;
+        private final Payments payments;
+        private final Executor ownPool = Executors.newFixedThreadPool(4);
+        private final AtomicBoolean hasFailed = new AtomicBoolean();
+
+        Orders(@Qualifier("applicationTaskExecutor") Executor workers, Payments payments) {
+            this.workers = workers;
+            this.payments = payments;
+        }
+
+        @KafkaListener(id = "spring-workers", topics = "orders", properties = AUTO_COMMIT)
+        void withWorkers(ConsumerRecord<String, String> record) {
+            workers.execute(() -> Plain.hang(record.key()));
+        }
+
+        @KafkaListener(id = "spring-own-pool", topics = "orders", properties = AUTO_COMMIT)
+        void withOwnPool(ConsumerRecord<String, String> record) {
+            ownPool.execute(io.tidemark.reporter.Listeners.follow(() -> Plain.hang(record.key())));
+        }
+
+        @KafkaListener(id = "spring-async", topics = "orders")
+        void withAsync(ConsumerRecord<String, String> record) {
+            payments.charge(record.key());
+        }
+
+        @KafkaListener(id = "spring-future", topics = "orders")
+        CompletableFuture<Void> withFuture(ConsumerRecord<String, String> record) {
+            return CompletableFuture.runAsync(() -> Plain.fail(record.key()), ownPool);
+        }
+
+        @KafkaListener(id = "spring-hangs", topics = "orders")
+        void hangs(ConsumerRecord<String, String> record) {
+            Plain.hang(record.key());
+        }
+
+        @KafkaListener(id = "spring-manual", topics = "orders")
+        void acknowledgesThree(ConsumerRecord<String, String> record, Acknowledgment acknowledgment) {
+            if (record.offset() < 3) {
+                acknowledgment.acknowledge();
+            }
+        }
+
+        @KafkaListener(id = "spring-retries", topics = "orders")
+        @KafkaListener(id = "spring-gives-up", topics = "orders")
+        @KafkaListener(id = "spring-letters", topics = "orders")
+        @KafkaListener(id = "spring-recoverer", topics = "orders")
+        @KafkaListener(id = "spring-transactions", topics = "orders")
+        void fails(ConsumerRecord<String, String> record) {
+            Plain.fail(record.key());
+        }
+
+        @RetryableTopic(attempts = "2", autoCreateTopics = "false", dltTopicSuffix = "-failed")
+        @KafkaListener(id = "spring-retry-topic", topics = "orders")
+        void failsIntoATopicForRetries(ConsumerRecord<String, String> record) {
+            Plain.fail(record.key());
+        }
+
+        @KafkaListener(id = "spring-batch", topics = "orders", batch = "true")
+        void failsAtOneOfABatch(List<ConsumerRecord<String, String>> records) {
+            for (var record : records) {
+                if (record.key().equals("c3")) {
+                    throw new BatchListenerFailedException("the order is locked", record);
+                }
+            }
+        }
+
+        @KafkaListener(id = "spring-batch-again", topics = "orders", batch = "true")
+        void failsOnce(List<ConsumerRecord<String, String>> records) {
+            if (!hasFailed.getAndSet(true)) {
+                Plain.fail("c3");
+            }
+        }
+
+        @KafkaListener(id = "spring-healthy", topics = "orders")
+        void isHealthy(ConsumerRecord<String, String> record) {
+            workers.execute(record::key);
+        }
+    }
+}
