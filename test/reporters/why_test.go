@@ -97,7 +97,9 @@ func TestWhyNamesTheRecordBehindALagOfZeroOnApacheKafka(t *testing.T) {
 func TestWithSpringBoot3(t *testing.T) {
 	t.Parallel()
 	testkit.NeedSoak(t)
-	play(t, rig.Tidemark, []application{{command: java(t, "spring3", "Shop"), want: ofSpring}})
+	want := maps.Clone(ofSpring)
+	delete(want, "spring-future") // it logs and acknowledges a failed future, which the reporter does not see
+	play(t, rig.Tidemark, []application{{command: java(t, "spring3", "Shop"), want: want}})
 }
 
 func TestWithTheNewProtocolOfGroups(t *testing.T) {
