@@ -58,8 +58,9 @@ type State struct {
 	LeaderEpoch  int32   `json:"epoch"`
 	ISR          []int32 `json:"isr"`
 	FormerISR    []int32 `json:"former_isr,omitempty"`
-	// Replicas is set if they have changed.
-	Replicas []int32 `json:"replicas,omitempty"`
+	// Replicas and FormerReplicas are set if they have changed.
+	Replicas       []int32 `json:"replicas,omitempty"`
+	FormerReplicas []int32 `json:"former_replicas,omitempty"`
 }
 
 // Log is one replica at one moment.

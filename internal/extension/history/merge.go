@@ -59,6 +59,7 @@ func joinPartitions(partitions []Partition) (joined []Partition) {
 			joined = append(joined, p)
 			continue
 		}
+		joined[n-1].State = cmp.Or(joined[n-1].State, p.State)
 		logs := slices.Concat(joined[n-1].Logs, p.Logs)
 		slices.SortStableFunc(logs, func(a, b Log) int { return cmp.Compare(a.Node, b.Node) })
 		joined[n-1].Logs = slices.CompactFunc(logs, func(a, b Log) bool { return a.Node == b.Node })

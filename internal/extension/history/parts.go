@@ -2,6 +2,7 @@ package history
 
 import (
 	"fmt"
+	"hash/crc32"
 	"slices"
 )
 
@@ -15,8 +16,8 @@ func (e *Event) Parts() []Event {
 	}
 	empty := *e
 	empty.Topics = nil
-	if e.Key == "" {
-		empty.Key = fmt.Sprintf("%d/%s/%s", e.AtMs, e.Group, e.Topics[0].Name)
+	if e.Key == "" { // it has no name, because a reader may be allowed to see only the other topics
+		empty.Key = fmt.Sprintf("%d/%08x", e.AtMs, crc32.ChecksumIEEE([]byte(e.Group+"/"+e.Topics[0].Name)))
 	}
 	var parts []Event
 	room := 0

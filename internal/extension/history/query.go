@@ -36,6 +36,10 @@ type Query struct {
 	// Events asks for the events of Kinds, or of all kinds if that is empty.
 	Events bool   `json:"events,omitempty"`
 	Kinds  []Kind `json:"kinds,omitempty"`
+	// Brief leaves out the details of changes of leaders and ISRs, so that those of many partitions fit into an answer.
+	Brief bool `json:"brief,omitempty"`
+	// IfOpenLoss lets a node whose losses are all acknowledged answer without events and SinceMs. It then reads no file.
+	IfOpenLoss bool `json:"if_open_loss,omitempty"`
 }
 
 // Answer is what one node remembers, and the asker may know.
@@ -81,10 +85,15 @@ func (q *Query) Select(e Event) (Event, bool) {
 		len(q.Kinds) > 0 && !slices.Contains(q.Kinds, e.Kind),
 		q.Group != "" && e.Group != "" && e.Group != q.Group:
 		return Event{}, false
-	case len(q.Topics) == 0:
-		return e, true
 	}
-	return e.Only(func(topic string) bool { return slices.Contains(q.Topics, topic) })
+	ok := true
+	if len(q.Topics) > 0 {
+		e, ok = e.Only(func(topic string) bool { return slices.Contains(q.Topics, topic) })
+	}
+	if q.Brief {
+		e = e.brief()
+	}
+	return e, ok
 }
 
 // Only returns the event with some of its topics. It returns false if it had topics, and none is left.

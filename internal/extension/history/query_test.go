@@ -1,7 +1,9 @@
 package history
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -21,6 +23,22 @@ func TestAGroupHasItsRebalancesSinceItWasDeleted(t *testing.T) {
 	a.AddRebalances("g", &h)
 	if all := h.Rebalances; len(all) != 2 || all[0].TookMs != 6 || all[1].TookMs != 3 || all[1].Running || h.SinceMs != 7 {
 		t.Errorf("%+v", h)
+	}
+}
+
+func TestAPartOfALargeEventNamesNoTopicThatIsLeftOut(t *testing.T) {
+	large := Event{Kind: OffsetsReset, Topics: []Topic{{Name: "hidden"}, {Name: "open", Partitions: make([]Partition, partSize)}}}
+	for i := range large.Topics[1].Partitions {
+		large.Topics[1].Partitions[i].Index = int32(i)
+	}
+	parts := large.Parts()
+	for _, part := range parts {
+		if visible, _ := part.Only(func(topic string) bool { return topic == "open" }); strings.Contains(fmt.Sprint(visible), "hidden") {
+			t.Errorf("a part has the key %q", visible.Key)
+		}
+	}
+	if whole := Merge(parts); len(parts) < 2 || len(whole) != 1 || whole[0].Partitions() != partSize {
+		t.Errorf("%d parts make %d events", len(parts), len(whole))
 	}
 }
 

@@ -14,6 +14,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/security/acl"
 )
 
+const notInTime = "its history was not read in time"
+
 // tellHistory answers the tagged field of DescribeCluster that asks for events, for this node or for a controller.
 func (b *Broker) tellHistory(ctx context.Context, r *network.Request, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) {
 	q, asked := history.Asked(req)
@@ -22,16 +24,17 @@ func (b *Broker) tellHistory(ctx context.Context, r *network.Request, req *kmsg.
 	}
 	var a history.Answer
 	voters := b.d.Voters.IDs()
+	acknowledged := AcknowledgedLosses(b.d.Image())
 	switch {
 	case q.Controller == nil || *q.Controller == b.d.NodeID:
-		a = ownHistory(ctx, b.d.History, &q)
+		a = ownHistory(ctx, b.d.History, &q, acknowledged)
 	case slices.Contains(voters, *q.Controller):
 		a = b.relayHistory(ctx, &q)
 	default:
 		a.Error = fmt.Sprintf("node %d is no controller", *q.Controller)
 	}
 	a.Controllers = voters
-	a.Acknowledged = AcknowledgedLosses(b.d.Image())
+	a.Acknowledged = acknowledged
 	b.dispatcher.caller(r).restrictHistory(&a)
 	a.AddTo(resp)
 }
@@ -42,20 +45,27 @@ func (c *Controller) tellHistory(ctx context.Context, r *network.Request, req *k
 	if !asked || c.d.History == nil {
 		return
 	}
-	a := ownHistory(ctx, c.d.History, &q)
+	a := ownHistory(ctx, c.d.History, &q, AcknowledgedLosses(c.d.Image()))
 	if who := c.dispatcher.caller(r); !who.mayEverywhere(acl.ClusterAction) {
 		who.restrictHistory(&a)
 	}
 	a.AddTo(resp)
 }
 
-func ownHistory(ctx context.Context, c *chronicle.Chronicle, q *history.Query) history.Answer {
+func ownHistory(ctx context.Context, c *chronicle.Chronicle, q *history.Query, acknowledged []string) history.Answer {
 	losses := c.Losses() // first, so that the answer has all of them that are stored
-	a, err := c.Answer(ctx, q)
-	addUnstoredLosses(&a, q, losses)
-	if err != nil {
-		a.Error = "its history was not read in time"
+	isOpen := func(e history.Event) bool { return e.IsOpenLoss(acknowledged) }
+	if q.IfOpenLoss && !slices.ContainsFunc(losses, isOpen) {
+		return c.Bare()
 	}
+	a, err := c.Answer(ctx, q)
+	switch {
+	case err != nil && q.IfOpenLoss: // the alert fires, so people must see why
+		a.Gaps = []history.Gap{{ToMs: a.NowMs, Of: "losses", Why: notInTime}}
+	case err != nil:
+		a.Error = notInTime
+	}
+	addUnstoredLosses(&a, q, losses)
 	return a
 }
 

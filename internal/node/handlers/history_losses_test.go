@@ -1,11 +1,13 @@
 package handlers
 
 import (
+	"context"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/tidemark-io/tidemark/internal/extension/history"
+	"github.com/tidemark-io/tidemark/internal/node/storage/chronicle"
 )
 
 func TestALossThatTheDiskHasRefusedIsStillTold(t *testing.T) {
@@ -14,5 +16,22 @@ func TestALossThatTheDiskHasRefusedIsStillTold(t *testing.T) {
 	addUnstoredLosses(&a, &history.Query{Events: true, FromMs: 2}, losses)
 	if diff := cmp.Diff(losses[1:], a.Events); diff != "" {
 		t.Error(diff)
+	}
+}
+
+func TestTheOverviewGetsEventsOnlyWhileALossIsOpen(t *testing.T) {
+	c := chronicle.New(chronicle.Options{})
+	loss := history.Event{AtMs: 1, Kind: history.UncleanElection, Key: "k"}
+	c.Note(loss)
+	q := &history.Query{Events: true, Kinds: history.LossKinds(), IfOpenLoss: true}
+	ended, cancel := context.WithCancel(t.Context())
+	cancel() // as if the disk hung
+	for _, ctx := range []context.Context{t.Context(), ended} {
+		if a := ownHistory(ctx, c, q, nil); len(a.Events) != 1 || a.Error != "" {
+			t.Errorf("with an open loss: %+v", a)
+		}
+		if a := ownHistory(ctx, c, q, []string{loss.LossID()}); len(a.Events)+len(a.Gaps) > 0 || a.Error != "" || a.StartedMs == 0 {
+			t.Errorf("without: %+v", a)
+		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/past"
 )
 
-// Losses is all that the nodes remember of losses, however old.
+// Losses has those that nobody has acknowledged, however old.
 type Losses struct {
 	Open []Entry
 	// Acknowledged has the oldest id first.
@@ -21,7 +21,7 @@ type Losses struct {
 
 // ReadLosses asks a source. While a node does not answer, the losses of the reading before stay.
 func ReadLosses(ctx context.Context, from past.Source, before Losses) (cover.Reading[Losses], error) {
-	reading, err := from.Events(ctx, history.Query{Kinds: history.LossKinds()})
+	reading, err := from.Events(ctx, history.Query{Kinds: history.LossKinds(), IfOpenLoss: true})
 	if err != nil {
 		return cover.Reading[Losses]{}, err
 	}

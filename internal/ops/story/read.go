@@ -81,7 +81,7 @@ type Node struct {
 
 // Read asks a source. Its error is past.ErrNotKept if there is no history.
 func Read(ctx context.Context, from past.Source, q Question) (cover.Reading[Story], error) {
-	query := history.Query{FromMs: q.Since.UnixMilli(), Group: q.Group}
+	query := history.Query{FromMs: q.Since.UnixMilli(), Group: q.Group, Brief: !q.Each}
 	if !q.openEnded {
 		query.ToMs = q.Until.UnixMilli()
 	}

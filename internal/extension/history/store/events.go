@@ -3,6 +3,7 @@ package store
 import (
 	"bytes"
 	"encoding/json"
+	"math"
 	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/extension/history"
@@ -55,7 +56,7 @@ func (s *Store) NoteGap(atMs int64) {
 }
 
 // Events returns an answer with NowMs, SinceMs, and the events that q asks for with their gaps. Of each shelf it has at
-// most as much as one of its files, and then the newest.
+// most as much as one of its files, and then the newest. Damage at the end of a shelf becomes a gap that ends now.
 func (s *Store) Events(q *history.Query, nowMs int64) history.Answer {
 	a := history.Answer{NowMs: nowMs, SinceMs: s.sinceMs(nowMs)}
 	for _, sh := range eventShelves {
@@ -65,6 +66,9 @@ func (s *Store) Events(q *history.Query, nowMs int64) history.Answer {
 		events, gaps := s.selected(sh.Shelf, q)
 		a.Events = append(a.Events, events...)
 		for _, gap := range gaps {
+			if gap.ToMs == math.MaxInt64 && s.isLoaded() { // a quiet shelf would have that gap until its next event
+				s.Append(sh.Shelf, nowMs, nil)
+			}
 			gap.FromMs = max(gap.FromMs, a.SinceMs)
 			gap.ToMs = min(gap.ToMs, nowMs)
 			if q.Covers(gap.FromMs, gap.ToMs) {
@@ -101,7 +105,10 @@ func (s *Store) selected(of Shelf, q *history.Query) (events []history.Event, ga
 		if !ok {
 			return true
 		}
-		size := int64(len(payload) * (1 + e.Partitions()) / (1 + whole.Partitions()))
+		if q.Brief || len(q.Topics) > 0 {
+			payload, _ = json.Marshal(e) // it has only strings and integers
+		}
+		size := int64(len(payload))
 		events = append(events, e)
 		sizes = append(sizes, size)
 		for total += size; total > of.fileBytes(); {

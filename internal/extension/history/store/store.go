@@ -96,12 +96,15 @@ func (s *Store) Append(to Shelf, atMs int64, payload []byte) {
 	}
 }
 
+func (s *Store) isLoaded() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.known != nil
+}
+
 // load reads the directory, unless that has been done.
 func (s *Store) load() error {
-	s.mu.Lock()
-	loaded := s.known != nil
-	s.mu.Unlock()
-	if loaded {
+	if s.isLoaded() {
 		return nil
 	}
 	names, err := s.files.List()

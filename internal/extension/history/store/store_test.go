@@ -130,6 +130,29 @@ func TestAStormPushesOutNoLoss(t *testing.T) {
 	}
 }
 
+func TestABriefAnswerHasAllOfThreeFailoversOfTenThousandPartitions(t *testing.T) {
+	s := New(&Memory{})
+	for ms := range int64(3) {
+		failover := history.Event{AtMs: 1 + ms, Kind: history.LeadersChanged, Key: fmt.Sprint(ms), Topics: []history.Topic{{Name: "t"}}}
+		for i := range int32(10_000) {
+			state := &history.State{Leader: i%3 - 1, ISR: []int32{1, 2}, FormerISR: []int32{1, 2, 3}}
+			failover.Topics[0].Partitions = append(failover.Topics[0].Partitions, history.Partition{Index: i, State: state, Logs: make([]history.Log, 1)})
+		}
+		s.Note(failover)
+		s.Flush()
+	}
+	a := s.Events(&history.Query{Events: true, Brief: true}, 9)
+	events := history.Merge(a.Events)
+	if len(a.Gaps) > 0 || len(events) != 3 || events[0].Partitions() != 10_000 {
+		t.Fatalf("%d events, and the gaps %v", len(events), a.Gaps)
+	}
+	for i, p := range events[0].Topics[0].Partitions[:6] {
+		if isNews := i < 3 || i%3 == 0; isNews != (p.State != nil) { // a new leader, or none
+			t.Errorf("partition %d has the state %v", i, p.State)
+		}
+	}
+}
+
 func FuzzFile(f *testing.F) {
 	f.Add(entry{1, []byte(`{"kind":"lost","topics":[{"name":"t"}]}`)}.appendTo(nil))
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -140,4 +163,20 @@ func FuzzFile(f *testing.F) {
 			t.Errorf("a new event is not read: %v", events)
 		}
 	})
+}
+
+func TestDamageAtTheEndOfAQuietShelfIsNoGapForEver(t *testing.T) {
+	files := &Memory{}
+	s := New(files)
+	s.Note(history.Event{AtMs: 1, Kind: history.TopicCreated})
+	s.Flush()
+	files.Append("history-changes.0", []byte("\n75d9"), false)
+	s = New(files)
+	if a := s.Events(&history.Query{Events: true}, 10); len(a.Gaps) != 1 {
+		t.Errorf("a torn line leaves the gaps %v", a.Gaps)
+	}
+	s.Flush()
+	if a := New(files).Events(&history.Query{Events: true, FromMs: 11}, 99); len(a.Gaps) > 0 {
+		t.Errorf("the time after it has the gaps %v", a.Gaps)
+	}
 }

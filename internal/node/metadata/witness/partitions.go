@@ -50,6 +50,7 @@ func (w *Witness) seePartitionChange(r *recordschema.PartitionChangeRecord, im *
 	}}
 	if !slices.Equal(before.Replicas, after.Replicas) {
 		p.State.Replicas = after.Replicas
+		p.State.FormerReplicas = before.Replicas
 	}
 	if l, here := w.logOf(tp); here {
 		p.Logs = []history.Log{l}

@@ -30,6 +30,7 @@ var (
 		"the metadata does not give this log to this broker",
 		"the journal of the last crash is gone",
 		"dropping a journal",
+		"no data directory has the only replica of a partition",
 		"no replica has the oldest records of a log",
 		"the scrub cannot read a segment",
 		"no replica of a compacted log was whole",

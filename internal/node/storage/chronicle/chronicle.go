@@ -18,6 +18,8 @@ const (
 	maxLosses = 256
 	// maxReaders is how many queries read the files at a time.
 	maxReaders = 2
+	// readTimeout ends before a tool takes the node for silent. The later requests of its connection wait as long.
+	readTimeout = 3 * time.Second
 )
 
 // Options configure a Chronicle.
@@ -141,12 +143,19 @@ func (c *Chronicle) NoteMetadata(lastOffset, timeMs int64, events []history.Even
 	}
 }
 
-// Answer returns the events that q asks for. It ends with ctx, even if the disk hangs.
+// Bare returns an answer that needs no file.
+func (c *Chronicle) Bare() history.Answer {
+	return history.Answer{Node: c.opts.NodeID, NowMs: nowMs(), StartedMs: c.startedMs}
+}
+
+// Answer returns the events that q asks for. It ends in time, even if the disk hangs.
 func (c *Chronicle) Answer(ctx context.Context, q *history.Query) (history.Answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
 	select {
 	case c.readers <- struct{}{}:
 	case <-ctx.Done():
-		return history.Answer{}, ctx.Err()
+		return c.Bare(), ctx.Err()
 	}
 	read := make(chan history.Answer, 1)
 	go func() {
@@ -159,6 +168,6 @@ func (c *Chronicle) Answer(ctx context.Context, q *history.Query) (history.Answe
 		a.StartedMs = c.startedMs
 		return a, nil
 	case <-ctx.Done():
-		return history.Answer{}, ctx.Err()
+		return c.Bare(), ctx.Err()
 	}
 }

@@ -2,6 +2,7 @@ package chronicle
 
 import (
 	"bytes"
+	"context"
 	"crypto/rand"
 	"fmt"
 	"io/fs"
@@ -19,6 +20,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/extension/history/note"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/errfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
@@ -118,6 +120,40 @@ func TestAFullDiskLosesNothingUnlessTheNodeStops(t *testing.T) {
 		n.start()
 		if a := n.want("0 started", "0 fenced", "20 started"); len(a.Gaps) == 0 {
 			t.Error("it does not say that something is missing")
+		}
+	})
+}
+
+func TestALineThatACrashHasTornIsAGapOnlyUntilTheNextStart(t *testing.T) {
+	withNode(t, func(n *node) {
+		n.pass(1)
+		n.files.Append("history-changes.0", []byte("\n75d9"), false)
+		n.kill()
+		n.start()
+		n.pass(100)
+		if a, err := n.Answer(n.t.Context(), &history.Query{Events: true, FromMs: n.firstMs + 2000}); err != nil || len(a.Gaps) > 0 {
+			t.Error(a.Gaps, err)
+		}
+	})
+}
+
+func TestADiskThatHangsHoldsUpNoQuestion(t *testing.T) {
+	withNode(t, func(n *node) {
+		n.pass(1)
+		mended := make(chan struct{})
+		defer close(mended)
+		n.files.home.Store(&home{dir: n.dir, fs: errfs.Wrap(n.disk, errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
+			if op.Kind == errfs.Open {
+				<-mended
+			}
+			return nil
+		}})})
+		for range maxReaders + 1 {
+			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+			if _, err := n.Answer(ctx, &history.Query{Events: true}); err == nil || ctx.Err() != nil {
+				t.Errorf("it answers with %v, and the asker has %v", err, ctx.Err())
+			}
+			cancel()
 		}
 	})
 }

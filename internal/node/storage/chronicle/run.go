@@ -37,7 +37,7 @@ func (c *Chronicle) Open(fsys vfs.FS, dir *logdir.Dir, release string) {
 		c.Note(history.Event{AtMs: aliveMs, Kind: history.Crashed, Node: &c.opts.NodeID, TookMs: c.startedMs - aliveMs})
 	}
 	c.Note(history.Event{AtMs: c.startedMs, Kind: history.Started, Node: &c.opts.NodeID, Text: release})
-	go c.run(pulse{noted: last.noted})
+	go c.run(pulse{noted: last.noted}, !last.stopped)
 }
 
 // Close notes the stop, with its reason if that is a failure. The result is closed after the last write. Only the
@@ -51,10 +51,13 @@ func (c *Chronicle) Close(failure string) <-chan struct{} {
 	return c.done
 }
 
-func (c *Chronicle) run(p pulse) {
+func (c *Chronicle) run(p pulse, afterCrash bool) {
 	defer close(c.done)
 	c.write(&p, true)
 	c.loadLosses()
+	if afterCrash { // this finds the lines that were torn, and ends their gaps
+		c.Events(&history.Query{Events: true, FromMs: math.MaxInt64}, nowMs())
+	}
 	for alive := time.Tick(aliveInterval); c.awaitWork(alive); {
 		c.write(&p, false)
 	}

@@ -1,0 +1,30 @@
+package history
+
+import "slices"
+
+// brief returns a change of leaders or ISRs at a tenth of its size, with all that a sentence about it needs. It has no
+// Logs. A partition that has a leader keeps its State only if none before it has a like one.
+func (e *Event) brief() Event {
+	if !slices.Contains([]Kind{LeadersChanged, ISRShrank, ISRGrew, Reassigned}, e.Kind) {
+		return *e
+	}
+	short := *e
+	short.Topics = slices.Clone(e.Topics)
+	var kept []*State
+	for i, t := range short.Topics {
+		short.Topics[i].Partitions = make([]Partition, len(t.Partitions))
+		for j, p := range t.Partitions {
+			at := &short.Topics[i].Partitions[j]
+			at.Index = p.Index
+			if p.State != nil && (p.State.Leader < 0 || !slices.ContainsFunc(kept, p.State.isLike)) {
+				at.State = p.State
+				kept = append(kept, p.State)
+			}
+		}
+	}
+	return short
+}
+
+func (s *State) isLike(o *State) bool {
+	return s.Leader == o.Leader && slices.Equal(s.ISR, o.ISR) && slices.Equal(s.FormerISR, o.FormerISR)
+}
