@@ -118,7 +118,7 @@ func (p *Partition) fetched(asked partition.FetchPosition, a *leaderAnswer) (par
 		} else {
 			before := p.m.forHistory(l)
 			err = p.cut(l, asked, next)
-			p.tellCut(l, before, next)
+			p.tellCut(l, before, next, a)
 		}
 		p.step(func(c *partition.Core, _ int64) partition.Effects { return c.Truncated(logEnds(l)) })
 		p.m.checkpoints.unsaved.add(p)

@@ -36,20 +36,29 @@ func (m *Manager) forHistory(l *log.Log) history.Log {
 }
 
 // tellCut tells the history what a step has cut from the log. A log that is copied anew loses nothing.
-func (p *Partition) tellCut(l *log.Log, before history.Log, step partition.Step) {
-	end := l.LogEndOffset()
-	if step.Action != partition.Truncate || end >= before.End {
+//
+// That records are set aside is no loss yet, and a loss wakes somebody up. It takes an unclean election, or a leader
+// that lacks what this replica knew to be committed.
+func (p *Partition) tellCut(l *log.Log, before history.Log, step partition.Step, a *leaderAnswer) {
+	from := l.LogEndOffset()
+	if step.Action != partition.Truncate || from >= before.End {
 		return
 	}
-	e := note.Removal(history.Truncated, "", p.tp, end, before.End, before)
-	if step.SetAside {
-		e.Kind = history.Lost
-		e.Text = "its leader lacks them"
-		if part, ok := p.m.image.Load().Topics.Partition(p.tp.TopicID, p.tp.Partition); ok && before.LastEpoch < part.CleanSince {
-			e.Text = history.AfterUncleanElection
-		}
+	part, known := p.m.image.Load().Topics.Partition(p.tp.TopicID, p.tp.Partition)
+	afterUnclean := known && before.LastEpoch < part.CleanSince
+	if !afterUnclean && l.IsCompacted() && a.Diverging != nil {
+		from = max(from, a.Diverging.EndOffset) // below that, compaction has only removed whole epochs from the leader's log
 	}
-	note.Tell(p.m.opts.Logger, e)
+	kind, why := history.Truncated, ""
+	switch {
+	case from >= before.End:
+		return
+	case step.SetAside && afterUnclean:
+		kind, why = history.Lost, history.AfterUncleanElection
+	case step.SetAside && from < before.HighWatermark:
+		kind, why = history.Lost, "its leader lacks them"
+	}
+	note.Tell(p.m.opts.Logger, note.Removal(kind, why, p.tp, from, before.End, before))
 }
 
 // tellLoss tells the history of the offsets [from, end). They are unknown if that is empty.

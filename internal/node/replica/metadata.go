@@ -320,7 +320,9 @@ func (m *Manager) logOf(p *Partition, v *view, reg *image.Partition) (*log.Log, 
 		if tiered {
 			begins = "with what tiered storage has"
 		}
-		p.tellLoss("its only replica is gone, and begins again "+begins, 0, 0)
+		if !known && assigned != types.UnassignedDir { // otherwise the broker may only have died before it could make the log
+			p.tellLoss("the disk of its only replica is gone, and it begins again "+begins, 0, 0)
+		}
 		m.opts.Logger.Warn("no data directory has the only replica of a partition; it begins again "+begins+". "+
 			"If its disk is only missing from log.dirs, stop the broker, move the new log away, and add the disk",
 			"partition", tp.String(), "directory", l.Dir().Join(tp.String()))
