@@ -100,7 +100,7 @@ func (b bundle) likeness() likeness {
 func (b bundle) likenessWithSubject() likeness {
 	like := b.likeness()
 	like.subject = b[0].Group
-	if like.kind == history.Crashed {
+	if like.kind == history.Crashed || like.kind == history.Fenced {
 		like.subject = b.nodes()
 	}
 	return like

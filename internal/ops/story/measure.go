@@ -17,7 +17,18 @@ const maxNamed = 3
 
 func took(ms int64) string { return words.Time(time.Duration(ms) * time.Millisecond) }
 
-func distinct(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
+// distinct sorts names, and puts those of internal topics last, where they hide no other.
+func distinct(names []string) []string {
+	var own, internal []string
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		if strings.HasPrefix(name, "__") {
+			internal = append(internal, name)
+		} else {
+			own = append(own, name)
+		}
+	}
+	return append(own, internal...)
+}
 
 // list writes "a", "a and b" or "a, b, c and 7 more".
 func list(names []string) string {
@@ -141,7 +152,7 @@ func (b bundle) lasted() string {
 		}
 		longestMs = max(longestMs, h.TookMs)
 	}
-	if len(b) > 1 {
+	if len(b) > 1 || b[0].Kind == history.Crashed && !b[0].noticed {
 		return " for up to " + took(longestMs)
 	}
 	return " for " + took(longestMs)

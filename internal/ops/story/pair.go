@@ -18,7 +18,9 @@ type place struct {
 
 // pairing has the troubles that have begun and not ended.
 type pairing struct {
-	down, fenced              map[int32]*happening
+	down, fenced map[int32]*happening
+	// revived has the crashes of nodes that have started again before the controller has missed them.
+	revived                   map[int32]*happening
 	held, leaderless, elected map[place]*happening
 	// waiting counts the partitions of a happening that still have no leader.
 	waiting map[*happening]int
@@ -27,7 +29,7 @@ type pairing struct {
 // pair gives each trouble its end, and leaves out the events that say no more than that.
 func pair(all []*happening) (told []*happening) {
 	p := pairing{
-		down: map[int32]*happening{}, fenced: map[int32]*happening{}, waiting: map[*happening]int{},
+		down: map[int32]*happening{}, fenced: map[int32]*happening{}, revived: map[int32]*happening{}, waiting: map[*happening]int{},
 		held: map[place]*happening{}, leaderless: map[place]*happening{}, elected: map[place]*happening{},
 	}
 	for _, h := range all {
@@ -41,19 +43,15 @@ func pair(all []*happening) (told []*happening) {
 
 // absorbs reports whether h has become a part of an earlier happening.
 func (p *pairing) absorbs(h *happening) bool {
-	node := h.node()
 	switch h.Kind {
 	case history.Stopped, history.Crashed:
 		return p.goDown(h)
 	case history.Started:
-		down := p.down[node]
-		delete(p.down, node)
-		return down.endAt(h.AtMs)
+		return p.start(h)
 	case history.Fenced:
 		return p.fence(h)
 	case history.Unfenced:
-		p.fenced[node].endAt(h.AtMs)
-		delete(p.fenced, node)
+		p.unfence(h)
 		return true
 	case history.LeadersChanged, history.UncleanElection:
 		p.changeLeaders(h)
@@ -93,11 +91,25 @@ func (p *pairing) goDown(h *happening) (absorbed bool) {
 	return true
 }
 
+func (p *pairing) start(h *happening) (absorbed bool) {
+	node := h.node()
+	down := p.down[node]
+	delete(p.down, node)
+	if down != nil && down.Kind == history.Crashed && !down.noticed {
+		p.revived[node] = down
+	}
+	return down.endAt(h.AtMs)
+}
+
 // isPlanned is for a fencing.
 func (h *happening) isPlanned() bool { return h.Text != "" }
 
 func (p *pairing) fence(h *happening) (absorbed bool) {
-	down := p.down[h.node()]
+	down, crash := p.down[h.node()], p.revived[h.node()]
+	delete(p.revived, h.node())
+	if down == nil && crash != nil && h.AtMs-crash.AtMs-crash.TookMs <= noticedWithinMs {
+		return true // its new registration has ended the old one
+	}
 	if down == nil {
 		p.fenced[h.node()] = h
 		return false
@@ -106,8 +118,19 @@ func (p *pairing) fence(h *happening) (absorbed bool) {
 	if laterMs := h.AtMs - down.AtMs; down.Kind == history.Crashed && laterMs <= min(noticedWithinMs, down.TookMs) {
 		down.AtMs += laterMs
 		down.TookMs -= laterMs
+		down.noticed = true
 	}
 	return true
+}
+
+func (p *pairing) unfence(h *happening) {
+	node := h.node()
+	p.fenced[node].endAt(h.AtMs)
+	delete(p.fenced, node)
+	if down := p.down[node]; down != nil && down.Kind == history.Stopped { // a release without a history notes no start
+		down.endAt(h.AtMs)
+		delete(p.down, node)
+	}
 }
 
 func (p *pairing) changeLeaders(h *happening) {

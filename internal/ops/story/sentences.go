@@ -30,7 +30,7 @@ func (b bundle) clause() (string, line.Level) {
 	case history.Crashed:
 		return b.nodes() + " crashed" + b.often() + after(", and stayed down", b.lasted()), line.Bad
 	case history.Fenced:
-		return "the controller fenced " + b.nodes() + b.lasted() + b.often() + why, warnIf(!b[0].isPlanned())
+		return "the controller fenced " + b.nodes() + b.lasted() + b.often() + cmp.Or(why, b.reason()), warnIf(!b[0].isPlanned())
 	case history.Unfenced:
 		return "the controller unfenced " + b.nodes(), line.Note
 	case history.Unasked:
@@ -96,7 +96,7 @@ func (b bundle) removed() string {
 func (b bundle) topicsWere(done string) string {
 	topics := b.topics()
 	if strings.HasPrefix(topics, "topics ") {
-		return topics + " were " + done
+		return topics + " were " + done + b.often()
 	}
 	return topics + " was " + done + b.often()
 }

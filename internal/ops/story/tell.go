@@ -27,6 +27,10 @@ type happening struct {
 	history.Event
 	// ended is true if the trouble is known to have been over after TookMs.
 	ended bool
+	// noticed is true for a crash if a fencing has told its time. Otherwise the node may have run for some seconds more.
+	noticed bool
+	// reason is why the controller has fenced a node.
+	reason string
 	// cut has what replicas have given up after an unclean election.
 	cut []history.Topic
 	// open is true for a loss that nobody has acknowledged.
@@ -36,7 +40,7 @@ type happening struct {
 // Tell returns the story of merged events, which are in the order of time.
 func Tell(events []history.Event, acknowledged []string) []Entry {
 	entries := []Entry{}
-	for _, b := range foldStorms(pair(happenings(events, acknowledged))) {
+	for _, b := range foldStorms(pair(withReasons(happenings(events, acknowledged)))) {
 		entries = append(entries, b.entry())
 	}
 	return entries

@@ -62,6 +62,25 @@ func TestACrashWithTenThousandPartitionsIsTwoSentences(t *testing.T) {
 		"900 warning: The controller fenced node 1 for 4 s.")
 }
 
+func TestAFencingIsToldOnceWithItsReason(t *testing.T) {
+	logged := func(second int64, reason string) history.Event {
+		e := ofNode(second, history.Unasked, 1)
+		e.Text = "fencing a broker (broker=2, reason=" + reason + ")"
+		return e
+	}
+	crash := ofNode(0, history.Crashed, 2)
+	crash.TookMs = 4000
+	tells(t, []history.Event{
+		crash, ofNode(4, history.Started, 2), ofNode(6, history.Fenced, 2), logged(6, "it has started again"), ofNode(7, history.Unfenced, 2),
+		logged(10, "no sign of life"), ofNode(10, history.Fenced, 2), ofNode(22, history.Unfenced, 2),
+		ofNode(30, history.Fenced, 1), ofNode(40, history.Fenced, 3),
+	},
+		"0 bad: Node 2 crashed, and stayed down for up to 4 s.",
+		"10 warning: The controller fenced node 2 for 12 s: no sign of life.",
+		"30 warning: The controller fenced node 1.",
+		"40 warning: The controller fenced node 3.")
+}
+
 func TestARollingRestartIsOneQuietSentence(t *testing.T) {
 	var events []history.Event
 	for node := range int32(3) {
@@ -71,6 +90,14 @@ func TestARollingRestartIsOneQuietSentence(t *testing.T) {
 		events = append(events, asked, ofNode(at+1, history.Stopped, node), ofNode(at+6, history.Started, node), ofNode(at+7, history.Unfenced, node))
 	}
 	tells(t, events, "1 note: Nodes 0, 1 and 2 stopped (3 times in 2 min), and stayed down for up to 5 s.")
+}
+
+func TestANodeIsNotDownWhileItRunsAnEarlierRelease(t *testing.T) {
+	asked := ofNode(9000, history.Fenced, 1)
+	asked.Text = "it stops"
+	tells(t, []history.Event{
+		ofNode(0, history.Stopped, 1), ofNode(5, history.Unfenced, 1), asked, ofNode(9005, history.Started, 1), ofNode(9006, history.Unfenced, 1),
+	}, "0 note: Node 1 stopped, and stayed down for 5 s.", "9000 note: The controller fenced node 1 for 6 s: it stops.", "9005 note: Node 1 started.")
 }
 
 func TestTheStormOfOneGroupIsNotHiddenAmongAThousandOthers(t *testing.T) {
