@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -43,7 +44,7 @@ func TestABadNightIsToldInOrderWithItsCosts(t *testing.T) {
 		"log.retention.check.interval.ms=500", "log.initial.task.delay.ms=0",
 	}})}
 	n.evening()
-	n.play(n.crash, `^Node 3 crashed, and stayed down for \d`)
+	n.play(n.crash, `^Node 3 crashed, and stayed down for (up to )?\d`)
 	n.play(n.storm, `^Group billing rebalanced \(\d+ times in .*\), which took \d.* a member of client flapper left`)
 	n.play(n.poison, `^Group shipping got stuck at offset 42 of orders/0 for \d.*, with 5 attempts and \d+ records waiting`)
 	n.play(n.shortenRetention, `^The settings of topic clicks changed: retention.ms from the default to 1000`, `deleted up to 500 records .* of clicks/0`)
@@ -52,6 +53,7 @@ func TestABadNightIsToldInOrderWithItsCosts(t *testing.T) {
 
 	t.Log(n.until(0, "history", "NOT ACKNOWLEDGED"))
 	n.toldInOrder()
+	n.comparedWithTheEvening()
 	if text := n.until(0, "history --group shipping", "got stuck"); strings.Contains(text, "billing") || strings.Contains(text, "payments") {
 		t.Errorf("the history of a group tells of others:\n%s", text)
 	}
@@ -196,6 +198,22 @@ func (n *night) toldInOrder() {
 		}
 		rest = rest[i+1:]
 	}
+}
+
+// comparedWithTheEvening has no snapshot from before the night.
+func (n *night) comparedWithTheEvening() {
+	var after string
+	testkit.Await(n.t, "a whole snapshot", func(context.Context) error {
+		after = filepath.Join(n.t.TempDir(), "after")
+		_, err := n.try(n.t.Context(), 0, "evidence take "+after, "")
+		return err
+	})
+	command := fmt.Sprintf("evidence diff --since @%d %s", n.played[0].from.UnixMilli(), after)
+	out, err := n.try(n.t.Context(), 2, command, `(?s)payments/0: CUT 20: .* has lost offsets 100 to 119.*clicks: retention.ms \d+ -> 1000 is WEAKER`)
+	if err != nil {
+		n.t.Error(err)
+	}
+	n.t.Log(out)
 }
 
 func (n *night) lookAtTheCharts(tab *tab) {

@@ -2,22 +2,27 @@ package evidence
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
+	"github.com/tidemark-io/tidemark/internal/text/moment"
 )
 
 func diffCommand(a *app.App) *cobra.Command {
-	return &cobra.Command{
+	var since string
+	cmd := &cobra.Command{
 		Use:   "diff BEFORE AFTER",
 		Short: "Check a recovery, from the cluster id down to the effects",
 		Long: "Compares two snapshots of \"tidemark evidence take\", such as one from an outage and one after the recovery. It prints\n" +
 			"all ten checks, also those that pass. It needs no cluster. A recovery is complete if nothing was lost in between,\n" +
-			"all nodes and replicas are back, no group needs attention, and no setting protects less than before.\n\n" +
+			"all nodes and replicas are back, no group needs attention, and no setting protects less than before.\n" +
+			"If nobody has taken BEFORE, name a time with --since instead. The history in AFTER then tells what has changed.\n\n" +
 			"  CUT n         the log of the new leader lacks n records that were committed\n" +
 			"  BEYOND-END n  a group has committed n offsets more than the log has, and would skip the next n records\n" +
 			"  SET BACK n    a committed offset or a done offset is n lower than before\n" +
@@ -31,10 +36,20 @@ func diffCommand(a *app.App) *cobra.Command {
 			"  oldest unfinished record: its age before and after, if one of them is ten seconds or more\n" +
 			"  ?             a value is missing, so the check is undecided\n\n" +
 			"The exit code is 2 if something was lost or does not work. Otherwise it is 3 if a check is undecided.",
-		Example: "  tidemark evidence diff before after",
-		Args:    cobra.ExactArgs(2),
-		RunE:    func(_ *cobra.Command, args []string) error { return diff(a, args[0], args[1]) },
+		Example: "  tidemark evidence diff before after\n  tidemark evidence diff --since 3h after",
+		Args:    cobra.RangeArgs(1, 2),
+		RunE: func(_ *cobra.Command, args []string) error {
+			switch {
+			case since != "" && len(args) == 1:
+				return diffSince(a, since, args[0])
+			case since == "" && len(args) == 2:
+				return diff(a, args[0], args[1])
+			}
+			return app.Usage("name either two snapshots, or one and a time with --since")
+		},
 	}
+	cmd.Flags().StringVar(&since, "since", "", "compare with this `time`, in place of BEFORE: "+moment.Forms)
+	return cmd
 }
 
 func diff(a *app.App, before, after string) error {
@@ -48,7 +63,35 @@ func diff(a *app.App, before, after string) error {
 	if both[1].Manifest.ToMs < both[0].Manifest.FromMs { // everything written in between would seem lost
 		return app.Usage("the first evidence, %q, is newer than the second, %q", before, after).Fix("name the older evidence first")
 	}
-	compared := evidence.Compare(both[0], both[1])
+	return report(a, both[0].Manifest, both[1].Manifest, evidence.Compare(both[0], both[1]))
+}
+
+func diffSince(a *app.App, since, dir string) error {
+	now := time.Now()
+	at, err := moment.Parse(since, now)
+	if err != nil {
+		return app.Usage("--since: %w", err)
+	}
+	after, err := evidence.Load(dir)
+	if err != nil {
+		return app.Failed("%w", err).Fix("name a directory that \"tidemark evidence take\" has written")
+	}
+	atMs := at.UnixMilli()
+	if atMs > after.Manifest.FromMs {
+		return app.Usage("--since means %s, and %q was taken before that", moment.Describe(at, now), dir).Fix("name a time before the outage")
+	}
+	compared, err := evidence.CompareSince(atMs, after)
+	switch {
+	case errors.Is(err, evidence.ErrNoHistory):
+		return app.Failed("%s: %w", dir, err).Fix("take it again; for Apache Kafka with the --history-dir of a running exporter or console")
+	case err != nil:
+		return app.Failed("%s: %w", dir, err).Fix("give --since that time, or a later one")
+	}
+	before := evidence.Manifest{Format: evidence.Format, Cluster: after.Manifest.Cluster, FromMs: atMs, ToMs: atMs, Missing: []evidence.Missing{}}
+	return report(a, before, after.Manifest, compared)
+}
+
+func report(a *app.App, before, after evidence.Manifest, compared cover.Reading[[]evidence.Check]) error {
 	checks, _ := cover.Seen(compared)
 	v := evidence.Judge(compared)
 	judged := app.JudgedBy(v)
@@ -56,7 +99,7 @@ func diff(a *app.App, before, after string) error {
 	return a.End(app.Ending{
 		Verdict: v, Finding: finding, Fix: fix,
 		JSON: map[string]any{
-			"before": both[0].Manifest, "after": both[1].Manifest, "checks": checks, "cut": evidence.Cut(checks), "outcome": judged.Outcome, "gaps": judged.Gaps,
+			"before": before, "after": after, "checks": checks, "cut": evidence.Cut(checks), "outcome": judged.Outcome, "gaps": judged.Gaps,
 		},
 		Text: func() {
 			for i := range checks {

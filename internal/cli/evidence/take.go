@@ -19,6 +19,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
+	"github.com/tidemark-io/tidemark/internal/ops/past"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
@@ -34,6 +35,7 @@ type options struct {
 	lines.Flags
 	sent           []string
 	sentQuery, why string
+	historyDir     string
 	topics, groups []string
 }
 
@@ -43,10 +45,10 @@ func takeCommand(a *app.App) *cobra.Command {
 		Use:   "take DIR",
 		Short: "Save the state of the cluster in a new directory",
 		Long: "Saves a snapshot of the cluster's state: the KRaft quorum, the partitions (leader, leader epoch, ISR, ELR and all\n" +
-			"offsets), groups, producers and settings. It also copies the ledgers that you name, which are an application's lists\n" +
-			"of what it has sent or processed. Do this first in an outage, because leaders, log end offsets and producers soon\n" +
-			"change. It only reads, and the files contain no keys or values of records. If old records wait for a running group,\n" +
-			"it then watches that group for ten seconds.\n\n" +
+			"offsets), groups, producers, settings and a week of its history. It also copies the ledgers that you name, which are an\n" +
+			"application's lists of what it has sent or processed. Do this first in an outage, because leaders, log end offsets and\n" +
+			"producers soon change. It only reads, and the files contain no keys or values of records. If old records wait for a\n" +
+			"running group, it then watches that group for ten seconds.\n\n" +
 			"The exit code is 0, or 3 if something could not be read; manifest.json lists it.",
 		Example: "  tidemark evidence take before --why \"broker 2 lost power\"\n" +
 			"  tidemark evidence take before --sent sends.ndjson --effects sqlite:billing.db --group billing",
@@ -61,6 +63,7 @@ func takeCommand(a *app.App) *cobra.Command {
 	f.StringVar(&o.why, "why", "", "the reason for the snapshot, which is saved with it")
 	f.StringSliceVar(&o.topics, "topic", nil, "only these topics")
 	f.StringSliceVar(&o.groups, "group", nil, "only these groups")
+	f.StringVar(&o.historyDir, "history-dir", "", "copy the history that an exporter or a console has recorded in this `directory`")
 	return cmd
 }
 
@@ -93,6 +96,7 @@ func take(ctx context.Context, a *app.App, dir string, o options) error {
 	if err != nil {
 		return app.Explain(err, "", "read the cluster")
 	}
+	o.recall(ctx, e, from, a.Timeout)
 	sum, err := evidence.Save(ctx, dir, e, ledgers)
 	if err != nil {
 		return app.Failed("save the evidence in %s: %w", dir, err).Fix("take it again in a new directory, on a disk that has space")
@@ -108,6 +112,17 @@ func take(ctx context.Context, a *app.App, dir string, o options) error {
 		return open.Fix("see \"missing\" in %s; the rest is saved", filepath.Join(dir, evidence.ManifestFile))
 	}
 	return err
+}
+
+// recall adds the history last, because that does not change while the rest is read.
+func (o *options) recall(ctx context.Context, e *evidence.Evidence, r *cluster.Reader, timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	from := past.Nodes(r)
+	if o.historyDir != "" {
+		from = past.Dir(o.historyDir)
+	}
+	e.Recall(ctx, from)
 }
 
 // ledgers opens the ledgers to copy, by the names of their files.

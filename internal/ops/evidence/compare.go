@@ -80,7 +80,10 @@ func Cut(checks []Check) int64 {
 // The result of a check is reliable only if those before it have passed. Each open note is a gap.
 func Compare(before, after *Evidence) cover.Reading[[]Check] {
 	c := comparison{before, after}
-	checks := []Check{c.cluster(), c.nodes(), c.quorum(), c.assignment(), c.epochs(), c.inSync(), c.logs(), c.commits(), c.effects(), c.settings()}
+	return withGaps([]Check{c.cluster(), c.nodes(), c.quorum(), c.assignment(), c.epochs(), c.inSync(), c.logs(), c.commits(), c.effects(), c.settings()})
+}
+
+func withGaps(checks []Check) cover.Reading[[]Check] {
 	var gaps cover.Gaps
 	for _, k := range checks {
 		for _, n := range k.Notes {

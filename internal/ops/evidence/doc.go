@@ -9,6 +9,8 @@
 // which a recovery is checked. It also judges the second by itself: a broker that was down
 // both times is no difference, and the recovery is not complete.
 //
+// An evidence also keeps the cluster's history. With that, CompareSince needs no earlier one.
+//
 // Records that a new leader does not have can be counted exactly on any Kafka. A log knows
 // where each leader epoch ends, and package epochlog finds from that where two logs part.
 //

@@ -25,6 +25,8 @@ type Evidence struct {
 	Partitions []Partition
 	Groups     []survey.View
 	Producers  []Producer
+	// History is nil if the cluster keeps none, or nobody has asked for it.
+	History *History
 }
 
 // Format is the version of the files. Load refuses others.

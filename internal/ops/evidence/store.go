@@ -32,6 +32,7 @@ const (
 	partitionsFile = "partitions.ndjson"
 	groupsFile     = "groups.ndjson"
 	producersFile  = "producers.ndjson"
+	historyFile    = "history.ndjson"
 	// SentFile and EffectsFile are copies of the ledgers.
 	SentFile    = "sent.ndjson"
 	EffectsFile = "effects.ndjson"
@@ -65,6 +66,9 @@ func Save(ctx context.Context, dir string, e *Evidence, ledgers map[string][]*so
 	s.file(partitionsFile, lines(e.Partitions))
 	s.file(groupsFile, lines(e.Groups))
 	s.file(producersFile, lines(e.Producers))
+	if e.History != nil {
+		s.file(historyFile, lines([]*History{e.History}))
+	}
 	for _, name := range []string{SentFile, EffectsFile} {
 		if sources := ledgers[name]; len(sources) > 0 {
 			var failed error // it does not concern the file
@@ -169,9 +173,9 @@ func Load(dir string) (*Evidence, error) {
 	if e.Manifest.Format != Format {
 		return nil, fmt.Errorf("%s has format %d, and this program reads %d", dir, e.Manifest.Format, Format)
 	}
-	for _, name := range []string{clusterFile, topicsFile, partitionsFile, groupsFile, producersFile, SentFile, EffectsFile} {
+	for _, name := range []string{clusterFile, topicsFile, partitionsFile, groupsFile, producersFile, historyFile, SentFile, EffectsFile} {
 		want, listed := e.Manifest.Files[name]
-		if !listed && isLedger(name) {
+		if !listed && isOptional(name) {
 			continue
 		}
 		if err := e.load(filepath.Join(dir, name), name, want); err != nil {
@@ -182,7 +186,9 @@ func Load(dir string) (*Evidence, error) {
 	return &e, nil
 }
 
-func isLedger(name string) bool { return name == SentFile || name == EffectsFile }
+func isOptional(name string) bool {
+	return name == historyFile || name == SentFile || name == EffectsFile
+}
 
 // load checks the hash of a file, and reads it. Its errors name the file.
 func (e *Evidence) load(path, name, want string) error {
@@ -235,6 +241,11 @@ func (e *Evidence) decode(path, name string, content io.Reader) (err error) {
 		e.Groups, err = list[survey.View](path, content)
 	case producersFile:
 		e.Producers, err = list[Producer](path, content)
+	case historyFile:
+		var one []*History
+		if one, err = list[*History](path, content); len(one) > 0 {
+			e.History = one[0]
+		}
 	}
 	return err
 }

@@ -92,7 +92,7 @@ func send(ctx context.Context, broker cluster.BrokerConn, req *kmsg.DescribeClus
 func askAll[A any](ctx context.Context, r *cluster.Reader, q cluster.NodeQuestion[A]) ([]A, cover.Gaps, error) {
 	var notKept atomic.Bool
 	ask := q.Ask
-	q.What = historyOf
+	q.What = HistoryOf
 	q.Ask = func(ctx context.Context, broker cluster.BrokerConn, node int32) (A, error) {
 		a, err := ask(ctx, broker, node)
 		if errors.Is(err, ErrNotKept) {

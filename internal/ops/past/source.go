@@ -36,11 +36,18 @@ const Recorder = -1
 // Total adds series up, such as those of one group in all its topics.
 func Total(list []series.Series) series.Series { return series.Series{Points: series.Total(list, 0)} }
 
-func historyOf(node int32) string {
+// HistoryOf names the history of a node, or of the Recorder.
+func HistoryOf(node int32) string {
 	if node == Recorder {
 		return "the recorded history"
 	}
 	return fmt.Sprintf("the history of node %d", node)
+}
+
+// GapIn describes a gap in the history of a node.
+func GapIn(node int32, g history.Gap) cover.Gap {
+	what := fmt.Sprintf("%s (%s) from %s to %s", HistoryOf(node), g.Of, clock(g.FromMs), clock(g.ToMs))
+	return cover.Gap{Cause: cover.Removed, What: what, Why: g.Why}
 }
 
 func mergeEvents(answers []history.Answer, gaps cover.Gaps) cover.Reading[Events] {
@@ -52,8 +59,7 @@ func mergeEvents(answers []history.Answer, gaps cover.Gaps) cover.Reading[Events
 		all.Nodes = append(all.Nodes, a)
 		restricted = restricted || a.Restricted
 		for _, g := range a.Gaps {
-			what := fmt.Sprintf("%s (%s) from %s to %s", historyOf(a.Node), g.Of, clock(g.FromMs), clock(g.ToMs))
-			gaps = append(gaps, cover.Gap{Cause: cover.Removed, What: what, Why: g.Why})
+			gaps = append(gaps, GapIn(a.Node, g))
 		}
 	}
 	if restricted {
@@ -70,7 +76,7 @@ func mergeSeries(answers []series.Answer, stepMs int64, gaps cover.Gaps) cover.R
 	for _, a := range answers {
 		denied = denied || a.Denied
 		if a.Problem != "" {
-			gaps = append(gaps, cover.Gap{Cause: cover.NotRead, What: "some series in " + historyOf(a.Node), Why: a.Problem})
+			gaps = append(gaps, cover.Gap{Cause: cover.NotRead, What: "some series in " + HistoryOf(a.Node), Why: a.Problem})
 		}
 	}
 	if denied {

@@ -64,7 +64,7 @@ func TestEventsAreTheDifferencesOfWhatWasRead(t *testing.T) {
 		{"a failover", func() { w.brokers, w.leader, w.epoch = []int32{2}, 2, 1 }, "fenced 0 0, leaders_changed 2 0"},
 		{"a late broker answers", func() { w.leader, w.epoch, w.end = 1, 0, 110 }, ""},
 		{"the broker returns", func() { w.brokers, w.leader, w.epoch, w.end = []int32{1, 2}, 2, 1, 120 }, "unfenced 0 0, isr_grew 2 0"},
-		{"an unclean election", func() { w.leader, w.epoch, w.end = 1, 2, 100 }, "leaders_changed 2 0, records_deleted 2 40"},
+		{"an unclean election", func() { w.leader, w.epoch, w.end = 1, 2, 100 }, "leaders_changed 2 0, lost 2 40"},
 		{"a shorter retention", func() { w.retention = "1" }, "settings_changed 0 0"},
 		{"it acts", func() { w.start = 60 }, "records_deleted 2 100"},
 		{"the member leaves", func() { w.member = "" }, "rebalanced 0 0"},

@@ -16,7 +16,6 @@ const (
 	retentionActsMs = 11 * 60_000
 
 	afterRetention = "after a change of the retention"
-	endFell        = "they were committed, and the new leader lacks them, as after an unclean election"
 )
 
 type knownTopic struct {
@@ -53,6 +52,7 @@ func (k *knownTopic) advanceState(old *cluster.Partition, p cluster.Partition, c
 	state := &history.State{Leader: p.Leader, FormerLeader: old.Leader, LeaderEpoch: p.LeaderEpoch, ISR: p.ISR, FormerISR: old.ISR}
 	if !slices.Equal(old.Replicas, p.Replicas) {
 		state.Replicas = p.Replicas
+		state.FormerReplicas = old.Replicas
 	}
 	var kind history.Kind
 	switch {
@@ -79,15 +79,15 @@ func (k *knownTopic) advanceLog(partition int32, now *reading, c *changes) {
 		return
 	}
 	k.logs[partition] = bounds{start.Offset, end.Offset, end.LeaderEpoch}
-	deleted := func(why string, from, to int64) {
-		c.addTo(history.RecordsDeleted, why, topicOf(&k.Topic, history.Partition{Index: partition, Offsets: &history.Offsets{From: from, To: to}}))
+	removed := func(kind history.Kind, why string, from, to int64) {
+		c.addTo(kind, why, topicOf(&k.Topic, history.Partition{Index: partition, Offsets: &history.Offsets{From: from, To: to}}))
 	}
 	// After a clean election, a leader names no end until it has reached that of its predecessor (KIP-207).
 	if seen && end.LeaderEpoch > old.leaderEpoch && end.Offset < old.end {
-		deleted(endFell, end.Offset, old.end)
+		removed(history.Lost, history.AfterUncleanElection, end.Offset, old.end)
 	}
 	if seen && start.Offset > old.start && c.atMs-k.retentionMs < retentionActsMs {
-		deleted(afterRetention, old.start, start.Offset)
+		removed(history.RecordsDeleted, afterRetention, old.start, start.Offset)
 	}
 }
 
