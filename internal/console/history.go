@@ -23,6 +23,8 @@ const (
 	refreshHistory = 15 * time.Second
 	// maxEntries is how many entries a page lists.
 	maxEntries = 300
+	// shortestGlance is the least time that the chart of a glance shows.
+	shortestGlance = 2 * time.Minute
 	// zoomMargin is shown before and after an entry whose time was clicked.
 	zoomMargin = 5 * time.Minute
 )
@@ -89,7 +91,19 @@ type glance struct {
 // glanceAt is about a group, or with "" about the cluster. The page behind its link says what could not be read.
 func (v *viewer) glanceAt(r *http.Request, group string) glance {
 	d, _ := v.readHistory(v.glances, historyForm{Group: group, Since: "1h"}, zoneOf(r))
-	return glance{d.Charts[:min(len(d.Charts), 1)], link("/history", "group", group)}
+	g := glance{Link: link("/history", "group", group)}
+	if d.Story != nil {
+		g.Charts = d.charts(startOfGlance(d.Story).In(zoneOf(r)))[:1]
+	}
+	return g
+}
+
+// startOfGlance spares a young cluster a chart that is nearly empty.
+func startOfGlance(s *story.Story) time.Time {
+	if len(s.Points) == 0 {
+		return s.Since
+	}
+	return time.UnixMilli(min(s.Points[0].FromMs, s.Until.Add(-shortestGlance).UnixMilli()))
 }
 
 func (v *viewer) readHistory(in *jobs, form historyForm, zone *time.Location) (historyPage, error) {
@@ -114,7 +128,7 @@ func (v *viewer) readHistory(in *jobs, form historyForm, zone *time.Location) (h
 	d.Entries = gravest(s.Entries)
 	d.Omitted = len(s.Entries) - len(d.Entries)
 	d.Summary = s.Summary(zone)
-	d.Charts = d.charts(zone)
+	d.Charts = d.charts(s.Since.In(zone))
 	return d, nil
 }
 

@@ -7,8 +7,9 @@ import (
 	"github.com/tidemark-io/tidemark/internal/extension/series"
 )
 
-// charts returns the most telling first.
-func (d *historyPage) charts(zone *time.Location) []chart.Chart {
+// charts returns the most telling first. They begin at from, and are in its zone.
+func (d *historyPage) charts(from time.Time) []chart.Chart {
+	zone := from.Location()
 	var events []chart.Event
 	for _, e := range d.Entries {
 		events = append(events, chart.Event{
@@ -17,7 +18,7 @@ func (d *historyPage) charts(zone *time.Location) []chart.Chart {
 		})
 	}
 	draw := func(title string, lines ...chart.Line) chart.Chart {
-		return chart.New(title, d.Story.Since.In(zone), d.Story.Until, lines, events)
+		return chart.New(title, from, d.Story.Until, lines, events)
 	}
 	points := d.Story.Points
 	produced := rateLine("produced", points, func(p series.Point) int64 { return p.In })

@@ -7,11 +7,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/extension/history"
 	"github.com/tidemark-io/tidemark/internal/extension/series"
+	"github.com/tidemark-io/tidemark/internal/ops/story"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
@@ -92,4 +94,15 @@ func TestTheHistoryHasAxesInTheVisitorsZone(t *testing.T) {
 	has(t, root.get(night), http.StatusOK, "UTC+00:00", ">22:30<")
 	has(t, root.get("/history?since=soon"), http.StatusBadRequest, "is not a time")
 	has(t, root.get("/history?since=1h&until=2h"), http.StatusBadRequest, "would begin at")
+}
+
+func TestTheChartOfAYoungClusterBeginsWithItsFirstPoint(t *testing.T) {
+	now := time.UnixMilli(lastNightMs)
+	s := story.Story{Question: story.Question{Since: now.Add(-time.Hour), Until: now}}
+	for age, want := range map[time.Duration]time.Duration{time.Second: shortestGlance, 9 * time.Minute: 9 * time.Minute} {
+		s.Points = []series.Point{{FromMs: now.Add(-age).UnixMilli(), ToMs: lastNightMs}}
+		if got := now.Sub(startOfGlance(&s)); got != want {
+			t.Errorf("after %v it shows %v", age, got)
+		}
+	}
 }

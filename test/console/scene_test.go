@@ -75,7 +75,12 @@ func (s *scene) orders(first, n int) {
 // tells whether to commit them.
 func (s *scene) reader(group string, work func(n int) bool) {
 	s.t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(s.bootstrap), kgo.ClientID(group+"-1"), kgo.ConsumerGroup(group), kgo.ConsumeTopics("orders"),
+	s.member(group, group+"-1", work)
+}
+
+func (s *scene) member(group, client string, work func(n int) bool) {
+	s.t.Helper()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(s.bootstrap), kgo.ClientID(client), kgo.ConsumerGroup(group), kgo.ConsumeTopics("orders"),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.DisableAutoCommit(), kgo.FetchMaxWait(200*time.Millisecond))
 	if err != nil {
 		s.t.Fatal(err)

@@ -60,6 +60,18 @@ func (s *scene) shopSchemas(registry string) {
 	}
 }
 
+// catchUp gives the history of billing some events: a fast member joins, and a setting changes.
+func (s *scene) catchUp() {
+	s.t.Helper()
+	s.member("billing", "billing-2", func(int) bool { return true })
+	time.Sleep(*settle / 4)
+	shorter := []kadm.AlterConfig{{Name: "retention.ms", Value: new("3600000")}}
+	if _, err := kadm.NewClient(s.cl).AlterTopicConfigs(s.t.Context(), shorter, "orders"); err != nil {
+		s.t.Fatal(err)
+	}
+	time.Sleep(*settle / 4)
+}
+
 // keep saves a picture of the whole page in a test other than TestPictures, if -pictures and -all ask for that.
 func (t *tab) keep(suffix string) {
 	if *pictures != "" && *all {
@@ -78,12 +90,14 @@ func openPictures(t *testing.T) {
 	s.traffic(4000)
 	s.commit("reports", 120)
 	s.quarantine("payment provider: 503 Service Unavailable")
-	docs, err := os.ReadFile(filepath.Join(testkit.Root(), "docs", "start", "console.md"))
-	reference, err2 := os.ReadFile(filepath.Join(testkit.Root(), "docs", "reference", "console.md"))
-	if err != nil || err2 != nil {
-		t.Fatal(err, err2)
+	var docs []byte
+	for _, name := range []string{"start/console.md", "reference/console.md", "operations/history.md"} {
+		page, err := os.ReadFile(filepath.Join(testkit.Root(), "docs", name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		docs = append(docs, page...)
 	}
-	docs = append(docs, reference...)
 	b := startBrowser(t)
 	tab := b.open(startNamed(t, server.Bootstrap(), server.Bootstrap(), "--schema-registry", registry) + "/c/prod")
 	tab.visit("/", "records produced per second")
@@ -123,10 +137,15 @@ func openPictures(t *testing.T) {
 		{"delete", "/topic?name=orders&tab=change", "Delete the topic", 1280, 680, "light"},
 		{"cluster", "/cluster", "quorum", 1280, 900, "light"},
 		{"cluster-wide", "/cluster", "quorum", 1920, 1000, "dark"},
+		{"history", "/history?group=billing&since=3m", "rebalanced", 1280, 940, "light"},
+		{"history-phone", "/history?group=billing&since=3m", "rebalanced", 390, 844, "dark"},
 	} {
 		file := "console-" + p.name + ".png"
 		if !*all && !strings.Contains(string(docs), file) {
 			continue
+		}
+		if p.name == "history" {
+			s.catchUp()
 		}
 		tab.scheme(p.scheme)
 		tab.size(p.width, p.height)

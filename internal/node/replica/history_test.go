@@ -39,7 +39,7 @@ func TestAnEpochThatTheLeaderHasCompactedAwayIsNoLoss(t *testing.T) {
 			l := newFakeLeader(t, vfs.NewMem(), func(o *Options) { o.Logger = slog.New(told) })
 			l.cfg["t"] = topic
 			l.apply(&recordschema.PartitionRecord{
-				TopicID: topicID(1), Replicas: []int32{self, 2}, ISR: []int32{self, 2}, Leader: 2, LeaderEpoch: 3,
+				TopicID: topicID(1), Replicas: []int32{self, 2}, ISR: []int32{self, 2}, Leader: 2, LeaderEpoch: 3, CleanEpochs: 3,
 				Directories: []types.UUID{types.UnassignedDir, types.UnassignedDir},
 			})
 			l.next().answer(l.records(0))
