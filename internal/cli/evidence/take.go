@@ -97,6 +97,9 @@ func take(ctx context.Context, a *app.App, dir string, o options) error {
 		return app.Explain(err, "", "read the cluster")
 	}
 	o.recall(ctx, e, from, a.Timeout)
+	if h := e.History; o.historyDir != "" && len(h.Unseen) > 0 {
+		a.Note("warning: --history-dir is not copied: %v", h.Unseen)
+	}
 	sum, err := evidence.Save(ctx, dir, e, ledgers)
 	if err != nil {
 		return app.Failed("save the evidence in %s: %w", dir, err).Fix("take it again in a new directory, on a disk that has space")
