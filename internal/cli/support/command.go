@@ -18,7 +18,7 @@ import (
 
 const help = `Writes a .tar.gz with versions, settings, the KRaft quorum, partitions, disks and groups of any Kafka cluster, and
 with the metrics and profiles of Tidemark's nodes. It works while nodes are down: bundle.json in the archive lists
-what is missing, and why. The exit code is 0 if an archive was written.
+what is missing, and why. The exit code is 0 if an archive was written. With - as FILE it goes to standard output.
 
 It has no records, passwords, keys or tokens, no ACLs, and not the servers' logs. It has the names of hosts,
 topics, groups, clients and super users.
@@ -68,8 +68,8 @@ func run(ctx context.Context, a *app.App, version string, args []string, o optio
 	if len(args) > 0 {
 		path = args[0]
 	}
-	if _, err := os.Lstat(path); err == nil {
-		return app.Refused("%s exists", path).Fix("name another file")
+	if err := checkTarget(a, path); err != nil {
+		return err
 	}
 	if o.cpuProfile != 0 && (o.cpuProfile < time.Second || o.cpuProfile > maxCPUProfile) {
 		return app.Usage("--cpu-profile is %v; it can be 1s to 1m, or 0", o.cpuProfile)
@@ -85,7 +85,7 @@ func run(ctx context.Context, a *app.App, version string, args []string, o optio
 	c := b.contents(version, now)
 	archive, err := b.archive(name, c)
 	if err == nil {
-		err = durable.WriteFile(path, archive, 0o600)
+		err = write(a, path, archive)
 	}
 	if err != nil {
 		return app.Failed("write %s: %w", path, err)
@@ -96,11 +96,40 @@ func run(ctx context.Context, a *app.App, version string, args []string, o optio
 			contents
 		}{path, c})
 	}
-	a.Printf("wrote %s: %s, %s\n", path, words.Of(len(c.Files), "file"), words.Bytes(int64(len(archive))))
+	if path != standardOutput {
+		a.Printf("wrote %s: %s, %s\n", path, words.Of(len(c.Files), "file"), words.Bytes(int64(len(archive))))
+	}
 	if len(c.Missing) > 0 {
 		a.Note("note: it lacks %s, which its bundle.json lists; the first is %s", words.Of(len(c.Missing), "thing"), c.Missing[0])
 	}
 	return nil
+}
+
+// standardOutput is the FILE that lets a bundle leave a container without tar.
+const standardOutput = "-"
+
+func checkTarget(a *app.App, path string) error {
+	if path != standardOutput {
+		if _, err := os.Lstat(path); err == nil {
+			return app.Refused("%s exists", path).Fix("name another file")
+		}
+		return nil
+	}
+	switch {
+	case a.JSON():
+		return app.Usage("standard output cannot have both the archive and JSON").Fix("leave out --format json; the archive has bundle.json")
+	case a.Terminal:
+		return app.Usage("standard output is a terminal, which would spoil the archive").Fix("redirect it, and leave -t out of kubectl exec or docker exec")
+	}
+	return nil
+}
+
+func write(a *app.App, path string, archive []byte) error {
+	if path != standardOutput {
+		return durable.WriteFile(path, archive, 0o600)
+	}
+	_, err := a.Out.Write(archive)
+	return err
 }
 
 // collect reads all that it can get. It fails if that is nothing.

@@ -176,3 +176,23 @@ func TestWhatANodeSendsIsLimited(t *testing.T) {
 		t.Errorf("%d logins were tried, want 1:\n%s", logins.Load(), files["bundle.json"])
 	}
 }
+
+func TestABundleOnStandardOutputIsOnlyTheArchive(t *testing.T) {
+	t.Chdir(t.TempDir())
+	var out bytes.Buffer
+	a := &app.App{Out: &out, Err: io.Discard, Bootstrap: []string{fakeCluster(t)}, Timeout: time.Minute}
+	if err := run(t.Context(), a, "test", []string{"-"}, options{}); err != nil {
+		t.Fatal(err)
+	}
+	unpacked, err := gzip.NewReader(&out)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if archive, err := io.ReadAll(unpacked); err != nil || !bytes.Contains(archive, []byte("bundle.json")) {
+		t.Errorf("%d bytes: %v", len(archive), err)
+	}
+	a.Terminal = true
+	if err := run(t.Context(), a, "test", []string{"-"}, options{}); err == nil {
+		t.Error("the archive has gone to a terminal")
+	}
+}
