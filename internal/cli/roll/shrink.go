@@ -2,6 +2,10 @@ package roll
 
 import (
 	"context"
+	"errors"
+	"net"
+	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -12,29 +16,78 @@ import (
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
+// envLeavingHosts is no flag, because the chart may run an older release, which would refuse one.
+const envLeavingHosts = "TIDEMARK_LEAVING_HOSTS"
+
 // MayShrinkCommand returns "cluster may-shrink".
 func MayShrinkCommand(a *app.App) *cobra.Command {
+	// Before a first installation, the certificates that --command-config names may not exist yet.
+	var unprepared error
+	leaving := strings.Fields(os.Getenv(envLeavingHosts))
 	return &cobra.Command{
 		Use:   "may-shrink LAST-NODE",
 		Short: "Check that no node with a higher id has a replica or a vote",
 		Long: "Says whether the nodes with ids above LAST-NODE may be removed permanently, as happens when a StatefulSet is scaled\n" +
 			"down. It changes nothing. The Helm chart runs it before it removes pods.\n\n" +
-			"The exit code is 0 for yes, 2 for no, and 3 if the cluster could not be read.",
+			"The exit code is 0 for yes, 2 for no, and 3 if the cluster could not be read.\n\n" +
+			"The variable " + envLeavingHosts + " may list the host names of the nodes that would go, separated by spaces.\n" +
+			"If DNS has none of them, a cluster that cannot be read is a yes too, as before a first installation or a repair.",
 		Args: cobra.ExactArgs(1),
+		PersistentPreRun: func(cmd *cobra.Command, args []string) {
+			unprepared = cmd.Root().PersistentPreRunE(cmd, args)
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			last, err := parseNode(args[0])
 			if err != nil {
 				return err
 			}
-			return a.WithReader(cmd.Context(), func(ctx context.Context, from *cluster.Reader) error {
-				reading, err := roll.DutiesAbove(ctx, from, last)
-				if err != nil {
-					return app.From(err)
-				}
-				return endShrink(a, reading, last)
-			})
+			ctx, lookup := cmd.Context(), net.DefaultResolver.LookupHost
+			switch {
+			case unprepared == nil:
+				return mayShrink(ctx, a, last, leaving, lookup)
+			case noHostGoes(ctx, a, leaving, lookup):
+				return nil
+			}
+			return unprepared
 		},
 	}
+}
+
+type lookupHost func(ctx context.Context, host string) ([]string, error)
+
+func mayShrink(ctx context.Context, a *app.App, last int32, leaving []string, lookup lookupHost) error {
+	var reading cover.Reading[[]roll.Duty]
+	err := a.WithReader(ctx, func(ctx context.Context, from *cluster.Reader) (err error) {
+		if reading, err = roll.DutiesAbove(ctx, from, last); err != nil {
+			return app.From(err)
+		}
+		return nil
+	})
+	duties, gaps := cover.Seen(reading)
+	undecided := err != nil || len(duties) == 0 && len(gaps) > 0
+	if undecided && noHostGoes(ctx, a, leaving, lookup) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return endShrink(a, reading, last)
+}
+
+// noHostGoes is for a cluster that could not be read. It reports, and says, that DNS denies each of the hosts. A lookup
+// that fails denies nothing.
+func noHostGoes(ctx context.Context, a *app.App, hosts []string, lookup lookupHost) bool {
+	if len(hosts) == 0 {
+		return false
+	}
+	for _, host := range hosts {
+		_, err := lookup(ctx, host)
+		if answer, ok := errors.AsType[*net.DNSError](err); !ok || !answer.IsNotFound {
+			return false
+		}
+	}
+	a.Note("the cluster could not be read, but no host would go: DNS has none of %s", strings.Join(hosts, ", "))
+	return true
 }
 
 func endShrink(a *app.App, reading cover.Reading[[]roll.Duty], last int32) error {
