@@ -24,6 +24,7 @@ var unaskedActs = []struct{ act, lookAlike, allAtOnce string }{
 	{"Replaces its metadata log", "TestDamageBelowTheSnapshotCostsNothing", "noNodeMendsWhatAllLack"},
 	{"Writes `meta.properties` again", "TestNoMetaPropertiesAreWrittenForTheLogsOfAnotherNode", "noNodeMendsWhatAllLack"},
 	{"Distrusts an old copy of a disk", "TestOnlyACopyThatHasMissedARunIsDistrusted", "secondDisksAreOlder"},
+	{"Refuses to start open", "TestOnlyTheLossOfAllSecurityKeepsANodeFromStarting", "TestAllNodesRefuseToStartOpenAndComeBackSecured"},
 	{"Withholds its vote", "TestNewClusterBeginsWithAMajorityOnTheOperatorsWord", "TestVotersWithPartitionsFoundNoNewCluster"},
 	{"Starts again in its process", "TestOnlyAFileThatIsGoneFromASoundDiskStartsANodeAgain", "allNodesStartAgainForARemovedSegment"},
 	{"Removes a stray directory", "TestAReturningBrokerRemovesOnlyTheStraysThatAnotherReplicaHas", "allNodesSetASecondLogAsideAndRemoveIt"},

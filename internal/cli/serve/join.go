@@ -65,6 +65,7 @@ func JoinCommand(a *app.App, node Node) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			j.IDIsStored = j.Format.ClusterID == ""
 			if j.Format, err = completeFormat(j.Format, users, src, &cfg); err != nil {
 				return err
 			}

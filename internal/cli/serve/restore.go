@@ -37,7 +37,10 @@ environment, or a random one. Users keep the passwords that they had at the poin
 first user of a new "cluster init". The old settings will do too; their ` + FormatFile + ` then gets the new id.
 
 The new cluster begins with restore.hold=true, and deletes nothing until you unset that. The exit code is 2 if the node
-is restored, but damage in the bucket has cost records. See docs/operations/backup.md.`
+is restored, but damage in the bucket has cost records. See docs/operations/backup.md.
+
+--unattended is for a container that runs the command on all nodes at once, and before every start. It needs the new
+cluster's id. The other nodes wait for the plan, and a node that is restored already is left as it is.`
 
 // RestoreCommand returns the restore command of "tidemark backup".
 func RestoreCommand(a *app.App, node Restorer) *cobra.Command {
@@ -64,6 +67,9 @@ func RestoreCommand(a *app.App, node Restorer) *cobra.Command {
 			if err := r.chooseFormat(users); err != nil {
 				return err
 			}
+			if r.args.Unattended && r.args.Format.ClusterID == "" {
+				return app.Usage("--unattended needs the id of the new cluster").Fix("give all nodes the same --cluster-id")
+			}
 			return r.run(cmd.Context(), node)
 		},
 	}
@@ -76,6 +82,7 @@ func RestoreCommand(a *app.App, node Restorer) *cobra.Command {
 	f.Int32SliceVar(&r.args.Brokers, "brokers", nil, "`IDS` of all brokers of the new cluster; without it, a single node takes all, and a cluster has the brokers of the point")
 	f.StringVar(&r.args.Format.ClusterID, "cluster-id", "", "`ID` of the new cluster; the first controller prints it for the other nodes")
 	f.StringArrayVar(&users, "add-scram", nil, "a `USER` to add or to give a new password, as SCRAM-SHA-512=[name=N,password=P]; only on the first controller")
+	f.BoolVar(&r.args.Unattended, "unattended", false, "wait for the first controller, and do nothing on a node that is restored already")
 	app.BindYes(cmd, &r.yes, "restore, and accept what is lost")
 	_ = cmd.MarkFlagDirname("data-dir")
 	return cmd
@@ -116,6 +123,9 @@ func (r *restoreRun) run(ctx context.Context, node Restorer) error {
 	plan, err := node.Restore(ctx, r.cfg, r.args)
 	r.progress.end()
 	switch {
+	case errors.Is(err, config.ErrRestoredAlready):
+		r.a.Note("node %d is restored for cluster %s already; nothing was changed", r.cfg.NodeID, r.args.Format.ClusterID)
+		return nil
 	case r.declined != nil && r.a.JSON():
 		return errors.Join(r.a.Emit(restored{Restoration: plan}), r.declined)
 	case r.declined != nil:

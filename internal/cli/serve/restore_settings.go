@@ -86,7 +86,7 @@ func (r *restoreRun) rewriteFormatFile(path string, p config.Restoration) {
 	switch {
 	case r.formatFile.ClusterID == p.ClusterID:
 	case err != nil:
-		r.a.Note(`warning: %s still names cluster %s: %v. "tidemark cluster join" and "cluster format" for the restored node need `+
+		r.a.Note(`warning: %s still names cluster %s: %v. To replace a disk, "tidemark cluster join" and "cluster format" need `+
 			`one with only {"cluster_id": "%s"}`, path, r.formatFile.ClusterID, err, p.ClusterID)
 	case p.Founds:
 		r.a.Note(`note: before a "tidemark cluster add", write the new id into cluster_id of the cluster.json from "cluster init"`)

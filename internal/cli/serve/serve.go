@@ -40,7 +40,7 @@ const envConfig = config.EnvPrefix + "CONFIG"
 
 // Command returns the server command.
 func Command(a *app.App, node Node) *cobra.Command {
-	var check, healthcheck, kafkaReadyLines bool
+	var check, healthcheck, idle, kafkaReadyLines bool
 	var src config.ServerSources
 	cmd := &cobra.Command{
 		Use:   "server",
@@ -67,6 +67,11 @@ func Command(a *app.App, node Node) *cobra.Command {
 			if healthcheck {
 				return checkHealth(cmd, a, firstProcessArgs())
 			}
+			if idle {
+				a.Note("no server runs, and no directory is locked; this process only waits for its end")
+				<-cmd.Context().Done()
+				return nil
+			}
 			cfg, err := load(cmd, src)
 			if err != nil {
 				return err
@@ -89,8 +94,9 @@ func Command(a *app.App, node Node) *cobra.Command {
 	f.StringVar(&src.Flags.NodeID, "node-id", "", "`NUMBER` of this node in the cluster (default 1)")
 	f.BoolVar(&check, "check", false, "try the start without changing anything, print the directories and listeners, and exit")
 	f.BoolVar(&healthcheck, "healthcheck", false, "ask the running server whether it is ready, and exit; the image's HEALTHCHECK does that")
+	f.BoolVar(&idle, "idle", false, "only wait for a signal, which keeps a container without a shell running for commands on a stopped node")
 	f.BoolVar(&kafkaReadyLines, "kafka-ready-lines", false, "once the node serves, print the lines of Kafka's log for which Testcontainers and scripts wait")
-	cmd.MarkFlagsMutuallyExclusive("check", "healthcheck")
+	cmd.MarkFlagsMutuallyExclusive("check", "healthcheck", "idle")
 	_ = cmd.MarkFlagDirname("data-dir")
 	return cmd
 }

@@ -14,6 +14,8 @@ var ErrRefused = errors.New("refused")
 type Join struct {
 	// Format may have the id of the cluster, and the first users of a new one.
 	Format Format
+	// IDIsStored is set if that id is from a file or the environment, which a restore may have been unable to change.
+	IDIsStored bool
 	// Replace lets the node take the id of one that is gone for good.
 	Replace bool
 	// Waiting is told each new reason for waiting.

@@ -1,6 +1,9 @@
 package config
 
-import "time"
+import (
+	"errors"
+	"time"
+)
 
 // Restore holds the arguments of "tidemark backup restore".
 type Restore struct {
@@ -22,6 +25,9 @@ type Restore struct {
 	// Format may have the id of the new cluster, and users that take the place of those in the point. Without an id, or with
 	// that of Source, the first controller makes a new one.
 	Format Format
+	// Unattended is for a restore that runs before every start. It waits for the plan of the first controller, and ends with
+	// ErrRestoredAlready on a node that it has restored.
+	Unattended bool
 	// Confirm is shown the plan on the first controller, before anything changes. The restore ends with its error.
 	Confirm func(Restoration) error
 	// Progress, unless it is nil, is told how far a long step has come.
@@ -31,6 +37,9 @@ type Restore struct {
 	// Setback, unless it is nil, is told why the restore waits or repeats work. It is called from many goroutines.
 	Setback func(error)
 }
+
+// ErrRestoredAlready ends an unattended restore that has nothing to do.
+var ErrRestoredAlready = errors.New("the node is restored already")
 
 // Restoration is the plan of a restore. The first controller makes it, and the other nodes find it in the bucket.
 type Restoration struct {

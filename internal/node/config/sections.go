@@ -41,6 +41,7 @@ type Sections struct {
 	LogLevel                  string   // log.level
 	ProducerExpirationCheckMs int64    // producer.id.expiration.check.interval.ms
 	RegistryListener          string   // schema.registry.listener
+	AllowOpen                 bool     // security.allow.open
 	Transition                bool     // security.transition
 }
 

@@ -22,7 +22,10 @@ func (s *Server) openDirectories(context.Context) error {
 	}
 	s.fs.MakeRoom()
 	s.restoreMetaProperties()
-	return s.withDoubtOfContents(s.openContents(s.readContents()))
+	if err := s.openContents(s.readContents()); err != nil {
+		return s.withDoubtOfContents(err)
+	}
+	return s.checkStaysSecured() // in this step, because Check goes no further while the node runs
 }
 
 func (s *Server) openContents(found contents) error {

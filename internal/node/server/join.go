@@ -89,12 +89,13 @@ func (w waiting) Error() string { return string(w) }
 // disk that is not mounted looks like a new one.
 func (s *Server) joinAgain(args config.Join) (string, config.JoinOutcome, error) {
 	own, err := logdir.ReadMetaProperties(s.fs, s.cfg.MetadataDir)
+	outdated := args.IDIsStored && logdir.WasRestoredAs(s.fs, s.cfg.MetadataDir, own.ClusterID)
 	switch want := args.Format.ClusterID; {
 	case err != nil:
 		return "", "", err
 	case own.NodeID != s.cfg.NodeID:
 		return "", "", &logdir.MismatchError{Path: s.cfg.MetadataDir, What: "node", Have: fmt.Sprint(own.NodeID), Want: fmt.Sprint(s.cfg.NodeID)}
-	case want != "" && want != own.ClusterID:
+	case want != "" && want != own.ClusterID && !outdated:
 		return "", "", &logdir.MismatchError{Path: s.cfg.MetadataDir, What: "cluster", Have: own.ClusterID, Want: want}
 	}
 	for _, path := range s.directories() {

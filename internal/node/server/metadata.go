@@ -100,6 +100,7 @@ func (s *Server) followMetadata(context.Context) error {
 		publisher{"authorizer.mode", s.followMode()}, publisher{"ACLs", s.authorizer.OnMetadata}, publisher{"features", s.checkFeatures}, publisher{"credentials", s.followCredentials},
 		publisher{"transition", s.followTransition}, publisher{"logins of nodes", s.followNodeLogins}, publisher{"quotas", s.quotas.OnMetadata},
 		publisher{"overruled settings", s.warnOfOverruledSettings()}, publisher{"memory", s.chargePartitions},
+		publisher{"security", s.followSecurity},
 	}
 	s.memory.SetHolders(memory.Partitions, s.partitionHolders)
 	listeners := []quorum.Listener{s.loader}

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/backup/restore"
 	"github.com/tidemark-io/tidemark/internal/node/config"
@@ -24,6 +25,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // restoringFile is in the metadata directory from the first change of a restore to its last. It keeps the node from starting,
@@ -102,6 +104,9 @@ func (r *restorer) checkEmpty(context.Context) error {
 	}
 	r.repeats = slices.Contains(found.metadata.names, restoringFile)
 	r.continues = r.repeats && slices.Contains(found.metadata.names, continuableFile)
+	if r.args.Unattended && !r.repeats && logdir.WasRestoredAs(r.fs, r.cfg.MetadataDir, r.args.Format.ClusterID) {
+		return config.ErrRestoredAlready
+	}
 	isLeftOver := func(d dirContents) bool { return r.repeats && d.formatted }
 	if used, ok := found.find(func(d dirContents) bool { return (d.used || d.metadataLog) && !isLeftOver(d) }); ok {
 		return fmt.Errorf("%w: %s is not empty. A restore makes a new cluster, and overwrites nothing: "+
@@ -177,7 +182,7 @@ func (r *restorer) findPlan(ctx context.Context) (err error) {
 		}
 	}
 	if !r.founds || r.repeats {
-		err = r.plan.Load(ctx, r.founds || r.cfg.IsBroker)
+		err = r.loadPlan(ctx)
 		r.isStored = err == nil
 	}
 	switch {
@@ -191,6 +196,24 @@ func (r *restorer) findPlan(ctx context.Context) (err error) {
 		return err
 	}
 	return r.makePlan(ctx)
+}
+
+// planRetry is the time between two looks for the plan of the first controller.
+const planRetry = 2 * time.Second
+
+func (r *restorer) loadPlan(ctx context.Context) error {
+	for told := false; ; told = true {
+		err := r.plan.Load(ctx, r.founds || r.cfg.IsBroker)
+		if r.founds || !r.args.Unattended || !errors.Is(err, restore.ErrNoPlan) {
+			return err
+		}
+		if !told && r.args.Setback != nil {
+			r.args.Setback(fmt.Errorf("%w yet; the first controller makes it", err))
+		}
+		if err := wait.Sleep(ctx, planRetry); err != nil {
+			return err
+		}
+	}
 }
 
 func (r *restorer) makePlan(ctx context.Context) error {
@@ -250,6 +273,10 @@ func (r *restorer) fillOrBeginAgain(ctx context.Context) error {
 // fillDirectories leaves them as a clean stop does.
 func (r *restorer) fillDirectories(ctx context.Context) error {
 	return r.lockDirectories(r.directoryOptions(r.newID, false), func() error {
+		r.dirs.NoteRestored()
+		if err := r.saveAllCopies(); err != nil {
+			return err
+		}
 		hasLogs := r.cfg.IsBroker && slices.Contains(r.plan.Brokers, r.cfg.NodeID)
 		if hasLogs {
 			if err := r.writeLogs(ctx); err != nil {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
 	"github.com/tidemark-io/tidemark/internal/node/storage/noderecord"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
@@ -143,6 +144,31 @@ func (s *Set) NoteMetadataEnd(present func() int64) (offset int64) {
 		n.MetadataEnd = offset
 	})
 	return offset
+}
+
+// WasSecured reports whether the node was secured when it last registered.
+func (s *Set) WasSecured() bool { return s.record.get().Secured }
+
+// NoteSecured notes whether the node is secured. The next write of each copy has it.
+func (s *Set) NoteSecured(secured bool) {
+	s.record.change(func(n *noderecord.Node) {
+		if n.Secured && !secured {
+			n.Revision++ // or a copy that still says so would count
+		}
+		n.Secured = secured
+	})
+}
+
+// NoteRestored notes that a restore fills the directories. The next write of each copy has it.
+func (s *Set) NoteRestored() {
+	s.record.change(func(n *noderecord.Node) { n.Restored = true })
+}
+
+// WasRestoredAs reports whether the record in dir says that a restore has made it a directory of this cluster. It takes
+// no lock.
+func WasRestoredAs(fsys vfs.FS, dir, clusterID string) bool {
+	r, err := readRecord(fsys, dir)
+	return err == nil && r.Node.Restored && r.Node.ClusterID == clusterID
 }
 
 // AbsentPaths returns the last paths of the directories that the node has had, and that its settings no longer name.

@@ -48,12 +48,17 @@ func Merge(found []Found) Node {
 		if said.BrokerEpoch == n.BrokerEpoch && n.Registering.IsZero() {
 			n.Registering = said.Registering
 		}
+		n.Restored = n.Restored || said.Restored
 		if said.Revision == n.Revision {
+			n.Secured = n.Secured || said.Secured
 			n.MetadataEnd = max(n.MetadataEnd, said.MetadataEnd)
 			for _, d := range said.Directories {
 				n.Reached(d.ID, d.Generation)
 			}
 		}
+	}
+	if slices.ContainsFunc(found, func(f Found) bool { return f.Writer == OtherProgram }) { // it may have run open
+		n.Secured = false
 	}
 	return n
 }

@@ -38,6 +38,12 @@ func Encode(r Record) []byte {
 		}
 	}
 	b = fmt.Appendf(b, "broker-epoch %d\nregistering %s\nmetadata-end %d\n", n.BrokerEpoch, n.Registering, n.MetadataEnd)
+	if n.Secured {
+		b = append(b, "secured\n"...)
+	}
+	if n.Restored {
+		b = append(b, "restored\n"...)
+	}
 	b = fmt.Appendf(b, "contents %s %d\njournal %016x %016x\n", r.Directory, c.Generation, c.Journal[0], c.Journal[1])
 	if c.RunFrom > 0 {
 		b = fmt.Appendf(b, "run-from %d\n", c.RunFrom)
@@ -117,6 +123,10 @@ func (d *decoder) line() {
 		n.Registering = d.id()
 	case "metadata-end":
 		n.MetadataEnd = d.offset()
+	case "secured":
+		n.Secured = true
+	case "restored":
+		n.Restored = true
 	case "contents":
 		d.record.Directory = d.id()
 		c.Generation = d.offset()

@@ -27,8 +27,8 @@ type Record struct {
 // Node is the part of the record that is about the whole node.
 type Node struct {
 	ClusterID string
-	// Revision rises when more than a generation changes in Directories, and when MetadataEnd is reset. Only the copies
-	// with the highest revision count for those two fields.
+	// Revision rises when more than a generation changes in Directories, and when MetadataEnd or Secured is reset. Only
+	// the copies with the highest revision count for those three fields.
 	Revision    int64
 	Directories []Directory
 	// BrokerEpoch is that of the last registration whose answer the broker has seen.
@@ -38,6 +38,11 @@ type Node struct {
 	Registering types.UUID
 	// MetadataEnd is an offset up to which the metadata log was committed and fsynced, or 0.
 	MetadataEnd int64
+	// Secured is set if the node was secured when it last registered. A release that does not know it drops it, and so
+	// does not leave it behind when it runs the node open.
+	Secured bool
+	// Restored is set if a restore has filled the node's directories.
+	Restored bool
 }
 
 // Directory is a directory of the node.
@@ -60,7 +65,8 @@ func (n Node) Clone() Node {
 // Equal reports whether two copies say the same about the node.
 func (n Node) Equal(other Node) bool {
 	return n.ClusterID == other.ClusterID && n.Revision == other.Revision && slices.Equal(n.Directories, other.Directories) &&
-		n.BrokerEpoch == other.BrokerEpoch && n.Registering == other.Registering && n.MetadataEnd == other.MetadataEnd
+		n.BrokerEpoch == other.BrokerEpoch && n.Registering == other.Registering && n.MetadataEnd == other.MetadataEnd &&
+		n.Secured == other.Secured && n.Restored == other.Restored
 }
 
 // RanAfterStop reports whether the broker has registered since the clean stop whose marker has stoppedEpoch. A process

@@ -239,3 +239,19 @@ func TestADirectoryIsLeftOutUntilItIsBack(t *testing.T) {
 		t.Errorf("without it, the node is %+v, and with it %+v", without, back)
 	}
 }
+
+func TestOnlyTheNewestCopiesSayWhetherTheNodeWasSecured(t *testing.T) {
+	copyOf := func(revision int64, secured bool) Found {
+		r, err := Decode(Encode(Record{Node: Node{Revision: revision, Secured: secured}}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return Found{Copy: &r}
+	}
+	if !Merge([]Found{copyOf(1, false), copyOf(1, true), {New: true}}).Secured {
+		t.Error("a new disk, or a copy that knows less, makes the node forget")
+	}
+	if Merge([]Found{copyOf(1, true), copyOf(2, false)}).Secured {
+		t.Error("a copy from before the node was opened counts")
+	}
+}
