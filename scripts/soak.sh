@@ -151,7 +151,10 @@ part_frameworks() {
 }
 
 part_long() {
-  step "test/soak" $GO test -count=1 -p 1 -timeout 60m ./test/soak/...
+  if [[ $(test/peers/kubernetes lacks) == "the program "* ]] && command -v micromamba >/dev/null; then
+    step "the installation of Kubernetes" test/peers/kubernetes install
+  fi
+  step "test/soak" $GO test -count=1 -p 1 -timeout 120m ./test/soak/...
   step "the slow commands of the manual" slow -timeout 30m ./test/manual
   step "tidemarktest in another module" slow -timeout 30m ./test/throwaway
 }

@@ -2,5 +2,7 @@ apiVersion: v2
 name: tidemark
 description: An event-streaming platform that speaks the Kafka protocol
 type: application
-version: 0.1.0
+# Both are those of the release of Tidemark.
+version: 0.7.0
+appVersion: 0.7.0
 kubeVersion: ">=1.28.0-0"

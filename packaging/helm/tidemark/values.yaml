@@ -5,6 +5,11 @@ image: ""
 imagePullPolicy: IfNotPresent
 imagePullSecrets: []
 
+# For the condition of a chart that depends on this one.
+enabled: true
+# The name of the objects and the pods. Empty means that of the release. It cannot change later.
+fullnameOverride: ""
+
 # The number of nodes. Their ids begin at 1. The first three vote. Of two nodes, both must run, so two
 # are only a step between one and three.
 replicas: 3
@@ -21,6 +26,7 @@ controllers:
       memory: 512Mi
 
 # Settings of all nodes, by the names in docs/reference/configuration.md. A change restarts the pods one by one.
+# Whoever may read the pods can read these, so passwords belong into env.
 # super.users, such as [User:ops], adds to the nodes and the first user.
 #
 # The console is off. To open it, set admin.console to read, or to change, run
@@ -28,13 +34,40 @@ controllers:
 # reaches port 9644 of a pod can use it too.
 settings: {}
 
+# A job runs "tidemark apply" with these after each installation, upgrade and rollback. See docs/operations/apply.md.
+apply:
+  # Such as {orders: {partitions: 6, config: {retention.ms: 30d}}}.
+  topics: {}
+  # Each names the secret with its password, such as {billing: {secret: billing, key: password}}. Every run sets it.
+  users: {}
+  # Such as [allow billing --consume orders --group billing].
+  acls: []
+  quotas: []
+  # Removes the users, ACLs, quotas and topic settings that are not listed. No topic is ever deleted.
+  prune: false
+
+# Jobs that refuse wrong settings before an upgrade, and the removal of a node with data before an upgrade or a rollback.
+# They get env and volumes, but no podAnnotations. Turn them off if the settings need files that they cannot have.
+hooks: true
+
+# Fills empty volumes from the restore points of the cluster with the id "from". Take it out afterwards.
+restore:
+  from: ""
+  # Of "tidemark backup restore", such as [--at, 2h].
+  flags: []
+# The id of a restored cluster: any new name. It takes the place of the secret's format.json, and must stay.
+clusterId: ""
+
+# With ids of nodes, such as [1], ALL nodes stop. Each of these gets a pod RELEASE-idle-ID with its volume, for a repair.
+idle: []
+
 # HOST:PORT on which every node serves a schema registry, such as 0.0.0.0:8081, or none. The services get that
 # port. It has the TLS and the logins of port 9644.
 schemaRegistryListener: none
 
 storage:
   size: 20Gi
-  # Empty means the default class. Kubernetes allows no later change of either value.
+  # Empty means the default class. It cannot change later, and a larger size needs the steps in the manual.
   className: ""
 
 # Without one of these two, anybody who reaches the pods may do everything.
@@ -63,6 +96,49 @@ serviceAccount:
 clientAddress: ""
 clusterDomain: cluster.local
 
+# The service for bootstrap.servers.
+service:
+  type: ClusterIP
+  annotations: {}
+
+# A second listener for clients outside Kubernetes, with the same security, and a service for each broker.
+external:
+  # The name or address under which they reach a broker, with {id} for its id. It must be in the certificates.
+  host: ""
+  # The port of a broker is this plus its id.
+  portBase: 31000
+  # Or LoadBalancer.
+  type: NodePort
+  # Of the services, with {id} for the id.
+  annotations: {}
+
+# Serves the metrics of consumer groups on RELEASE-exporter:9308. It has the keys and the rights of a node.
+exporter:
+  enabled: false
+  flags: []
+  resources:
+    requests:
+      cpu: 50m
+      memory: 128Mi
+
+# Objects for the Prometheus Operator.
+prometheus:
+  # A PodMonitor for the nodes and the exporter.
+  monitor: false
+  # Added to its endpoint for the nodes. A secured cluster needs basicAuth and tlsConfig.
+  endpoint: {}
+  # A PrometheusRule with the alerts. They cover all clusters that a Prometheus scrapes, so one release is enough.
+  alerts: false
+  # Those by which your Prometheus selects both.
+  labels: {}
+
+# Keeps other pods away from the ports between nodes.
+networkPolicy:
+  enabled: false
+  # Who may reach the port for clients, and those for metrics, as the "from" of a NetworkPolicy. Empty means everybody.
+  clients: []
+  monitors: []
+
 # With OnDelete, a change waits for: tidemark cluster roll --exec 'kubectl delete pod RELEASE-{id}'
 # With separate controllers: 'kubectl delete pod -l app.kubernetes.io/instance=RELEASE,apps.kubernetes.io/pod-index={id}'
 updateStrategy: RollingUpdate
@@ -85,6 +161,13 @@ tolerations: []
 affinity: {}
 priorityClassName: ""
 podAnnotations: {}
+podLabels: {}
+# For all objects and pods.
+commonLabels: {}
+# These replace the chart's own, which suit the restricted Pod Security Standard and have the user 65532. Where the
+# platform chooses the user, as OpenShift does: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
+podSecurityContext: {}
+securityContext: {}
 
 # For passwords and further files. TIDEMARK_NAME is the setting "name".
 env: []

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"net/http"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -81,7 +82,7 @@ func TestComposeFiles(t *testing.T) {
 			published := map[string]string{}
 			for name, s := range services {
 				testkit.Await(t, name+" to be healthy", s.healthy)
-				testkit.Await(t, "the console of "+name, func(context.Context) error { return probe("http", s.box.ip, 9644, "/topics") })
+				testkit.Await(t, "the console of "+name, func(ctx context.Context) error { return probe(ctx, s.box.ip, "/topics") })
 				for _, p := range s.Ports {
 					if published["localhost:"+p.Published] = fmt.Sprint(name, ":", p.Target); p.HostIP != "127.0.0.1" {
 						t.Errorf("the open port %s is published on %q", p.Published, p.HostIP)
@@ -103,7 +104,7 @@ func TestComposeFiles(t *testing.T) {
 					l.awaitProgress()
 				}
 				s.start()
-				testkit.Await(t, name+" to be in sync", func(context.Context) error { return probe("http", s.box.ip, 9644, "/readyz?in-sync") })
+				testkit.Await(t, name+" to be in sync", func(ctx context.Context) error { return probe(ctx, s.box.ip, "/readyz?in-sync") })
 			}
 			l.check()
 		})
@@ -132,4 +133,20 @@ func composeUp(t *testing.T, file string) (*engine, map[string]*service) {
 		s.start()
 	}
 	return e, project.Services
+}
+
+func probe(ctx context.Context, ip, path string) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+ip+":9644"+path, nil)
+	if err != nil {
+		return err
+	}
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s: %s", path, resp.Status)
+	}
+	return nil
 }

@@ -1,14 +1,14 @@
-// Package containers runs the Helm chart and the compose files of packaging/ without a container engine.
+// Package containers runs the Helm chart and the compose files of packaging/.
 //
-// The chart meets the real Helm, etcd, API server, controller manager and scheduler. A stand-in for the kubelet
-// starts each pod's containers and reports their probes. The compose files are read by the real docker-compose.
+// The chart runs on the Kubernetes of test/peers/kubernetes, which has one machine with a real kubelet, under the
+// restricted Pod Security Standard. One test follows the manual under load, from the installation to a restore. Others
+// have evictions and faults, the order of Argo CD, and the chart of the last release. Argo CD and cert-manager do not run:
+// the tests do what those would. A cluster that runs already is used, and left running.
 //
-// Under load, the chart goes through a rollout, evictions, a replica that falls behind, a lost volume, scaling in both
-// directions, a lost quorum, and growth from one node. The test issues the certificate that cert-manager would. The
-// workflow that builds a release and its image is read by actionlint.
+// The compose files are read by the real docker-compose, and run without a container engine. A container is the binary
+// in an otherwise empty, read-only root, with the user and the variables of packaging/Dockerfile, in a network namespace.
+// A hosts file stands for DNS, and directories for volumes. The workflows are read by actionlint.
 //
-// A container is the binary in an otherwise empty, read-only root, with the user and the variables of
-// packaging/Dockerfile, in a network namespace. A hosts file stands for DNS, and directories for volumes. All
-// servers run in a network namespace that has no way out. The tests need root, and the programs of
+// All servers run in network namespaces that have no way out. The tests need root, and the programs of
 // scripts/containers.sh.
 package containers

@@ -64,6 +64,11 @@ func (l *load) check() {
 	l.t.Helper()
 	l.awaitProgress()
 	l.stop()
+	l.readAll()
+}
+
+func (l *load) readAll() {
+	l.t.Helper()
 	consumer, next := l.connect(kgo.ConsumeTopics("load")), int64(0)
 	testkit.Await(l.t, "all records", func(ctx context.Context) error {
 		for _, r := range consumer.PollFetches(ctx).Records() {

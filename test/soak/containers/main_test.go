@@ -26,14 +26,19 @@ func TestMain(m *testing.M) {
 		os.Setenv(programsEnv, strings.TrimSpace(string(dir)))
 	}
 	testkit.Isolate()
-	os.Exit(m.Run())
+	code := m.Run()
+	if err := stopKubernetes(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		code = 1
+	}
+	os.Exit(code)
 }
 
 func program(t *testing.T, name string) string {
 	t.Helper()
 	testkit.NeedIsolation(t)
 	if os.Getenv(programsEnv) == "" {
-		testkit.Missing(t, "Helm, Kubernetes and docker-compose", "install micromamba, or name their directory in "+programsEnv)
+		testkit.Missing(t, "Helm and docker-compose", "install micromamba, or name their directory in "+programsEnv)
 	}
 	return filepath.Join(os.Getenv(programsEnv), name)
 }

@@ -19,6 +19,25 @@ ssl.truststore.type=PEM
 ssl.truststore.location=/etc/tidemark/{{ if $managed }}ca.crt{{ else }}ca.pem{{ end }}
 {{- end }}
 
+{{/* The client.properties for commands inside a pod. They use the listener for nodes, and have the rights of a node. */}}
+{{- define "tidemark.client" -}}
+{{- $seeds := list -}}
+{{- $first := int (include "tidemark.firstBroker" .) -}}
+{{- range untilStep $first (int (add $first (min 3 (int .Values.replicas)))) 1 -}}
+{{- $seeds = append $seeds (printf "%s:9094" (include "tidemark.host" (list $ .))) -}}
+{{- end -}}
+bootstrap.servers={{ join "," $seeds }}
+{{- if include "tidemark.secured" . }}
+security.protocol=SSL
+{{ include "tidemark.stores" (list $ 1) }}
+{{- end }}
+{{- end }}
+
+{{/* Not empty if the settings say by name that the cluster may be open. */}}
+{{- define "tidemark.allowsOpen" -}}
+{{- if eq (get .Values.settings "security.allow.open" | toString) "true" }}true{{ end -}}
+{{- end }}
+
 {{/* The server.properties of one node. It takes (list $ ID). From three nodes on it does not depend on their
 number, so scaling restarts no pod. */}}
 {{- define "tidemark.server" -}}
@@ -31,6 +50,7 @@ number, so scaling restarts no pod. */}}
 {{- $controllers := list -}}
 {{- range untilStep 1 (int (add1 $voters)) 1 }}{{ $controllers = append $controllers (printf "%s:9093" (include "tidemark.host" (list $ .))) }}{{ end -}}
 {{- $clients := $.Values.clientAddress | replace "{id}" (toString $id) | default (printf "%s:9092" $host) -}}
+{{- $external := ($.Values.external).host -}}
 node.id={{ $id }}
 process.roles={{ if $onlyVotes }}controller{{ else }}broker{{ if $votes }},controller{{ end }}{{ end }}
 log.dirs=/data/log
@@ -39,8 +59,9 @@ controller.quorum.bootstrap.servers={{ join "," $controllers }}
 listeners=CONTROLLER://:9093
 advertised.listeners=CONTROLLER://{{ $host }}:9093
 {{- else }}
-listeners=CLIENTS://:9092,INTERNAL://:9094{{ if $votes }},CONTROLLER://:9093{{ end }}
+listeners=CLIENTS://:9092,INTERNAL://:9094{{ if $votes }},CONTROLLER://:9093{{ end }}{{ if $external }},EXTERNAL://:9095{{ end }}
 advertised.listeners=CLIENTS://{{ $clients }},INTERNAL://{{ $host }}:9094{{ if $votes }},CONTROLLER://{{ $host }}:9093{{ end }}
+{{- if $external }},EXTERNAL://{{ include "tidemark.externalHost" . }}:{{ include "tidemark.externalPort" . }}{{ end }}
 inter.broker.listener.name=INTERNAL
 {{- end }}
 controller.listener.names=CONTROLLER
@@ -53,18 +74,21 @@ controller.listener.names=CONTROLLER
 {{- if include "tidemark.secured" $ }}
 {{ include "tidemark.stores" . }}
 {{- $scram := "org.apache.kafka.common.security.scram.ScramLoginModule required;" }}
+{{- range compact (list "clients" (and $external "external")) }}
 {{- $settings = merge $settings (dict
-      "listener.security.protocol.map" "CLIENTS:SASL_SSL,INTERNAL:SSL,CONTROLLER:SSL"
+      (printf "listener.name.%s.sasl.enabled.mechanisms" .) "SCRAM-SHA-512,SCRAM-SHA-256"
+      (printf "listener.name.%s.scram-sha-512.sasl.jaas.config" .) $scram
+      (printf "listener.name.%s.scram-sha-256.sasl.jaas.config" .) $scram) }}
+{{- end }}
+{{- $settings = merge $settings (dict
+      "listener.security.protocol.map" (print "CLIENTS:SASL_SSL,INTERNAL:SSL,CONTROLLER:SSL" (empty $external | ternary "" ",EXTERNAL:SASL_SSL"))
       "listener.name.internal.ssl.client.auth" "required"
       "listener.name.controller.ssl.client.auth" "required"
-      "listener.name.clients.sasl.enabled.mechanisms" "SCRAM-SHA-512,SCRAM-SHA-256"
-      "listener.name.clients.scram-sha-512.sasl.jaas.config" $scram
-      "listener.name.clients.scram-sha-256.sasl.jaas.config" $scram
       "authorizer.class.name" "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
       "super.users" (printf "User:CN=tidemark-node;User:%s" $.Values.security.adminUser)
       "audit.log.file" "/data/audit.log") }}
 {{- else }}
-{{- $_ := set $settings "listener.security.protocol.map" "CLIENTS:PLAINTEXT,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT" }}
+{{- $_ := set $settings "listener.security.protocol.map" (print "CLIENTS:PLAINTEXT,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT" (empty $external | ternary "" ",EXTERNAL:PLAINTEXT")) }}
 {{- end }}
 {{- if include "tidemark.registryPort" $ }}
 {{- $_ := set $settings "schema.registry.listener" $.Values.schemaRegistryListener }}
@@ -90,7 +114,7 @@ controller.listener.names=CONTROLLER
 {{- if $onlyVotes }}
 {{- /* Such a node serves no registry, and has only one listener. */}}
 {{- range keys $settings }}
-{{- if regexMatch "^(schema\\.registry\\.listener$|listener\\.name\\.(clients|internal)\\.)" . }}{{ $_ := unset $settings . }}{{ end }}
+{{- if regexMatch "^(schema\\.registry\\.listener$|listener\\.name\\.(clients|external|internal)\\.)" . }}{{ $_ := unset $settings . }}{{ end }}
 {{- end }}
 {{- if get $settings "admin.ssl.listener" }}{{ $_ := set $settings "admin.ssl.listener" "CONTROLLER" }}{{ end }}
 {{- end }}

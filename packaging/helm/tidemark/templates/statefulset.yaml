@@ -1,13 +1,15 @@
 {{- /* One StatefulSet has the brokers. Separate controllers get another, whose pods differ only by these values. */}}
-{{- $sets := list (dict "suffix" "" "service" "nodes" "selector" "tidemark.selector" "root" $
+{{- $sets := list (dict "suffix" "" "service" "nodes" "component" "node" "selector" "tidemark.selector" "root" $
       "first" (int (include "tidemark.firstBroker" $)) "count" .Values.replicas "size" .Values.storage.size) }}
 {{- with int (include "tidemark.controllers" $) }}
 {{- $values := set (deepCopy $.Values) "resources" ($.Values.controllers.resources | default dict) }}
-{{- $sets = append $sets (dict "suffix" "-controller" "service" "controllers" "selector" "tidemark.controllerSelector"
-      "root" (dict "Values" $values "Release" $.Release) "first" 1 "count" . "size" ($.Values.controllers.storageSize | default "5Gi")) }}
+{{- $sets = append $sets (dict "suffix" "-controller" "service" "controllers" "component" "controller" "selector" "tidemark.controllerSelector"
+      "root" (dict "Values" $values "Release" $.Release "Chart" $.Chart) "first" 1 "count" . "size" ($.Values.controllers.storageSize | default "5Gi")) }}
 {{- end }}
 {{- range $set := $sets }}
 {{- with $set.root }}
+{{- /* A fixed number of pods carry their settings, so that scaling changes no pod. */}}
+{{- $ids := untilStep $set.first (add $set.first (empty $set.suffix | ternary 12 $set.count) | int) 1 }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -16,7 +18,7 @@ metadata:
   labels: {{- include "tidemark.labels" . | nindent 4 }}
 spec:
   serviceName: {{ include "tidemark.name" . }}-{{ $set.service }}
-  replicas: {{ $set.count }}
+  replicas: {{ empty .Values.idle | ternary $set.count 0 }}
   ordinals:
     start: {{ $set.first }}
   # No node is ready before a majority of the voters runs.
@@ -28,9 +30,9 @@ spec:
     matchLabels: {{- include $set.selector . | nindent 6 }}
   template:
     metadata:
-      labels: {{- include $set.selector . | nindent 8 }}
+      labels: {{- include "tidemark.podLabels" (list $ $set.component) | nindent 8 }}
       annotations:
-        checksum/settings: {{ include "tidemark.server" (list $ $set.first) | sha256sum | quote }}
+        {{- include "tidemark.fileAnnotations" (list $ $ids) | indent 8 }}
         {{- with (.Values.serviceAccount).annotations }}
         # A cloud reads the account's annotations only when a pod is created.
         checksum/account: {{ toJson . | sha256sum | quote }}
@@ -40,6 +42,11 @@ spec:
         {{- end }}
     spec:
       {{- include "tidemark.pod" . | nindent 6 }}
+      volumes:
+        {{- include "tidemark.configVolume" (dict "root" $ "ids" $ids "isNode" true) | nindent 8 }}
+        {{- range .Values.volumes }}
+        - {{ toJson . }}
+        {{- end }}
       serviceAccountName: {{ include "tidemark.account" . }}
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
       {{- with .Values.affinity }}
@@ -54,15 +61,26 @@ spec:
             matchLabels: {{- include $set.selector $ | nindent 14 }}
         {{- end }}
       initContainers:
+        {{- with (.Values.restore).from }}
+        {{- $brokers := untilStep (int (include "tidemark.firstBroker" $)) (int (add1 (include "tidemark.lastNode" $))) 1 }}
+        # Fills an empty volume from a restore point. It refuses a volume of another cluster.
+        - name: restore
+          args: [backup, restore, --unattended, --yes, --config, /etc/tidemark/$(POD_NAME).properties, --brokers, {{ join "," $brokers | quote }},
+            {{- range $.Values.restore.flags }} {{ quote . }},{{ end }} --, {{ quote . }}]
+          {{- include "tidemark.node" $set.root | nindent 10 }}
+          resources: {{ toJson $set.root.Values.resources }}
+        {{- end }}
         # Founds the cluster, adds this node, or replaces it after the loss of its volume. It leaves a formatted
         # volume as it is.
         - name: join
           args: [cluster, join, --replace, --config, /etc/tidemark/$(POD_NAME).properties]
           {{- include "tidemark.node" . | nindent 10 }}
+          resources: {{ toJson .Values.resources }}
       containers:
         - name: tidemark
           args: [server, --config, /etc/tidemark/$(POD_NAME).properties]
           {{- include "tidemark.node" . | nindent 10 }}
+          resources: {{ toJson .Values.resources }}
           ports:
             {{- if $set.suffix }}
             - {name: controller, containerPort: 9093}
@@ -72,6 +90,9 @@ spec:
             - {name: controller, containerPort: 9093}
             - {name: internal, containerPort: 9094}
             - {name: admin, containerPort: 9644}
+            {{- if (.Values.external).host }}
+            - {name: external, containerPort: 9095}
+            {{- end }}
             {{- with include "tidemark.registryPort" . }}
             - {name: registry, containerPort: {{ . }}}
             {{- end }}

@@ -1,0 +1,331 @@
+# Alert rules for Prometheus. The first group needs /metrics of each Tidemark node, the
+# second "tidemark exporter", which works with any Kafka cluster. PartitionWithoutLeader and
+# ReplicasMissing work with either.
+groups:
+  - name: tidemark-brokers
+    rules:
+      - alert: PartitionWithoutLeader
+        expr: max by (cluster, topic, partition) (kafka_topic_partition_leader) < 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.topic }}/{{ $labels.partition }} has no leader"
+          description: "Nobody can write to it or read from it. `tidemark topic describe {{ $labels.topic }}` names its replicas; start one of their brokers."
+      # last_over_time bridges a restart of the nodes.
+      - alert: RecordsLost
+        expr: max by (cluster) (last_over_time(tidemark_unacknowledged_losses[15m])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "records are lost, or an unclean election may have lost some"
+          description: "`tidemark history` says when and which. This alert stays until somebody runs `tidemark history acknowledge`."
+      # Nodes of older releases have only the second series.
+      - alert: DataDirectoryOffline
+        expr: tidemark_data_directory_offline == 1 or on (cluster, instance) increase(tidemark_fsync_errors_total[10m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "a data directory of {{ $labels.instance }} is offline{{ with $labels.dir }}: {{ . }}{{ end }}"
+          description: "Its partitions answer KAFKA_STORAGE_ERROR. Replace the disk, then restart the node."
+      - alert: FsyncHangs
+        expr: tidemark_fsync_running_seconds > 30
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "the disk of {{ $labels.dir }} on {{ $labels.instance }} does not answer"
+          description: "An fsync has been running for {{ $value | humanizeDuration }}. Producers with acks=all wait for it."
+      - alert: CompactionFails
+        expr: tidemark_cleaner_failed_partitions > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} compacted partitions on {{ $labels.instance }} cannot be cleaned and keep growing"
+          description: "The cleaner tries again by itself. The log of the node names the partitions and the reason."
+      - alert: PartitionHasHangingTransaction
+        expr: tidemark_hanging_transaction_offset >= 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "a transaction of producer {{ $labels.producer }} hangs in {{ $labels.topic }}/{{ $labels.partition }}"
+          description: "Compaction and consumers with read_committed stop there. `tidemark txn list --topic {{ $labels.topic }}` prints the command that aborts it."
+      - alert: TransactionTorn
+        expr: increase(tidemark_transactions_torn_total[10m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "a partition has another result for a transaction than its coordinator"
+          description: "Consumers may have seen only a part of it. Look at the log of {{ $labels.instance }}."
+      - alert: MemoryFillsUp
+        expr: |
+          topk without (use) (1, tidemark_state_memory_bytes)
+          and ignoring (use) (sum without (use) (tidemark_state_memory_bytes) / tidemark_state_memory_max_bytes > 0.75)
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is short of memory, and {{ $labels.use }} take the largest part"
+          description: "It will soon refuse what is new. `tidemark cluster describe` and the node's log say who uses the memory, and how to make room without a restart."
+      - alert: MemoryIsUsedUp
+        expr: increase(tidemark_state_memory_refusals_total[10m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses new {{ $labels.use }} for lack of memory"
+          description: "`tidemark cluster describe` says who uses the memory, and how to make room without a restart."
+      - alert: DiskFillsUp
+        expr: tidemark_disk_free_bytes / tidemark_disk_size_bytes < 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.dir }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} left"
+          description: "When it is full, producers are refused. Lower retention.bytes of the largest topics, or add space."
+      - alert: ReplicasMissing
+        expr: max by (cluster, topic, partition) (kafka_topic_partition_under_replicated_partition) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.topic }}/{{ $labels.partition }} has fewer replicas in sync than assigned"
+          description: "It still serves. The next failure may stop it."
+      - alert: NoController
+        expr: max by (cluster) (tidemark_controller_active) < 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "the metadata quorum has no active controller"
+          description: "Records can still be written and read, but topics, settings and leaders cannot change."
+      - alert: CertificateExpires
+        expr: tidemark_tls_certificate_expiry_seconds - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "the certificate of {{ $labels.listener }} on {{ $labels.instance }} ends in {{ $value | humanizeDuration }}"
+          description: "Replace the file; new connections use it without a restart."
+      # A series begins with its first panic, which is no increase yet.
+      - alert: BugContained
+        expr: increase(tidemark_panics_total[10m]) > 0 or (tidemark_panics_total > 0 unless tidemark_panics_total offset 10m)
+        labels: {severity: warning}
+        annotations:
+          summary: "Tidemark on {{ $labels.instance }} survived a bug in {{ $labels.where }}"
+          description: "Please report it with the log lines around \"a panic was contained\"."
+      - alert: MirrorHeld
+        expr: tidemark_mirror_held == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "the mirror {{ $labels.topic }}/{{ $labels.partition }} is held as {{ $labels.hold }}"
+          description: "It keeps its records, and copies no more. `tidemark mirror status {{ $labels.source }}` says why, and what to type."
+      - alert: MirrorCutOff
+        expr: count by (cluster, source) (tidemark_mirror_link_down == 1) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions cannot be copied from {{ $labels.source }}"
+          description: "`tidemark mirror status {{ $labels.source }}` says whether the source is silent or refuses the login, or this cluster cannot append."
+      # It also fires if the age is absent, because "mirror run" has never worked or its notes have expired.
+      - alert: MirrorCommitsNotCopied
+        expr: >-
+          count by (cluster, source) (
+          count by (cluster, source, topic) (tidemark_mirror_state{state!="stopped"})
+          unless on (cluster, source, topic) tidemark_mirror_commits_age_seconds < 60)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the committed offsets of {{ $value }} mirrors of {{ $labels.source }} are no longer copied"
+          description: "After a failover, groups would read old records again. Start `tidemark mirror run {{ $labels.source }}`, or read its log."
+      # A first copy is behind by all its history, and a stopped one does not try.
+      - alert: MirrorBehindInTime
+        expr: >-
+          max by (cluster, source, topic) (tidemark_mirror_behind_seconds
+          and ignoring (state) tidemark_mirror_state{state=~"following|switching"}) > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the mirror {{ $labels.topic }} is {{ $value | humanizeDuration }} behind {{ $labels.source }}"
+          description: "A failover would lose that much. See `tidemark mirror status {{ $labels.source }}`, and whether mirror.rate is too low."
+      - alert: MirrorBehindInRecords
+        expr: >-
+          sum by (cluster, source, topic) (tidemark_mirror_behind_records
+          and ignoring (state) tidemark_mirror_state{state=~"following|switching"}) > 1000000
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "the mirror {{ $labels.topic }} is {{ $value | humanize }} offsets behind {{ $labels.source }}"
+          description: "A failover would lose that many. See `tidemark mirror status {{ $labels.source }}`, and whether mirror.rate is too low."
+      # It has no "for": the value is an age already, and a change of the cause begins another series.
+      - alert: TieredUploadsOverdue
+        expr: max by (cluster, topic, cause) (tidemark_tiered_overdue_seconds) > 900
+        labels: {severity: warning}
+        annotations:
+          summary: "records of {{ $labels.topic }} are {{ $value | humanizeDuration }} overdue for the bucket: {{ $labels.cause }}"
+          description: >-
+            They stay on the local disks, which fill up.
+            {{ if eq $labels.cause "open transaction" }}`tidemark txn list --topic {{ $labels.topic }}` names the transaction.
+            {{- else if eq $labels.cause "busy" }}The store is too slow, or remote.log.manager.copy.max.bytes.per.second too low.
+            {{- else }}The log of the leader has the error, and `tidemark remote check URL` tries the store.{{ end }}
+      # With 0, no upload is due. A follower cannot read the manifest, or a leader cannot delete, or is fenced.
+      - alert: TieredUpkeepFails
+        expr: count by (cluster, instance, cause) (tidemark_tiered_overdue_seconds == 0)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot work with the bucket for {{ $value }} partitions: {{ $labels.cause }}"
+          description: "Old records may stay on its disk or in the bucket. Its log has the error."
+      - alert: TieredReadsFail
+        expr: count by (cluster, topic, cause) (tidemark_tiered_reads_failing == 1)
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "old records of {{ $labels.topic }} cannot be read from the bucket: {{ $labels.cause }}"
+          description: "Their consumers wait, and skip nothing. `tidemark remote check URL {{ $labels.topic }}` looks for missing objects."
+      # It has no "for": the value is an age already, and another broker may take over.
+      - alert: RestorePointTooOld
+        expr: max by (cluster) (tidemark_backup_age_seconds > tidemark_backup_age_limit_seconds)
+        labels: {severity: warning}
+        annotations:
+          summary: "there has been no whole restore point for {{ $value | humanizeDuration }}"
+          description: "A restore would lose all that was written since. `tidemark cluster describe` has the reason."
+      - alert: RestorePointsPileUp
+        expr: max by (cluster) (tidemark_backup_backlog_seconds > tidemark_backup_age_limit_seconds + 3600)
+        labels: {severity: warning}
+        annotations:
+          summary: "expired restore points have waited {{ $value | humanizeDuration }} for their deletion"
+          description: "The bucket grows, and keeps erased records. `tidemark cluster describe` has the reason."
+      - alert: RestoreHoldForgotten
+        expr: max by (cluster) (tidemark_restore_hold) == 1
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: "restore.hold has stopped retention, compaction and mirrors for hours"
+          description: "The disks fill. `tidemark config unset --cluster restore.hold --dry-run` shows what its end deletes."
+      - alert: RestorePointsNotTaken
+        expr: count by (cluster) (tidemark_backup_age_limit_seconds) unless count by (cluster) (tidemark_backup_age_seconds)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "brokers have backup.enable, but none reports restore points"
+          description: "The live broker with the lowest id takes them. It has the setting off, runs an earlier release, or is not scraped. See `tidemark cluster describe`."
+
+  - name: tidemark-groups
+    rules:
+      # A group has at most one incident, which keeps the word that it began with. So only one of these four fires.
+      - alert: ConsumerStalled
+        expr: tidemark_group_incident{verdict="STALLED"} == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.group }} makes no progress"
+          description: "`tidemark why {{ $labels.group }}` tells where it stands, and what would move it."
+      - alert: ConsumerGone
+        expr: tidemark_group_incident{verdict="DESERTED"} == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "records wait, and the members of {{ $labels.group }} have gone"
+          description: "The consumer has crashed, or has not polled within max.poll.interval.ms. Start it, or delete the group if it is not used any more. State a batch job with `tidemark group expect {{ $labels.group }} --runs-every 24h`."
+      - alert: ConsumerTooSlow
+        expr: tidemark_group_incident{verdict="TOO-SLOW"} == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.group }} is behind and does not catch up"
+          description: "`tidemark why {{ $labels.group }}` shows both rates, and whether more members would help."
+      - alert: ConsumerSkipsRecords
+        expr: tidemark_group_incident{verdict="COMMIT-AHEAD"} == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.group }} has committed records that are not done"
+          description: "A restart would skip them. `tidemark why {{ $labels.group }}` names the first."
+      # For a group that fails and is undecided in turn, or fails for a reason that has no rule of its own.
+      - alert: ConsumerKeepsFailing
+        expr: >-
+          max by (cluster, group) (tidemark_group_verdict{verdict!="PASS"}) == 1
+          unless on (cluster, group) ALERTS{alertstate="firing", alertname!="ConsumerKeepsFailing"}
+          unless on (cluster, group) tidemark_line_verdict{verdict="UNSTABLE"}
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.group }} has not been well for ten minutes, for changing reasons"
+          description: "`tidemark why {{ $labels.group }}` tells the present one."
+      - alert: RecordsExpiredUnread
+        expr: max without (partition, verdict) (tidemark_line_verdict{verdict="EXPIRED"} == 1) unless on (cluster, group) tidemark_group_no_alert
+        labels: {severity: critical}
+        annotations:
+          summary: "retention deleted records of {{ $labels.topic }} before {{ $labels.group }} committed them"
+          description: "Raise retention.ms of the topic until the group has caught up."
+      - alert: ConsumerGivesUpRecords
+        expr: >-
+          max without (partition, verdict) (tidemark_line_verdict{verdict="GIVEN-UP"} == 1)
+          unless on (cluster, group) (tidemark_group_no_alert or tidemark_queue_given_up_total)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.group }} has given up records of {{ $labels.topic }}"
+          description: "They are not done. `tidemark why {{ $labels.group }}` tells more."
+      - alert: RecordsQuarantined
+        expr: max without (partition, verdict) (tidemark_line_verdict{verdict="QUARANTINED"} == 1) unless on (cluster, group) tidemark_group_no_alert
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.group }} has quarantined records of {{ $labels.topic }}"
+          description: "They are not done. `tidemark quarantine list` shows those that still wait, and why."
+      - alert: QueueGaveUpWithoutLetter
+        expr: max without (partition, verdict) (tidemark_queue_given_up_without_letter > 0) unless on (cluster, group) tidemark_group_no_alert
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.group }} has given up records of {{ $labels.topic }}, and has no dead letters"
+          description: "They used up their deliveries. `tidemark queue describe {{ $labels.group }}` lists them; read them before retention does."
+      # A series that begins above 0 has no increase. The verdict tells that its last record is from this hour.
+      - alert: QueueGivesUpRecords
+        expr: >-
+          max without (partition) (increase(tidemark_queue_given_up_total[15m]) > 0
+          or ((tidemark_queue_given_up_total > 0 unless tidemark_queue_given_up_total offset 15m)
+          and ignoring (verdict) tidemark_line_verdict{verdict="GIVEN-UP"} == 1))
+          unless on (cluster, group) tidemark_group_no_alert
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.group }} gives up records of {{ $labels.topic }}"
+          description: "`tidemark queue describe {{ $labels.group }}` says which and why, and `tidemark quarantine redrive` sends dead letters again."
+      - alert: QueueFull
+        expr: max without (partition, verdict) (tidemark_line_verdict{verdict="FULL"} == 1) unless on (cluster, group) tidemark_group_no_alert
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.group }} gets no new records of {{ $labels.topic }}, because too many are unfinished"
+          description: "`tidemark why {{ $labels.group }}` tells whether they are held or wait for retries."
+      - alert: StreamsGroupDoesNotRun
+        expr: tidemark_group_not_running == 1 unless on (cluster, group) tidemark_group_no_alert
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the streams group {{ $labels.group }} has members, and does not run"
+          description: "`tidemark why {{ $labels.group }}` gives the reason, such as a topic that is missing."
+      - alert: LogWasTruncated
+        expr: max without (partition, verdict) (tidemark_line_verdict{verdict=~"BEYOND-END|REPLACED"} == 1) unless on (cluster, group) tidemark_group_no_alert
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.group }} has read records of {{ $labels.topic }} that the log no longer has"
+          description: "The log was truncated, or the topic was created again. Compare before you let the group go on."
+      - alert: TransactionOpenForLong
+        expr: >-
+          max by (cluster, topic) (tidemark_line_verdict{verdict="UNSTABLE"} == 1 unless on (cluster, group) tidemark_group_no_alert)
+          unless on (cluster, topic) tidemark_line_transaction{hanging="true"}
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "an open transaction holds the consumers of {{ $labels.topic }}"
+          description: "Consumers with read_committed wait for its end. `tidemark txn list --topic {{ $labels.topic }}` names it."
+      - alert: TransactionHangs
+        expr: max by (cluster, topic, partition, producer_id) (tidemark_line_transaction{hanging="true"}) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "a transaction of producer {{ $labels.producer_id }} hangs in {{ $labels.topic }}/{{ $labels.partition }}"
+          description: "No timeout ends it. `tidemark txn list --topic {{ $labels.topic }}` prints the command that aborts it."
+      - alert: ExporterDown
+        expr: up{job="tidemark-exporter"} == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the exporter at {{ $labels.instance }} does not answer"
+          description: "No alert can fire about consumer groups meanwhile. The rule expects the job name of docs/operations/monitoring.md."
+      - alert: GroupUnreadable
+        expr: tidemark_group_verdict{verdict="UNDECIDED"} == 1 or tidemark_survey_ok == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the state of {{ or $labels.group \"some consumer groups\" }} is unknown"
+          description: "No alert can fire about what the exporter does not see. Its log names it, and so does `tidemark lines --once`."

@@ -1,0 +1,48 @@
+{{- /* Clear refusals, before anything is changed. Tools that only render the chart get no answer from lookup, so each of
+these has a second guard: in layout.yaml, or in the node. */}}
+{{- $name := include "tidemark.name" . }}
+{{- $count := int (include "tidemark.controllers" .) }}
+{{- $present := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- if and $present (ne (int (dig "spec" "ordinals" "start" 1 $present)) (add1 $count | int)) }}
+{{- fail "controllers.count cannot change, because the ids of the brokers follow from it" }}
+{{- end }}
+
+{{- $layout := lookup "v1" "ConfigMap" .Release.Namespace (include "tidemark.layout" .) }}
+{{- $unnamed := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
+{{- $hadOtherName := and (ne $name .Release.Name) (eq (dig "metadata" "labels" "app.kubernetes.io/name" "" $unnamed) "tidemark")
+      (eq (dig "metadata" "labels" "app.kubernetes.io/instance" "" $unnamed) .Release.Name) }}
+{{- if or $hadOtherName (and $layout (not (hasKey $layout.data (include "tidemark.layoutKey" .)))) }}
+{{- fail "fullnameOverride and controllers.count cannot change, because the names of the volumes follow from them" }}
+{{- end }}
+
+{{- if not $present }}
+{{- $foreign := list (printf "data-%s-controller-%d" $name (add1 $count)) }}
+{{- range until $count }}{{ $foreign = append $foreign (printf "data-%s-%d" $name (add1 .)) }}{{ end }}
+{{- range $foreign }}
+{{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace . }}
+{{- fail (printf "the claim %s is from a cluster with another controllers.count; use that count, or delete that cluster's claims" .) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- if not (or (include "tidemark.secured" .) (include "tidemark.allowsOpen" .)) }}
+{{- range dig "spec" "template" "spec" "volumes" list $present }}
+{{- if eq .name "config" }}
+{{- range .projected.sources }}
+{{- if .secret }}
+{{- fail "the cluster is secured, but these values have no security.secret or security.issuerRef. Give helm all values with each upgrade. To open the cluster on purpose, add the setting security.allow.open=true" }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- if (.Values.external).host }}
+{{- fail "external.host would let everybody outside into an open cluster; secure it, or add the setting security.allow.open=true" }}
+{{- end }}
+{{- end }}
+
+{{- if and (.Values.restore).from (or (not .Values.clusterId) (eq .Values.clusterId .Values.restore.from)) }}
+{{- fail "restore.from needs a new id for the restored cluster in clusterId, such as streams-2" }}
+{{- end }}
+{{- range .Values.idle }}
+{{- if gt (int .) (int (include "tidemark.lastNode" $)) }}{{ fail (printf "idle: there is no node %v" .) }}{{ end }}
+{{- end }}

@@ -1,0 +1,86 @@
+{{- /* Argo CD runs the hooks pre-upgrade before every sync, also the first. So they need no object of the chart, and
+neither needs a cluster that works unless a pod would go. */}}
+{{- define "tidemark.hook" -}}
+{{- $ := .root -}}
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ include "tidemark.name" $ }}-{{ .name }}
+  labels: {{- include "tidemark.labels" $ | nindent 4 }}
+  annotations:
+    helm.sh/hook: {{ .when }}
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed
+spec:
+  backoffLimit: 0
+  activeDeadlineSeconds: 240
+  template:
+    metadata:
+      labels: {{- include "tidemark.podLabels" (list $ "hook") | nindent 8 }}
+      annotations: {{- include "tidemark.fileAnnotations" (list $ .ids) | indent 8 }}
+    spec:
+      restartPolicy: Never
+      {{- include "tidemark.pod" $ | nindent 6 }}
+      {{- /* An account that the chart creates may not exist yet. An account of the user's may hold the secrets for pulling
+      the image. */}}
+      {{- if not (include "tidemark.createsAccount" $) }}
+      serviceAccountName: {{ include "tidemark.account" $ }}
+      {{- end }}
+{{- end }}
+
+{{- if ne (toString .Values.hooks) "false" }}
+{{- $name := include "tidemark.name" . }}
+{{- $present := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- $count := int (include "tidemark.controllers" .) }}
+{{- $last := int (include "tidemark.lastNode" .) }}
+
+{{- /* The check reads the certificate, which an issuer makes only after the hooks. */}}
+{{- if or (not .Values.security.issuerRef) (lookup "v1" "Secret" .Release.Namespace (printf "%s-tls" $name)) }}
+{{- $ids := list 1 (add1 $count | int) | uniq }}
+---
+# Refuses settings with which a node would not start, before any pod stops.
+{{ include "tidemark.hook" (dict "root" $ "name" "check" "when" "pre-upgrade" "ids" $ids) }}
+      # A volume of the user's may be one that only one machine can mount.
+      affinity:
+        podAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {{- include "tidemark.selector" . | nindent 20 }}
+      volumes:
+        - {name: data, emptyDir: {}}
+        {{- include "tidemark.configVolume" (dict "root" $ "ids" $ids) | nindent 8 }}
+        {{- range .Values.volumes }}
+        - {{ toJson . }}
+        {{- end }}
+      {{- range $ids }}
+      {{- /* Two checks run one after the other, because both try the same ports. */}}
+      {{ eq . (last $ids) | ternary "containers" "initContainers" }}:
+        - name: node-{{ . }}
+          args: [server, --check, --config, /etc/tidemark/{{ include "tidemark.podName" (list $ .) }}.properties]
+          {{- include "tidemark.node" $ | nindent 10 }}
+          {{- include "tidemark.smallResources" $ | nindent 10 }}
+      {{- end }}
+{{- end }}
+
+{{- /* A rollback runs the hooks that its target was rendered with, so that one is always there. */}}
+{{- $mayShrink := or (not $present) (gt (int $present.spec.replicas) (int .Values.replicas)) }}
+{{- $domain := include "tidemark.domain" . }}
+{{- $leaving := list (printf "%s-controller-%d.%s." $name (add1 $count) (include "tidemark.controllerDomain" .)) }}
+{{- range append (until $count) $last }}{{ $leaving = append $leaving (printf "%s-%d.%s." $name (add1 .) $domain) }}{{ end }}
+---
+# Refuses a change that would remove the pod of a node with replicas or with a vote.
+{{ include "tidemark.hook" (dict "root" $ "name" "may-shrink" "when" (ternary "pre-upgrade,pre-rollback" "pre-rollback" $mayShrink) "ids" list) }}
+      volumes: {{- include "tidemark.configVolume" (dict "root" $ "ids" list "mayLackKeys" true) | nindent 8 }}
+      containers:
+        - name: check
+          args: [cluster, may-shrink, {{ quote $last }}, --command-config, /etc/tidemark/client.properties, --timeout, 30s]
+          {{- include "tidemark.container" . | nindent 10 }}
+          {{- include "tidemark.smallResources" . | nindent 10 }}
+          env:
+            - {name: TIDEMARK_LEAVING_HOSTS, value: {{ join " " $leaving | quote }}}
+          volumeMounts:
+            - {name: config, mountPath: /etc/tidemark, readOnly: true}
+{{- end }}

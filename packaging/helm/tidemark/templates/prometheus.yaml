@@ -1,0 +1,28 @@
+{{- $prometheus := .Values.prometheus | default dict }}
+{{- $labels := merge (include "tidemark.labels" . | fromYaml) ($prometheus.labels | default dict) }}
+{{- if $prometheus.monitor }}
+{{- /* The alerts expect these names of the jobs. */}}
+{{- $nodes := dict "port" "admin" "scheme" (empty (include "tidemark.https" .) | ternary "http" "https")
+      "relabelings" (list (dict "action" "replace" "targetLabel" "job" "replacement" "tidemark")) }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: {{ include "tidemark.name" . }}
+  labels: {{ toJson $labels }}
+spec:
+  selector:
+    matchLabels: {{- include "tidemark.own" . | nindent 6 }}
+  podMetricsEndpoints:
+    - {{ mergeOverwrite $nodes ($prometheus.endpoint | default dict) | toJson }}
+    - {port: metrics, relabelings: [{action: replace, targetLabel: job, replacement: tidemark-exporter}]}
+{{- end }}
+{{- if $prometheus.alerts }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: {{ include "tidemark.name" . }}
+  labels: {{ toJson $labels }}
+spec: {{- .Files.Get "files/alerts.yml" | nindent 2 }}
+{{- end }}
