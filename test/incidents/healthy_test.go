@@ -107,6 +107,7 @@ var calmRows = []calmRow{
 var calmRowsOfTidemark = []calmRow{
 	{"lines", "lines {workers} --once; lines {resting} --once"},
 	{"why", "why {workers}"},
+	{"history/command.go", "history; history --group {busy}; history --topic {trimmed}"},
 	{"lines", "{app} lines {busy} --once; {app} lines {workers} --once"},
 	{"why", "{app} why {busy}"},
 	{"change replicas", "change plan replicas {busy} --to 3 {plan}; change run {new}"},
