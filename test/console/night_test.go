@@ -227,8 +227,9 @@ func (n *night) lookAtTheCharts(tab *tab) {
 		return boxes.length > 1 && boxes.every((b) => b.width > 0 && b.left > frame.left && b.right < frame.right && b.bottom < frame.bottom);
 	})`)
 	tab.everywhere()
-	tab.eval(`document.querySelector(".marks .bad").dispatchEvent(new MouseEvent("click"))`, nil)
-	tab.awaitsScript(`document.querySelector(":target").innerText.includes("Node 3 crashed")`)
+	// After a stall, a refresh has no charts until the nodes have answered.
+	tab.awaitsScript(`document.querySelector(".marks .bad").dispatchEvent(new MouseEvent("click"));
+		document.querySelector(":target").innerText.includes("Node 3 crashed")`)
 	tab.fill("#group", "shipping")
 	tab.fill("#since", n.played[0].from.UTC().Format(time.RFC3339))
 	tab.click(".finder button")
