@@ -20,7 +20,7 @@ func importCommand(a *app.App) *cobra.Command {
 		Long: "Adds the user of each client file with its password, for both mechanisms of SCRAM. No cluster tells its passwords,\n" +
 			"so this is how users come along in a move. A FILE may also be the properties or the YAML of Spring Boot. A user who\n" +
 			"is already there stays as it is. If a file has a mistake, no user is added.\n\n" +
-			"With --mirror, each login must work in the old cluster. Without it, a user or a password that could be a placeholder,\n" +
+			"With --mirror, each login must work in the old cluster. Without it, a user or a password that looks like a placeholder,\n" +
 			"such as ${kafka.password}, is refused.",
 		Example: "  tidemark user import shop.properties billing/application.yml --mirror old",
 		Args:    cobra.MinimumNArgs(1),
@@ -67,7 +67,7 @@ func readLogins(paths []string) (all []fileLogin, err error) {
 // checkSpellings stands in for a cluster that could tell whether the logins are right.
 func checkSpellings(logins []fileLogin) error {
 	for _, l := range logins {
-		if !l.IsLiteral() {
+		if l.HasReference() {
 			return app.Usage("%s: the user or the password may be a placeholder, so no user is added", l.path).
 				Fix("put in the real one. If this is it, prove that with --mirror, or use \"tidemark user add\"")
 		}

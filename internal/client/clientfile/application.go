@@ -26,13 +26,22 @@ type PasswordLogin struct {
 	InClear bool
 }
 
-// literal matches what no template, shell or store of secrets is known to take for a reference of its own.
-var literal = pattern.Lazy(`^[\pL\pN+/-][\pL\pN+/_.,;=!?*&^~@#%-]*$`)
+// referenceShapes are the ways in which templates, shells and stores of secrets refer to a value.
+var referenceShapes = []string{
+	`[$#%]\{ *[A-Za-z_][\w.-]*( *|[:('/][^}]*)\}|\{\{.+\}\}`,            // also within a text: ${name:default}, {{ name }}
+	`^\$([A-Za-z]+|[A-Z][A-Z\d]*|\w*[_.][\w.]*|env:\w+)$`,               // a variable, but not $ummer2024
+	"^(\\$\\(.+\\)|`.+`|<[^<>]+>|\\(\\(.+\\)\\)|%\\(\\w+\\)s)$",         // a command, or a blank to fill in
+	`^(\{[\w. -]+\}|\[[\w. -]+\]|%[\w.-]+%|@[\w.-]+@|__[\w.-]+__)$`,     // an enclosed name
+	`^(ENC[(\[].+[)\]]|\{cipher\}.+|\*{3,})$`,                           // an encrypted or a hidden value
+	`^([a-z][a-z\d+-]+://|vault:|arn:aws[\w-]*:(secretsmanager|ssm):).`, // a place in a store
+}
 
-// IsLiteral reports whether the user and the password are spelled so that they can only stand for themselves. Any other
-// may be right too, but only a cluster can tell.
-func (l PasswordLogin) IsLiteral() bool {
-	return literal().MatchString(l.User) && literal().MatchString(l.Password)
+var reference = pattern.Lazy(strings.Join(referenceShapes, "|"))
+
+// HasReference reports whether the user or the password has the shape of a reference to the real one. It may be the real
+// one all the same, but only a cluster can tell.
+func (l PasswordLogin) HasReference() bool {
+	return reference().MatchString(l.User) || reference().MatchString(l.Password)
 }
 
 // ReadLogins returns the logins with a password in a client file, or in the properties or the YAML of Spring Boot. The
@@ -72,11 +81,18 @@ func readText(path string) ([]byte, error) {
 	return text, nil
 }
 
-// documentMark divides the profiles in a properties file of Spring Boot.
-var documentMark = pattern.Lazy(`(?m)^[#!]---[ \t\r]*$`)
+var (
+	// documentMark divides the profiles in a properties file of Spring Boot. In any other file it is a comment.
+	documentMark = pattern.Lazy(`(?m)^[#!]---[ \t\r]*$`)
+	springKey    = pattern.Lazy(`(?m)^[ \t]*spring\.`)
+)
 
 func propertyDocuments(text []byte) (documents []settings, err error) {
-	for _, part := range documentMark().Split(string(text), -1) {
+	parts := []string{string(text)}
+	if springKey().Match(text) {
+		parts = documentMark().Split(string(text), -1)
+	}
+	for _, part := range parts {
 		s, _, err := parseProperties([]byte(part))
 		if err != nil {
 			return nil, err
@@ -149,7 +165,7 @@ func clientsIn(document settings) (clients []settings) {
 
 // passwordLoginOf returns nil for a login of another kind.
 func passwordLoginOf(s settings) (*PasswordLogin, error) {
-	if err := s.expand([]string{jaasKey, "sasl.username", "sasl.password"}); err != nil {
+	if err := s.expand([]string{jaasKey, "sasl.username", "sasl.password", "sasl.mechanism", "sasl.mechanisms"}); err != nil {
 		return nil, err
 	}
 	f := &File{s: s}

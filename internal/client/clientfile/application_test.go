@@ -17,10 +17,14 @@ const (
 
 func TestTheLoginsInTheFileOfAnApplication(t *testing.T) {
 	const shop = "shop hunter2 SCRAM-SHA-512;"
+	t.Setenv("MECHANISM", "SCRAM-SHA-512")
 	for _, c := range []struct{ name, text, want string }{
 		{"a.properties", "security.protocol=SASL_SSL\nssl.truststore.location=/no/such\nssl.truststore.password=${file:/no/such:pw}\n" +
 			"sasl.mechanism=SCRAM-SHA-512\nsasl.jaas.config=" + shopEntry, shop},
 		{"a.conf", "sasl.mechanisms=plain\nsasl.username=ann\nsasl.password=a\\b\nssl.ca.location=/no/such", `ann a\b PLAIN;`},
+		{"a.properties", "sasl.mechanism=SCRAM-SHA-512\n#---\nsasl.jaas.config=" + shopEntry, shop},
+		{"a.properties", "config.providers=env\nconfig.providers.env.class=x.EnvVarConfigProvider\nsasl.mechanism=${env:MECHANISM}\n" +
+			"sasl.jaas.config=" + shopEntry, shop},
 		{"a.properties", springProperties, shop},
 		{"a.properties", springProperties + "spring.kafka.consumer.group-id=x\n#---\nserver.port=81", shop},
 		{"a.properties", springProperties + `spring.kafka.producer.properties[sasl.jaas.config]=x.ScramLoginModule required username="w" password="p";`,
@@ -54,18 +58,22 @@ func TestTheLoginsInTheFileOfAnApplication(t *testing.T) {
 	}
 }
 
-func TestOnlyAPlainSpellingIsTakenAtItsWord(t *testing.T) {
+func TestOnlyTheShapeOfAReferenceIsDoubted(t *testing.T) {
 	for want, texts := range map[bool][]string{
-		true: {"hunter2", "Zm9v+/x=", "-a_b", "Müller!", "ann@example.org", "50%#1"},
 		false: {
+			"hunter2", "Zm9v+/x=", "-a_b", "Müller!", "ann@example.org", "50%#1", "pa$$w0rd", "a:b", "correct horse", "a(b)c", "x[1]", "a{b}", `a\b|'"`,
+			"$ummer2024", "$3cret!", "!x", "#1fan", "@dmin", "_a", "%x", "<3you", "[x", "*a*", "k${9", "$2b$12$abc",
+		},
+		true: {
 			"${kafka.password}", "$SHOP_PASSWORD", "{{ kafka_password }}", "${PW:x}", "pre${x}", "$(cat pw)", "`cat pw`", "%PASSWORD%", "@pw@", "#{pw}",
-			"<password>", "[password]", "ENC(abc)", "{cipher}abc", "vault:kafka#pw", "op://a/b", "__PASSWORD__", "****", "your password", "((pw))",
+			"<password>", "[password]", "ENC(abc)", "{cipher}abc", "vault:kafka#pw", "op://a/b", "__PASSWORD__", "****", "((pw))", "$password",
+			"$PW1", "$env:PW", "{password}", "%(pw)s", "<%= pw %>", "${{ secrets.PW }}", "${PW:-x}", "ref+vault://a", "arn:aws:secretsmanager:x",
 		},
 	} {
 		for _, text := range texts {
 			asUser, asPassword := PasswordLogin{User: text, Password: "p"}, PasswordLogin{User: "u", Password: text}
-			if asUser.IsLiteral() != want || asPassword.IsLiteral() != want {
-				t.Errorf("%s: literal must be %v", text, want)
+			if asUser.HasReference() != want || asPassword.HasReference() != want {
+				t.Errorf("%s: reference must be %v", text, want)
 			}
 		}
 	}
