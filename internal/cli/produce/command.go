@@ -27,6 +27,7 @@ type options struct {
 
 	registry               []string
 	keySchema, valueSchema string
+	stored                 bool
 	keyAs, valueAs         payload.Format
 
 	again                               []string
@@ -106,6 +107,7 @@ func (o *options) bindSources(cmd *cobra.Command) {
 	app.BindRegistry(cmd, &o.registry)
 	f.StringVar(&o.valueSchema, "value-schema", "", "each value is JSON, to encode with this `SCHEMA` of the registry: "+payload.Choices)
 	f.StringVar(&o.keySchema, "key-schema", "", "each key is JSON, to encode with this `SCHEMA`")
+	f.BoolVar(&o.stored, "stored", false, "with a schema: a string for a decimal is its stored bytes, also if it reads as a text such as \"$5\"")
 	app.BindFormats(cmd, &o.keyAs, &o.valueAs, "write", payload.WritableFormats())
 	cmd.MarkFlagsMutuallyExclusive("key-as", "key-schema")
 	cmd.MarkFlagsMutuallyExclusive("value-as", "value-schema")
@@ -134,6 +136,8 @@ func (o *options) checkSources(files []string) error {
 		return app.Usage("--resume, --repartition and --new-timestamps need --import")
 	case !o.copies() && o.dryRun:
 		return app.Usage("--dry-run needs --import or --again")
+	case o.stored && o.keySchema+o.valueSchema == "":
+		return app.Usage("--stored needs --value-schema or --key-schema")
 	case o.keySchema != "" && o.key+o.keySeparator == "":
 		return app.Usage("--key-schema has no key to encode").Fix("add --key or --key-separator")
 	case o.keyAs != "" && o.key+o.keySeparator == "":

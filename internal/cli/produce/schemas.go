@@ -2,9 +2,11 @@ package produce
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/messages/logical"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
 )
 
@@ -35,6 +37,11 @@ func loadEncoders(ctx context.Context, a *app.App, topic string, o options) (e e
 	if err != nil {
 		return e, app.Failed("%w", err).Fix("see \"tidemark schema list\"")
 	}
+	for _, part := range []*payload.Encoder{e.key, e.value} {
+		if part != nil {
+			part.Stored = o.stored
+		}
+	}
 	return e, nil
 }
 
@@ -42,13 +49,20 @@ func loadEncoders(ctx context.Context, a *app.App, topic string, o options) (e e
 func (e encoders) encode(key, value []byte) (_, _ []byte, err error) {
 	if e.key != nil && key != nil {
 		if key, err = e.key.Encode(key); err != nil {
-			return nil, nil, fmt.Errorf("the key: %w", err)
+			return nil, nil, failedIn("key", err)
 		}
 	}
 	if e.value != nil && value != nil {
 		if value, err = e.value.Encode(value); err != nil {
-			return nil, nil, fmt.Errorf("the value: %w", err)
+			return nil, nil, failedIn("value", err)
 		}
 	}
 	return key, value, nil
+}
+
+func failedIn(part string, err error) error {
+	if errors.Is(err, logical.ErrTextOrBytes) {
+		return fmt.Errorf("the %s: %w. If \"tidemark consume\" has printed the input, add --stored", part, err)
+	}
+	return fmt.Errorf("the %s: %w", part, err)
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tidemark-io/tidemark/internal/ops/messages/logical"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/mask"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/payload"
 )
@@ -270,6 +272,44 @@ func TestBytesThatReadAsATextSurviveAPipe(t *testing.T) {
 		}
 		if again := recordOf(t, d, string(piped)); !bytes.Equal(again.Value, r.Value) {
 			t.Errorf("%s is written as %q, not %q", piped, again.Value, r.Value)
+		}
+	}
+}
+
+// A file of 0.6.0 has no escapes for characters that can be shown, and jq drops them too.
+func TestBytesWithoutEscapesStillGoIn(t *testing.T) {
+	const inBase64 = `{"type":"string","title":"org.apache.kafka.connect.data.Decimal","connect.parameters":{"scale":"2"}}`
+	for _, c := range []struct {
+		kind, schema string
+		step         int
+	}{{"", money, 1}, {"JSON", inBase64, 31}} {
+		d := registryOf(t, c.kind, c.schema)
+		e, err := d.Encoder(t.Context(), "1", "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		const amounts = 1500
+		refused := 0
+		for i := range amounts {
+			e.Stored = false
+			want, _ := e.Encode(fmt.Appendf(nil, "%de-2", (i*23-2000)*c.step))
+			var text string
+			if err := json.Unmarshal(Lens{Decoder: d}.Look(t.Context(), &kgo.Record{Value: want}).Value, &text); err != nil {
+				t.Fatal(err)
+			}
+			printed := logical.AppendString(nil, text)
+			got, err := e.Encode(printed)
+			if errors.Is(err, logical.ErrTextOrBytes) {
+				refused++
+				e.Stored = true
+				got, err = e.Encode(printed)
+			}
+			if err != nil || !bytes.Equal(got, want) {
+				t.Fatalf("%s is stored as %x, not %x: %v", printed, got, want, err)
+			}
+		}
+		if refused > amounts/50 {
+			t.Errorf("%d of %d amounts of %s read as a text", refused, amounts, c.schema)
 		}
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"encoding/base64"
 	"fmt"
 	"strings"
-	"unicode"
 
 	"github.com/tidemark-io/tidemark/internal/text/pattern"
 )
@@ -55,14 +54,28 @@ func escapeAll(text string) string {
 	return string(append(out, '"'))
 }
 
-var (
-	allEscaped = pattern.Lazy(`^"(\\u00[[:xdigit:]]{2})+"$`)
-	// wordInBase64 matches Base64 that reads as a word or a number, such as NULL, None and 9EUR.
-	wordInBase64 = pattern.Lazy(`^[\d+/]*([A-Z]?[a-z/]*|[A-Z/]*)[\d+/]*$`)
+// The shapes of what people and spreadsheets put where an amount belongs. Each is also the stored form of some amounts,
+// so they are narrow: most amounts are two to four bytes.
+const (
+	blankShape  = `[ ?-]*`
+	amountShape = `[ (<>~]*[-+]?(\p{Sc}|[A-Z]{3})? ?[-+]?[.,]?\d[\d.,' \x{a0}]*(\p{Sc}|[%)kK-]|[A-Za-z]{3})?[ \t]*`
+	absentShape = `(?i:na|no|nan|#?[a-z][/.][a-z]\.?)`
+	wordShape   = `[A-Z][a-z]{2,}|[a-z]{3,}|[A-Z]{3,}`
+	phraseShape = `[ -~]{5,}|[A-Za-z][\pL ]{4,}`
+	// Base64 has only letters and digits, and every eighth amount of three bytes is four letters in the case of a word.
+	base64Shape = `[+]?\d+([A-Z]{3})?|(?i:null|none|true|zero|free|todo|void)|[A-Za-z][a-z]{7,}|[A-Z]{8,}`
 )
 
-// isMeant reports whether a string is spelled as only bytes are. Nearly any text is also valid bytes, so that proves
-// nothing. Nor does a single escape, because many programs write the sign of a currency as one.
+func wholeOf(shapes ...string) string { return `^(` + strings.Join(shapes, "|") + `)$` }
+
+var (
+	allEscaped   = pattern.Lazy(`^"(\\u00[[:xdigit:]]{2})+"$`)
+	textAsBytes  = pattern.Lazy(wholeOf(blankShape, amountShape, absentShape, wordShape, phraseShape))
+	textAsBase64 = pattern.Lazy(wholeOf(blankShape, base64Shape))
+)
+
+// isMeant reports whether a string is bytes that do not read as a text, or has each character as an escape. A single
+// escape proves nothing, because many programs write the sign of a currency as one.
 func (f byteForm) isMeant(n *Node) bool {
 	if _, ok := f.read(n); !ok {
 		return false
@@ -71,9 +84,9 @@ func (f byteForm) isMeant(n *Node) bool {
 		return true
 	}
 	if f == asBase64 {
-		return !wordInBase64().MatchString(n.Text())
+		return !textAsBase64().MatchString(n.Text())
 	}
-	return strings.ContainsFunc(n.Text(), func(r rune) bool { return unicode.IsControl(r) && !unicode.IsSpace(r) })
+	return !textAsBytes().MatchString(n.Text())
 }
 
 // stored returns bytes that were typed as their encoder needs them. JSON is stored as it stands, so it loses its escapes.

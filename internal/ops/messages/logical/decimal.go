@@ -2,6 +2,7 @@ package logical
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math/big"
 	"strconv"
@@ -10,6 +11,9 @@ import (
 
 // maxDigits bounds the scale of a decimal, and the bytes of its digits. Oracle's scale can be 127.
 const maxDigits = 1000
+
+// ErrTextOrBytes refuses a string that Shape.WriteStored would take.
+var ErrTextOrBytes = errors.New("could be a text, or the bytes")
 
 // decimalOf returns the value of digits in two's complement, of which scale are behind the point.
 func decimalOf(b []byte, scale int64) *Value {
@@ -114,7 +118,7 @@ func (d decimalType) inBytes(unpack func([]byte) *Value, pack func(*big.Int, int
 		}
 		const how = `write a decimal without quotes, with a point, such as 49.50, or each character of its stored form as \u00XX`
 		if v := read(n); v != nil && n.Text() != "" {
-			return nil, fmt.Errorf("%.40s could be a text, or the bytes of %.40s; %s", n.raw, v.Text, how)
+			return nil, fmt.Errorf("%.40s %w of %.40s; %s", n.raw, ErrTextOrBytes, v.Text, how)
 		}
 		return nil, fmt.Errorf("%.40s is a text; %s", n.raw, how)
 	}

@@ -7,6 +7,6 @@
 // to know only the stored one. For writing, a Shape turns the readable form into the stored one.
 //
 // Invariants: what does not fit its logical type stays in its stored form. Writing never rounds, and refuses what could
-// mean two values: a string is taken for bytes only if it is spelled as no text is. A walk takes at most maxSteps steps
-// and maxDepth levels. Nothing here does I/O or reads a clock.
+// mean two values: a string that reads as a text is taken for bytes only on request. A walk takes at most maxSteps
+// steps and maxDepth levels. Nothing here does I/O or reads a clock.
 package logical

@@ -101,7 +101,11 @@ func (s *Shape) taggedBranch(n *Node) *Shape {
 func (s *Shape) isAvroUnion() bool { return len(s.branches) > 0 && s.branches[0].tag != "" }
 
 // walk counts the steps through one value.
-type walk struct{ steps int }
+type walk struct {
+	steps int
+	// takesBytes is true if a string that is valid bytes is meant so, whatever it reads as.
+	takesBytes bool
+}
 
 func (w *walk) step(depth int) bool {
 	w.steps++
@@ -176,7 +180,14 @@ func (w *walk) read(s *Shape, n *Node, depth int) {
 
 // Write returns the stored form of JSON that was typed. Each part of that may be in either form. What does not fit the
 // schema in other ways is left for its encoder to refuse.
-func (s *Shape) Write(typed []byte) ([]byte, error) {
+func (s *Shape) Write(typed []byte) ([]byte, error) { return new(walk).writeAll(s, typed) }
+
+// WriteStored is Write for JSON that a decoder has printed, in which bytes may read as a text.
+func (s *Shape) WriteStored(printed []byte) ([]byte, error) {
+	return (&walk{takesBytes: true}).writeAll(s, printed)
+}
+
+func (w *walk) writeAll(s *Shape, typed []byte) ([]byte, error) {
 	if s == nil || !s.Rewrites {
 		return typed, nil
 	}
@@ -184,7 +195,6 @@ func (s *Shape) Write(typed []byte) ([]byte, error) {
 	if n == nil {
 		return typed, nil
 	}
-	var w walk
 	stored, err := w.write(s, n, "", 0)
 	switch {
 	case w.steps > maxSteps:
@@ -214,10 +224,7 @@ func (w *walk) write(s *Shape, n *Node, path string, depth int) (_ *Node, err er
 	case !w.step(depth):
 		return nil, errTooLarge
 	case s.codec != nil && s.codec.write != nil:
-		if n, err = s.codec.write(n); err != nil {
-			return nil, inField(path, err)
-		}
-		return n, nil
+		return w.writeValue(s.codec, n, path)
 	}
 	if branch := s.taggedBranch(n); branch != nil && s.isAvroUnion() {
 		inner, err := w.write(branch, n.Items[0], path, depth+1)
@@ -235,6 +242,17 @@ func (w *walk) write(s *Shape, n *Node, path string, depth int) (_ *Node, err er
 		return nil, err
 	}
 	return w.writeUnion(s, n, path, depth)
+}
+
+func (w *walk) writeValue(c *codec, n *Node, path string) (*Node, error) {
+	written, err := c.write(n)
+	switch {
+	case err == nil:
+		return written, nil
+	case w.takesBytes && c.inBytes && n.Kind == String && c.read(n) != nil:
+		return n, nil
+	}
+	return nil, inField(path, err)
 }
 
 func (w *walk) writeItems(s *Shape, n *Node, path string, depth int) (*Node, error) {

@@ -29,6 +29,8 @@ type Encoder struct {
 	Choice string
 	Kind   string
 	ID     int
+	// Stored takes a string for the bytes of a decimal or a UUID, also if it reads as a text.
+	Stored bool
 
 	prefix []byte
 	shape  *logical.Shape
@@ -115,7 +117,11 @@ func (e *Encoder) Encode(text []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	body, err := e.shape.Write(text)
+	write := e.shape.Write
+	if e.Stored {
+		write = e.shape.WriteStored
+	}
+	body, err := write(text)
 	if err == nil {
 		body, err = e.body(body)
 	}
