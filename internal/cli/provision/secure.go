@@ -148,6 +148,7 @@ func (h *home) printSecuring(a *app.App, dir string) {
 		a.Printf("2. Copy %s, %s and %s of each node to its machine, and restart the nodes, one at a time.\n", serverFile, keyFile, trustFile)
 	}
 	a.Printf("3. Change the password of %s, give the clients their users, and run \"tidemark security finish\"; see\n"+
-		"   docs/operations/security.md. Until then the cluster is as open as before.\n\n", h.Admin)
+		"   docs/operations/security.md. Until then the cluster is as open as before.\n", h.Admin)
+	a.Printf("4. Give the users their ACLs, and enforce those. Until then each user may use every topic.\n\n")
 	a.Printf("Keep %s off the nodes: its owner can join the cluster.\n", filepath.Join(dir, authorityFile))
 }
