@@ -88,6 +88,13 @@ func applyRefuses(root person) {
 	refuses("", "retention.ms: 30d", "retention.bytes: 1MiB", "retention.bytes=1048576")
 	refuses("", "policy: compact", "policy: delete", "config set --topic prices cleanup.policy=delete --dry-run")
 	refuses("--prune", "{cleanup.policy: compact}", "{}", "config unset --topic prices cleanup.policy --dry-run")
+	refuses("", "policy: compact", "policy: compact, delete.retention.ms: 1h", "config set --topic prices delete.retention.ms=3600000 --dry-run")
+	root.applies(2, "--dry-run", []string{"retention.ms: 30d", "delete.retention.ms: 1h"}, "!Compaction") // orders is not compacted
+	root.writes("cluster.yaml", declared)
+	root.types(0, "tidemark config set --topic prices min.compaction.lag.ms=3600000")
+	root.until(4, "tidemark apply cluster.yaml --prune --dry-run")
+	root.types(0, "tidemark config unset --topic prices min.compaction.lag.ms", "Compaction may delete the earlier records")
+	root.until(0, "tidemark apply cluster.yaml --prune --dry-run")
 	refuses("", "replicationFactor: 1", "replicationFactor: 2", "change plan replicas orders --to 2")
 	root.types(0, "tidemark topic list", "!fresh")
 	root.applies(0, "--prune --dry-run", nil, "nothing to change")
@@ -120,6 +127,8 @@ func applyLocksNobodyOut(root person) {
 	root.writes("other", "hunter4")
 	ci.applies(4, "--yes", []string{"ci: {passwordFile: secret}", "ci: {passwordFile: other}"}, "tidemark user password ci")
 	ci.applies(0, "--prune", []string{"  ci: {passwordFile: secret}", "  root:"}, "nothing to change", "--prune keeps the users")
+	root.types(0, "tidemark acl deny billing --topic orders --operation Read --yes")
+	root.applies(4, "--prune --yes", nil, "User:billing would gain Read")
 	root.types(0, "tidemark acl allow broker --cluster --operation ClusterAction")
 	root.applies(4, "--prune --yes", nil, "User:broker would lose ClusterAction")
 }

@@ -27,7 +27,7 @@ func Command(a *app.App) *cobra.Command {
 		Long: "Compares the cluster with FILE, which is YAML or JSON, shows the difference, and makes it after a yes. With - as FILE,\n" +
 			"it reads standard input. It removes nothing without --prune, and never a topic. See docs/operations/apply.md.\n\n" +
 			"With --dry-run, the exit code is 2 if the cluster differs. It is 4, and nothing is changed, if the file would lose\n" +
-			"records, move keys or replicas, or lock out this command or the nodes.",
+			"records, move keys or replicas, lock out this command or the nodes, or give a right by pruning an ACL.",
 		Example: "  tidemark apply --export > cluster.yaml\n  tidemark apply cluster.yaml --dry-run\n  tidemark apply cluster.yaml --prune --yes",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if exports && len(args) > 0 {

@@ -60,6 +60,19 @@ func (r Rules) consequencesOf(c Change) Consequences {
 	return p
 }
 
+// Openings returns the gains of a change that its new entries do not give: those from removing a DENY, or the last ACL
+// on a resource of a cluster that allows everyone if it finds none.
+func (r Rules) Openings(c Change) []Effect {
+	if len(c.Remove) == 0 {
+		return nil
+	}
+	given := map[string]bool{}
+	for _, gain := range r.consequencesOf(Change{Add: c.Add}).Gains {
+		given[gain.Sentence("gains")] = true
+	}
+	return slices.DeleteFunc(r.consequencesOf(c).Gains, func(gain Effect) bool { return given[gain.Sentence("gains")] })
+}
+
 // Sentence writes the effect for people. verb is "loses" or "gains".
 func (e Effect) Sentence(verb string) string {
 	return fmt.Sprintf("%s %s %s on %s", e.Who(), verb, JoinOperations(e.Operations, ", "), e.Scope)

@@ -42,7 +42,7 @@ func Losses(ctx context.Context, r *cluster.Reader, timeout time.Duration, of cl
 			_, isExpiry := expiries[name]
 			return isExpiry || slices.Contains(losing, topicNames[name]) || slices.Contains(ofBackups, name)
 		}
-		return of.Type == kmsg.ConfigResourceTypeTopic && slices.Contains(losing, name)
+		return of.Type == kmsg.ConfigResourceTypeTopic && (slices.Contains(losing, name) || sparedByCompaction[name] != "")
 	}
 	names := slices.AppendSeq(slices.Clone(c.Unset), maps.Keys(c.Set))
 	if !slices.ContainsFunc(names, canLose) {
@@ -154,6 +154,7 @@ func (p *Plan) weighTopic(ctx context.Context, r *cluster.Reader, timeout time.D
 			shorter[e.name] = e.after
 		}
 	}
+	p.weighCompaction(of.settings[topic], edits)
 	if slices.ContainsFunc(edits, edit.endsTiering) {
 		p.weighEndOfTiering(ctx, r, topic)
 	} else if len(shorter) == 0 && p.Typed != "" {

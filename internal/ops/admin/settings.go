@@ -35,8 +35,10 @@ func PlanSettings(ctx context.Context, r *cluster.Reader, timeout time.Duration,
 	}
 	p.apply = func(ctx context.Context) error { return r.Alter(ctx, of, c, false) }
 	needed := withCoarser(of, names)
-	if of.Type == kmsg.ConfigResourceTypeTopic && !slices.Contains(names, tiering.EnableSetting) {
-		needed = append(needed, tiering.EnableSetting)
+	for _, name := range []string{tiering.EnableSetting, cleanupPolicy} { // they decide what other settings do
+		if of.Type == kmsg.ConfigResourceTypeTopic && !slices.Contains(names, name) {
+			needed = append(needed, name)
+		}
 	}
 	isDone := func(now []cluster.Setting) bool {
 		return !slices.ContainsFunc(names, func(name string) bool {

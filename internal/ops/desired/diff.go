@@ -267,6 +267,9 @@ func (d *Difference) diffACLs(want []acl.Entry, have access.Rules, o Options) {
 	for _, e := range ofSelf {
 		d.refuse(e.Sentence("would lose")+", which may lock this command out", fix)
 	}
+	for _, e := range have.Openings(d.acls) { // the DENY may be the fence of a cut-over, which no file knows
+		d.refuse(e.Sentence("would gain")+", because --prune removes an ACL", "keep that ACL in the file, or remove it with \"tidemark acl remove\"")
+	}
 }
 
 func (d *Difference) diffQuotas(want, have []admin.Quota, prune bool) {

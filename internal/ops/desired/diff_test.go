@@ -195,6 +195,33 @@ func TestNoUserChangesWhileItMayBeThatOfTheNodes(t *testing.T) {
 	}
 }
 
+func TestPruningGivesNobodyARight(t *testing.T) {
+	for _, c := range []struct {
+		have, want   string
+		open, unsure bool
+		refused      bool
+	}{
+		{have: "allow a --group salaries", open: true, refused: true},
+		{have: "allow '*' --produce t, deny '*' --topic t --operation Write", want: "allow '*' --produce t", refused: true},
+		{have: "allow a --produce t, deny a --topic t --operation Write", want: "allow a --produce t", refused: true},
+		{have: "allow a --produce t, deny a --topic t --operation Write"},
+		{have: "allow a --group salaries"},
+		{have: "allow a --group salaries", open: true, unsure: true},
+		{have: "allow a --group salaries", want: "allow b --group salaries", open: true},
+		{have: "allow a --consume t", want: "allow '*' --consume t"},
+	} {
+		fileOf := func(lines string) File {
+			return parsed(t, "acls: ["+strings.TrimSuffix("allow a --consume other, "+lines, ", ")+"]")
+		}
+		have := State{Rules: access.Rules{Entries: fileOf(c.have).ACLs, Open: c.open, Unsure: c.unsure}}
+		d := Diff(fileOf(c.want), have, Options{Prune: true, Self: "User:root"})
+		opens := func(r Refusal) bool { return strings.Contains(r.Why, "would gain") }
+		if slices.ContainsFunc(d.Refusals, opens) != c.refused {
+			t.Errorf("%+v: got %v", c, d.Refusals)
+		}
+	}
+}
+
 func TestWhatMovesAndMirrorsSetIsNoPartOfATopic(t *testing.T) {
 	var settings []cluster.Setting
 	for _, name := range []string{"mirror.state", "mirror.lineage", "remote.log.id", "leader.replication.throttled.replicas", "segment.ms"} {

@@ -1,12 +1,10 @@
 package desired
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/extension/bookkeeping"
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/security/acl"
 )
 
@@ -47,7 +45,7 @@ func (u User) hasPassword() bool { return u.PasswordFile != "" || u.PasswordEnv 
 
 // isClustersTopic reports whether a topic holds the state of the cluster, or of its schema registry.
 func isClustersTopic(name string) bool {
-	return types.IsInternalTopic(name) || slices.Contains([]string{types.ClusterMetadataTopic, "__remote_log_metadata", "_schemas"}, name)
+	return admin.IsStateTopic(name) || name == "_schemas"
 }
 
 // isClustersSetting reports whether the cluster, a mirror or a move of replicas keeps a setting of topics for itself.

@@ -92,6 +92,7 @@ var wrongFiles = map[string]string{
 	"topics:\n  a:\n    retention.ms: 1\n":                    "line 3: topic a has no such key; it can have partitions",
 	"topics:\n  - name: a\n":                                  "line 2: topics must have indented lines",
 	"topics:\n  a b: {}\n":                                    `line 2: "a b" is no name of a topic`,
+	"topics:\n  __amazon_msk_canary: {}\n":                    "line 2: the cluster keeps topic __amazon",
 	"topics:\n  _schemas: {}\n":                               "line 2: the cluster keeps topic _schemas",
 	"topics:\n  a: {partitions: 0}\n":                         "line 2: partitions must be a whole number from 1",
 	"topics:\n  a: {config: {mirror.state: x}}\n":             "line 2: the cluster keeps mirror.state",

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
@@ -173,17 +174,9 @@ func textOf(pattern *regexp.Regexp) string {
 // isEmpty reports whether the selection has no pattern.
 func (s Selection) isEmpty() bool { return len(s.patterns) == 0 }
 
-// statePrefixes begin the names of topics that describe the brokers of one cluster, and that not every cluster marks as
-// internal. Two underscores alone mean nothing: MSK Connect and Debezium keep the state of applications in such topics.
-var statePrefixes = []string{
-	"__consumer_offsets", "__transaction_state", "__share_group_state", "__cluster_metadata", "__remote_log_metadata",
-	"__amazon_msk_canary", "__CruiseControlMetrics", "__KafkaCruiseControl", "__redpanda", "__strimzi",
-}
-
 // isUsers reports whether a topic could be read, and holds records of users.
 func isUsers(t *cluster.Topic) bool {
-	isState := slices.ContainsFunc(statePrefixes, func(prefix string) bool { return strings.HasPrefix(t.Name, prefix) })
-	return t.Err == nil && !t.Internal && !isState
+	return t.Err == nil && !t.Internal && !admin.IsStateTopic(t.Name)
 }
 
 // sourceID returns what identifies a topic of the source.
