@@ -1,5 +1,6 @@
 import random
 from collections.abc import Iterable
+from dataclasses import dataclass
 
 import pytest
 
@@ -64,3 +65,13 @@ def test_the_application_gets_its_own_exception() -> None:
     text = consumer._tracker.reports({PARTITION: 2}, 0)[PARTITION].text
     assert " retry=2 " in text
     assert text.endswith('@0 try=1 err="UnprintableError"')
+
+
+@dataclass(frozen=True)
+class FrozenError(Exception):
+    order: int
+
+
+def test_an_exception_that_allows_no_change_stays_what_it_is() -> None:
+    with pytest.raises(FrozenError), Offsets().handling(0):
+        raise FrozenError(7)

@@ -1,7 +1,7 @@
 """What an application tells its consumer about records."""
 
-from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from collections.abc import Iterable
+from contextlib import AbstractContextManager
 from functools import partial
 from typing import Generic, TypeVar
 
@@ -10,6 +10,23 @@ from ._progress import Progress
 from ._tracker import Place, Tracker
 
 Record = TypeVar("Record")
+
+
+class _Attempt:
+    """It is a class because contextlib.contextmanager writes to an exception, which fails for a frozen one."""
+
+    def __init__(self, tracker: Tracker, places: list[Place]) -> None:
+        self._tracker = tracker
+        self._places = places
+
+    def __enter__(self) -> None:
+        self._tracker.apply(self._places, Progress.begin)
+
+    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
+        if error is None:
+            self._tracker.apply(self._places, Progress.end)
+        else:
+            self._tracker.apply(self._places, partial(Progress.fail, error=describe(error)))
 
 
 class Handling(Generic[Record]):
@@ -23,20 +40,12 @@ class Handling(Generic[Record]):
     def _places(self, records: Iterable[Record]) -> list[Place]:
         raise NotImplementedError
 
-    @contextmanager
-    def handling(self, *records: Record) -> Iterator[None]:
+    def handling(self, *records: Record) -> "AbstractContextManager[None, None]":
         """One attempt at records that succeed or fail together.
 
         They are done if the block ends without an exception. An exception is noted, and is raised on.
         """
-        places = self._places(records)
-        self._tracker.apply(places, Progress.begin)
-        try:
-            yield
-        except BaseException as error:
-            self._tracker.apply(places, partial(Progress.fail, error=describe(error)))
-            raise
-        self._tracker.apply(places, Progress.end)
+        return _Attempt(self._tracker, self._places(records))
 
     def done(self, record: Record) -> None:
         """The record needs no handler, or was finished elsewhere."""

@@ -58,6 +58,9 @@ class Progress:
         self._position = 0
         self._delivered = 0
         self._succeeded = 0
+        # The commit that the last report has seen, and when.
+        self._committed = 0
+        self._reported_ms = 0
         # The consumer has lost the partition since its last record, so it goes on at the commit.
         self._resumes_at_commit = False
         # Records that found no room are only counted. None is below _blind_from.
@@ -84,9 +87,10 @@ class Progress:
         self._open = {o: e for o, e in self._open.items() if o < offset or e.stage is not _Stage.QUEUED}
         self._unfollowed = max(0, min(self._unfollowed, offset - self._blind_from))
 
-    def revoke(self) -> None:
-        """The next owner gets all else again, or it is committed and nothing more will be learned about it."""
-        self._open = {o: e for o, e in self._open.items() if e.stage is _Stage.RUNNING}
+    def revoke(self, now_ms: int) -> None:
+        """The next owner gets what is not committed. The rest is kept for a while, since a partition may come back."""
+        kept_below = self._committed if now_ms - self._reported_ms < _PATIENCE_MS else 0
+        self._open = {o: e for o, e in self._open.items() if o < kept_below or e.stage is _Stage.RUNNING}
         self._unfollowed = 0
         self._resumes_at_commit = True
 
@@ -97,7 +101,8 @@ class Progress:
 
     def end(self, offset: int, now_ms: int) -> None:
         """The handler has returned. That changes nothing if the record's fate was told meanwhile."""
-        if offset in self._open:
+        entry = self._open.get(offset)
+        if entry is not None and entry.stage is not _Stage.FAILED:
             self.done(offset, now_ms)
 
     def fail(self, offset: int, now_ms: int, error: str) -> None:
@@ -144,6 +149,8 @@ class Progress:
         return True
 
     def _settle(self, committed: int, now_ms: int) -> None:
+        self._committed = committed
+        self._reported_ms = now_ms
         failed = sorted(o for o, e in self._open.items() if e.stage is _Stage.FAILED and o < committed)
         for offset in failed:
             entry = self._open[offset]
@@ -157,7 +164,7 @@ class Progress:
         """
         self._settle(committed, now_ms)
         read = min(self._position, committed) if self._resumes_at_commit else self._position
-        first = min(self._open, default=None)
+        first = min((o for o in self._open if o < self._position), default=None)  # the others lie ahead of a seek
         effect = read if first is None else min(read, first)
         is_blind = self._unfollowed > 0 and self._blind_from <= effect
         if self._delivered == 0 or is_blind:

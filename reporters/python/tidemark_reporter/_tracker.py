@@ -45,7 +45,7 @@ class Tracker:
 
     def _set_owned(self, owned: set[Partition]) -> None:
         for lost in self._owned - owned:
-            self._partitions[lost].revoke()
+            self._partitions[lost].revoke(self.now_ms())
         limit = max(_MIN_RECORDS_OF_PARTITION, _MAX_RECORDS // max(1, len(owned)))
         for partition in owned:
             if partition not in self._partitions:
@@ -78,7 +78,7 @@ class Tracker:
         with self._lock:
             now_ms = self.now_ms()
             for partition in self._partitions.keys() - self._owned:
-                self._partitions[partition].revoke()  # a handler may have failed since
+                self._partitions[partition].revoke(now_ms)  # a handler may have failed since
                 if not self._partitions[partition].has_news(now_ms):
                     del self._partitions[partition]
             until_ms = self._trusted_until_ms

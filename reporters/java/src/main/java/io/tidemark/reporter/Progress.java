@@ -60,6 +60,9 @@ final class Progress {
     private long position;
     private long delivered;
     private long succeeded;
+    /** The commit that the last report has seen, and when. */
+    private long seenCommit;
+    private long reportedMs;
     /** The consumer has lost the partition since its last record, so it goes on at the commit. */
     private boolean resumesAtCommit;
     private int limit;
@@ -90,9 +93,13 @@ final class Progress {
         if (open.size() < limit) {
             open.put(offset, new Entry(nowMs));
         } else {
-            unfollowed++;
-            blindFrom = Math.min(blindFrom, offset);
+            onlyCount(offset);
         }
+    }
+
+    private void onlyCount(long offset) {
+        unfollowed++;
+        blindFrom = Math.min(blindFrom, offset);
     }
 
     /** The records from this offset on will be delivered again. */
@@ -102,9 +109,10 @@ final class Progress {
         unfollowed = Math.max(0, Math.min(unfollowed, offset - blindFrom));
     }
 
-    /** The next owner gets all else again, or it is committed and nothing more will be learned about it. */
-    void revoke() {
-        open.values().removeIf(e -> e.stage != Stage.RUNNING);
+    /** The next owner gets what is not committed. The rest is kept for a while, since a partition may come back. */
+    void revoke(long nowMs) {
+        long keptBelow = nowMs - reportedMs < PATIENCE_MS ? seenCommit : 0;
+        open.tailMap(keptBelow).values().removeIf(e -> e.stage != Stage.RUNNING);
         unfollowed = 0;
         lastForgotten = -1;
         resumesAtCommit = true;
@@ -114,11 +122,16 @@ final class Progress {
         follow(offset, nowMs).enter(Stage.RUNNING, nowMs);
     }
 
-    /** The record waits for a worker. */
+    /** The record waits for a worker, for ever if the executor discards its task. */
     void queue(long offset, long nowMs) {
         Entry entry = open.get(offset);
-        if (entry != null && entry.stage == Stage.RUNNING) {
-            entry.enter(Stage.QUEUED, nowMs);
+        if (entry == null || entry.stage != Stage.RUNNING) {
+            return;
+        }
+        entry.enter(Stage.QUEUED, nowMs);
+        if (open.size() > limit) {
+            open.remove(offset);
+            onlyCount(offset);
         }
     }
 
@@ -210,6 +223,8 @@ final class Progress {
 
     /** Applies what the application's commit proves. */
     private void settle(long committed, long nowMs) {
+        seenCommit = committed;
+        reportedMs = nowMs;
         for (var passed : new TreeMap<>(open.headMap(committed)).entrySet()) {
             Entry entry = passed.getValue();
             if (entry.stage == Stage.UNACKNOWLEDGED) {
@@ -230,7 +245,7 @@ final class Progress {
     Optional<Report> report(long committed, String memberId, long nowMs, long skewMs) {
         settle(committed, nowMs);
         long read = resumesAtCommit ? Math.min(position, committed) : position;
-        Map.Entry<Long, Entry> first = open.firstEntry();
+        Map.Entry<Long, Entry> first = open.headMap(position, false).firstEntry(); // the others lie ahead of a seek
         long effect = first == null ? read : Math.min(read, first.getKey());
         if (delivered == 0 || blindFrom <= effect) {
             return Optional.empty();

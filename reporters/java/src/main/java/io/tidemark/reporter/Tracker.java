@@ -39,7 +39,7 @@ final class Tracker {
             return;
         }
         owned.removeAll(assignment);
-        owned.forEach(lost -> partitions.get(lost).revoke());
+        owned.forEach(lost -> partitions.get(lost).revoke(nowMs()));
         owned.clear();
         owned.addAll(assignment);
         int limit = Math.max(MIN_RECORDS_OF_PARTITION, MAX_RECORDS / Math.max(1, owned.size()));
@@ -66,7 +66,7 @@ final class Tracker {
         long nowMs = nowMs();
         partitions.forEach((partition, progress) -> {
             if (!owned.contains(partition)) {
-                progress.revoke(); // a handler may have failed since
+                progress.revoke(nowMs); // a handler may have failed since
             }
         });
         partitions.entrySet().removeIf(e -> !owned.contains(e.getKey()) && !e.getValue().hasNews(nowMs));

@@ -54,7 +54,9 @@ final class WatchedConsumer implements InvocationHandler {
             ConsumerRecords<?, ?> records = consumer.poll(isLast ? left : LONGEST_POLL);
             note(records);
             left = timeout.minusNanos(System.nanoTime() - beganNanos);
-            if (isLast || !records.isEmpty() || left.isNegative()) {
+            // A consumer whose time is up returns this constant. Others without a record may have offsets to commit.
+            boolean timedOut = records == ConsumerRecords.empty();
+            if (isLast || !timedOut || left.isNegative()) {
                 return records;
             }
         }

@@ -83,6 +83,7 @@ final class Writer implements Runnable {
     private void write() throws ExecutionException, TimeoutException, InterruptedException {
         Set<TopicPartition> partitions = tracker.reportable();
         if (partitions.isEmpty()) {
+            disconnect();
             return;
         }
         if (admin == null) {

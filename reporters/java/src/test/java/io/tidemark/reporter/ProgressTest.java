@@ -55,6 +55,24 @@ class ProgressTest {
     }
 
     @Test
+    void keepsNoMoreThanItsLimitOfTasksThatNeverRun() {
+        var progress = new Progress(2);
+        for (long offset = 0; offset < 10; offset++) {
+            progress.receive(offset, 0);
+            progress.begin(offset, 0);
+            progress.queue(offset, 0);
+        }
+        assertFalse(progress.isOpen(2));
+        for (long offset = 0; offset < 9; offset++) {
+            progress.begin(offset, 0);
+            progress.end(offset);
+        }
+        assertEquals(Optional.empty(), effectOf(progress, 10));
+        progress.done(9);
+        assertEquals(Optional.of(10L), effectOf(progress, 10));
+    }
+
+    @Test
     void anUnacknowledgedRecordIsDoneByItsCommit() {
         var progress = new Progress(2);
         for (long offset = 0; offset < 4; offset++) {

@@ -12,7 +12,9 @@ import java.util.Map;
 import java.util.Set;
 import org.apache.kafka.clients.consumer.Consumer;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
+import org.apache.kafka.clients.consumer.ConsumerRecords;
 import org.apache.kafka.clients.consumer.MockConsumer;
+import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.errors.WakeupException;
 import org.junit.jupiter.api.AfterEach;
@@ -23,7 +25,20 @@ import org.junit.jupiter.api.Test;
 class ReporterTest {
     private static final TopicPartition PARTITION = new TopicPartition("orders", 0);
 
-    private final MockConsumer<String, String> mock = new MockConsumer<>("earliest");
+    /** What the next poll returns, unless it is null. */
+    private ConsumerRecords<String, String> next;
+    private final MockConsumer<String, String> mock = new MockConsumer<>("earliest") {
+        @Override
+        public synchronized ConsumerRecords<String, String> poll(Duration timeout) {
+            ConsumerRecords<String, String> given = next;
+            next = null;
+            ConsumerRecords<String, String> records = super.poll(timeout);
+            if (given != null) {
+                return given;
+            }
+            return records.isEmpty() ? ConsumerRecords.empty() : records; // as a real one whose time is up
+        }
+    };
     private final Reporter reporter = new Reporter(Map.of());
     private final Consumer<String, String> consumer = reporter.watch(mock);
     private final ConsumerRecord<String, String> record = new ConsumerRecord<>("orders", 0, 0, "key", "value");
@@ -67,6 +82,15 @@ class ReporterTest {
             mock.wakeup();
         });
         assertThrows(WakeupException.class, () -> consumer.poll(Duration.ofDays(1)));
+    }
+
+    @Test
+    void aLongPollReturnsTheOffsetsBehindAMarker() {
+        var onlyOffsets = new ConsumerRecords<String, String>(Map.of(), Map.of(PARTITION, new OffsetAndMetadata(2)));
+        next = onlyOffsets;
+        mock.scheduleNopPollTask();
+        mock.schedulePollTask(mock::wakeup);
+        assertSame(onlyOffsets, consumer.poll(Duration.ofDays(1)));
     }
 
     @Test
