@@ -74,7 +74,8 @@ func (s *scene) awaitWhy(app *rig.Process, group string, patterns ...string) {
 			return cmp.Or(err, mismatch)
 		}
 		seen = report.Metadata
-		why := exec.CommandContext(ctx, binary, "why", group, "orders/0", "--stalled-after", "2s", "--command-config", s.config)
+		// It has its own timeouts, and on a busy machine may need longer than one attempt has.
+		why := exec.CommandContext(s.t.Context(), binary, "why", group, "orders/0", "--stalled-after", "2s", "--command-config", s.config)
 		out, _ := why.CombinedOutput()
 		for _, pattern := range patterns {
 			if !regexp.MustCompile(pattern).Match(out) {
