@@ -63,6 +63,17 @@ func (c *reported) judge() line.Line {
 	return line.Judge(readings[0], c.options)
 }
 
+func TestAnOldReportNamesNoRecord(t *testing.T) {
+	group := hungWorker()
+	if l := group.judge(); !l.KnowsBlocking() {
+		t.Error("a fresh report does not name its record")
+	}
+	group.report.AtMs -= 60_000
+	if l := group.judge(); l.KnowsBlocking() {
+		t.Error("an old report names a record that may have been finished since")
+	}
+}
+
 func TestReportsApartFromCommits(t *testing.T) {
 	const hung = "COMMIT-AHEAD 60, STALLED at 40 (2m0s), EFFECT-BEHIND 60"
 	for _, c := range []struct {

@@ -132,8 +132,8 @@ func (l *Line) KnowsBlocking() bool {
 	switch _, what := l.Blocking(); what {
 	case "", "position", "committed":
 		return false
-	case "effect": // a report says nothing of what was fetched after it
-		return l.EffectSource == "effects" || l.PositionSource == "beacon" || l.Verdict.Has(CommitAhead)
+	case "effect": // an old report says nothing of what was fetched after it, nor an old reporter's of what was finished
+		return l.EffectSource == "effects" || l.PositionSource == "beacon" || l.Verdict.Has(CommitAhead) && l.Report == nil
 	}
 	return true
 }
