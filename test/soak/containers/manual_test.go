@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
@@ -149,17 +150,17 @@ func (r *release) restore() {
 	ledger.check()
 	r.load = nil
 	r.tidemark("backup", "now")
-	old, err := kadm.NewClient(ledger.connect()).BrokerMetadata(r.t.Context())
+	old, err := kmsg.NewPtrMetadataRequest().RequestWith(r.t.Context(), ledger.connect())
 	must(r.t, err)
 	_, err = r.helm("uninstall", "tidemark")
 	must(r.t, err)
 	r.kubectl("delete", "pvc", "-l", "app.kubernetes.io/instance=tidemark")
 
 	r.values = append(r.values, "clusterId: streams-2")
-	must(r.t, r.tryUpgrade(fmt.Sprintf("restore: {from: %q, flags: [--verify]}", old.Cluster)))
+	must(r.t, r.tryUpgrade(fmt.Sprintf("restore: {from: %q, flags: [--verify]}", *old.ClusterID)))
 	r.awaitReady(4)
 	ledger.readAll()
-	r.wantWhatIsCode() // from the point, since no job runs during a restore
+	r.wantWhatIsCode()                 // from the point, since no job runs during a restore
 	r.kubectl("delete", "pod", pod(2)) // its restore runs again
 	r.awaitLog(pod(2), "restore", "already")
 	r.awaitReady(4)
