@@ -150,11 +150,17 @@ part_frameworks() {
   step "frameworks on Apache Kafka" $GO test -count=1 -v -timeout 90m ./test/frameworks -soak -kafka -duration=2m
 }
 
-part_long() {
+# A part of its own, so that a machine without cgroups of version 1 fails nothing else.
+part_containers() {
   if [[ $(test/peers/kubernetes lacks) == "the program "* ]] && command -v micromamba >/dev/null; then
     step "the installation of Kubernetes" test/peers/kubernetes install
   fi
-  step "test/soak" $GO test -count=1 -p 1 -timeout 120m ./test/soak/...
+  step "the chart, the image and the compose files" $GO test -count=1 -timeout 120m ./test/soak/containers
+}
+
+part_long() {
+  mapfile -t packages < <($GO list ./test/soak/... | grep -v '/containers$')
+  step "test/soak" $GO test -count=1 -p 1 -timeout 60m "${packages[@]}"
   step "the slow commands of the manual" slow -timeout 30m ./test/manual
   step "tidemarktest in another module" slow -timeout 30m ./test/throwaway
 }
@@ -184,7 +190,7 @@ part_clients() {
 }
 
 all="simulator sabotages releases race apache-kafka properties logs fuzz faults cluster operator used slips late"
-all+=" frameworks long tools mirrors tiered clients"
+all+=" frameworks long containers tools mirrors tiered clients"
 if [ "${1:-}" = --parts ]; then
   echo "$all"
   exit

@@ -33,7 +33,7 @@ jobs:
       # A job may take six hours, so a property gets one minute.
       command: |
         make needs
-        apt-get install -y -qq --no-install-recommends prometheus
+        apt-get install -y -qq --no-install-recommends prometheus podman
         make soak SOAK_PARTS=${{ matrix.part }} SOAK_LIMIT=60
       cache: soak
       minutes: 360
