@@ -27,12 +27,17 @@ func (r Rules) Allowing(op acl.Operation) []string {
 // LockOuts returns the losses of a change that may stop the nodes, and those that may keep self from administering the
 // cluster. self is a principal, or "" if it is not known. Then everybody who may change ACLs counts as self.
 func (r Rules) LockOuts(c Change, self string) (ofNodes, ofSelf []Effect) {
-	selves := []string{self}
-	if self == "" {
-		selves = append(r.Allowing(acl.Alter), acl.Everybody)
-	}
 	policies := comparison{before: r.policy(r.Entries), after: r.policy(r.After(c))}
 	losses, _ := r.Effects(c)
+	administrators := r.Allowing(acl.Alter)
+	selves := []string{self}
+	if self == "" {
+		selves = append(slices.Clone(administrators), acl.Everybody)
+		for _, loss := range losses { // a DENY may name somebody who has only the rights of everybody
+			selves = append(selves, loss.Principal)
+		}
+		selves = slices.Compact(slices.Sorted(slices.Values(selves)))
+	}
 	for _, loss := range losses {
 		if loss.Scope.Type == acl.Cluster && slices.Contains(loss.Operations, acl.ClusterAction) {
 			ofNodes = append(ofNodes, Effect{loss.Principal, loss.Host, loss.Scope, []acl.Operation{acl.ClusterAction}})
@@ -40,7 +45,12 @@ func (r Rules) LockOuts(c Change, self string) (ofNodes, ofSelf []Effect) {
 		for _, who := range selves {
 			client := clientOf(who, loss.Host)
 			concerned := loss.Principal == who || loss.Principal == acl.Everybody
-			if !concerned || self == "" && who == acl.Everybody && !policies.before.Decide(client, acl.Alter, acl.TheCluster).Allowed() {
+			if !concerned {
+				continue
+			}
+			mayBeSelf := who == self || who != acl.Everybody && slices.Contains(administrators, who) ||
+				policies.before.Decide(client, acl.Alter, acl.TheCluster).Allowed()
+			if !mayBeSelf {
 				continue
 			}
 			lost := slices.DeleteFunc(slices.Clone(administering[loss.Scope.Type]), func(op acl.Operation) bool {

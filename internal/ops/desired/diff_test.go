@@ -195,6 +195,13 @@ func TestNoUserChangesWhileItMayBeThatOfTheNodes(t *testing.T) {
 	}
 }
 
+func TestAnUnknownUserMayBeAnybodyWhoAdministersAsEverybody(t *testing.T) {
+	have := State{Rules: access.Rules{Entries: parsed(t, "acls: [allow '*' --admin]").ACLs}}
+	if d := Diff(parsed(t, "acls: [deny self --admin]"), have, Options{}); len(d.Refusals) == 0 {
+		t.Errorf("it would apply %v", d.Lines)
+	}
+}
+
 func TestPruningGivesNobodyARight(t *testing.T) {
 	for _, c := range []struct {
 		have, want   string
