@@ -108,8 +108,9 @@ func (d *Difference) Drifts() bool {
 func Diff(want File, have State, o Options) *Difference {
 	d := &Difference{}
 	d.diffTopics(want.Topics, have.Topics, o.Prune)
-	d.diffUsers(want.Users, have, o)
+	kept := d.diffUsers(want.Users, have, o)
 	d.diffACLs(want.ACLs, have.Rules, o)
+	d.checkKeptUsers(kept, have.Rules, o.Self)
 	d.diffQuotas(want.Quotas, have.Quotas, o.Prune)
 	return d
 }

@@ -202,6 +202,15 @@ func TestAnUnknownUserMayBeAnybodyWhoAdministersAsEverybody(t *testing.T) {
 	}
 }
 
+func TestPruningKeepsWhatShowsAUserToBeANode(t *testing.T) {
+	const likeANode = " --cluster --operation ClusterAction]"
+	have := applied(State{}, Diff(parsed(t, "users: {node: {passwordEnv: P}}\nacls: [allow node"+likeANode), State{}, Options{}))
+	want := parsed(t, "users: {app: {passwordEnv: P}}\nacls: [allow '*'"+likeANode)
+	if d := Diff(want, have, Options{Prune: true, Self: "User:root"}); len(d.Refusals) != 1 {
+		t.Errorf("got %v for %v", d.Refusals, d.Lines)
+	}
+}
+
 func TestPruningGivesNobodyARight(t *testing.T) {
 	for _, c := range []struct {
 		have, want   string

@@ -12,9 +12,10 @@ import (
 
 const anybodyMayBeANode = "the nodes may log in as a stored user, and the cluster does not tell as which"
 
-func (d *Difference) diffUsers(want []User, have State, o Options) {
+// diffUsers returns the users that the file lacks, and that --prune keeps all the same.
+func (d *Difference) diffUsers(want []User, have State, o Options) (kept []string) {
 	if len(want) == 0 {
-		return
+		return nil
 	}
 	vital := vitalUsers(have.Rules, o.Self)
 	others := maps.Clone(have.Users)
@@ -33,9 +34,8 @@ func (d *Difference) diffUsers(want []User, have State, o Options) {
 		}
 	}
 	if !o.Prune {
-		return
+		return nil
 	}
-	var kept []string
 	for _, name := range slices.Sorted(maps.Keys(others)) {
 		if vital["User:"+name] != "" {
 			kept = append(kept, name)
@@ -49,6 +49,19 @@ func (d *Difference) diffUsers(want []User, have State, o Options) {
 		}
 	}
 	d.noteNames("--prune keeps the users as which this command or a node may log in", kept)
+	return kept
+}
+
+// checkKeptUsers refuses to remove the ACL for which a user is kept, because the next run would delete that user.
+func (d *Difference) checkKeptUsers(kept []string, rules access.Rules, self string) {
+	rules.Entries = rules.After(d.acls)
+	vital := vitalUsers(rules, self)
+	for _, name := range kept {
+		if vital["User:"+name] == "" {
+			d.refuse("user "+name+" is kept only for an ACL that --prune removes, so the next run would delete it",
+				"name the user in the file, or delete it with \"tidemark user delete %s\"", words.Shell(name))
+		}
+	}
 }
 
 // vitalUsers returns the principals whose logins must go on working, each with the reason.
