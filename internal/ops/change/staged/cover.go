@@ -73,6 +73,9 @@ func (p *Plan) groupGaps(now *evidence.Evidence) cover.Gaps {
 	byEffects := slices.Contains(Steps(p.Kind), Drain) && !p.CommitsAreEffects
 	for _, l := range p.lines(now) {
 		for _, g := range l.Gaps {
+			if p.Kind == Retention && line.DoubtsReader(g) { // it counts all that has no commit, whether it was read or not
+				continue
+			}
 			if !ofLedger(l, g) || byEffects && !l.Effect.Present() {
 				gaps = append(gaps, cover.Gap{Cause: g.Cause, What: place(l), Why: g.String()})
 			}

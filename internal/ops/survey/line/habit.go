@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/habit"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
@@ -65,6 +66,16 @@ func (l *Line) readsWithoutCommits(r Reading, o Options) bool {
 	return r.Fetches != nil && r.Fetches.IdleMs < o.StalledMs && r.Fetches.RepeatedMs < o.StalledMs
 }
 
+// The doubts about a consumer that reads without commits.
+var (
+	unprovenReader = cover.Gap{Cause: cover.NotRead, What: "whether the application takes its records",
+		Why: "its client fetches, but it has never committed and has read for less than five minutes"}
+	unratedReader = cover.Gap{Cause: cover.NotRead, What: "the pace", Why: "old records are not read yet, and the group has never committed"}
+)
+
+// DoubtsReader reports whether a gap only leaves open if a consumer without commits is well. Its offsets are all known.
+func DoubtsReader(g cover.Gap) bool { return g == unprovenReader || g == unratedReader }
+
 // judgeReader stands in for the rule on commits. A client reads ahead while its application hangs, so fetches prove
 // something only once the member has outlasted max.poll.interval.ms.
 func (l *Line) judgeReader(r Reading, o Options) {
@@ -77,9 +88,9 @@ func (l *Line) judgeReader(r Reading, o Options) {
 	switch {
 	case readingMs < o.StalledMs:
 	case readingMs < habit.ProvenMs:
-		l.lacks("whether the application takes its records", "its client fetches, but it has never committed and has read for less than five minutes")
+		l.Gaps = append(l.Gaps, unprovenReader)
 	case o.BehindMs > 0 && unreadMs >= o.BehindMs:
-		l.lacks("the pace", "old records are not read yet, and the group has never committed")
+		l.Gaps = append(l.Gaps, unratedReader)
 	}
 }
 
