@@ -66,6 +66,11 @@ func (p *Plan) watchesGroups(r *Reading) bool {
 
 // groupGaps returns the groups that may read the topic, and the values of theirs, that were not read.
 func (p *Plan) groupGaps(now *evidence.Evidence) cover.Gaps {
+	return p.groupGapsExcept(now, func(cover.Gap) bool { return false })
+}
+
+// groupGapsExcept leaves out those gaps of lines that do not concern its caller.
+func (p *Plan) groupGapsExcept(now *evidence.Evidence, isHarmless func(cover.Gap) bool) cover.Gaps {
 	gaps := now.GroupGaps()
 	if name := p.stranger(now); name != "" && len(gaps) == 0 {
 		gaps = append(gaps, cover.Gap{Cause: cover.NotRead, What: "group " + name, Why: "it does not exist, or does not read " + p.Topic})
@@ -73,7 +78,7 @@ func (p *Plan) groupGaps(now *evidence.Evidence) cover.Gaps {
 	byEffects := slices.Contains(Steps(p.Kind), Drain) && !p.CommitsAreEffects
 	for _, l := range p.lines(now) {
 		for _, g := range l.Gaps {
-			if p.Kind == Retention && line.DoubtsReader(g) { // it counts all that has no commit, whether it was read or not
+			if isHarmless(g) {
 				continue
 			}
 			if !ofLedger(l, g) || byEffects && !l.Effect.Present() {

@@ -190,7 +190,8 @@ func (p *Plan) Limits(r *Reading) Limits {
 // Risks returns what the new retention may cost the groups of a plan, a quarantine, and the other dependents.
 func (p *Plan) Risks(r *Reading) cover.Reading[[]Risk] {
 	limits := p.Limits(r)
-	risks, gaps := cover.Seen(AtRisk(limits, cover.Of(p.allLines(r.Now), p.groupGaps(r.Now)...)))
+	unread := p.groupGapsExcept(r.Now, line.DoubtsReader) // all without a commit is counted, whether it was read or not
+	risks, gaps := cover.Seen(AtRisk(limits, cover.Of(p.allLines(r.Now), unread...)))
 	var quarantine Risk
 	for _, w := range r.Quarantined {
 		if limits.deletes(w) {
