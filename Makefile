@@ -213,6 +213,10 @@ bench-publish: build ## the rows that the README and docs/reference/performance.
 	rm -f bench/results/published-*.svg
 	s=0; $(GO) run ./bench/cmd/bench -brief -name published $(BENCH_FLAGS) || s=$$?; $(GO) run ./bench/cmd/bench readme bench/results/published.json && exit $$s
 
+.PHONY: bench-volume
+bench-volume: build ## the rows on models of cloud volumes, as root, in at most 16 minutes, and their table in docs/reference/performance.md
+	s=0; $(GO) run ./bench/cmd/bench -volume -name volume $(BENCH_FLAGS) || s=$$?; $(GO) run ./bench/cmd/bench readme bench/results/volume.json && exit $$s
+
 .PHONY: bench-quick
 bench-quick: build ## the same in eight minutes, fewer cases and rounds
 	$(GO) run ./bench/cmd/bench -quick $(BENCH_FLAGS)

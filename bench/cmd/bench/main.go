@@ -87,12 +87,14 @@ func optionFlags(f *flag.FlagSet, o *suite.Options) {
 	f.StringVar(&o.Binary, "bin", "bin/tidemark", "binary under test")
 	f.BoolVar(&o.Quick, "quick", false, "fewer cases and rounds: eight minutes")
 	f.BoolVar(&o.Brief, "brief", false, "the rows that the pages quote, in about 90 minutes")
+	f.BoolVar(&o.Volume, "volume", false, "the rows on models of cloud volumes, in at most 16 minutes; needs root")
+	f.StringVar((*string)(&o.FileSystem), "fs", "", "with -volume: xfs or ext4; empty: what each row chooses")
 	f.BoolVar(&o.Full, "full", false, "produce over the whole grid of sizes, partitions and codecs")
 	f.StringVar(&o.Case, "case", "", "only the cases of production, produce, latency, distance and replicas with this in their names")
-	f.IntVar(&o.Pairs, "pairs", 0, "rounds; 0: 5, brief 3, quick 2")
+	f.IntVar(&o.Pairs, "pairs", 0, "rounds; 0: 5, brief 3, quick 2, volume 1")
 	f.IntVar(&o.Slow, "slow", 0, "rounds of what takes minutes; 0: 2, quick 1")
-	f.DurationVar(&o.Budget, "budget", 0, "how long the run may take; what does not fit is left out and listed; 0: 2h30m, brief 1h50m, quick 7m")
-	f.DurationVar(&o.Time, "time", 0, "length of a measure of production, lasting, growing, same-promise, tail, produce, fetch, latency, distance and many-partitions; 0: their own")
+	f.DurationVar(&o.Budget, "budget", 0, "how long the run may take; what does not fit is left out and listed; 0: 2h30m, brief 1h50m, quick 7m, volume 15m")
+	f.DurationVar(&o.Time, "time", 0, "length of a measure of production, lasting, growing, same-promise, tail, produce, fetch, latency, distance, many-partitions and the rows on volumes; 0: their own")
 	f.Float64Var(&o.TailRate, "tail-rate", 0, "MB/s of the row tail; 0: half of Apache Kafka's lasting rate, or 100 without that")
 	f.IntVar(&o.EventRate, "event-rate", 0, "events a second of the row production; 0: 5,000 with small batches, 40,000 with large ones")
 	f.StringVar(&o.Other, "other", "", "a second tidemark binary, measured in turn with the one under test")
@@ -121,6 +123,9 @@ func measure(args []string) error {
 	}
 	if o.EventRate != 0 && (o.EventRate < 100 || o.EventRate > 10_000_000) {
 		return errors.New("-event-rate must be from 100 to 10000000")
+	}
+	if o.Volume && o.Brief || !o.Volume && o.FileSystem != "" {
+		return errors.New("-volume does not go with -brief, and -fs needs -volume")
 	}
 	o.Rows, o.Systems = list(*only), list(*systems)
 	defaults(&o, name)
@@ -178,7 +183,9 @@ func endOnSignal(r *suite.Run, dir string) (stop func()) {
 
 func defaults(o *suite.Options, name *string) {
 	pairs, slow, file, budget := 5, 2, "latest", 150*time.Minute
-	if o.Quick {
+	if o.Volume {
+		pairs, file, budget = 1, "latest-volume", suite.VolumeBudget
+	} else if o.Quick {
 		pairs, slow, file, budget = 2, 1, "quick", 7*time.Minute
 	} else if o.Brief {
 		pairs, budget = 3, suite.BriefBudget

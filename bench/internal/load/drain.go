@@ -23,6 +23,8 @@ type DrainOptions struct {
 	// For is how long to read. At the end of its partitions, a connection starts again. 0
 	// means to read everything once.
 	For time.Duration
+	// Once ends a connection at the end of its partitions, also before For has passed.
+	Once bool
 	// Ends are the log end offsets of the partitions.
 	Ends []int64
 	// Login is for the connections; the zero value means plaintext.
@@ -82,7 +84,7 @@ func drainConn(o *DrainOptions, index int, deadline time.Time, requests *atomic.
 		if err != nil || n == 0 {
 			return total, err
 		}
-		if o.For > 0 && time.Now().After(deadline) || o.For == 0 && len(next) == 0 {
+		if o.For > 0 && time.Now().After(deadline) || (o.Once || o.For == 0) && len(next) == 0 {
 			return total, nil
 		}
 	}

@@ -12,10 +12,12 @@ import (
 const (
 	Strict     = "Tidemark strict"
 	Replicated = "Tidemark replicated"
+	Relaxed    = "Tidemark relaxed"
 	Kafka      = "Apache Kafka"
 	Other      = "the other binary"
 	Open       = "open"
 	Disk       = "the disk"
+	Volume     = "the bare volume"
 	Floor      = "the floor"
 	Ceiling    = "ceiling"
 	CeilingF   = "ceiling, fdatasync"

@@ -76,6 +76,9 @@ func fixedGoal(label string, ours *Series, b bound, amount float64) goal {
 }
 
 func (r *Results) goals() []goal {
+	if r.Volume {
+		return r.volumeGoals()
+	}
 	both := []string{peer.Replicated, peer.Strict}
 	all := []goal{
 		r.timesKafka("lasting rate", lastingRate, peer.Strict, atLeast, 1.3),

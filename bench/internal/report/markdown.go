@@ -20,6 +20,9 @@ func (r *Results) Markdown() string {
 	if r.Quick {
 		kind = "quick run"
 	}
+	if r.Volume {
+		kind = "on models of cloud volumes"
+	}
 	fmt.Fprintf(&b, "# Side by side, %s, %s\n\n", r.Date.Format("2006-01-02 15:04"), kind)
 	for _, k := range slices.Sorted(maps.Keys(r.Box)) {
 		fmt.Fprintf(&b, "- %s: %s\n", k, r.Box[k])
@@ -115,7 +118,7 @@ func measuringSticks(systems []string) (pairs [][2]string) {
 		switch s {
 		case peer.Ceiling, peer.Open:
 			pairs = append(pairs, [2]string{peer.Replicated, s})
-		case peer.Other, peer.Floor:
+		case peer.Other, peer.Floor, peer.Volume:
 			pairs = append(pairs, [2]string{peer.Replicated, s}, [2]string{peer.Strict, s})
 		}
 	}

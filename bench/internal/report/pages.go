@@ -20,6 +20,8 @@ type Page struct {
 type part struct {
 	name  string
 	table *table
+	// volume is set if the figures are from the run on volumes. Each run fills only its own parts.
+	volume bool
 	// text gets the link to the run's own page.
 	text func(r *Results, link string) string
 }
@@ -34,6 +36,9 @@ func (p Page) Fill(text, runPage string, r *Results) (filled string, missing []s
 		return "", nil, err
 	}
 	for _, part := range p.parts {
+		if part.volume != r.Volume {
+			continue
+		}
 		mark := "<!-- bench:" + part.name + " -->\n"
 		head, rest, begins := strings.Cut(text, mark)
 		old, foot, ends := strings.Cut(rest, endMark)
@@ -49,6 +54,7 @@ func (p Page) Fill(text, runPage string, r *Results) (filled string, missing []s
 		if part.text != nil {
 			pieces = append(pieces, part.text(r, link))
 		}
+		pieces = slices.DeleteFunc(pieces, func(piece string) bool { return piece == "" })
 		text = head + mark + strings.Join(pieces, "\n") + endMark + foot
 	}
 	return text, missing, nil
@@ -60,7 +66,9 @@ type table struct {
 	systems []string
 	// ratios shows the other systems as multiples of Apache Kafka.
 	ratios bool
-	quotes []quote
+	// unmarked leaves out the mark of a figure with few rounds.
+	unmarked bool
+	quotes   []quote
 }
 
 // quote is a line of a table.
@@ -117,11 +125,15 @@ func (t *table) cell(r *Results, q quote, system string) string {
 		figure = ratio.Median
 		against = 1
 	}
+	mark := fewRounds(s)
+	if t.unmarked {
+		mark = ""
+	}
 	isWorse := s.Less && figure > against || !s.Less && figure < against
 	if isWorse && !q.condition {
-		return "**" + grouped(figure) + "**" + fewRounds(s)
+		return "**" + grouped(figure) + "**" + mark
 	}
-	return grouped(figure) + fewRounds(s)
+	return grouped(figure) + mark
 }
 
 // fewRounds returns the mark of a figure with fewer than LeastRounds, or nothing.
@@ -151,12 +163,12 @@ func grouped(v float64) string {
 	return text
 }
 
-// QuotedRows returns the rows of which a page has a figure.
+// QuotedRows returns the rows of the brief run of which a page has a figure.
 func QuotedRows() []string {
 	var all []string
 	for _, p := range Pages {
 		for _, part := range p.parts {
-			if part.table == nil {
+			if part.table == nil || part.volume {
 				continue
 			}
 			for _, q := range part.table.quotes {

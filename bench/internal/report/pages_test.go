@@ -1,6 +1,7 @@
 package report
 
 import (
+	"errors"
 	"os"
 	"strings"
 	"testing"
@@ -40,19 +41,24 @@ func wantLines(t *testing.T, text string, lines ...string) {
 }
 
 func TestPagesHaveTheFiguresOfThePublishedRun(t *testing.T) {
-	const results = "bench/results/published.json"
-	run, err := ReadJSON(root + results)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, page := range Pages {
-		text := readFile(t, page.Path)
-		want, _, err := page.Fill(text, runPage, run)
+	for _, name := range []string{"published", "volume"} {
+		results := "bench/results/" + name + ".json"
+		run, err := ReadJSON(root + results)
+		if name == "volume" && errors.Is(err, os.ErrNotExist) { // then the page must have no figures of it
+			run, err = &Results{Volume: true}, nil
+		}
 		if err != nil {
 			t.Fatal(err)
 		}
-		if diff := cmp.Diff(want, text); diff != "" {
-			t.Errorf("%s: run \"go run ./bench/cmd/bench readme %s\":\n%s", page.Path, results, diff)
+		for _, page := range Pages {
+			text := readFile(t, page.Path)
+			want, _, err := page.Fill(text, "bench/results/"+name+".md", run)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if diff := cmp.Diff(want, text); diff != "" {
+				t.Errorf("%s: run \"go run ./bench/cmd/bench readme %s\":\n%s", page.Path, results, diff)
+			}
 		}
 	}
 }

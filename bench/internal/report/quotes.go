@@ -18,6 +18,7 @@ var Pages = []Page{
 		{name: "tail", table: &tailTable},
 		{name: "latency", table: &latencyTable},
 		{name: "distance", table: &distanceTable},
+		{name: "volume", table: &volumeTable, text: (*Results).belowVolumes, volume: true},
 		{name: "bursts", table: &burstTable},
 		{name: "memory", table: &memoryTable},
 		{name: "starts", table: &startTable},
@@ -45,8 +46,8 @@ var summary = table{
 	quotes: []quote{
 		quoted("CPU of a secured cluster of three, with Java clients, lz4 and batches of 16 KiB, at only 1.7 MB/s", headline(16, ProductionCPU)),
 		quoted("the same with batches of 256 KiB, at 14 MB/s", headline(256, ProductionCPU)),
-		quoted("p99 from producer to consumer on that cluster, with 16 KiB", headline(16, "p99")),
-		quoted("memory of its three nodes", headline(16, ProductionMemory)),
+		quoted("p99 from producer to consumer on that cluster, with 16 KiB, at 1.7 MB/s", headline(16, "p99")),
+		quoted("memory of its three nodes, at 1.7 MB/s", headline(16, ProductionMemory)),
 		quoted("sustained throughput of one node, while retention deletes and a consumer reads", lastingRate),
 		quoted("throughput if Kafka fsyncs too, with `flush.messages=1`", promiseRate),
 		quoted("p99 of single records on one node, at 1,000 a second", slowLatency),

@@ -15,6 +15,7 @@ type Results struct {
 	Date     time.Time         `json:"date"`
 	Took     string            `json:"took"`
 	Quick    bool              `json:"quick"`
+	Volume   bool              `json:"volume,omitempty"` // a run on volumes, which has its own rows and goals
 	Box      map[string]string `json:"box"`
 	Versions map[string]string `json:"versions"`
 	// Settings lists what differs from each system's defaults.

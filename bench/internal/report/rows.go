@@ -41,6 +41,16 @@ var rows = map[string]struct{ code, title string }{
 	"controller":      {title: "The controller of 200 brokers and a million partitions"},
 	"silence":         {title: "From SIGSTOP of a node until all partitions acknowledge records again"},
 	"logins":          {title: "Clients that connect at once, by SASL_SSL with SCRAM-SHA-512"},
+
+	VolumeBare:     {title: "The model of a volume, without a broker"},
+	VolumeOverload: {title: "Overload: three brokers are offered three times the rate of their volumes"},
+	VolumeCatchUp:  {title: "A topic in sync, while a broker catches up"},
+	VolumeReaders:  {title: "A topic in sync, while ten consumers read old records"},
+	VolumeSlow:     {title: "One of three volumes takes 3 s for an fsync"},
+	VolumeLasting:  {title: "The lasting rate of one node, with a final sync"},
+	VolumeWrites:   {title: "What a thin stream to many partitions writes, with a final sync"},
+	VolumeStart:    {title: "A start after kill -9, with a cold cache"},
+	Compaction:     {title: "Compaction on an idle node"},
 }
 
 // RowName returns the name of the row that has this name or code.

@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"strings"
 
+	"github.com/tidemark-io/tidemark/bench/internal/report"
 	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
@@ -19,6 +20,7 @@ func describe(o *Options) (box, versions map[string]string) {
 		"CPU":                       fmt.Sprintf("%d × %s", runtime.NumCPU(), field("/proc/cpuinfo", "model name")),
 		"memory":                    field("/proc/meminfo", "MemTotal"),
 		"disk":                      command(o.Root, "findmnt", "-no", "FSTYPE,SOURCE,OPTIONS", "-T", o.Dir),
+		report.DiskJournal:          journalOf(o.Dir),
 		"load average at the start": loadAverage(),
 	}
 	versions = map[string]string{
@@ -33,6 +35,22 @@ func describe(o *Options) (box, versions map[string]string) {
 		versions["RabbitMQ"] = v + " (Debian)"
 	}
 	return box, versions
+}
+
+// journalOf says whether the file system of dir has a journal.
+func journalOf(dir string) string {
+	kind, device, _ := strings.Cut(command(dir, "findmnt", "-rno", "FSTYPE,SOURCE", "-T", "."), " ")
+	if target, err := filepath.EvalSymlinks(device); err == nil {
+		device = target
+	}
+	task := strings.TrimSpace(read(filepath.Join("/sys/fs/ext4", filepath.Base(device), "journal_task")))
+	switch {
+	case kind == "ext4" && task == "<none>":
+		return "ext4 without a journal"
+	case kind == "xfs", kind == "ext4" && task != "unknown":
+		return kind + " with a journal"
+	}
+	return "unknown"
 }
 
 func dirtyTree(root string) string {

@@ -20,12 +20,15 @@ import (
 // the run goes on with new systems in another directory. The row's goroutine ends when it next
 // records something.
 
-// overtime is how long after the end of its budget a brief run gives up a row.
+// overtime is how long after the end of its budget a brief run, or one on volumes, gives up a row.
 const overtime = 45 * time.Second
 
 // patience returns how long a row may go without progress. In a brief run that is less than the
 // loads wait for a response, or a broker that hangs would cost that wait in every measure.
 var patience = func(o Options, row string) time.Duration {
+	if o.Volume {
+		return 3*time.Minute + o.Time
+	}
 	if !o.Brief || row == "lasting" || row == "growing" { // which write gigabytes, however slow the disk is
 		return 10 * time.Minute
 	}
@@ -106,7 +109,7 @@ func (r *Run) await(row string, p *progress, done <-chan struct{}) (err error) {
 		p.mu.Lock()
 		if time.Since(p.last) > limit {
 			err = fmt.Errorf("given up after %v without progress", limit)
-		} else if r.o.Brief && time.Since(r.end) > overtime {
+		} else if (r.o.Brief || r.o.Volume) && time.Since(r.end) > overtime {
 			err = fmt.Errorf("given up, the run has %v (-budget)", r.o.Budget)
 		}
 		p.givenUp = err != nil
@@ -128,10 +131,11 @@ func (r *Run) beginAgain(row string) error {
 	return r.findSystems()
 }
 
-// Abort ends every process that the run has started.
+// Abort ends every process that the run has started, and removes its volumes.
 func (r *Run) Abort() {
 	if node := r.rabbitNode.Swap(nil); node != nil {
 		node.Stop()
 	}
 	peer.KillDescendants()
+	closeVolumes()
 }

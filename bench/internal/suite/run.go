@@ -13,6 +13,7 @@ import (
 	"github.com/tidemark-io/tidemark/bench/internal/disk"
 	"github.com/tidemark-io/tidemark/bench/internal/peer"
 	"github.com/tidemark-io/tidemark/bench/internal/report"
+	"github.com/tidemark-io/tidemark/internal/testkit/volume"
 )
 
 // Options configure a run.
@@ -24,6 +25,9 @@ type Options struct {
 	Quick  bool
 	Brief  bool // see brief.go
 	Full   bool // measure the whole grid of produce
+	// Volume chooses the rows of volume.go. FileSystem is that of their volumes, or empty for what each row chooses.
+	Volume     bool
+	FileSystem volume.FileSystem
 	// Budget is how long the run may take; see budget.go.
 	Budget time.Duration
 	// Time is the length of a measure, or 0 for what each row chooses.
@@ -125,14 +129,21 @@ var rows = []row{
 	{"build", false, 3, (*Run).build},
 }
 
+func (o Options) allRows() []row {
+	if o.Volume {
+		return volumeRows
+	}
+	return rows
+}
+
 // todo returns the rows of this run.
 func (r *Run) todo() []row {
 	if r.o.Brief && len(r.o.Rows) == 0 {
 		return briefTodo()
 	}
 	var out []row
-	for _, row := range rows {
-		if len(r.o.Rows) > 0 && slices.Contains(r.o.Rows, row.name) || len(r.o.Rows) == 0 && (row.quick || !r.o.Quick) {
+	for _, row := range r.o.allRows() {
+		if len(r.o.Rows) > 0 && slices.Contains(r.o.Rows, row.name) || len(r.o.Rows) == 0 && (row.quick || !r.o.Quick || r.o.Volume) {
 			out = append(out, row)
 		}
 	}
@@ -143,12 +154,17 @@ func (r *Run) todo() []row {
 func New(o Options) (*Run, error) {
 	for i, given := range o.Rows {
 		o.Rows[i] = report.RowName(given)
-		if !slices.ContainsFunc(rows, func(r row) bool { return r.name == o.Rows[i] }) {
-			return nil, fmt.Errorf("there is no row %q; bench/README.md lists them", given)
+		if !slices.ContainsFunc(o.allRows(), func(r row) bool { return r.name == o.Rows[i] }) {
+			return nil, fmt.Errorf("this run has no row %q; bench/README.md lists the rows, and which need -volume", given)
+		}
+	}
+	if o.Volume {
+		if err := checkVolumes(o.FileSystem); err != nil {
+			return nil, err
 		}
 	}
 	r := &Run{o: o, rabbitNode: new(atomic.Pointer[peer.RabbitMQ]), Out: &report.Results{
-		Date: time.Now(), Quick: o.Quick, Settings: map[string][]string{}, Absent: map[string]string{},
+		Date: time.Now(), Quick: o.Quick, Volume: o.Volume, Settings: map[string][]string{}, Absent: map[string]string{},
 	}}
 	if err := r.findSystems(); err != nil {
 		return nil, err
@@ -168,6 +184,9 @@ func (r *Run) findSystems() error {
 		}
 	}
 	ours := [][3]string{{peer.Replicated, o.Binary, "replicated"}, {peer.Strict, o.Binary, "strict"}}
+	if o.Volume {
+		ours = append(ours, [3]string{peer.Relaxed, o.Binary, "relaxed"})
+	}
 	if o.Other != "" {
 		ours = append(ours, [3]string{peer.Other, o.Other, o.OtherDurability})
 	}

@@ -1,0 +1,144 @@
+package report
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/tidemark-io/tidemark/bench/internal/peer"
+)
+
+// These name the rows of a run on volumes, and what both they and their goals know.
+const (
+	VolumeBare     = "volume-bare"
+	VolumeOverload = "volume-overload"
+	VolumeCatchUp  = "volume-catch-up"
+	VolumeReaders  = "volume-readers"
+	VolumeSlow     = "volume-slow"
+	VolumeLasting  = "volume-lasting"
+	VolumeWrites   = "volume-writes"
+	VolumeStart    = "volume-start"
+	Compaction     = "compaction"
+
+	Bulk       = "three times the volumes' rate"
+	Quiet      = "a quiet topic"
+	Backlog    = "the backlog"
+	SlowBroker = "a broker that is not the controller"
+	SlowLeader = "the active controller"
+	Sixteen    = "16 partitions"
+	Thousand   = "1 MB/s to 1,000 partitions"
+	QuietLogs  = "1,000 quiet logs"
+	FourLogs   = "four logs on the local disk"
+
+	Fencings      = "fencings"
+	UsualP99      = "usual p99"
+	StillSlow     = "still slow at the end"
+	UntilUsual    = "until writes are as usual"
+	Amplification = "written for a byte"
+	OfLimit       = " against its limit" // follows the name of a rate
+
+	// DiskJournal is the key in Results.Box for whether the local disk's file system has a journal.
+	DiskJournal = "journal of the disk's file system"
+)
+
+var (
+	overloadFencings = key{VolumeOverload, Bulk, Fencings}
+	overloadP99      = key{VolumeOverload, Quiet, "p99"}
+	volumeRate       = key{VolumeLasting, Sixteen, "throughput"}
+	amplification    = key{VolumeWrites, Thousand, Amplification}
+	crashStart       = key{VolumeStart, QuietLogs, "time"}
+	compactionRate   = key{Compaction, FourLogs, "throughput"}
+)
+
+// amountGoal is a goal for a figure itself.
+func amountGoal(label string, ours *Series, b bound, limit float64) goal {
+	g := fixedGoal(label, ours, b, 1)
+	g.limit = limit
+	return g
+}
+
+func (r *Results) volumeGoals() (all []goal) {
+	for _, s := range r.Series {
+		if s.Row == VolumeBare && strings.HasSuffix(s.Metric, OfLimit) {
+			label := "the model, " + s.Case + ": " + s.Metric
+			all = append(all, amountGoal(label, s, atLeast, 0.95), amountGoal(label, s, atMost, 1.05))
+		}
+	}
+	for _, system := range []string{peer.Strict, peer.Replicated, peer.Relaxed} {
+		all = append(all,
+			amountGoal("fencings in overload, "+shortName(system), r.series(overloadFencings, system), atMost, 0),
+			r.timesKafka("p99 of a quiet topic in overload", overloadP99, system, atMost, 1),
+		)
+	}
+	strict := func(row, what, metric string) *Series { return r.Find(row, what, metric, peer.Strict) }
+	for _, c := range [][2]string{{VolumeCatchUp, "a broker catches up"}, {VolumeReaders, "ten consumers read old records"}} {
+		all = append(all, goal{
+			label: "p99 of `strict` while " + c[1] + ", times the usual",
+			ours:  strict(c[0], Quiet, "p99"), base: strict(c[0], Quiet, UsualP99), bound: atMost, limit: 3,
+		})
+	}
+	for _, who := range []string{SlowBroker, SlowLeader} {
+		all = append(all,
+			amountGoal("a slow volume under "+who+": "+StillSlow, strict(VolumeSlow, who, StillSlow), atMost, 0),
+			amountGoal("the same: seconds "+UntilUsual, strict(VolumeSlow, who, UntilUsual), atMost, 30),
+		)
+	}
+	ofVolume := func(system string, limit float64) goal {
+		return goal{
+			label: "lasting rate, " + shortName(system) + ", times the bare volume",
+			ours:  r.series(volumeRate, system), base: r.series(volumeRate, peer.Volume), bound: atLeast, limit: limit,
+		}
+	}
+	return append(all,
+		ofVolume(peer.Replicated, 0.9),
+		ofVolume(peer.Strict, 0.8),
+		amountGoal("bytes written for a byte, `replicated`", r.series(amplification, peer.Replicated), atMost, 3),
+		amountGoal("bytes written for a byte, `strict`", r.series(amplification, peer.Strict), atMost, 4),
+		r.timesKafka("compaction", compactionRate, peer.Strict, atLeast, 1.5),
+		amountGoal("seconds of a start after kill -9", r.series(crashStart, peer.Strict), atMost, 4.8),
+		r.timesKafka("start after kill -9", crashStart, peer.Strict, below, 1),
+	)
+}
+
+var volumeTable = table{
+	head:    "| on a model of a gp3 | Kafka | `relaxed` | `replicated` | `strict` |",
+	systems: []string{peer.Kafka, peer.Relaxed, peer.Replicated, peer.Strict},
+	// The sentence below the table says how many rounds there were.
+	unmarked: true,
+	quotes: []quote{
+		quoted("overload, at a tenth of the scale: brokers that were fenced", overloadFencings),
+		quoted("the rate that was reached, MB/s", key{VolumeOverload, Bulk, "throughput"}),
+		quoted("p99 of a quiet topic meanwhile, ms", overloadP99),
+		quoted("usual p99 of a topic in sync, ms", key{VolumeCatchUp, Quiet, UsualP99}),
+		quoted("its p99 while a broker catches up", key{VolumeCatchUp, Quiet, "p99"}),
+		quoted("the rate of that broker, MB/s", key{VolumeCatchUp, Backlog, "throughput"}),
+		quoted("its p99 while ten consumers read old records", key{VolumeReaders, Quiet, "p99"}),
+		quoted("the rate of those consumers, MB/s", key{VolumeReaders, Backlog, "throughput"}),
+		quoted("one of three volumes takes 3 s for an fsync: seconds until writes are as usual", key{VolumeSlow, SlowBroker, UntilUsual}),
+		quoted("the same if it is the volume of the active controller", key{VolumeSlow, SlowLeader, UntilUsual}),
+		quoted("lasting rate with 16 partitions, MB/s", volumeRate),
+		quoted("bytes written for a byte, at 1 MB/s to 1,000 partitions", amplification),
+		quoted("writes a second for that", key{VolumeWrites, Thousand, "writes"}),
+		quoted("a start after kill -9 with 1,000 quiet logs and a cold cache, seconds", crashStart),
+		quoted("compaction on an idle node, on the local disk, MB/s", compactionRate),
+	},
+}
+
+// belowVolumes says where the figures of volumeTable come from.
+func (r *Results) belowVolumes(link string) string {
+	if len(r.Series) == 0 {
+		return ""
+	}
+	rounds := len(r.Series[0].Values)
+	for _, s := range r.Series {
+		rounds = min(rounds, len(s.Values))
+	}
+	text := r.source(link)
+	if rounds < LeastRounds {
+		text += fmt.Sprintf("They have only %d of the usual %d rounds.\n", rounds, LeastRounds)
+	}
+	text += fmt.Sprintf("The file systems of the volumes have a journal. That of the local disk: %s.\n", r.Box[DiskJournal])
+	if s := r.series(volumeRate, peer.Volume); s != nil {
+		text += fmt.Sprintf("Without a broker, the volume wrote %s MB/s.\n", grouped(Median(s.Values)))
+	}
+	return text
+}
