@@ -53,12 +53,15 @@ func (f figures) bare(dir string, l volume.Limits) error {
 	}
 	f.gain("throughput", "MB/s", large*largeWrite/1e6)
 	f.gain("throughput"+report.OfLimit, "ratio", large*largeWrite/float64(l.BytesPerSecond))
-	small, err := disk.DirectWrites(dir, smallWrite, bareTime/2)
-	if err != nil {
-		return err
+	// On a scaled volume, even small writes come so close to the limit of bytes that the saved allowance lasts for seconds.
+	if 2*smallWrite*l.OpsPerSecond < l.BytesPerSecond {
+		small, err := disk.DirectWrites(dir, smallWrite, bareTime/2)
+		if err != nil {
+			return err
+		}
+		f.gain("operations", "1/s", small)
+		f.gain("operations"+report.OfLimit, "ratio", small/float64(l.OpsPerSecond))
 	}
-	f.gain("operations", "1/s", small)
-	f.gain("operations"+report.OfLimit, "ratio", small/float64(l.OpsPerSecond))
 	fsyncs, err := disk.Fsyncs(dir, 100)
 	if err != nil {
 		return err
