@@ -6,7 +6,8 @@ import (
 	"slices"
 )
 
-var nodeIDLine = regexp.MustCompile(`node\.id=.*`)
+// identities are the id of a node in meta.properties, and the ids of the voters in quorum-state.
+var identities = regexp.MustCompile(`node\.id=.*|"currentVoters":\[(\{"voterId":\d+\},?)+\]`)
 
 // mayNeedPerson reports whether a refusal can pass. In a cluster the other replicas are complete, so node 1 has to mend
 // itself. The exceptions are what no replica can tell it.
@@ -21,7 +22,7 @@ func (r *run) mayNeedPerson() bool {
 		case name == diskA, name == diskB: // it says that it is another disk
 			return r.slip.name == "late-mount-formatted"
 		}
-		own, now := nodeIDLine.Find(was.data), nodeIDLine.Find(is.data)
-		return own != nil && now != nil && !bytes.Equal(own, now) // it says that it is the disk of another node
+		own, now := identities.Find(was.data), identities.Find(is.data)
+		return own != nil && now != nil && !bytes.Equal(own, now) // it says that it is the disk of another node or quorum
 	})
 }
