@@ -39,5 +39,5 @@ var brokerNetworkRows = []row{
 	{"socket.listen.backlog.size", TypeInt, "50", readOnly, goRuntime, atLeast(1), "Connections that the kernel queues before they are accepted. Go asks for the system's limit (net.core.somaxconn)."},
 	{"socket.receive.buffer.bytes", TypeInt, "102400", readOnly, into("Network.SocketReceiveBufferBytes"), free, "Smallest socket receive buffer of client connections; the operating system keeps one that begins larger, and lets it grow. -1 leaves it all to the system."},
 	{"socket.request.max.bytes", TypeInt, "104857600", readOnly | refusesIfLower, into("Network.SocketRequestMaxBytes"), atLeast(1), "Largest request that is read, in bytes. A larger one closes the connection."},
-	{"socket.send.buffer.bytes", TypeInt, "102400", readOnly, into("Network.SocketSendBufferBytes"), free, "Socket send buffer of client connections; -1 leaves it to the operating system."},
+	{"socket.send.buffer.bytes", TypeInt, "102400", readOnly, into("Network.SocketSendBufferBytes"), free, "Socket send buffer of client connections; -1 leaves it to the operating system. So does the default for a peer that is more than 0.25 ms away, unless memory is scarce."},
 }

@@ -139,6 +139,7 @@ type LifecycleConfig struct {
 // LogConfig is the type of ServerConfig.Log.
 type LogConfig struct {
 	CordonedDirs              []string // cordoned.log.dirs
+	CheckpointIntervalMs      int64    // log.flush.offset.checkpoint.interval.ms
 	JournalBytes              int64    // log.journal.bytes
 	RetentionCheckIntervalMs  int64    // log.retention.check.interval.ms
 	RecoveryThreadsPerDataDir int      // num.recovery.threads.per.data.dir
@@ -237,6 +238,7 @@ type RemoteConfig struct {
 // ReplicaConfig is the type of ServerConfig.Replica.
 type ReplicaConfig struct {
 	ScrubIntervalMs                   int64  // log.scrub.interval.ms
+	Fetchers                          int    // num.replica.fetchers
 	FetchBackoffMs                    int64  // replica.fetch.backoff.ms
 	FetchMaxBytes                     int    // replica.fetch.max.bytes
 	FetchMinBytes                     int    // replica.fetch.min.bytes

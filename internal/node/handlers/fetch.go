@@ -126,7 +126,9 @@ func (b *Broker) fetchInput(r *network.Request, req *kmsg.FetchRequest) replica.
 		ReadCommitted: req.IsolationLevel == 1, RackID: req.Rack, Listener: r.Conn.Listener(),
 	}
 	in.Mends = replicaID >= 0 && apis.HasTag(&req.UnknownTags, replica.MendsTag)
-	if replicaID < 0 {
+	if replicaID >= 0 {
+		in.SlowDisks = wire.SlowDisksIn(&req.UnknownTags)
+	} else {
 		in.Client = replica.Client{ID: r.Header.ClientID, Host: r.Conn.RemoteHost(), Conn: r.Conn.ID(), Gone: r.Conn.Done()}
 		in.Client.Unlisted = apis.HasTag(&req.UnknownTags, readerreport.Tag)
 		in.MaxBytes = min(in.MaxBytes, int32(b.d.Config.Requests.FetchMaxBytes))

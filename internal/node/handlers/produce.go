@@ -127,7 +127,11 @@ func (b *Broker) produce(ctx context.Context, r *network.Request, decoded any) k
 		r.AnswerAlone()
 	}
 	b.refusedBatches.mark(call)
+	conn := r.Conn // r may be answered and used again before Produce returns
 	b.d.Replicas.Produce(in, call.done)
+	if in.HoldBack > 0 {
+		conn.Pause(in.HoldBack)
+	}
 	b.refusedBatches.note(call)
 	call.drop()
 	return nil

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/wait"
+
+	"github.com/tidemark-io/tidemark/internal/node/socket"
 )
 
 // After a failed accept the loop waits between minAcceptBackoff and maxAcceptBackoff.
@@ -182,12 +184,27 @@ func (s *Server) tune(nc net.Conn) {
 	if !ok {
 		return
 	}
-	if n := s.opts.SendBufferBytes; n > 0 {
+	if n := s.opts.SendBufferBytes; n > 0 && !s.growsSendBuffer(tcp) {
 		tcp.SetWriteBuffer(n)
 	}
 	if n := s.opts.ReceiveBufferBytes; n > 0 && (s.opts.FixReceiveBuffer || receiveBuffer(tcp) < n) {
 		tcp.SetReadBuffer(n)
 	}
+}
+
+// Kafka's default send buffer, which Linux doubles, carries 800 MB/s over nearRoundTrip, and 100 MB/s over 2 ms.
+const (
+	defaultSendBufferBytes = 100 << 10
+	nearRoundTrip          = 250 * time.Microsecond
+)
+
+// growsSendBuffer reports whether the system is to size the buffer by the distance. Once a size is set, it cannot. For a
+// peer nearby, the fixed size costs less CPU.
+func (s *Server) growsSendBuffer(tcp *net.TCPConn) bool {
+	if s.opts.SendBufferBytes != defaultSendBufferBytes || s.opts.FixReceiveBuffer {
+		return false
+	}
+	return !addrPortOf(tcp.RemoteAddr()).Addr().IsLoopback() && socket.RoundTrip(tcp) > nearRoundTrip
 }
 
 // receiveBuffer returns the size of tcp's receive buffer, or 0 if it is unknown.

@@ -141,9 +141,13 @@ func (r *Request) Keep(bytes int) {
 // During the pause, the server cannot notice that the client is gone. So the pause ends
 // when an idle connection would.
 func (r *Request) Throttle(d time.Duration) {
-	c := r.Conn
-	r.throttle = min(d, c.srv.opts.MaxIdle)
-	until := time.Now().Add(r.throttle)
+	r.throttle = min(d, r.Conn.srv.opts.MaxIdle)
+	r.Conn.Pause(r.throttle)
+}
+
+// Pause makes the server read no further request from the connection for d. The client is not told.
+func (c *Conn) Pause(d time.Duration) {
+	until := time.Now().Add(d)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if until.After(c.pausedUntil) {

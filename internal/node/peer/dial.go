@@ -206,3 +206,6 @@ func (c *Conn) ask(req kmsg.Request) (kmsg.Response, error) {
 	resp := req.ResponseKind()
 	return resp, readResponse(resp, frame, h)
 }
+
+// RoundTrip returns the time that the network takes there and back, or 0 if it is not known.
+func (c *Conn) RoundTrip() time.Duration { return socket.RoundTrip(c.socket) }

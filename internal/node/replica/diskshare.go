@@ -7,6 +7,7 @@ import (
 
 // appendAll appends the batches of a request in their order.
 func (op *produceOp) appendAll(in *ProduceInput) {
+	in.HoldBack = 0
 	var requestBytes int64
 	for i := range in.Partitions {
 		requestBytes += int64(len(in.Partitions[i].Records))
@@ -41,7 +42,7 @@ func (m *Manager) diskShareOf(part *ProducePartition) log.DiskShare {
 		return nil
 	}
 	if v := p.view.Load(); v.log != nil {
-		return v.log.DiskShare()
+		return v.log.Disk().Share()
 	}
 	return nil
 }

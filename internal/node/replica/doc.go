@@ -7,8 +7,8 @@
 // with internal/node/storage/checkpoint, one file in each internal/node/storage/logdir.
 //
 // Partitions that other brokers lead are copied by one fetcher for each of those brokers.
-// internal/node/peer opens their connections. Replicas that are being added have fetchers of their own, and
-// throttles limit them on both sides. A dirMove takes a replica to another data directory.
+// internal/node/peer opens their connections. Replicas that catch up or are being added have fetchers of their own, and
+// throttles limit the latter on both sides. A dirMove takes a replica to another data directory.
 // The leader of a mirror gets its batches from internal/node/replica/mirrorfetch, and none from producers (mirror.go).
 //
 // A replica that lacks records before its end has a mender, which fetches them from the others (mend.go).

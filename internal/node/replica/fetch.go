@@ -32,6 +32,9 @@ const noReplica int32 = -1
 // Fetch keeps in until it calls done, so in must not change. The returned FetchOp can end
 // the wait; it is nil if Fetch has already answered.
 func (m *Manager) Fetch(in *FetchInput, done func([]FetchResult)) *FetchOp {
+	if in.fromFollower() && !in.Mends {
+		m.noteFetchOf(in)
+	}
 	some := len(in.Partitions) > 0
 	if in.Feed != nil {
 		some = in.Feed.begin(in)
@@ -134,7 +137,9 @@ func (m *Manager) readPartition(in *FetchInput, fp *FetchPartition, res *FetchRe
 	if code == kerrors.None {
 		var p *Partition
 		if p, code = m.lookup(fp.TP, kerrors.InconsistentTopicID); code == kerrors.None {
-			code = p.read(in, fp, res, min(budget, int(fp.MaxBytes)), minOne)
+			maxBytes := min(budget, int(fp.MaxBytes))
+			p.prefetch(fp.FetchOffset, maxBytes)
+			code = p.read(in, fp, res, maxBytes, minOne)
 		}
 	}
 	if code == kerrors.None {
@@ -163,6 +168,16 @@ func (r *FetchResult) reset(fp *FetchPartition) {
 	*r = FetchResult{TP: fp.TP, FetchPartition: wire.FetchPartition{
 		Partition: fp.TP.Partition, HighWatermark: -1, LastStableOffset: -1, LogStartOffset: -1, PreferredReadReplica: noReplica,
 	}}
+}
+
+// prefetch lets a reader of old records wait for its turn at the disk, before it takes any lock. Producers wait for
+// no reader below the high watermark.
+func (p *Partition) prefetch(offset int64, maxBytes int) {
+	l := p.view.Load().log
+	if l == nil || offset >= l.HighWatermark() || !l.Disk().PacesReads() {
+		return
+	}
+	l.Disk().Prefetch(offset, maxBytes)
 }
 
 // read answers one partition (Partition.fetchRecords). It takes the reported offsets

@@ -78,13 +78,15 @@ type followed struct {
 	asked       partition.FetchPosition
 	awaited     bool // the current fetch includes it, and no answer has been applied yet
 	trouble     backoff
+	heldUntil   time.Time // it is left out until then, because its disk is behind
 	throttle    *throttle // of the current fetch, or nil
 	credit      partition.Credit
 }
 
 func newFetcher(m *Manager, from source, stop context.CancelFunc) *fetcher {
 	f := &fetcher{
-		m: m, source: from, logger: m.opts.Logger.With("leader", from.leader), stop: stop, conn: leaderConn{m: m, leader: from.leader},
+		m: m, source: from, logger: m.opts.Logger.With("leader", from.leader), stop: stop,
+		conn:    leaderConn{m: m, leader: from.leader, smallAnswers: from.lane == catchingUp},
 		changed: make(chan struct{}, 1), synced: make(chan struct{}, 1), timer: time.NewTimer(0),
 		assigned: map[*Partition]*followed{}, parts: map[types.PartitionKey]*followed{},
 	}
@@ -177,6 +179,7 @@ func (f *fetcher) run(ctx context.Context) {
 		if adopted {
 			maxWait = 0 // such a fetch is never given up, so a stream of changes cannot starve the fetcher
 		}
+		f.conn.partitions = len(f.parts)
 		resp, err := f.conn.fetch(ctx, f.session.Next(), maxWait)
 		if err != nil {
 			f.failed(ctx, err)
@@ -225,6 +228,7 @@ func (f *fetcher) adopt() (news bool) {
 // apply gives each partition its answer. Appends only write to the page cache, so they run
 // here. Truncations wait for the disk, and after a crash there may be thousands.
 func (f *fetcher) apply(resp *kmsg.FetchResponse) {
+	var changeLanes []*Partition
 	var cuts errgroup.Group
 	cuts.SetLimit(cutsAtOnce)
 	f.syncWait = min(max(2*f.syncWait, minSyncWait), maxSyncWait)
@@ -245,12 +249,17 @@ func (f *fetcher) apply(resp *kmsg.FetchResponse) {
 		if f.answered(fp, a).RemovesRecords() {
 			f.session.Reset() // the same holds if a usual answer leads to a cut, and the cut may have failed
 		}
-		if len(a.records) > 0 {
+		if !fp.p.view.Load().InSync && f.m.laneOf(fp.p) != f.lane {
+			changeLanes = append(changeLanes, fp.p) // before the next fetch, from which on the leader may wait for it
+		} else if len(a.records) > 0 {
 			f.owing = append(f.owing, fp.p)
 			f.syncWait = f.firstSyncWait()
 		}
 	}
 	_ = cuts.Wait() // answered handles the errors
+	if len(changeLanes) > 0 {
+		f.m.assignFetchers(changeLanes)
+	}
 }
 
 // answered gives a partition its answer, and returns what was tried on its log.
@@ -268,12 +277,23 @@ func (f *fetcher) answered(fp *followed, a leaderAnswer) partition.Action {
 	if action == partition.AppendRecords {
 		fp.leaderStart = a.LogStart
 		f.pay(fp, &a)
+		fp.holdBack(&a)
 	}
 	if action == partition.Keep && a.Diverging == nil {
 		fp.leaderStart = a.LogStart // it is not above the records that both logs have
 	}
 	f.note(fp, err)
 	return action
+}
+
+// holdBack leaves a partition out of the next fetches if it has got more than the disk can write. The others go on.
+func (fp *followed) holdBack(a *leaderAnswer) {
+	if len(a.records) == 0 {
+		return
+	}
+	if pause := fp.p.view.Load().log.Disk().HoldBack(a.isAhead(fp.asked)); pause > 0 {
+		fp.heldUntil = time.Now().Add(pause)
+	}
 }
 
 // note leaves a partition out for a while after an error. The others go on.

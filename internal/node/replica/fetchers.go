@@ -2,8 +2,12 @@ package replica
 
 import (
 	"context"
+	"encoding/binary"
+	"hash/crc32"
+	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
 )
@@ -15,14 +19,52 @@ const maxFetcherPartitions = 4000
 // source is where a fetcher gets its records.
 type source struct {
 	leader int32
-	// moves is set for the replicas that a reassignment adds or a throttle names, until they are in
-	// sync. Their responses are large and may wait for a throttle. On the connection of the in-sync
-	// replicas, they could hold those up for the one second that takes them out of the ISR.
-	moves bool
+	// lane is catchingUp, moving, or the number of a fetcher of the replicas in sync.
+	lane int
+}
+
+// The replicas that nobody waits for have lanes of their own, because their responses are large and come from the leader's disk.
+// On a connection of the replicas in sync, they would delay every acknowledgement. Those that a reassignment adds or a
+// throttle names may also wait for that throttle.
+const (
+	catchingUp = -1
+	moving     = -2
+)
+
+// A fetcher takes about a tenth of the CPU of a loaded broker, and can use one core.
+const coresPerFetcher, maxUnaskedFetchers = 4, 4
+
+// fetchersFor returns how many fetchers copy the replicas in sync from one leader.
+func fetchersFor(setting, cores int) int {
+	return max(1, min(setting, cores), min(cores/coresPerFetcher, maxUnaskedFetchers))
+}
+
+// SetFetchers changes num.replica.fetchers.
+func (m *Manager) SetFetchers(setting int) {
+	m.applyMu.Lock()
+	defer m.applyMu.Unlock()
+	lanes := int32(fetchersFor(setting, runtime.GOMAXPROCS(0)))
+	if m.fetchers.lanes.Swap(lanes) != lanes {
+		m.follow(m.table.Load().all())
+	}
+}
+
+func (m *Manager) laneOf(p *Partition) int {
+	switch awaited, moves := p.standing(); {
+	case moves:
+		return moving
+	case !awaited:
+		return catchingUp
+	}
+	// The partitions that one broker leads have numbers at even distances, so those are mixed first.
+	mixed := crc32.ChecksumIEEE(binary.BigEndian.AppendUint32(slices.Clone(p.tp.TopicID[:]), uint32(p.tp.Partition)))
+	return int(mixed % uint32(m.fetchers.lanes.Load()))
 }
 
 // fetchers runs a fetcher for each source, and more if one is full.
 type fetchers struct {
+	lanes atomic.Int32 // for the replicas in sync
+
 	mu      sync.Mutex
 	all     []*fetcher
 	closed  bool
@@ -34,6 +76,10 @@ type fetchers struct {
 // The leaders of mirrors follow their sources instead.
 func (m *Manager) follow(parts []*Partition) {
 	m.mirrors.note(parts)
+	m.assignFetchers(parts)
+}
+
+func (m *Manager) assignFetchers(parts []*Partition) {
 	fs := &m.fetchers
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
@@ -44,7 +90,7 @@ func (m *Manager) follow(parts []*Partition) {
 		var f *fetcher
 		v := p.view.Load()
 		if v.Role == partition.RoleFollower && v.Leader != partition.NoLeader {
-			f = m.fetcherOf(p, source{leader: v.Leader, moves: p.moving()})
+			f = m.fetcherOf(p, source{leader: v.Leader, lane: m.laneOf(p)})
 		}
 		old := p.fetcher.Swap(f)
 		if f != nil {

@@ -74,8 +74,8 @@ func (f *fetcher) plan() time.Duration {
 // planPartition adds a partition to the fetch if it can. It reports whether the partition waits for
 // something that does not make it due.
 func (f *fetcher) planPartition(pl *fetchPlan, fp *followed) (again bool) {
-	if fp.trouble.until.After(pl.now) {
-		pl.within(fp.trouble.until.Sub(pl.now) + time.Millisecond)
+	if pause := max(fp.trouble.until.Sub(pl.now), fp.heldUntil.Sub(pl.now)); pause > 0 {
+		pl.within(pause + time.Millisecond)
 		return true
 	}
 	// The last answer may have moved the log start back, to the beginning of its first batch.
@@ -148,7 +148,7 @@ func (pl *fetchPlan) allow(t *throttle, credit *partition.Credit, maxBytes int) 
 // pay counts the records of an answer that was appended.
 func (f *fetcher) pay(fp *followed, a *leaderAnswer) {
 	size := int64(len(a.records))
-	if f.moves {
+	if f.lane == moving {
 		f.m.throttles.fetched.bytes.Add(size)
 	}
 	t := fp.throttle

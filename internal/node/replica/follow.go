@@ -20,6 +20,11 @@ type leaderAnswer struct {
 	leaderCompacts bool
 }
 
+// isAhead reports whether the leader has committed records that the follower lacks. No producer waits for that follower.
+func (a *leaderAnswer) isAhead(asked partition.FetchPosition) bool {
+	return a.highWatermark > asked.Offset
+}
+
 // nextFetch is what a follower asks of its leader next.
 type nextFetch struct {
 	at partition.FetchPosition
@@ -46,13 +51,14 @@ func (p *Partition) nextFetch(nowMs int64) (next nextFetch) {
 	return next
 }
 
-// moving reports whether this follower belongs to a fetcher of moves.
-func (p *Partition) moving() bool {
+// standing reports whether the leader may wait for this follower, and whether it is outside the ISR while a reassignment
+// adds it or a throttle names it.
+func (p *Partition) standing() (awaited, moves bool) {
 	now := p.m.opts.SteadyMs()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s := p.core.OwnStanding(now)
-	return !s.InSync && (s.Adding || p.named.follower)
+	return s.InSync || s.Reached, !s.InSync && (s.Adding || p.named.follower)
 }
 
 // rest returns how long to wait before the first fetch from a new leader.
@@ -104,7 +110,7 @@ func (p *Partition) fetched(asked partition.FetchPosition, a *leaderAnswer) (par
 		p.leaderCompacts.Store(a.leaderCompacts)
 		var info log.AppendInfo
 		if len(a.records) > 0 {
-			info, err = l.AppendAsFollower(a.records, asked.LeaderEpoch)
+			info, err = l.AppendFetched(log.Fetched{Records: a.records, LeaderEpoch: asked.LeaderEpoch, CatchesUp: a.isAhead(asked)})
 		}
 		p.step(func(c *partition.Core, _ int64) partition.Effects {
 			if info.Marker {

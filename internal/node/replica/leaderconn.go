@@ -53,6 +53,10 @@ type leaderConn struct {
 	in      bytes.Buffer
 	// roundTrip is the shortest time after which an answer has begun on this connection.
 	roundTrip time.Duration
+	// smallAnswers is set for replicas that catch up. distance is the round trip of the network.
+	smallAnswers bool
+	distance     time.Duration
+	partitions   int // of the fetcher
 
 	mu      sync.Mutex
 	hurried bool
@@ -130,7 +134,7 @@ func (c *leaderConn) dial(ctx context.Context) error {
 		return err
 	}
 	c.nc, c.unwatch = nc, context.AfterFunc(ctx, func() { _ = nc.Close() })
-	c.roundTrip = math.MaxInt64
+	c.roundTrip, c.distance = math.MaxInt64, nc.RoundTrip()
 	c.header = wire.RequestHeader{Key: int16(kmsg.Fetch), Version: followerFetchVersion, ClientID: clientID}
 	return nil
 }
@@ -166,7 +170,7 @@ func (c *leaderConn) exchange(ctx context.Context, req *kmsg.FetchRequest) (*kms
 	if size > int64(req.MaxBytes)+maxOversizeBytes {
 		return nil, fmt.Errorf("a response of %d bytes to a fetch of %d", size, req.MaxBytes)
 	}
-	if c.in.Reset(); c.in.Cap() > 4*int(req.MaxBytes) {
+	if c.in.Reset(); c.in.Cap() > 4*c.m.opts.Config.FetchResponseMaxBytes {
 		c.in = bytes.Buffer{} // do not keep the memory of one huge batch
 	}
 	if _, err := io.CopyN(&c.in, c.nc, size); err != nil {
@@ -196,12 +200,25 @@ func (c *leaderConn) awaitSize(mayWait bool, deadline time.Time) (int64, error) 
 	return int64(binary.BigEndian.Uint32(size[:])), err
 }
 
+// maxAnswerBytes keeps the answers for replicas that catch up small. Both brokers handle an answer in one go, and it fills
+// the network between them for as long. Each fetch also costs a round trip and a look at each partition, so an answer
+// grows with those.
+func (c *leaderConn) maxAnswerBytes() int {
+	const baseBytes, bytesPerPartition, bytesPerMicrosecond = 1 << 20, 4 << 10, 2 << 10
+	limitBytes := c.m.opts.Config.FetchResponseMaxBytes
+	if !c.smallAnswers {
+		return limitBytes
+	}
+	return min(limitBytes, baseBytes+c.partitions*bytesPerPartition+int(c.distance.Microseconds())*bytesPerMicrosecond)
+}
+
 func (c *leaderConn) request(s fetchsession.Request, maxWait time.Duration) *kmsg.FetchRequest {
 	o := &c.m.opts
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.SessionID, req.SessionEpoch = followerFetchVersion, s.SessionID, s.Epoch
 	req.ReplicaState.ID, req.ReplicaState.Epoch = o.NodeID, o.BrokerEpoch()
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(maxWait.Milliseconds()), int32(o.Config.FetchMinBytes), int32(o.Config.FetchResponseMaxBytes)
+	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(maxWait.Milliseconds()), int32(o.Config.FetchMinBytes), int32(c.maxAnswerBytes())
+	wire.SetSlowDisks(&req.UnknownTags, o.SlowDisks())
 	for i, want := range s.Partitions {
 		if i == 0 || want.TP.TopicID != s.Partitions[i-1].TP.TopicID {
 			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{TopicID: want.TP.TopicID})

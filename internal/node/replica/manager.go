@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -52,6 +53,7 @@ type Manager struct {
 	reportDue     chan struct{} // see ReportDue
 
 	paces                     paces
+	peers                     peers
 	isrShrinks, isrExpansions atomic.Int64
 
 	checkpoints checkpoints
@@ -79,6 +81,9 @@ func New(opts Options) *Manager {
 	m.table.Store(&table{})
 	m.mirrors.led = map[*Partition]bool{}
 	m.mirrors.changed = make(chan struct{}, 1)
+	m.fetchers.lanes.Store(int32(fetchersFor(m.opts.Config.Fetchers, runtime.GOMAXPROCS(0))))
+	m.peers.m = m
+	m.peers.byID = map[int32]*peerState{}
 	m.menders.init()
 	m.feeds.byConn = map[uint64]*Feed{}
 	m.ticking.flag = func(p *Partition) *atomic.Bool { return &p.ticking }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
@@ -217,6 +218,9 @@ var ErrStepIsLate = errors.New("the mirror has changed since its source was aske
 // refused while too few replicas are in sync, and on a disk that is short of space.
 func (mi Mirror) Apply(s mirror.Step) (end int64, err error) {
 	p := mi.p
+	if l := p.view.Load().log; l != nil {
+		time.Sleep(l.Disk().HoldBack(false))
+	}
 	p.awaitCut()
 	p.following.Lock()
 	defer p.following.Unlock()

@@ -15,6 +15,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
 	"github.com/tidemark-io/tidemark/internal/node/storage/remote"
+	"github.com/tidemark-io/tidemark/internal/node/wire"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
@@ -83,6 +84,8 @@ type Options struct {
 	OnDirFailed func(dir types.UUID, err error)
 	// SpareBytes returns how much the data directory at a path can take without harm to producers. Default: no limit.
 	SpareBytes func(path string) int64
+	// SlowDisks returns the data directories that are lastingly slow. Default: none.
+	SlowDisks func() wire.SlowDisks
 	// MaxParked bounds the waiting operations of each kind. Default 200000.
 	MaxParked int
 	// Wakers is the number of goroutines that complete waiting operations. Default: half
@@ -114,6 +117,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.SpareBytes == nil {
 		o.SpareBytes = func(string) int64 { return math.MaxInt64 }
+	}
+	if o.SlowDisks == nil {
+		o.SlowDisks = func() wire.SlowDisks { return nil }
 	}
 	if o.MayCopy == nil {
 		o.MayCopy = func(types.TopicIDPartition) error { return nil }

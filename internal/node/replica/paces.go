@@ -33,3 +33,10 @@ func (p *paces) checking(nowMs, everyMs int64) {
 	defer p.mu.Unlock()
 	p.all.Checking(nowMs, everyMs)
 }
+
+// absentMs calls partition.Paces.AbsentMs.
+func (p *paces) absentMs() int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.all.AbsentMs()
+}

@@ -130,7 +130,7 @@ func (p *Partition) coreConfig(cfg *config.TopicConfig) partition.Config {
 	return partition.Config{
 		NodeID: p.m.opts.NodeID, LagTimeMaxMs: p.m.opts.Config.LagTimeMaxMs, MinISR: max(cfg.MinInsyncReplicas, 1),
 		Strict: cfg.Durability == config.Strict, StallTimeMaxMs: p.m.opts.Config.StallTimeMaxMs, Brokers: p.m.broker,
-		Paces: &p.m.paces,
+		Paces: &p.m.paces, Peers: &p.m.peers,
 	}
 }
 

@@ -106,6 +106,7 @@ func (op *produceOp) append(in *ProduceInput, i int) {
 		return
 	}
 	res.BaseOffset, res.LogAppendTimeMs, res.LogStartOffset = info.FirstOffset, info.LogAppendTimeMs, info.LogStartOffset
+	in.HoldBack = max(in.HoldBack, v.log.Disk().HoldBack(false))
 	if !v.Waits(in.Acks) {
 		return
 	}

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"time"
+
 	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
 	"github.com/tidemark-io/tidemark/internal/node/wire"
@@ -20,6 +22,8 @@ type ProduceInput struct {
 	Partitions []ProducePartition
 	// Schemas is nil for records that need not name a schema, whatever their topic demands.
 	Schemas Schemas
+	// HoldBack is set by Produce. The producer's next request should wait so long, because a disk is behind.
+	HoldBack time.Duration
 }
 
 // Schemas knows the schemas of the registry, as far as this broker has read them.
@@ -86,6 +90,8 @@ type FetchInput struct {
 	Forgotten []types.TopicIDPartition
 	// Mends is set if another replica asks for records that it lacks before its end (MendsTag).
 	Mends bool
+	// SlowDisks are those that a follower reports.
+	SlowDisks wire.SlowDisks
 
 	nowMs int64 // time of the last read, for consumers
 }

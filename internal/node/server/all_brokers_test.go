@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"maps"
@@ -12,7 +13,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -22,6 +25,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum"
 	"github.com/tidemark-io/tidemark/internal/node/storage/tier"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/errfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
 	"github.com/tidemark-io/tidemark/internal/testkit"
@@ -430,4 +434,57 @@ func TestAllBrokersCloseSilentConnectionsForAProducer(t *testing.T) {
 	r.wantWritesAfterOneBatch(topics)
 	r.awaitCountOnEach(`tidemark_connections_closed_total\S*handshake_timeout`)
 	r.awaitAllInSync(0)
+}
+
+// The brokers learn how slow their disks are from a first load.
+func TestAllBrokersThatAreOverloadedSlowTheProducerAndKeepTheirLeaders(t *testing.T) {
+	testkit.WithoutRace(t, "it moves many bytes")
+	t.Parallel()
+	const recordBytes, records, mostUnwrittenBytes = 500 << 10, 40, 16 << 20
+	c := newCluster(t, "broker", "broker", "broker", "controller")
+	c.set = []string{c.staticVoters(ringVoter), "broker.session.timeout.ms=30000", "durability=replicated", "default.replication.factor=3"}
+	var unwrittenBytes [3]atomic.Int64
+	var overran atomic.Bool
+	for id := range unwrittenBytes {
+		c.disks[id] = errfs.Wrap(c.disks[id], errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
+			switch {
+			case !strings.Contains(op.Path, "/bulk-0/") || !strings.HasSuffix(op.Path, ".log"):
+			case op.Kind == errfs.Write && unwrittenBytes[id].Add(int64(op.SizeBytes)) > mostUnwrittenBytes:
+				overran.Store(true)
+			case op.Kind == errfs.WriteRange:
+				time.Sleep(time.Duration(op.SizeBytes) * time.Second / (2 << 20))
+				unwrittenBytes[id].Add(-int64(op.SizeBytes))
+			case op.Kind == errfs.Sync:
+				unwrittenBytes[id].Store(0)
+			}
+			return nil
+		}})
+	}
+	c.startWithID(testClusterID, 0, 1, 2, ringVoter)
+	c.createTopic(0, "bulk")
+	cl := persistentClient(t, c.clientAddr(0))
+	value := make([]byte, recordBytes)
+	_, _ = rand.Read(value) // it never fails
+	load := func() {
+		for range records {
+			if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "bulk", Value: value}).FirstErr(); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	load()
+	testkit.Await(t, "the first load on all disks", func(context.Context) error {
+		if most := max(unwrittenBytes[0].Load(), unwrittenBytes[1].Load(), unwrittenBytes[2].Load()); most > 0 {
+			return fmt.Errorf("%d bytes are not written", most)
+		}
+		return nil
+	})
+	overran.Store(false)
+	load()
+	if overran.Load() {
+		t.Errorf("a broker has had more than %d MiB that were not written", mostUnwrittenBytes>>20)
+	}
+	askUntil(c, 0, &kmsg.MetadataRequest{Version: 12}, func(r *kmsg.MetadataResponse) bool {
+		return len(r.Topics) == 1 && r.Topics[0].Partitions[0].LeaderEpoch == 0 && len(r.Topics[0].Partitions[0].ISR) == 3
+	})
 }

@@ -83,6 +83,7 @@ func (b *brokerRole) openLogs(context.Context) error {
 		Controller: replica.NewISRSender(b.cfg.NodeID, b.lifecycle.Epoch, b.isrChannel.Send),
 		Listener:   b.cfg.InterBrokerListener, BrokerEpoch: b.lifecycle.Epoch, Lease: b.lifecycle.Lease,
 		SpareBytes:  b.fs.SpareBytes,
+		SlowDisks:   b.slowDisksAmong(b.dataDirs()),
 		Dial:        b.toBrokers.Dial,
 		AbsentDirs:  b.dirs.AbsentPaths(),
 		LeftOutDirs: b.opts.past.leftOut,

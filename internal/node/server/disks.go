@@ -9,8 +9,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/node/metadata/controller"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/lifecycle"
 	"github.com/tidemark-io/tidemark/internal/node/replica"
+	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/diskwatch"
+	"github.com/tidemark-io/tidemark/internal/node/wire"
 	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
@@ -52,7 +55,23 @@ func (b *brokerRole) lostRecords() (lost bool, in []types.TopicPartition) {
 // so it would keep partitions for which it can acknowledge nothing. The same goes for a broker
 // that cannot write metadata: it could be elected and never learn it.
 func (b *brokerRole) reportStall(context.Context) {
-	b.lifecycle.SetStalled(b.node.Starved() || b.diskHangs())
+	health := lifecycle.Health{Starved: b.node.Starved(), Hangs: b.diskHangs(), Unreachable: b.replicas.Unreachable()}
+	for _, d := range b.fs.Disks() {
+		health.StuckMs = max(health.StuckMs, d.Stuck().Milliseconds())
+	}
+	b.lifecycle.SetHealth(health)
+}
+
+// slowDisksAmong returns replica.Options.SlowDisks, which is called for each fetch of a follower.
+func (b *brokerRole) slowDisksAmong(dirs []*logdir.Dir) func() wire.SlowDisks {
+	return func() (slow wire.SlowDisks) {
+		for _, dir := range dirs {
+			if delay := b.fs.Delay(dir.Path); delay > 0 {
+				slow = append(slow, wire.SlowDisk{Dir: dir.ID, DelayMs: delay.Milliseconds()})
+			}
+		}
+		return slow
+	}
 }
 
 func (b *brokerRole) diskHangs() bool {

@@ -31,6 +31,7 @@ func (b *brokerRole) followSettings(d *image.Delta, im *image.Image) {
 	b.logs.Reconfigure(now.Log, now.Cleaner, now.TopicDefaults)
 	b.keepFree(now.Disks)
 	b.replicas.SetMoveRates(now.Moves)
+	b.replicas.SetFetchers(now.Replica.Fetchers)
 	b.mirrors.Reconfigure(now.Mirrors)
 	b.remote.Reconfigure(now.Remote)
 	b.configureBackups(now.Backup)

@@ -27,7 +27,7 @@ const (
 	// FlagOthersEligible is set on a partition of an AlterPartition response. The controller
 	// may elect replicas outside the new ISR, so the high watermark must stand still.
 	FlagOthersEligible Flag = 10_005
-	// FlagHandOver is set on a partition of an AlterPartition request. The leader cannot append,
+	// FlagHandOver is set on a partition of an AlterPartition request. The leader cannot serve,
 	// and asks that another in-sync replica leads.
 	FlagHandOver Flag = 10_006
 	// FlagLacksCommitted goes with FlagHandOver. The other member of the new ISR has committed records

@@ -117,6 +117,7 @@ type brokerProgress struct {
 	fencedFor string
 	pace      pace
 	probation probation
+	trouble   Trouble // as of its last heartbeat
 }
 
 // New returns a Core that starts from the committed image, when this node becomes leader.

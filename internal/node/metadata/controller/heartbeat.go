@@ -54,6 +54,7 @@ func (c *Core) BrokerHeartbeat(in BrokerHeartbeatInput) Result[*kmsg.BrokerHeart
 	}
 	pr.metadataOffset = req.CurrentMetadataOffset
 	pr.partitionBytes = PartitionBytesTag.Or(&req.UnknownTags, 0)
+	pr.trouble = troubleIn(req)
 	current := brokerStateOf(b)
 	if current == stateControlledShutdown && pr.shutdownOffset < 0 && c.sweepOf(b.ID) == nil {
 		// The other brokers must first read the records that removed this broker from its
@@ -114,7 +115,7 @@ func (c *Core) nextBrokerState(b *image.Broker, pr *brokerProgress, req *kmsg.Br
 		switch {
 		case req.WantFence && req.WantShutdown:
 			return stateShutdownNow
-		case req.WantFence:
+		case req.WantFence && c.fencingHelps(b.ID):
 			return stateFenced
 		case req.WantShutdown && c.index.hasLeaderships(b.ID):
 			return stateControlledShutdown

@@ -38,6 +38,7 @@ type beater struct {
 	dueMs      int64
 	awaits     int64 // the offset whose commit its last heartbeat waits for
 	late       lateness.Peak
+	trouble    Trouble
 
 	asksForLease             bool
 	leaseEndsMs, leaseOffset int64
@@ -99,6 +100,8 @@ func (r *room) send(b *beater) {
 		apis.HeartbeatInterval.Set(&req.UnknownTags, b.intervalMs)
 		apis.HeartbeatLateness.Set(&req.UnknownTags, b.late.Ms(r.nowMs))
 	}
+	req.WantFence = b.trouble.OnlyHangs
+	b.trouble.AddTo(req)
 	if b.asksForLease {
 		apis.HeartbeatLease.Set(&req.UnknownTags, 0)
 	}

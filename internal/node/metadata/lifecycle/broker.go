@@ -127,7 +127,7 @@ type Broker struct {
 	ready    bool
 	caughtUp bool // has published an image that includes our registration
 	stopping bool
-	stalled  bool
+	health   Health
 	offline  []types.UUID
 	cordoned [][16]byte // nil if the controller was never told about any
 	watches  sync.WaitGroup
@@ -176,12 +176,23 @@ func (b *Broker) ReadyToUnfence() {
 	b.kickNow()
 }
 
-// SetStalled asks the controller to fence this broker while its disk hangs, so that others
+// Health is what keeps a running broker from serving.
+type Health struct {
+	// Starved is set if it cannot write metadata, and Hangs if one of its disks does.
+	Starved, Hangs bool
+	// The controller compares these with those of other brokers; see controller.Trouble.
+	StuckMs     int64
+	Unreachable []int32
+}
+
+func (h Health) stalled() bool { return h.Starved || h.Hangs }
+
+// SetHealth asks the controller to fence this broker while it is starved or its disk hangs, so that others
 // lead its partitions, and to unfence it afterwards.
-func (b *Broker) SetStalled(stalled bool) {
+func (b *Broker) SetHealth(h Health) {
 	b.mu.Lock()
-	changed := b.stalled != stalled
-	b.stalled = stalled
+	changed := b.health.stalled() != h.stalled()
+	b.health = h
 	b.mu.Unlock()
 	if changed {
 		b.kickNow()
@@ -442,7 +453,9 @@ func (b *Broker) heartbeat() (*kmsg.BrokerHeartbeatResponse, *kmsg.BrokerHeartbe
 	req.BrokerID, req.BrokerEpoch = b.opts.NodeID, b.Epoch()
 	req.CurrentMetadataOffset = b.opts.MetadataOffset()
 	b.mu.Lock()
-	req.WantFence = !b.ready || !b.caughtUp || b.stalled
+	cannotServe := !b.ready || !b.caughtUp || b.health.Starved
+	req.WantFence = cannotServe || b.health.Hangs
+	controller.Trouble{StuckMs: b.health.StuckMs, OnlyHangs: b.health.Hangs && !cannotServe, Unreachable: b.health.Unreachable}.AddTo(req)
 	req.WantShutdown = b.stopping
 	req.CordonedLogDirs = b.cordoned
 	for _, d := range b.offline {

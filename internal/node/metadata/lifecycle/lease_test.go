@@ -81,7 +81,7 @@ func TestOlderControllerGivesALeaseWhileMetadataKeepsComing(t *testing.T) {
 		wantLease(t, b, time.Second, false, "without metadata")
 		current.Store(true)
 		wantLease(t, b, time.Second, true, "with metadata")
-		b.SetStalled(true)
+		b.SetHealth(Health{Hangs: true})
 		wantLease(t, b, 2*time.Second, false, "when fenced")
 	})
 }

@@ -45,6 +45,8 @@ type Config struct {
 	Brokers func(id int32) Broker
 	// Paces is shared by all partitions of a broker. If nil, the partition has its own.
 	Paces PaceKeeper
+	// Peers is shared too. If nil, no disk is slow and no leader is cut off.
+	Peers Peers
 }
 
 // State is the registration of the partition in the metadata log.
@@ -112,6 +114,7 @@ type Core struct {
 	reign          int32 // leader epoch in which the current unbroken leadership began
 	epochStart     int64 // log end at which this leadership's epoch began; UnknownOffset unless leading
 	retiring       bool  // see Retire
+	handedOver     bool  // the controller has said so, and the metadata does not show it yet
 	awaitsBucket   bool  // see View.AwaitsBucket
 	mayLackTail    bool  // see noteCrash
 	replicas       []int32
@@ -156,6 +159,11 @@ type Core struct {
 	mayMissDeletions bool     // see noteAbsence
 	refusals         refusals // of appends, while leading
 	ownPaces         Paces    // used without Config.Paces
+
+	// See better.go.
+	dir            types.UUID // of this replica
+	waitingSinceMs int64      // since when every Tick has found uncommitted records, or 0
+	acksOneEnd     int64
 }
 
 // New returns the Core of a replica without a role. highWatermark is the checkpointed

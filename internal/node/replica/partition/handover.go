@@ -29,11 +29,15 @@ func (c *Core) AppendRefused(nowMs int64) Effects {
 	return c.effects()
 }
 
-// wantsHandOver reports whether the leader cannot append, and the other members of isr are enough
+// wantsHandOver reports whether the leader cannot append, is slow or is cut off, and the other members of isr are enough
 // to go on without it.
 func (c *Core) wantsHandOver(nowMs int64, isr []int32) bool {
 	r := &c.refusals
-	return r.open && nowMs >= max(r.sinceMs+handOverAfterMs, r.notBeforeMs) && len(isr) > c.minISR()
+	if nowMs < r.notBeforeMs || len(isr) <= c.minISR() {
+		return false
+	}
+	cannotAppend := r.open && nowMs >= r.sinceMs+handOverAfterMs
+	return cannotAppend || c.isSlow(c.cfg.NodeID, isr) || c.isCutOff(nowMs, isr)
 }
 
 // CannotMend notes that the leader of leaderEpoch has no room to fill its gap. It hands over if whoever may succeed it is

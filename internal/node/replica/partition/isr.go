@@ -51,7 +51,7 @@ type pendingAlter struct {
 // watermark, because the controller may accept the proposal before this leader knows. If
 // the proposal fails, that was merely stricter than necessary.
 func (c *Core) expand(r *remote) *AlterPartition {
-	if c.pending != nil || slices.Contains(c.committed, r.id) || !c.mayJoin(r) {
+	if c.pending != nil || slices.Contains(c.committed, r.id) || !c.mayJoin(r) || c.isSlow(r.id, c.committed) {
 		return nil
 	}
 	isr := append(slices.Clone(c.committed), r.id)
@@ -74,23 +74,21 @@ func (c *Core) mayJoin(r *remote) bool {
 }
 
 // Tick proposes to remove followers that have been behind for longer than the lag limit,
-// and stalled ones as long as min ISR others remain. It also keeps State.Fsynced up to date,
-// and hands over if appends fail. Call it several times within each of the two limits.
+// and those that give way to better ones (better.go). It also keeps State.Fsynced up to date,
+// and hands over if the leader gives way or its appends fail. Call it several times within each of the two limits.
 func (c *Core) Tick(nowMs int64) Effects {
 	if c.role != RoleLeader || c.awaitsBucket {
 		return c.effects()
 	}
 	c.findStalled(nowMs)
 	fx := c.advance(nowMs) // a follower that was about to join may no longer count
+	c.noteWaiting(nowMs)
 	if c.pending != nil {
 		return fx
 	}
 	isr := slices.DeleteFunc(slices.Clone(c.committed), func(id int32) bool { return id != c.cfg.NodeID && !c.inSync(id, nowMs) })
-	for i := range c.remotes {
-		if r := &c.remotes[i]; r.stalled && len(isr) > c.minISR() {
-			isr = slices.DeleteFunc(isr, func(id int32) bool { return id == r.id })
-		}
-	}
+	isr = c.withoutStalled(nowMs, isr)
+	isr = c.withoutSlow(isr)
 	// The controller keeps others eligible while it doubts that this leader lives. Any proposal
 	// shows that it does.
 	doubted := c.othersEligible && len(c.committed) >= c.minISR()
@@ -157,6 +155,7 @@ func (c *Core) AlterPartitionResult(nowMs int64, res AlterResult) Effects {
 		kerrors.InvalidUpdateVersion, kerrors.InvalidRequest, kerrors.NewLeaderElected:
 		// An earlier attempt may or may not have been applied. Keep the maximal ISR until
 		// the metadata log shows the result.
+		c.handedOver = res.Code == kerrors.NewLeaderElected && c.pending.sent.HandOver
 		return c.effects()
 	}
 	fx := c.effects()

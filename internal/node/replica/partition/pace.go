@@ -61,6 +61,9 @@ func (ps *Paces) Checking(nowMs, everyMs int64) {
 	ps.checkedMs = nowMs
 }
 
+// AbsentMs returns when this broker last came back from a pause, or 0.
+func (ps *Paces) AbsentMs() int64 { return ps.absentMs }
+
 type pace struct {
 	movedMs   int64 // its last progress on any partition
 	doublings int   // of its limit

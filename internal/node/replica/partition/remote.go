@@ -1,6 +1,8 @@
 package partition
 
 import (
+	"slices"
+
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
@@ -108,6 +110,10 @@ func (c *Core) ReplicaFetched(nowMs int64, f ReplicaFetch) (Effects, kerrors.Cod
 	b := c.broker(f.ReplicaID)
 	if f.BrokerEpoch != epochUnsent && b.Known && b.Epoch > f.BrokerEpoch {
 		return c.effects(), kerrors.NotLeaderOrFollower
+	}
+	if restarted := r.brokerEpoch != epochNone && r.brokerEpoch != f.BrokerEpoch; restarted && !slices.Contains(c.maximal, r.id) {
+		// It may be back within the lag limit, and the high watermark must not wait for all that it has missed.
+		r.reset(nowMs, f.LeaderEnd, false, false)
 	}
 	before := r.position(c.strict())
 	r.fetched(nowMs, f, c.strict())

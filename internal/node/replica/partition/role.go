@@ -115,6 +115,7 @@ func (c *Core) clampHighWatermark() {
 
 func (c *Core) setRegistration(st State) {
 	c.retiring = false
+	c.handedOver = c.handedOver && st.PartitionEpoch <= c.partitionEpoch
 	c.leader, c.inISR = st.Leader, slices.Contains(st.ISR, c.cfg.NodeID)
 	c.fsynced, c.othersEligible = st.Fsynced, st.OthersEligible
 	c.inELR = slices.Contains(st.Eligible, c.cfg.NodeID)
@@ -140,8 +141,14 @@ func (c *Core) commitISR(isr []int32, recovering bool) {
 func (c *Core) setRemotes(nowMs int64, st State, newLeader, newEpoch bool) {
 	old := c.remotes
 	c.remotes = nil
+	if newEpoch {
+		c.waitingSinceMs = 0
+	}
 	for n, id := range st.Replicas {
 		if id == c.cfg.NodeID {
+			if n < len(st.Directories) {
+				c.dir = st.Directories[n]
+			}
 			continue
 		}
 		r := remote{id: id, logStart: UnknownOffset, logEnd: UnknownOffset, durable: UnknownOffset,

@@ -104,6 +104,8 @@ func (c *Credit) Spend(offsets, bytes int64) (freeBytes int64) {
 type Standing struct {
 	InSync bool // it is in the ISR, or about to be
 	Adding bool // a reassignment adds it
+	// Reached is set by a follower that has all committed records it has heard of. Its leader is about to wait for it.
+	Reached bool
 	// Behind is false if the high watermark may wait for the follower (see advance). Such a follower is
 	// never throttled, because every producer with acks=all would be too.
 	Behind bool
@@ -125,11 +127,12 @@ func (c *Core) StandingOf(nowMs int64, id int32) Standing {
 // does so only within the lag limit after the follower had all records, and that includes the committed
 // ones.
 func (c *Core) OwnStanding(nowMs int64) Standing {
-	if c.leaderHW != UnknownOffset && c.logEnd >= c.leaderHW {
+	reached := c.leaderHW != UnknownOffset && c.logEnd >= c.leaderHW
+	if reached {
 		c.reachedMs = nowMs
 	}
 	return Standing{
-		InSync: c.inISR, Adding: slices.Contains(c.adding, c.cfg.NodeID),
+		InSync: c.inISR, Adding: slices.Contains(c.adding, c.cfg.NodeID), Reached: reached,
 		Behind: !c.inISR && nowMs-c.reachedMs > c.cfg.LagTimeMaxMs,
 	}
 }

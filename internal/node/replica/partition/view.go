@@ -34,6 +34,7 @@ type View struct {
 	AwaitsBucket bool
 
 	retiring   bool // see Core.Retire
+	handedOver bool // another broker leads. This one may be too slow to read that in the metadata soon
 	strict     bool // acknowledged means fsynced
 	enoughISR  bool // the committed ISR is large enough to accept acks=-1
 	enoughAcks bool // the maximal ISR is large enough to acknowledge acks=-1
@@ -43,7 +44,8 @@ type View struct {
 func (c *Core) View() View {
 	return View{
 		Role: c.role, Leader: c.leader, LeaderEpoch: c.leaderEpoch, PartitionEpoch: c.partitionEpoch,
-		Reign: c.reign, EpochStart: c.epochStart, Solo: len(c.replicas) <= 1, InSync: c.inISR, Heir: c.heir(), retiring: c.retiring,
+		Reign: c.reign, EpochStart: c.epochStart, Solo: len(c.replicas) <= 1, InSync: c.inISR, Heir: c.heir(),
+		retiring: c.retiring || c.handedOver, handedOver: c.handedOver,
 		AwaitsBucket: c.awaitsBucket, strict: c.cfg.Strict, enoughISR: !c.underMinISR(), enoughAcks: len(c.maximal) >= c.minISR(),
 	}
 }
@@ -114,6 +116,8 @@ func (v *View) Acked(a Append, log Reached) (done bool, code kerrors.Code) {
 	case a.Acks == 0:
 		return true, kerrors.None
 	case v.Role != RoleLeader || v.Reign != a.Reign:
+		return true, kerrors.NotLeaderOrFollower
+	case v.handedOver && log.HighWatermark < a.NextOffset:
 		return true, kerrors.NotLeaderOrFollower
 	case a.Acks == 1:
 		stored := !v.strict || log.Durable >= a.NextOffset

@@ -27,12 +27,11 @@ type ranking struct {
 type choice struct {
 	now    time.Time
 	nowMs  int64
-	busy   map[string]bool
+	busy   map[types.TopicPartition]bool
 	failed map[types.TopicPartition]*failure
 }
 
-// choose returns the log with the largest dirty share among those that are due. Logs in a
-// data directory where a cleaning is running have to wait.
+// choose returns the log with the largest dirty share among those that are due, and that no other thread cleans.
 func (c *Cleaner) choose() (j job, ok bool) {
 	c.choosing.Lock()
 	defer c.choosing.Unlock()
@@ -46,7 +45,7 @@ func (c *Cleaner) choose() (j job, ok bool) {
 	if ok {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.busy[j.log.DirPath()] = true
+		c.busy[j.log.TopicPartition()] = true
 	}
 	return j, ok
 }
@@ -55,7 +54,7 @@ func (c *Cleaner) choose() (j job, ok bool) {
 func (c *Cleaner) nextRanked(ch *choice) (job, bool) {
 	r := &c.ranking
 	for len(r.logs) > 0 && ch.now.Sub(r.at) < maxRankingAge {
-		i := slices.IndexFunc(r.logs, func(l Log) bool { return !ch.busy[l.DirPath()] })
+		i := slices.IndexFunc(r.logs, func(l Log) bool { return !ch.busy[l.TopicPartition()] })
 		if i < 0 {
 			break
 		}
@@ -94,7 +93,7 @@ func (c *Cleaner) look(ch *choice) (best job, ok bool) {
 			continue
 		}
 		due = append(due, dirty{l, j.plan.Ratio()})
-		if !ch.busy[l.DirPath()] && (!ok || j.plan.Ratio() > best.plan.Ratio()) {
+		if !ch.busy[l.TopicPartition()] && (!ok || j.plan.Ratio() > best.plan.Ratio()) {
 			best, ok = j, true
 		}
 	}

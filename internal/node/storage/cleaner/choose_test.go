@@ -20,7 +20,6 @@ type dirtyLog struct {
 func (l *dirtyLog) TopicPartition() types.TopicPartition {
 	return types.TopicPartition{Partition: l.id}
 }
-func (l *dirtyLog) DirPath() string { return "/data" }
 
 func (l *dirtyLog) CleanView(int64) (View, error) {
 	*l.views++

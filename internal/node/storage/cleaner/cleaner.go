@@ -22,8 +22,7 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// Cleaner cleans the dirtiest log, then the next one, and rests when nothing is due. At
-// most one log of a data directory is cleaned at a time.
+// Cleaner cleans the dirtiest log, then the next one, and rests when nothing is due. Each thread cleans another log.
 type Cleaner struct {
 	o        Options
 	settings atomic.Pointer[config.CleanerConfig]
@@ -34,7 +33,7 @@ type Cleaner struct {
 	threads  sync.WaitGroup
 
 	// choosing lets one thread at a time choose a log. Two at once would choose the same
-	// log, and the loser would rest although another data directory is due. It is held
+	// log, and the loser would rest although another one is due. It is held
 	// while the logs are read and rolled, and comes before mu.
 	choosing sync.Mutex
 	ranking  ranking      // guarded by choosing
@@ -42,7 +41,7 @@ type Cleaner struct {
 
 	mu      sync.Mutex // guards the fields below
 	started int        // threads
-	busy    map[string]bool
+	busy    map[types.TopicPartition]bool
 	failed  map[types.TopicPartition]*failure
 	stats   Stats
 }
@@ -73,7 +72,7 @@ const none int64 = -1
 func New(o Options) *Cleaner {
 	c := &Cleaner{
 		o: o, kick: make(chan struct{}, 1), stop: make(chan struct{}),
-		busy: map[string]bool{}, failed: map[types.TopicPartition]*failure{}, stats: Stats{LastLook: time.Now(), Topics: map[string]TopicStats{}},
+		busy: map[types.TopicPartition]bool{}, failed: map[types.TopicPartition]*failure{}, stats: Stats{LastLook: time.Now(), Topics: map[string]TopicStats{}},
 	}
 	c.settings.Store(&config.CleanerConfig{})
 	return c
@@ -117,6 +116,10 @@ const (
 	restFactor = 100
 )
 
+// minRest is the shortest wait that is worth a timer, which takes about a millisecond. Without a limit of the rate, each
+// slice is owed a few nanoseconds.
+const minRest = 10 * time.Microsecond
+
 // maxPause bounds log.cleaner.backoff.ms, which may be more than a Duration holds.
 const maxPause = 365 * 24 * time.Hour
 
@@ -136,6 +139,14 @@ func (c *Cleaner) run(thread int) {
 
 // wait returns after d, or earlier after a kick. It returns false when the cleaner stops.
 func (c *Cleaner) wait(d time.Duration, kick <-chan struct{}) bool {
+	select {
+	case <-c.stop:
+		return false
+	default:
+	}
+	if d < minRest {
+		return true
+	}
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
@@ -168,7 +179,7 @@ func (c *Cleaner) CleanNext() bool {
 	done, err := c.clean(&j)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.busy, j.log.DirPath())
+	delete(c.busy, j.log.TopicPartition())
 	switch {
 	case errors.Is(err, errStopped):
 		return false

@@ -9,10 +9,10 @@ import (
 // excludePause is how often Exclude looks whether a cleaning has ended.
 const excludePause = 50 * time.Millisecond
 
-// Exclude calls repair while no log of a data directory is cleaned, because two replacements of segments would share
+// Exclude calls repair while the log is not cleaned, because two replacements of segments would share
 // file names. It waits for a cleaning that is under way. After a success, an earlier failure of tp is forgotten.
-func (c *Cleaner) Exclude(dirPath string, tp types.TopicPartition, repair func() error) error {
-	for !c.occupy(dirPath) {
+func (c *Cleaner) Exclude(tp types.TopicPartition, repair func() error) error {
+	for !c.occupy(tp) {
 		if !c.wait(excludePause, nil) {
 			return errStopped
 		}
@@ -20,7 +20,7 @@ func (c *Cleaner) Exclude(dirPath string, tp types.TopicPartition, repair func()
 	err := repair()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.busy, dirPath)
+	delete(c.busy, tp)
 	if err == nil {
 		delete(c.failed, tp)
 	}
@@ -28,13 +28,13 @@ func (c *Cleaner) Exclude(dirPath string, tp types.TopicPartition, repair func()
 	return err
 }
 
-// occupy returns false if a log of the data directory is being cleaned.
-func (c *Cleaner) occupy(dirPath string) bool {
+// occupy returns false if the log is being cleaned.
+func (c *Cleaner) occupy(tp types.TopicPartition) bool {
 	c.choosing.Lock()
 	defer c.choosing.Unlock()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	free := !c.busy[dirPath]
-	c.busy[dirPath] = true
+	free := !c.busy[tp]
+	c.busy[tp] = true
 	return free
 }

@@ -47,9 +47,9 @@ type pace struct {
 	since time.Time
 }
 
-// spend notes that n bytes were read or written. After each slice it rests for as long as
-// the slice took, so that a cleaning uses half a core at most, and longer if the disk is
-// wanted. It fails when the cleaner stops.
+// spend notes that n bytes were read or written. While it competes with producers, it rests after each slice for as long
+// as the slice took, so that a cleaning uses half a core at most, and longer if the disk is wanted. It fails when the
+// cleaner stops.
 func (p *pace) spend(n int) error {
 	if (p.bytes+n)/yieldBytes > p.bytes/yieldBytes {
 		yield()
@@ -58,14 +58,13 @@ func (p *pace) spend(n int) error {
 	if p.bytes < sliceBytes {
 		return nil
 	}
-	rest := max(time.Since(p.since), p.c.limiter.take(p.bytes, p.c.settings.Load().MaxBytesPerSecond))
+	rest := p.c.limiter.take(p.bytes, p.c.settings.Load().MaxBytesPerSecond)
 	rest = max(rest, p.job.PauseAfter(p.since, int64(p.bytes)))
-	timer := time.NewTimer(rest)
-	defer timer.Stop()
-	select {
-	case <-p.c.stop:
+	if p.job.Competes() {
+		rest = max(rest, time.Since(p.since))
+	}
+	if !p.c.wait(rest, nil) {
 		return errStopped
-	case <-timer.C:
 	}
 	p.bytes, p.since = 0, time.Now()
 	return nil

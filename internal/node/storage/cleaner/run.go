@@ -18,8 +18,6 @@ import (
 // Log is a partition log as the cleaner needs it. storage/log implements it.
 type Log interface {
 	TopicPartition() types.TopicPartition
-	// DirPath returns the path of the data directory.
-	DirPath() string
 	// CleanView returns what the log holds now, or an error if it must not be compacted by the time nowMs.
 	CleanView(nowMs int64) (View, error)
 	// LiveProducers returns the ids of the producers that the log remembers.

@@ -142,3 +142,5 @@ func (h *file) Reserve(_, _ int64) error { return errors.ErrUnsupported }
 func (h *file) Unreserve() error         { return nil }
 func (h *file) Fd() (uintptr, bool)      { return 0, false }
 func (h *file) Name() string             { return h.name }
+
+func (h *file) WriteRange(int64, int64) error { return nil }

@@ -180,6 +180,26 @@ func (h *Handle) WriteOut() {
 	h.File.WriteOut()
 }
 
+// WriteRange implements vfs.File, with the same errors as Sync.
+func (h *Handle) WriteRange(from, to int64) error {
+	if err := h.Spill(); err != nil {
+		return err
+	}
+	return h.File.WriteRange(from, to)
+}
+
+// FirstUncached is vfs.FirstUncached. What is held counts as cached, and stays in memory.
+func (h *Handle) FirstUncached(from, to int64) int64 {
+	inFile := min(to, h.held.from.Load())
+	if first := vfs.FirstUncached(h.File, from, inFile); first < inFile {
+		return first
+	}
+	return to
+}
+
+// Prefetch is vfs.Prefetch.
+func (h *Handle) Prefetch(from, to int64) { vfs.Prefetch(h.File, from, min(to, h.held.from.Load())) }
+
 // WriteBehind starts writing to disk those whole steps of the first size bytes that are in the file,
 // from position from on. It returns where they end. What is held stays in memory.
 func (h *Handle) WriteBehind(from, size, step int64) int64 {

@@ -29,6 +29,8 @@ const (
 	blockBytes = 4096
 	// maxFileBytes bounds what a start reads. It is half the largest log.journal.bytes.
 	maxFileBytes = 512 << 20
+	// searchBytes is how far a start looks for a round behind one that it cannot read. That is two of the largest rounds.
+	searchBytes = 6 << 20
 )
 
 // File is one journal file. Create or the first Append creates it. Make one call at a time.
@@ -228,8 +230,8 @@ func Read(fs vfs.FS, path string) ([]Entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := make([]byte, min(size, maxFileBytes))
-	if _, err := io.ReadFull(io.NewSectionReader(f, 0, size), b); err != nil {
+	b, err := readRounds(f, min(size, maxFileBytes))
+	if err != nil {
 		return nil, err
 	}
 	entries, err := parse(b)
@@ -237,4 +239,17 @@ func Read(fs vfs.FS, path string) ([]Entry, error) {
 		err = fmt.Errorf("read %s: %w", path, err)
 	}
 	return entries, err
+}
+
+// readRounds returns the file up to searchBytes after its last round. What follows is left from earlier uses.
+func readRounds(f vfs.File, sizeBytes int64) ([]byte, error) {
+	b := make([]byte, 0, sizeBytes)
+	for end := int64(0); int64(len(b)) < min(sizeBytes, end+searchBytes); end = skipFrames(b, end) {
+		have := int64(len(b))
+		b = b[:min(sizeBytes, end+searchBytes)]
+		if _, err := io.ReadFull(io.NewSectionReader(f, have, sizeBytes-have), b[have:]); err != nil {
+			return nil, err
+		}
+	}
+	return b, nil
 }

@@ -78,6 +78,15 @@ func cutFrame(b, stamp []byte) (body, rest []byte, ok bool) {
 	return b[frameHeader:end], b[end:], true
 }
 
+// skipFrames returns the end of the frames with the file's stamp that follow each other from a position on. It goes by
+// their headers, so the result may lie beyond the bytes given.
+func skipFrames(file []byte, from int64) int64 {
+	for from+frameHeader <= int64(len(file)) && bytes.HasPrefix(file[from:], file[:stampBytes]) {
+		from += frameHeader + int64(binary.BigEndian.Uint32(file[from+stampBytes:]))
+	}
+	return from
+}
+
 // parse returns the entries of a file. With ErrDamaged it returns those before the damage.
 func parse(file []byte) (entries []Entry, err error) {
 	if len(file) <= frameHeader+len(signature) || len(bytes.TrimLeft(file, "\x00")) == 0 {

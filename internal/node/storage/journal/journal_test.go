@@ -13,6 +13,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/errfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
@@ -124,5 +125,37 @@ func TestRoundsOfAnySizeOnARealDisk(t *testing.T) {
 		if err := f.Reset(); err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+func TestAStartReadsOnlyAsFarAsTheRoundsGo(t *testing.T) {
+	var readBytes int
+	mem := vfs.NewMem()
+	files := errfs.Wrap(mem, errfs.Hooks{After: func(op errfs.Op, _ error) {
+		if op.Kind == errfs.Read {
+			readBytes += op.SizeBytes
+		}
+	}})
+	f := NewFile(files, "/journal", 64<<20)
+	large := roundOf(Entry{Tail: segment.Tail{Batches: make([]byte, 2<<20)}})
+	for _, rounds := range []int{12, 4, 0} {
+		err := f.Reset()
+		for range rounds {
+			err = errors.Join(err, f.Append(large))
+		}
+		readBytes = 0
+		entries, readErr := Read(files, "/journal")
+		if err != nil || readErr != nil || len(entries) != rounds || readBytes > rounds*large.SizeBytes()+searchBytes+blockBytes {
+			t.Fatalf("%d of %d entries from %d bytes: %v, %v", len(entries), rounds, readBytes, err, readErr)
+		}
+	}
+	if err := errors.Join(f.Append(large), f.Append(large), f.Append(large)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := f.f.WriteAt(make([]byte, 2<<20), 1<<20); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Read(files, "/journal"); !errors.Is(err, ErrDamaged) {
+		t.Errorf("two damaged rounds before a whole one: %v", err)
 	}
 }

@@ -28,7 +28,7 @@ func (l *Log) AcceptLoss(accepted []lossreport.Range) error {
 	if err := l.appendable(); err != nil {
 		return err
 	}
-	return l.home.m.cleaner.Exclude(l.home.dir.Path, l.tp, func() error {
+	return l.home.m.cleaner.Exclude(l.tp, func() error {
 		spoilt, err := l.spoiltSegments()
 		for _, s := range spoilt {
 			if err == nil && !slices.ContainsFunc(s.lacks, func(r lossreport.Range) bool { return !isCovered(r, accepted) }) {

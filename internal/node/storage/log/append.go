@@ -37,7 +37,7 @@ func (l *Log) AppendAsLeader(in AppendInput) (AppendInfo, error) {
 	end := l.end.Load()
 	l.mu.Unlock()
 	if err == nil && !info.Duplicate {
-		l.home.appended(l, info.SizeBytes, end, info.Marker)
+		l.home.appended(l, info.SizeBytes, l.syncDelay(end, info.Marker, false))
 	}
 	return info, err
 }

@@ -29,9 +29,6 @@ type DiskShare interface {
 	Release(sizeBytes int64)
 }
 
-// DiskShare returns that of the log's data directory, or nil.
-func (l *Log) DiskShare() DiskShare { return l.home.m.o.Budgets.DiskShares[l.home.dir.Path] }
-
 func (b Budgets) withTurns() Budgets {
 	if b.Memory.Decompressions > 0 {
 		b.decompressions = make(chan struct{}, b.Memory.Decompressions)

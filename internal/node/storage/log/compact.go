@@ -51,9 +51,6 @@ func (l *Log) KeepsTombstones() bool { return l.keepTombstones.Load() }
 // TopicPartition implements cleaner.Log.
 func (c compacted) TopicPartition() types.TopicPartition { return c.l.tp }
 
-// DirPath implements cleaner.Log.
-func (c compacted) DirPath() string { return c.l.home.dir.Path }
-
 // NewJob implements cleaner.Log.
 func (c compacted) NewJob() *scheduler.Job {
 	return c.l.home.disk.NewJob(c.l.home.m.compactedBytes.Load)

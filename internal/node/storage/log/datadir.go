@@ -53,8 +53,9 @@ type dataDir struct {
 	movedFrom map[types.TopicPartition]*dataDir
 
 	mu       sync.Mutex
-	dirty    []*Log    // appended to since the last checkpoint
-	dueMs    int64     // when the next checkpoint is due, or none
+	dirty    []*Log // appended to since the last checkpoint
+	dueMs    int64  // when the next checkpoint is due, or none
+	round    checkpointRound
 	removals []removal // the first that is due comes first
 	// changed holds the partitions whose rows in the checkpoint files may be out of date; see offsetFiles.
 	changed map[types.TopicPartition]bool
@@ -78,6 +79,8 @@ type dataDir struct {
 	offsetFiles  offsetFiles // guarded by checkpointMu
 	// hurried counts the reasons why a checkpoint must not take its time; see mustHurry.
 	hurried atomic.Int32
+	// logCount is the number of logs at the last checkpoint.
+	logCount atomic.Int64
 }
 
 // removal is a file or directory to remove once dueMs has passed.
@@ -90,7 +93,7 @@ func newDataDir(m *Manager, dir *logdir.Dir) *dataDir {
 	d := &dataDir{
 		m: m, dir: dir, logger: m.o.Logger.With(slog.String("dir", dir.Path)),
 		kick: make(chan struct{}, 1), deleted: map[types.TopicPartition]int{},
-		dueMs: none, stale: map[types.TopicPartition]bool{}, changed: map[types.TopicPartition]bool{},
+		dueMs: none, round: checkpointRound{lookMs: none}, stale: map[types.TopicPartition]bool{}, changed: map[types.TopicPartition]bool{},
 		logs: map[types.TopicPartition]*Log{}, kept: map[types.TopicPartition]noderecord.Partition{},
 	}
 	d.err = d.offlineErr
@@ -143,8 +146,8 @@ func strict(l *Log, cfg *config.TopicConfig) bool {
 }
 
 // appended requests the fsync that the topic's durability calls for, and schedules the next checkpoint.
-func (d *dataDir) appended(l *Log, sizeBytes int, end int64, marker bool) {
-	d.disk.Appended(&l.entry, int64(sizeBytes), l.syncDelay(end, marker))
+func (d *dataDir) appended(l *Log, sizeBytes int, syncDelay time.Duration) {
+	d.disk.Appended(&l.entry, int64(sizeBytes), syncDelay)
 	if cfg := l.cfg.Load(); cfg.CleanupCompact {
 		d.m.compactedBytes.Add(int64(sizeBytes))
 	} else if cfg.RemoteLogID != "" {
@@ -153,7 +156,7 @@ func (d *dataDir) appended(l *Log, sizeBytes int, end int64, marker bool) {
 	if !l.dirty.Load() && !l.dirty.Swap(true) {
 		d.mu.Lock()
 		d.dirty = append(d.dirty, l)
-		d.due(d.m.o.Uptime() + d.m.o.CheckpointMs)
+		d.beginRound()
 		d.mu.Unlock()
 	}
 	if d.bytes.Add(int64(sizeBytes)) >= d.m.o.CheckpointBytes {
@@ -237,14 +240,19 @@ func (d *dataDir) checkpointAtLeisure() error {
 	d.mu.Lock()
 	logs, stale := d.dirty, maps.Clone(d.stale)
 	d.dirty, d.dueMs = nil, none
+	d.round = checkpointRound{lookMs: none}
 	for _, l := range logs {
 		d.changed[l.tp] = true
 	}
 	d.mu.Unlock()
 	d.bytes.Store(0)
+	d.logCount.Store(int64(d.m.logCountOf(d)))
+	var unsnapshotted []*Log
 	for _, l := range logs {
 		l.dirty.Store(false)
-		l.prepareCheckpoint()
+		if l.prepareCheckpoint() {
+			unsnapshotted = append(unsnapshotted, l)
+		}
 	}
 	// The pauses of the scheduler must leave time for all logs before the next checkpoint is due.
 	deadline := time.Now().Add(time.Duration(d.m.o.CheckpointMs) * time.Millisecond * 4 / 5)
@@ -266,6 +274,7 @@ func (d *dataDir) checkpointAtLeisure() error {
 		}
 	}
 	d.redirty(logs, err != nil)
+	d.redirty(unsnapshotted, true)
 	return err
 }
 
@@ -288,7 +297,7 @@ func (d *dataDir) mustHurry() bool {
 	nowMs := d.m.o.Uptime()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.hurried.Load() > 0 || d.removalsBy(nowMs) > 0 || d.dueMs != none && d.dueMs <= nowMs
+	return d.hurried.Load() > 0 || d.removalsBy(nowMs) > 0 || isDue(earlier(d.dueMs, d.round.lookMs), nowMs)
 }
 
 // lockCheckpoint takes d.checkpointMu, and hurries the checkpoint that has it.
@@ -321,7 +330,7 @@ func (d *dataDir) redirty(logs []*Log, all bool) {
 		}
 	}
 	if len(d.dirty) > 0 {
-		d.due(d.m.o.Uptime() + d.m.o.CheckpointMs)
+		d.beginRound()
 	}
 }
 
@@ -353,7 +362,7 @@ func (d *dataDir) run() {
 // none.
 func (d *dataDir) tick(uptimeMs int64) int64 {
 	d.mu.Lock()
-	due := d.dueMs != none && d.dueMs <= uptimeMs
+	due := isDue(d.dueMs, uptimeMs) || d.endsRound(uptimeMs)
 	n := min(d.removalsBy(uptimeMs), removalsAtOnce)
 	ready := slices.Clone(d.removals[:n])
 	clear(d.removals[:n])
@@ -374,10 +383,11 @@ func (d *dataDir) tick(uptimeMs int64) int64 {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if len(d.removals) > 0 && (d.dueMs == none || d.removals[0].dueMs < d.dueMs) {
-		return d.removals[0].dueMs
+	nextMs := earlier(d.dueMs, d.round.lookMs)
+	if len(d.removals) > 0 {
+		return earlier(nextMs, d.removals[0].dueMs)
 	}
-	return d.dueMs
+	return nextMs
 }
 
 // retryCheckpoint schedules another checkpoint after one that failed for a shortage.

@@ -19,6 +19,20 @@ import (
 // there but gets the whole batch. So an empty log moves back to the start of its first
 // batch (Partition.appendRecordsToFollowerOrFutureReplica).
 func (l *Log) AppendAsFollower(records []byte, leaderEpoch int32) (AppendInfo, error) {
+	return l.AppendFetched(Fetched{Records: records, LeaderEpoch: leaderEpoch})
+}
+
+// Fetched has the arguments of AppendAsFollower.
+type Fetched struct {
+	Records     []byte
+	LeaderEpoch int32
+	// CatchesUp is set if the leader's high watermark is above this log's end, so no acknowledgement waits for its fsync.
+	CatchesUp bool
+}
+
+// AppendFetched is AppendAsFollower for a caller who knows where the leader is.
+func (l *Log) AppendFetched(in Fetched) (AppendInfo, error) {
+	records := in.Records
 	if err := l.appendable(); err != nil {
 		return AppendInfo{}, err
 	}
@@ -30,10 +44,10 @@ func (l *Log) AppendAsFollower(records []byte, leaderEpoch int32) (AppendInfo, e
 			}
 		}
 	}
-	info, err := l.appendFetched(records, leaderEpoch)
+	info, err := l.appendFetched(in)
 	if errors.Is(err, errWideGap) {
 		if err = l.skipTo(record.Batch(records).BaseOffset()); err == nil {
-			return l.appendFetched(records, leaderEpoch)
+			return l.appendFetched(in)
 		}
 	}
 	return info, err
@@ -42,15 +56,15 @@ func (l *Log) AppendAsFollower(records []byte, leaderEpoch int32) (AppendInfo, e
 // errWideGap means that the first batch does not fit a segment that begins at the log end.
 var errWideGap = errors.New("the fetched batch lies more than 2^31 offsets above the log end")
 
-func (l *Log) appendFetched(records []byte, leaderEpoch int32) (AppendInfo, error) {
+func (l *Log) appendFetched(in Fetched) (AppendInfo, error) {
 	l.mu.Lock()
 	before := l.appendedBytes.Load()
-	info, err := l.followerLocked(records, leaderEpoch)
+	info, err := l.followerLocked(in.Records, in.LeaderEpoch)
 	end, written := l.end.Load(), l.appendedBytes.Load()-before
 	l.mu.Unlock()
 	info.Marker = info.Marker && written > 0
 	if written > 0 { // also if a later batch has failed
-		l.home.appended(l, int(written), end, info.Marker)
+		l.home.appended(l, int(written), l.syncDelay(end, info.Marker, in.CatchesUp))
 	}
 	return info, err
 }

@@ -86,7 +86,7 @@ func (l *Log) keepsOldSegments() bool {
 	if cfg := l.cfg.Load(); cfg.RetentionBytes >= 0 && (l.SizeBytes()-int64(cfg.SegmentBytes))/2 > cfg.RetentionBytes {
 		waitsMs = oversizedWaitsMs
 	}
-	return nowMs-*l.kept.refusedMs < waitsMs && !l.DiskIsFull()
+	return nowMs-*l.kept.refusedMs < waitsMs && !l.Disk().IsFull()
 }
 
 // PauseID names the base for which the cleaner pauses, and the leader that uploads it.

@@ -115,7 +115,7 @@ func (d *dataDir) load(inv *inventory.Inventory) error {
 			return err
 		}
 	}
-	threads := d.m.o.Config.RecoveryThreadsPerDataDir
+	threads := max(d.m.o.Config.RecoveryThreadsPerDataDir, minScansAtOnce)
 	scans := make(chan struct{}, threads)
 	return each(inv.SortedLogs(), threads+syncsAtOnce, func(found *inventory.Log) error {
 		if err := inv.RestoreRecordedID(found); err != nil {
@@ -169,6 +169,10 @@ func (d *dataDir) settle(inv *inventory.Inventory) error {
 	return d.err()
 }
 
+// minScansAtOnce is how many logs of a data directory are read in parallel at least. Most of that time is spent waiting
+// for small reads, of which a cloud volume serves several at once.
+const minScansAtOnce = 8
+
 // syncsAtOnce is how many logs of a data directory are fsynced in parallel. A file system
 // with a journal can commit them together.
 const syncsAtOnce = 64
@@ -200,7 +204,7 @@ func (d *dataDir) loadOne(found *inventory.Log, scans chan struct{}) error {
 		}
 		if l.end.Load() < src.recoveryPoint {
 			d.lost.Report("the log of a partition ends below an offset that it had reached", src.tp, l.end.Load(), src.recoveryPoint)
-			l.tellLostEnd(src.recoveryPoint)
+			d.tellLostEnd(l, src.recoveryPoint)
 			l.reportOpenTransaction()
 		}
 	}
@@ -211,7 +215,7 @@ func (d *dataDir) loadOne(found *inventory.Log, scans chan struct{}) error {
 		l.abandon()
 		if other, ok := d.m.Get(src.tp); ok && l.TopicID().MayBe(other.TopicID()) {
 			return fmt.Errorf("%w: %s, and %s. If files were moved by hand, put them back. Otherwise move the directory away whose disk was missing",
-				errTwoLogs, l.describeCopy(), other.describeCopy())
+				errTwoLogs, describeCopy(l), describeCopy(other))
 		}
 		return fmt.Errorf("%s is in two log directories; remove one of them (the one that failed last): %s", src.tp, src.path)
 	}
@@ -219,7 +223,7 @@ func (d *dataDir) loadOne(found *inventory.Log, scans chan struct{}) error {
 }
 
 // describeCopy says what tells a log from another one of its partition.
-func (l *Log) describeCopy() string {
+func describeCopy(l *Log) string {
 	if l.TopicID().IsZero() {
 		return fmt.Sprintf("%s has no topic id and ends at offset %d", l.dir.Path(), l.end.Load())
 	}

@@ -36,8 +36,8 @@ type ManagerOptions struct {
 	// ProducerExpirationCheckMs is how often expired producers are removed; default 600000.
 	ProducerExpirationCheckMs int64
 	// A data directory writes its checkpoints after CheckpointBytes were appended to it
-	// (default 256 MiB), or CheckpointMs after the first append since the last checkpoint
-	// (default 5000). After a crash, recovery reads what was appended since the last one.
+	// (default 256 MiB), or at least CheckpointMs after the first append since the last checkpoint
+	// (default 5000; see endsRound). After a crash, recovery reads what was appended since the last one.
 	CheckpointBytes, CheckpointMs int64
 
 	// Cleaner configures the cleaner of compacted logs. Without threads it does not run by

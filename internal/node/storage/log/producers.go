@@ -19,6 +19,14 @@ import (
 // producer snapshot. A restart replays the log from the newest snapshot on.
 const snapshotBytes = 1 << 20
 
+// The quiet logs of a data directory share replayBudgetBytes. A replay of minReplayBytes costs no more than a snapshot.
+const replayBudgetBytes, minReplayBytes = 8 << 20, 16 << 10
+
+// quietSnapshotBytes takes the place of snapshotBytes for a log that has got nothing since the last checkpoint.
+func quietSnapshotBytes(logs int64) int64 {
+	return min(max(replayBudgetBytes/max(logs, 1), minReplayBytes), snapshotBytes)
+}
+
 // producers is the producer state of a log, and the bookkeeping for its snapshots. Log.mu
 // guards it.
 type producers struct {
@@ -28,6 +36,7 @@ type producers struct {
 	logger *slog.Logger
 
 	sinceSnap int64                   // bytes appended since the newest snapshot
+	seenBytes int64                   // sinceSnap after the last checkpoint
 	strayOf   int64                   // offset of the newest snapshot within a segment, or none
 	atRoll    *producerstate.Snapshot // taken at a roll, to be written by the next checkpoint
 	partial   bool                    // the last reload has failed, or a truncation has not come as far as its reload
@@ -146,13 +155,15 @@ func (p *producers) captureAtRoll(base int64) {
 
 // dueSnapshots returns the snapshots to write. inside reports whether the last of them
 // lies within a segment.
-func (p *producers) dueSnapshots() (due []producerstate.Snapshot, inside bool) {
+func (p *producers) dueSnapshots(quietBytes int64) (due []producerstate.Snapshot, inside bool) {
 	if p.atRoll != nil {
 		due = append(due, *p.atRoll)
 		p.atRoll = nil
 	}
-	if p.sinceSnap >= snapshotBytes {
-		p.sinceSnap = 0
+	isQuiet := p.sinceSnap == p.seenBytes
+	p.seenBytes = p.sinceSnap
+	if p.sinceSnap >= snapshotBytes || isQuiet && p.sinceSnap >= quietBytes {
+		p.sinceSnap, p.seenBytes = 0, 0
 		if s, ok := p.Capture(); ok {
 			return append(due, s), true
 		}

@@ -250,7 +250,7 @@ func (l *Log) deleteWhile(rule rule, nowMs int64) (int, error) {
 			"segments", deleted, "logStartOffset", l.LogStartOffset())
 	}
 	if deleted > 0 && !rule.keepsStart {
-		l.TellRetention(r.start, l.LogStartOffset())
+		TellRetention(l, r.start, l.LogStartOffset())
 	}
 	return deleted, err
 }

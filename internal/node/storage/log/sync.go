@@ -134,10 +134,10 @@ func (l *Log) recoveryPoint() int64 {
 // prepareCheckpoint writes index entries that are only in memory, and producer snapshots:
 // the one taken at the last roll, and a new one if much was appended since. They make a
 // restart after a crash faster. Appends go on meanwhile. A failure is only logged, because
-// recovery can rebuild both.
-func (l *Log) prepareCheckpoint() {
+// recovery can rebuild both. It reports whether the next checkpoint owes a snapshot if the log is quiet until then.
+func (l *Log) prepareCheckpoint() (owesSnapshot bool) {
 	if l.usable() != nil {
-		return
+		return false
 	}
 	if err := l.segs.Active().FlushIndexes(); err != nil {
 		l.home.logger.Warn("index entries were not written", "partition", l.tp.String(), "error", err)
@@ -147,15 +147,17 @@ func (l *Log) prepareCheckpoint() {
 	l.mu.Lock()
 	if l.cutting != nil || l.producers.partial {
 		l.mu.Unlock()
-		return
+		return false
 	}
-	due, inside := l.producers.dueSnapshots()
+	quietBytes := quietSnapshotBytes(l.home.logCount.Load())
+	due, inside := l.producers.dueSnapshots(quietBytes)
+	owesSnapshot = l.producers.sinceSnap >= quietBytes
 	l.mu.Unlock()
 	if !l.store.HasRoom() && !l.gone.Load() {
 		l.writeSummary(false)
 	}
 	if len(due) == 0 || l.gone.Load() {
-		return
+		return owesSnapshot
 	}
 	// A start that loads a snapshot does not read the markers below its offset again. So
 	// the transaction indexes must be on disk first.
@@ -169,13 +171,14 @@ func (l *Log) prepareCheckpoint() {
 		l.home.logger.Warn("no producer snapshot; a restart after a crash replays more of the log",
 			"partition", l.tp.String(), "error", err)
 		l.producers.sinceSnap = max(l.producers.sinceSnap, snapshotBytes) // the next checkpoint tries again
-		return
+		return false
 	}
 	l.producers.written(due, inside)
 	hasAborts := l.segs.Active().AbortedSum(l.end.Load()).Count > 0
 	if hasAborts || l.appendedBytes.Load()-l.summarizedBytes >= summaryBytes {
 		l.summarizeSoon() // a check of the transaction index can then begin at the new snapshot
 	}
+	return owesSnapshot
 }
 
 // close fsyncs the log, writes what a clean start relies on, and closes the files. After

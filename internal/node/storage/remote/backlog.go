@@ -128,7 +128,7 @@ func (b *backlog) isDue(schedule tier.Schedule, r Replica, from int64) (bool, er
 	}
 	first := b.arrivals[slices.IndexFunc(b.arrivals, func(a arrival) bool { return a.end > from })]
 	waiting := tier.Backlog{SizeBytes: sizeBytes, AgeMs: time.Since(first.at).Milliseconds(), HoldsSegments: unwanted > from}
-	waiting.Growing = unwanted >= committed && !l.DiskIsFull()
+	waiting.Growing = unwanted >= committed && !l.Disk().IsFull()
 	return schedule.Due(waiting), nil
 }
 

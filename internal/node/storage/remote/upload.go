@@ -251,7 +251,7 @@ func (r *batchReader) nextBatches() ([]byte, error) {
 	}
 	r.onRead()
 	if r.job == nil {
-		r.job = r.log.NewUploadJob()
+		r.job = r.log.Disk().NewUploadJob()
 	}
 	began := time.Now()
 	got, err := r.log.Read(log.ReadInput{StartOffset: r.next, MaxBytes: readBytes, UpperBound: r.end, MinOneBatch: true})

@@ -296,7 +296,7 @@ func (w *writer) settle(ctx context.Context) error {
 		if err := w.p.host.RaiseStart(w.epoch, start); err != nil {
 			return local(err)
 		}
-		l.TellRetention(before, l.LogStartOffset())
+		log.TellRetention(l, before, l.LogStartOffset())
 	}
 	noted := l.Tiered()
 	if w.counted && w.base.End() > 0 && (noted.Last != w.base.Last || noted.RemoteBytes != w.base.SizeBytes()) {

@@ -46,11 +46,14 @@ type Job struct {
 	appendedBytes func() int64
 	// aheadBytes is how much more the job has done than catchUpFactor asks for, as of seenBytes.
 	aheadBytes, seenBytes int64
+	// diskBytes is the count of all appends to the disk, which last changed at busyAt.
+	diskBytes int64
+	busyAt    time.Time
 }
 
 // NewJob begins a job. appendedBytes returns how much the logs have got with which such jobs must keep up.
 func (s *Scheduler) NewJob(appendedBytes func() int64) *Job {
-	return &Job{s: s, appendedBytes: appendedBytes, seenBytes: appendedBytes()}
+	return &Job{s: s, appendedBytes: appendedBytes, seenBytes: appendedBytes(), diskBytes: s.appendedBytes.Load()}
 }
 
 // PauseAfter returns how long to pause after a step that has just read or written sizeBytes. A job that does not gain
@@ -63,4 +66,14 @@ func (j *Job) PauseAfter(began time.Time, sizeBytes int64) time.Duration {
 		return 0
 	}
 	return j.s.pauseAfter(began)
+}
+
+// Competes reports whether the job should leave processor time to clients: it has gained on its logs, and somebody has
+// lately appended to the disk. Call it after PauseAfter.
+func (j *Job) Competes() bool {
+	if appended := j.s.appendedBytes.Load(); appended != j.diskBytes {
+		j.diskBytes = appended
+		j.busyAt = time.Now()
+	}
+	return j.aheadBytes > 0 && time.Since(j.busyAt) < calmAfter
 }

@@ -9,20 +9,31 @@
 //
 //	append              tail             path                                  why
 //	------------------  ---------------  ------------------------------------  -------------------------------------------
-//	somebody waits:     up to 32 KiB     the next round copies it into the     an fsync costs the same for 100 bytes as for
+//	somebody waits:     short            the next round copies it into the     an fsync costs the same for 100 bytes as for
 //	strict, a marker,                    journal, with one fsync for all logs  100 KiB, and each log is a file of its own
 //	an internal topic,  up to 512 KiB    the next round fsyncs the segment     it is not worth writing twice, and fsyncs
 //	flush.messages                                                             that begin together share the disk's flushes
-//	                    longer           an fsync of the segment at once       it gains nothing from company
-//	replicated, or a    up to 32 KiB     a round within a second copies it     a thousand quiet logs need one fsync a second
-//	flush.ms below      longer           after the same second, or 256 MiB,    12 MiB are under way at most, so that the
-//	an hour                              a background fsync of the segment     disk's queue stays short
+//	                    longer           steps and an fsync at once            it gains nothing from company
+//	the same, on a      short            the next round copies it              thousands of replicas may catch up at once
+//	follower that lags  longer           background steps and an fsync         no acknowledgement waits for it
+//	replicated, or a    short            a round within a second copies it     a thousand quiet logs need one fsync a second
+//	flush.ms below      longer           after the same second, or a quarter   the disk's queue stays short
+//	an hour                              of the backlog: steps and an fsync
 //	flush.ms below 1 s  any              a background fsync after flush.ms     one topic must not hurry all others
-//	relaxed             any              a background fsync at the checkpoint  nothing was promised
+//	relaxed             any              as replicated, after five seconds     nothing was promised
+//
+// A short tail has up to 32 KiB, or 64 KiB on a disk whose fsyncs cost more (journalTailBytes).
 //
 // The journal is only a short cut. A log gets an fsync of its segments instead if there is no journal, if the journal has
 // no room, or if more than the tail must become durable, such as the name of a new segment. A log that usually has
 // short tails stays in the journal during a short burst (maxBurstRounds).
+//
+// # A disk that has more work than it can do
+//
+// Long tails are written in steps, and old records are read in steps (steps.go). All steps share a window, which is what
+// the disk does in 2 ms (window.go). So a small write never waits long, and no call has much to do. The steps also measure
+// the disk (speed.go). When the tails of all logs exceed three seconds of its work, those who write the most are held
+// back (backlog.go).
 //
 // # Work that nobody waits for
 //

@@ -10,8 +10,7 @@ import (
 const (
 	// maxFsyncs is how many logs are fsynced at once. That is enough for the file system's journal to merge them.
 	maxFsyncs = 16
-	// maxBackgroundBytes limits the background fsyncs that are under way. An append to a file stands still while the
-	// file's last page waits for a place in the disk's queue.
+	// maxBackgroundBytes limits the background fsyncs that are under way, so that long ones end one after the other.
 	maxBackgroundBytes = 12 << 20
 	// Each background fsync counts with its tail, within these bounds. The lower one leaves some of maxFsyncs to awaited
 	// logs. With the upper one, the disk has a second file to write while the first is flushed.
@@ -130,7 +129,7 @@ func (s *Scheduler) nextFsync() *Entry {
 
 // takeFirst takes the oldest item from a queue. The place of the last one is used again, so that a lone request
 // allocates nothing.
-func takeFirst[T *Entry | fsync](queue *[]T) (first T) {
+func takeFirst[T *Entry | *step | fsync](queue *[]T) (first T) {
 	items := *queue
 	first, items[0] = items[0], first
 	if len(items) == 1 {
@@ -141,18 +140,39 @@ func takeFirst[T *Entry | fsync](queue *[]T) (first T) {
 	return first
 }
 
+// hasRequests reports whether somebody waits for the next fsync of a log, and so for the one that is under way.
+func (s *Scheduler) hasRequests(e *Entry) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return e.requests > 0
+}
+
+// syncRest is the fsync after the steps.
+func (s *Scheduler) syncRest(e *Entry) error {
+	began := time.Now()
+	showsLatency := e.Log.TailBytes() > 0 && e.Log.UnwrittenBytes() <= minWindowBytes && s.window.isEmpty()
+	e.Log.WriteOut() // the file system's journal can then take several logs in one commit
+	// Without this turn, an append that waits for a page under writeback can miss fsync after fsync, and each of them
+	// serves one client only.
+	runtime.Gosched()
+	err := e.Log.Sync()
+	if showsLatency && err == nil {
+		s.window.noteFsync(began)
+	}
+	return err
+}
+
 // runFsync runs the fsync of one log, and tells the log. Its next fsync may begin meanwhile.
 func (s *Scheduler) runFsync() {
 	s.mu.Lock()
 	f := takeFirst(&s.starting)
 	s.mu.Unlock()
 	e := f.entry
+	err := s.writeInSteps(e, func() bool { return f.requests > 0 || s.hasRequests(e) })
 	began := time.Now()
-	e.Log.WriteOut() // the file system's journal can then take several logs in one commit
-	// Without this turn, an append that waits for a page under writeback can miss fsync after fsync, and each of them
-	// serves one client only.
-	runtime.Gosched()
-	err := e.Log.Sync()
+	if err == nil {
+		err = s.syncRest(e)
+	}
 	s.observe(began, int(f.requests), err)
 	if err != nil && !vfs.MayRepeatSync(err) {
 		s.fail(err)

@@ -20,6 +20,7 @@ type disk struct {
 	*Scheduler
 	t        *testing.T
 	offlines atomic.Int32
+	volume   *volume // nil if transfers take no time
 }
 
 func newDisk(t *testing.T, fsys vfs.FS, tune ...func(*Options)) *disk {
@@ -57,6 +58,7 @@ type fakeLog struct {
 
 	mu                                    sync.Mutex
 	end, durable, synced, told, copiedEnd int64
+	written                               int64 // is on the disk, or on its way
 	syncs, journaled, stepsBehind         int
 	inSync                                bool
 }
@@ -106,7 +108,7 @@ func (l *fakeLog) TailBytes() int64 {
 func (l *fakeLog) UnwrittenBytes() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.end - l.synced
+	return l.end - max(l.synced, l.written)
 }
 
 func (l *fakeLog) CopyTail(_ []byte, maxBytes int64) (journal.Entry, bool) {
@@ -128,6 +130,17 @@ func (l *fakeLog) OnJournaled() {
 
 func (l *fakeLog) WriteOut() {}
 
+func (l *fakeLog) WriteStep(maxBytes int64) (int64, error) {
+	l.mu.Lock()
+	sizeBytes := min(maxBytes, l.end-l.written)
+	l.written += sizeBytes
+	l.mu.Unlock()
+	if l.d.volume != nil {
+		l.d.volume.transfer(sizeBytes)
+	}
+	return sizeBytes, nil
+}
+
 func (l *fakeLog) WriteBehind() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -144,6 +157,7 @@ func (l *fakeLog) Sync() error {
 	l.syncs++
 	end := l.end
 	l.mu.Unlock()
+	_, _ = l.WriteStep(end)
 	err := l.fsync()
 	l.mu.Lock()
 	defer l.mu.Unlock()

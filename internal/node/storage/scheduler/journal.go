@@ -72,15 +72,15 @@ const (
 	refused // the log needs an fsync of its segments
 )
 
-// add copies the tail of a log into the round. The caller holds j.mu.
-func (j *Journal) add(e *Entry, isAwaited bool) addResult {
+// add copies the tail of a log into the round. If nobody waits for it, it must not exceed shortBytes. The caller holds j.mu.
+func (j *Journal) add(e *Entry, isAwaited bool, shortBytes int64) addResult {
 	maxLogs := j.s.o.MaxOpenFiles
 	maxBytes := int64(2 * maxBurstTailBytes) // the tail may have grown since the round looked at it
 	roundBytes := maxRoundBytes
 	if !isAwaited {
 		roundBytes += deferredRoomBytes
 		maxLogs -= maxLogs / 8 // the rest is for logs that somebody waits for
-		maxBytes = maxJournalTailBytes
+		maxBytes = shortBytes
 	}
 	hasPlace := j.active.logs[e] || len(j.active.logs) < maxLogs
 	if j.closed || j.s.o.JournalBytes == 0 || !hasPlace || j.active.fillsUp && !isAwaited {
@@ -117,6 +117,7 @@ func (j *Journal) write(requests int) (sizeBytes int64, err error) {
 	if err != nil {
 		return 0, err
 	}
+	j.s.window.noteFsync(began)
 	if !j.active.fillsUp && j.active.file.FillsUp() {
 		j.active.fillsUp = true
 		j.s.o.OnJournalFillsUp()
@@ -127,6 +128,7 @@ func (j *Journal) write(requests int) (sizeBytes int64, err error) {
 // Empty drops all entries that were copied before the call, once their segments are fsynced. Rounds go on meanwhile.
 // It takes its time until the deadline, or until mustHurry reports true.
 func (j *Journal) Empty(deadline time.Time, mustHurry func() bool) error {
+	j.s.countBacklog()                                        // it must not keep logs that are deleted
 	if err := j.emptySpare(deadline, mustHurry); err != nil { // the last call may have failed
 		return err
 	}
@@ -156,9 +158,9 @@ func (j *Journal) emptySpare(deadline time.Time, mustHurry func() bool) error {
 	left, hurries := len(j.spare.logs), false
 	for e := range j.spare.logs {
 		began := time.Now()
-		hurries = hurries || mustHurry() || j.syncJournaled(e) != nil
+		hurries = hurries || mustHurry() || j.syncJournaled(e, mustHurry) != nil
 		if hurries {
-			sideBySide.Go(func() error { return j.syncJournaled(e) })
+			sideBySide.Go(func() error { return j.syncJournaled(e, mustHurry) })
 		} else if left--; left > 0 {
 			time.Sleep(min(j.s.pauseAfter(began), deadline.Sub(began)/time.Duration(left)-time.Since(began)))
 		}
@@ -174,7 +176,8 @@ func (j *Journal) emptySpare(deadline time.Time, mustHurry func() bool) error {
 	return nil
 }
 
-func (j *Journal) syncJournaled(e *Entry) error {
+func (j *Journal) syncJournaled(e *Entry, mustHurry func() bool) error {
+	_ = j.s.writeInSteps(e, mustHurry) // the fsync meets the same error
 	began := time.Now()
 	err := e.Log.SyncJournaled()
 	j.s.observe(began, 0, err)

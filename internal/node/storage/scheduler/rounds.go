@@ -6,12 +6,13 @@ import (
 )
 
 const (
-	// maxJournalTailBytes is where writing a tail twice costs as much as an fsync of its own.
-	maxJournalTailBytes = 32 << 10
+	// These are the bounds of journalTailBytes. Above the upper one, a producer with five default batches under way would
+	// get only half of the disk.
+	minJournalTailBytes, maxJournalTailBytes = 32 << 10, 64 << 10
 	// After a short stall, all tails are long at once. If their fsyncs had to write much that the journal has already,
 	// the stall would last twice as long. So the journal takes such tails too, for a few rounds in a row.
 	maxBurstTailBytes, maxBurstRounds = 128 << 10, 4
-	// maxRoundTailBytes is the longest tail that waits for a round.
+	// maxRoundTailBytes is the longest tail that waits for a round. On a slow disk that is less: what fills its window.
 	maxRoundTailBytes = 512 << 10
 	// maxRoundWait is how long a round waits for the fsyncs of an earlier one, so that a file that hangs does not stop
 	// the others.
@@ -57,7 +58,7 @@ func (s *Scheduler) awaitRound(e *Entry, sizeBytes int64) {
 }
 
 func (s *Scheduler) deferToRound(e *Entry, sizeBytes int64) {
-	tooMuch := s.deferredBytes.Add(sizeBytes) >= maxDeferredBytes
+	tooMuch := s.deferredBytes.Add(sizeBytes) >= min(maxDeferredBytes, s.backlog.limitBytes.Load()/deferredParts)
 	if e.deferred.Load() && !tooMuch {
 		return
 	}
@@ -146,14 +147,15 @@ func (s *Scheduler) RunRound(deferredToo bool) error {
 // size of their tails.
 func (s *Scheduler) serveRound() (journaled []*Entry, sizeBytes int64, err error) {
 	logs, awaited, requests := s.takeDue()
-	logs, awaited = s.syncLongTails(logs, awaited)
+	shortBytes := s.journalTailBytes()
+	logs, awaited = s.syncLongTails(logs, awaited, shortBytes)
 	j := s.Journal
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	journaled = logs[:0]
 	for i, e := range logs {
 		isAwaited := i < awaited
-		switch j.add(e, isAwaited) {
+		switch j.add(e, isAwaited, shortBytes) {
 		case copied:
 			journaled = append(journaled, e)
 		case roundIsFull:
@@ -177,13 +179,20 @@ func (s *Scheduler) serveRound() (journaled []*Entry, sizeBytes int64, err error
 	return journaled, sizeBytes, nil
 }
 
+// journalTailBytes is where writing a tail twice costs as much as an fsync of its own: at what the disk writes in half the
+// time of an fsync. The other half is shared with the logs that are fsynced beside it.
+func (s *Scheduler) journalTailBytes() int64 {
+	cost, latency := s.window.writeCost()
+	return cost.bytesIn(latency/2, minJournalTailBytes, maxJournalTailBytes)
+}
+
 // syncLongTails begins the fsyncs of those awaited logs that the journal does not take. It returns the other logs, and
 // how many at their front are awaited. It may block on the disk, so it runs without Journal.mu.
-func (s *Scheduler) syncLongTails(logs []*Entry, awaited int) (others []*Entry, othersAwaited int) {
+func (s *Scheduler) syncLongTails(logs []*Entry, awaited int, shortBytes int64) (others []*Entry, othersAwaited int) {
 	long := s.long[:0]
 	others = logs[:0]
 	for i, e := range logs {
-		if i < awaited && !e.takesJournal() {
+		if i < awaited && !e.takesJournal(shortBytes) {
 			long = append(long, e)
 		} else {
 			others = append(others, e)
@@ -196,9 +205,9 @@ func (s *Scheduler) syncLongTails(logs []*Entry, awaited int) (others []*Entry, 
 }
 
 // takesJournal reports whether the tail of an awaited log is worth writing twice.
-func (e *Entry) takesJournal() bool {
+func (e *Entry) takesJournal(shortBytes int64) bool {
 	tailBytes := e.Log.TailBytes()
-	if tailBytes <= maxJournalTailBytes {
+	if tailBytes <= shortBytes {
 		e.burstRounds = 0
 		return true
 	}
@@ -252,7 +261,9 @@ func (s *Scheduler) syncTogether(logs []*Entry) {
 	var sizeBytes int64
 	for _, e := range logs {
 		sizeBytes += e.Log.TailBytes()
-		e.Log.WriteOut() // all of them before the first flush of the disk
+		if e.Log.UnwrittenBytes() <= 2*s.roundTailBytes.Load() { // the tail may have grown, and then needs steps
+			e.Log.WriteOut() // all of them before the first flush of the disk
+		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

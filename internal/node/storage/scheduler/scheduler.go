@@ -12,17 +12,20 @@ import (
 
 // These are the times within which an append must be on its way to the disk. Appended takes shorter delays too.
 const (
-	Awaited      time.Duration = 0
+	Awaited time.Duration = 0
+	// CatchingUp is like Awaited for a short tail. A long one yields to the logs that somebody waits for.
+	CatchingUp   time.Duration = -1
 	MaxDelay                   = time.Second
 	AtCheckpoint time.Duration = math.MaxInt64
 )
 
-// maxDeferredBytes is how much may wait for MaxDelay in all logs together.
-const maxDeferredBytes = 256 << 20
+// One part in deferredParts of the limit of the backlog may wait for MaxDelay in all logs together, and at most
+// maxDeferredBytes. As much may wait for a checkpoint.
+const deferredParts, maxDeferredBytes = 4, 256 << 20
 
 // Log is what the scheduler needs of a partition's log.
 type Log interface {
-	// TailBytes returns how many of the appended bytes are not durable yet.
+	// TailBytes returns how many of the appended bytes are not durable yet. It is 0 once the log is closed.
 	TailBytes() int64
 	// UnwrittenBytes returns about how much an fsync of the segments would write: the tail, and what only the journal has.
 	UnwrittenBytes() int64
@@ -36,6 +39,8 @@ type Log interface {
 	// disk's queue is full. So they are called without a lock.
 	WriteOut()
 	WriteBehind() int64
+	// WriteStep writes up to maxBytes of UnwrittenBytes, waits for them, and returns how many. Its errors are those of Sync.
+	WriteStep(maxBytes int64) (int64, error)
 	// Sync makes all appended records durable in their segments. SyncJournaled does so for those that are durable
 	// in the journal, and takes the data directory offline if it fails.
 	Sync() error
@@ -54,6 +59,8 @@ type Entry struct {
 	awaited  bool        // the entry is in Scheduler.awaited
 	deferred atomic.Bool // the entry is in Scheduler.deferred; it is read without the lock
 	timed    bool        // a timer will queue a background fsync
+	// inBacklog is set while the entry is in backlog.logs. It is used without the lock.
+	inBacklog atomic.Bool
 
 	// queued is set while the log waits for an fsync of its segments, and requests counts who waits for that fsync. If
 	// syncing is set too, the request came during an fsync, and enters a queue when that fsync ends.
@@ -98,6 +105,9 @@ type Scheduler struct {
 	// appendedBytes counts all appends, and deferredBytes those that wait in deferred.
 	appendedBytes, deferredBytes atomic.Int64
 	writesBehind                 atomic.Bool
+	roundTailBytes               atomic.Int64 // the longest tail that waits for a round
+	window                       window
+	backlog                      backlog
 
 	mu sync.Mutex
 	roundState
@@ -118,6 +128,11 @@ func New(o Options) *Scheduler {
 		o.DeferDelay = MaxDelay
 	}
 	s := &Scheduler{o: o}
+	s.window.began = time.Now()
+	s.window.rate = lastingRate(firstBacklogBytes / backlogTime.Seconds())
+	s.window.want() // some replicas are back in sync while others still catch up
+	s.backlog.limitBytes.Store(firstBacklogBytes)
+	s.roundTailBytes.Store(maxRoundTailBytes)
 	s.Journal = newJournal(s)
 	s.roundFunc = s.runRound
 	s.fsyncFunc = s.runFsync
@@ -128,17 +143,27 @@ func New(o Options) *Scheduler {
 // Appended tells the scheduler of an append, which must be on its way to the disk within delay. It returns at once.
 func (s *Scheduler) Appended(e *Entry, sizeBytes int64, delay time.Duration) {
 	s.appendedBytes.Add(sizeBytes)
+	s.backlog.add(e)
 	switch {
 	case delay == AtCheckpoint:
+		if excessBytes, _ := s.excess(deferredParts); excessBytes > 0 {
+			s.deferToRound(e, sizeBytes)
+		}
 	case delay >= MaxDelay:
 		s.deferToRound(e, sizeBytes)
+	case delay == CatchingUp && e.Log.TailBytes() > minJournalTailBytes:
+		s.syncSegments(e, false)
 	case delay > Awaited:
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.queueFsyncAfter(e, delay)
-	case s.o.JournalBytes == 0 || e.Log.TailBytes() > maxRoundTailBytes:
+	case e.Log.TailBytes() > s.roundTailBytes.Load():
+		s.Sync(e)
+	case s.o.JournalBytes == 0:
+		s.window.want()
 		s.Sync(e)
 	default:
+		s.window.want()
 		s.awaitRound(e, sizeBytes)
 	}
 }

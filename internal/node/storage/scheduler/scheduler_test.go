@@ -27,11 +27,11 @@ func TestEachAppendTakesItsPath(t *testing.T) {
 		delay            time.Duration
 		syncs, journaled int
 	}{
-		{"a short tail that somebody waits for", maxJournalTailBytes, Awaited, 0, 1},
-		{"a long one", maxJournalTailBytes + 1, Awaited, 1, 0},
+		{"a short tail that somebody waits for", minJournalTailBytes, Awaited, 0, 1},
+		{"a long one", minJournalTailBytes + 1, Awaited, 1, 0},
 		{"one that is too long for a round", maxRoundTailBytes + 1, Awaited, 1, 0},
-		{"a short tail that may wait", maxJournalTailBytes, MaxDelay, 0, 1},
-		{"a long tail that may wait", maxJournalTailBytes + 1, MaxDelay, 1, 0},
+		{"a short tail that may wait", minJournalTailBytes, MaxDelay, 0, 1},
+		{"a long tail that may wait", minJournalTailBytes + 1, MaxDelay, 1, 0},
 		{"a short flush.ms", 100, 50 * time.Millisecond, 1, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -228,7 +228,7 @@ func TestD20_SyncErrorAtEveryOperation(t *testing.T) {
 			l.fsync = file.Sync
 			var coveredBytes int64
 			for i := range int64(appends) {
-				sizeBytes := 100 + i%2*maxJournalTailBytes
+				sizeBytes := 100 + i%2*minJournalTailBytes
 				l.append(sizeBytes, Awaited)
 				synctest.Wait()
 				if i+1 < failing {
@@ -316,13 +316,13 @@ func playAppends(t *testing.T, seed uint64) {
 
 func TestLogsThatDoNotFitIntoARoundGetTheNext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		logs := newDisk(t, vfs.NewMem()).newLogs(3*maxRoundBytes/maxJournalTailBytes, 0)
+		logs := newDisk(t, vfs.NewMem()).newLogs(3*maxRoundBytes/minJournalTailBytes, 0)
 		for _, l := range logs {
-			l.append(maxJournalTailBytes, MaxDelay)
+			l.append(minJournalTailBytes, MaxDelay)
 		}
 		pass(MaxDelay)
 		for _, l := range logs {
-			l.want("after a second", counts{told: maxJournalTailBytes, journaled: 1})
+			l.want("after a second", counts{told: minJournalTailBytes, journaled: 1})
 		}
 	})
 }
@@ -346,8 +346,8 @@ func TestAFullRoundHasRoomForADeferredLog(t *testing.T) {
 	if err := d.Close(); err != nil {
 		t.Fatal(err)
 	}
-	for _, l := range d.newLogs(2*maxRoundBytes/maxJournalTailBytes, 0) {
-		l.append(maxJournalTailBytes, Awaited)
+	for _, l := range d.newLogs(2*maxRoundBytes/minJournalTailBytes, 0) {
+		l.append(minJournalTailBytes, Awaited)
 	}
 	deferred := d.newLog(0)
 	deferred.append(1, MaxDelay)

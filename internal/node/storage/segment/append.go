@@ -14,7 +14,7 @@ import (
 // truncating it, or the fsync of that, failed too. Such a log must not be closed as clean.
 var ErrTorn = errors.New("a failed write could not be cut off")
 
-// Append writes a set of whole batches with a single write and makes them visible. On
+// Append writes a set of whole batches and makes them visible. On
 // error nothing is visible, and the file is cut back to its old size. If that fails as
 // well, the error is also ErrTorn. The caller has checked that the last offset Fits.
 func (s *Segment) Append(set []byte) error { return s.append(set, false) }
@@ -63,7 +63,7 @@ func (s *Segment) write(h *filecache.Handle, set []byte, pos int64) error {
 	if err := h.Spill(); err != nil {
 		return err
 	}
-	_, err := h.WriteAt(set, pos)
+	err := writeInPieces(h, set, pos)
 	if err == nil {
 		return nil
 	}
@@ -72,6 +72,23 @@ func (s *Segment) write(h *filecache.Handle, set []byte, pos int64) error {
 		return fmt.Errorf("%w: %w: %w", ErrTorn, err, cut)
 	}
 	return err
+}
+
+// writeInPieces keeps the pieces of the page cache small. The kernel makes them as large as a write, and hands each to the
+// disk whole, however little of it a step asks for.
+func writeInPieces(h *filecache.Handle, set []byte, pos int64) error {
+	for len(set) > 0 {
+		n := len(set)
+		if n > behindStep {
+			n = behindStep - int(pos%behindStep)
+		}
+		if _, err := h.WriteAt(set[:n], pos); err != nil {
+			return err
+		}
+		set = set[n:]
+		pos += int64(n)
+	}
+	return nil
 }
 
 // Spill writes what Hold has kept in memory.
@@ -155,7 +172,7 @@ func (s *Segment) noteBatch(b record.Batch, pos, size int64) {
 	}
 	if s.sinceEntry > s.interval {
 		s.indexError(s.offsets.Append(index.OffsetEntry{Offset: last, Position: pos}))
-		if s.maxTs.TimestampMs >= 0 {
+		if s.maxTs.TimestampMs >= 0 && !s.timesUnproven {
 			s.indexError(s.times.Append(s.maxTs, false))
 		}
 		s.sinceEntry = 0

@@ -159,7 +159,7 @@ func (s *Segment) resetIndexes() error {
 	s.sinceEntry, s.next = 0, s.base
 	s.firstTs = noFirst
 	s.maxTs = index.TimeEntry{TimestampMs: -1, Offset: s.base}
-	s.maxKnown = false
+	s.maxKnown, s.timesUnproven = false, false
 	return nil
 }
 

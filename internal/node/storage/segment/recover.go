@@ -92,7 +92,7 @@ func (s *Segment) Recover(durable int64, visit func(record.Batch), beforeCut fun
 // recovered is the last step of Recover, when the .log and the sparse indexes agree.
 func (s *Segment) recovered() error {
 	s.torn = false
-	s.maxKnown = true
+	s.maxKnown = !s.timesUnproven
 	if err := s.truncateTxns(); err != nil {
 		return err
 	}
@@ -159,7 +159,7 @@ func (s *Segment) resumeAt(w *walker, b record.Batch, last index.OffsetEntry, du
 	if err := s.times.Adopt(last.Offset + 1); err != nil {
 		return 0, err
 	}
-	best, err := s.maxUpTo(w.r, end)
+	best, err := s.recoverMax(w.r, end)
 	if errors.Is(err, index.ErrCorrupt) || errors.Is(err, ErrCorrupt) {
 		return 0, nil
 	}

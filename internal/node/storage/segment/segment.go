@@ -139,22 +139,25 @@ type Segment struct {
 	txns    index.Txn
 	aborted abortedState
 
-	createdMs  int64
-	firstTs    int64 // largest timestamp of the first batch, or noFirst if not read yet
-	maxTs      index.TimeEntry
-	maxKnown   bool
-	next       int64 // offset after the last batch; valid once ready is set
-	last       LastBatch
-	sinceEntry int64 // bytes appended since the last index entry
-	torn       bool  // a failed write may have left bytes after size
-	pin        *filecache.Handle
-	indexDirty bool       // the indexes of a sealed segment need an fsync
-	txnDirty   bool       // the transaction index needs an fsync
-	txnSync    sync.Mutex // held during SyncAborted, so that a second caller waits for the fsync
-	recent     []boundary
-	recentAt   int
+	createdMs int64
+	firstTs   int64 // largest timestamp of the first batch, or noFirst if not read yet
+	maxTs     index.TimeEntry
+	maxKnown  bool
+	// timesUnproven is set while a crash may have cost the time index an entry with a larger timestamp than maxTs. A new
+	// entry would hide that for good, so none is made.
+	timesUnproven bool
+	next          int64 // offset after the last batch; valid once ready is set
+	last          LastBatch
+	sinceEntry    int64 // bytes appended since the last index entry
+	torn          bool  // a failed write may have left bytes after size
+	pin           *filecache.Handle
+	indexDirty    bool       // the indexes of a sealed segment need an fsync
+	txnDirty      bool       // the transaction index needs an fsync
+	txnSync       sync.Mutex // held during SyncAborted, so that a second caller waits for the fsync
+	recent        []boundary
+	recentAt      int
 
-	logSync sync.Mutex // held during syncLog
+	logSync sync.Mutex // held during inTurn
 	syncErr error      // of the first fsync of the .log that failed; guarded by logSync
 
 	aheadMu sync.Mutex // a leaf

@@ -57,15 +57,17 @@ func (s *Segment) SyncRecords() error {
 	return nil
 }
 
-// syncLog fsyncs the .log. Linux tells only one fsync of a failure, and an append may fsync while Sync
-// runs. So they take turns, and the error stays for all that follow.
-func (s *Segment) syncLog(h *filecache.Handle) error {
+func (s *Segment) syncLog(h *filecache.Handle) error { return s.inTurn(h.Sync) }
+
+// inTurn runs a call that waits for writes of the .log. Linux tells only one such call of a failure, and an append may
+// fsync while Sync runs. So they take turns, and the error stays for all that follow.
+func (s *Segment) inTurn(await func() error) error {
 	s.logSync.Lock()
 	defer s.logSync.Unlock()
 	if s.syncErr != nil {
 		return s.syncErr
 	}
-	err := h.Sync()
+	err := await()
 	if !vfs.MayRepeatSync(err) {
 		s.syncErr = err
 	}

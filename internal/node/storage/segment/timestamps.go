@@ -54,11 +54,29 @@ func (s *Segment) maxLocked() error {
 	if err != nil {
 		return err
 	}
-	if best.TimestampMs > s.maxTs.TimestampMs {
+	if best.TimestampMs >= max(s.maxTs.TimestampMs, 0) {
 		s.maxTs = best
 	}
-	s.maxKnown = true
+	s.maxKnown, s.timesUnproven = true, false
 	return nil
+}
+
+// maxRecoveryWalkBytes is how much a start reads to find the largest timestamp.
+const maxRecoveryWalkBytes = 64 << 10
+
+// recoverMax is maxUpTo for a start. If timestamps have long stopped rising, the last time entry lies far back, and it leaves
+// the walk to maxLocked. The caller holds s.mu.
+func (s *Segment) recoverMax(h io.ReaderAt, limit int64) (index.TimeEntry, error) {
+	last, entered := s.times.Last()
+	if !entered {
+		return s.maxUpTo(h, limit)
+	}
+	e, _, err := s.offsets.Lookup(last.Offset)
+	if err != nil || limit-e.Position <= max(maxRecoveryWalkBytes, tailSlack*s.interval) {
+		return s.maxUpTo(h, limit)
+	}
+	s.timesUnproven = true
+	return index.TimeEntry{TimestampMs: -1, Offset: s.base}, nil
 }
 
 // maxUpTo returns the largest timestamp below file position limit, from the time index

@@ -1,6 +1,10 @@
 package segment
 
-import "github.com/tidemark-io/tidemark/internal/node/storage/filecache"
+import (
+	"fmt"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/filecache"
+)
 
 // behindStep is the unit of WriteBehind. The kernel keeps a file in pieces of up to the size of a
 // write, and locks a piece while it hands it to the disk. Whole steps rarely end in the piece that
@@ -27,6 +31,26 @@ func (s *Segment) WriteBehind() int64 {
 	to := h.WriteBehind(from, min(s.Size(), from+2*behindStep-1), behindStep)
 	s.behind.CompareAndSwap(from, to)
 	return to - from
+}
+
+// WriteStep writes up to maxBytes of UnwrittenBytes to the disk, waits for them, and returns how many. An error counts as
+// one of Sync.
+func (s *Segment) WriteStep(maxBytes int64) (int64, error) {
+	h := s.unsyncedFile()
+	if h == nil {
+		return 0, nil
+	}
+	defer h.Release()
+	from := s.behind.Load()
+	to := min(s.Size(), from+maxBytes)
+	if from >= to {
+		return 0, nil
+	}
+	if err := s.inTurn(func() error { return h.WriteRange(from, to) }); err != nil {
+		return 0, fmt.Errorf("write %s to the disk: %w", s.FilePath(kindLog), err)
+	}
+	s.behind.CompareAndSwap(from, to)
+	return to - from, nil
 }
 
 // UnwrittenBytes returns about how much of the segment is not on its way to the disk yet.

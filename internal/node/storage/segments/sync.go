@@ -43,6 +43,30 @@ func (l *List) NextToDisk() *segment.Segment {
 	return v[i]
 }
 
+// UnwrittenBytes returns about how much an fsync would write.
+func (l *List) UnwrittenBytes() (sizeBytes int64) {
+	v := l.View()
+	for i := len(v) - 1; i >= 0 && (i == len(v)-1 || v[i].Unsynced()); i-- {
+		sizeBytes += max(0, v[i].UnwrittenBytes())
+	}
+	return sizeBytes
+}
+
+// WriteStep is that of NextToDisk. It fsyncs the records of a sealed segment before it goes on with the next. It counts
+// as a Sync, of which only one may run at a time.
+func (l *List) WriteStep(maxBytes int64) (int64, error) {
+	for {
+		s := l.NextToDisk()
+		writtenBytes, err := s.WriteStep(maxBytes)
+		if err != nil || writtenBytes > 0 || s == l.Active() {
+			return writtenBytes, err
+		}
+		if err := s.SyncRecords(); err != nil {
+			return 0, err
+		}
+	}
+}
+
 // SyncRecords fsyncs only the .log files, so that they need not stay open. Sync is still due.
 func (u Unsynced) SyncRecords() error {
 	for _, s := range u.sealed {

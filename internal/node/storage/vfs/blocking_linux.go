@@ -13,7 +13,7 @@ func entersyscallblock()
 //go:linkname exitsyscall runtime.exitsyscall
 func exitsyscall()
 
-// fdatasync is the system call. It tells Go's scheduler beforehand that it will block.
+// blockingCall makes a system call, and tells Go's scheduler beforehand that it will block.
 //
 // Otherwise the thread keeps its processor until the runtime's monitor has seen it twice in the same call.
 // A monitor that has had nothing to do looks only every 10 ms, and so never sees that of calls which take
@@ -23,9 +23,11 @@ func exitsyscall()
 //
 //go:nosplit
 //go:norace
-func fdatasync(fd uintptr) syscall.Errno {
+func blockingCall(number, a1, a2, a3, a4 uintptr) syscall.Errno {
 	entersyscallblock()
-	_, _, errno := syscall.RawSyscall6(syscall.SYS_FDATASYNC, fd, 0, 0, 0, 0, 0)
+	_, _, errno := syscall.RawSyscall6(number, a1, a2, a3, a4, 0, 0)
 	exitsyscall()
 	return errno
 }
+
+func fdatasync(fd uintptr) syscall.Errno { return blockingCall(syscall.SYS_FDATASYNC, fd, 0, 0, 0) }

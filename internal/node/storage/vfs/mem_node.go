@@ -303,6 +303,8 @@ func (f *memFile) Unreserve() error {
 
 func (f *memFile) WriteOut() {}
 
+func (f *memFile) WriteRange(int64, int64) error { return nil }
+
 func (f *memFile) Sync() error {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()

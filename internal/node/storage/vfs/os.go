@@ -24,6 +24,8 @@ func (f osFile) Reserve(from, to int64) error { return reserve(f.File, from, to)
 func (f osFile) Unreserve() error             { return unreserve(f.File) }
 func (f osFile) WriteOut()                    { writeOut(f.File.Fd(), 0, 0) }
 
+func (f osFile) WriteRange(from, to int64) error { return writeRange(f.File, from, to) }
+
 func (f osFile) Size() (int64, error) {
 	st, err := f.Stat()
 	if err != nil {

@@ -42,6 +42,20 @@ func writeOut(fd uintptr, pos, n int64) {
 	_ = uninterrupted(func() error { return unix.SyncFileRange(int(fd), pos, n, unix.SYNC_FILE_RANGE_WRITE) })
 }
 
+const writeAndWait = unix.SYNC_FILE_RANGE_WRITE | unix.SYNC_FILE_RANGE_WAIT_AFTER
+
+// writeRange does nothing where the system call is missing or forbidden. The next fsync writes the pages then.
+func writeRange(f *os.File, from, to int64) error {
+	if from >= to {
+		return nil
+	}
+	err := uninterrupted(func() error { return awaitWrite(f.Fd(), from, to-from) })
+	if err == nil || errors.Is(err, errors.ErrUnsupported) || errors.Is(err, unix.EPERM) || errors.Is(err, unix.EINVAL) {
+		return nil
+	}
+	return &os.PathError{Op: "sync_file_range", Path: f.Name(), Err: err}
+}
+
 // unshared relies on write leases: the kernel grants one only if no other descriptor has the file open.
 func unshared(fd uintptr) bool {
 	var st unix.Stat_t

@@ -37,3 +37,5 @@ func usage(dir string) (totalBytes, usableBytes int64, err error) {
 }
 
 func setDirect(uintptr, bool) error { return errors.ErrUnsupported }
+
+func writeRange(*os.File, int64, int64) error { return nil }

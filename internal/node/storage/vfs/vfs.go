@@ -18,6 +18,9 @@ type File interface {
 	// files that are fsynced together then share commits of the file system's journal. It
 	// blocks while the disk's queue is full.
 	WriteOut()
+	// WriteRange writes the dirty pages of the bytes from..to to the disk, and waits for them. They are durable only
+	// after a Sync, which then has little to do. An error is one that Sync no longer reports, and is as final.
+	WriteRange(from, to int64) error
 	// Truncate sets the size in bytes.
 	Truncate(sizeBytes int64) error
 	// Reserve allocates disk space for the bytes from..to, which may lie after the end of

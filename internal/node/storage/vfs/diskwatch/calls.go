@@ -7,10 +7,11 @@ import (
 )
 
 const (
-	// hangsAfter is how long a call may take until the disk counts as hanging. A healthy disk needs milliseconds, a
-	// busy one a second.
+	// hangsAfter is how long a call may take, with no write reaching the disk, until that counts as hanging. A healthy disk
+	// needs milliseconds for a write, a busy one a second.
 	hangsAfter = 5 * time.Second
-	// freeingHangsAfter is for the calls that may free space. Their time grows with the size of the files.
+	// freeingHangsAfter is for the calls that may free space, whose time grows with the size of the files. It is also the
+	// limit for any call while the disk serves others.
 	freeingHangsAfter = 30 * time.Second
 	// lanes is the number of a disk's lists of calls. Each file uses one, so that processors seldom want the same lock.
 	lanes = 16
@@ -78,17 +79,27 @@ func (d *Disk) nextLane() *lane {
 type slowCall struct {
 	call
 	age time.Duration // 0 if no call runs
+	// sinceWrite is the time since an fsync or a step has last brought something to the disk.
+	sinceWrite time.Duration
 }
 
-// untilItHangs returns the time that is left until the call counts as hanging. Without a call it is that of a new one.
-func (c slowCall) untilItHangs() time.Duration {
-	if c.what == "" {
-		return hangsAfter
+// waited is the age of the call, without the time that it has for freeing space.
+func (c slowCall) waited() time.Duration {
+	if c.frees {
+		return max(0, c.age-(freeingHangsAfter-hangsAfter))
 	}
-	return -c.overdueBy(c.since.Add(c.age))
+	return c.age
 }
 
-func (c slowCall) hangs() bool { return c.untilItHangs() <= 0 }
+// stuck returns for how long the disk has left the call waiting and done nothing else.
+func (c slowCall) stuck() time.Duration {
+	if c.age >= freeingHangsAfter {
+		return c.waited()
+	}
+	return min(c.waited(), c.sinceWrite)
+}
+
+func (c slowCall) hangs() bool { return c.stuck() >= hangsAfter }
 
 func (d *Disk) slowest() slowCall {
 	var worst call
@@ -106,7 +117,7 @@ func (d *Disk) slowest() slowCall {
 	if worst.what == "" {
 		return slowCall{}
 	}
-	return slowCall{call: worst, age: max(0, now.Sub(worst.since))}
+	return slowCall{call: worst, age: max(0, now.Sub(worst.since)), sinceWrite: d.writes.sinceLast(now)}
 }
 
 func (c slowCall) describe() string {

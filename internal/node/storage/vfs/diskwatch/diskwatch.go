@@ -109,6 +109,10 @@ func (f *watchedFile) Reserve(from, to int64) error {
 
 func (f *watchedFile) Sync() error { return f.disk.note(f.timedFile.Sync()) }
 
+func (f *watchedFile) WriteRange(from, to int64) error {
+	return f.disk.note(f.timedFile.WriteRange(from, to))
+}
+
 // Disk is a watched directory. A nil Disk watches nothing.
 type Disk struct {
 	Path string
@@ -120,6 +124,13 @@ type Disk struct {
 
 	lanes [lanes]lane
 	turns atomic.Uint32 // see nextLane
+
+	writes writes
+	delays delays       // only Run uses it
+	delay  atomic.Int64 // see Delay
+
+	// needsProbe is set if the disk was slow, and no fsync has shown since whether it still is.
+	needsProbe atomic.Bool
 
 	reserveMu sync.Mutex
 	allocated bool // this process has given the reserve file its space
@@ -187,6 +198,7 @@ func (f *FS) Run(ctx context.Context) {
 	for {
 		for _, d := range f.disks {
 			d.checkHanging()
+			d.sampleDelay()
 			if !d.looking.Swap(true) {
 				go d.look() // may hang with the disk
 			}
@@ -219,6 +231,9 @@ func (d *Disk) checkHanging() {
 func (d *Disk) look() {
 	defer d.looking.Store(false)
 	d.measure()
+	if d.needsProbe.Load() {
+		d.probeDelay()
+	}
 	restored := d.restoreReserve()
 	d.mu.Lock()
 	full := d.full != nil

@@ -47,7 +47,7 @@ func (s *Share) Hold(sizeBytes int64) error {
 	defer stuck.Stop()
 	for !s.tryHold(sizeBytes) {
 		slow := s.disk.slowest()
-		left := min(slow.untilItHangs(), hangsAfter) - (hangsAfter - refusesAfter)
+		left := refusesAfter - slow.waited()
 		if left <= 0 {
 			return fmt.Errorf("requests of %d bytes wait for the disk of %s already: %s", s.heldBytes.Load(), s.disk.Path, slow.describe())
 		}

@@ -3,6 +3,8 @@ package diskwatch
 import (
 	"io"
 	"io/fs"
+	"sync/atomic"
+	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 )
@@ -35,7 +37,7 @@ func (f timedFS) open(c call, open func(name string) (vfs.File, error)) (vfs.Fil
 	if err != nil || t.lane == nil {
 		return file, err
 	}
-	return &timedFile{inner: file, lane: t.lane, path: c.path}, nil
+	return &timedFile{inner: file, lane: t.lane, writes: &f.diskOf(c.path).writes, path: c.path}, nil
 }
 
 func (f timedFS) Create(name string) (vfs.File, error) {
@@ -100,6 +102,11 @@ type timedFile struct {
 	inner vfs.File
 	lane  *lane
 	path  string
+
+	writes *writes
+	// lastWrite is the time that the last write took, or 0 if an fsync has begun since. An fsync without a write says
+	// nothing about the disk, and one after a direct write only a part.
+	lastWrite atomic.Int64
 }
 
 // BeginCall implements vfs.Timed.
@@ -119,7 +126,10 @@ func (f *timedFile) ReadAt(p []byte, off int64) (int, error) {
 
 func (f *timedFile) WriteAt(p []byte, off int64) (int, error) {
 	defer f.EndCall(f.BeginCall("a write"))
-	return f.inner.WriteAt(p, off)
+	began := time.Now()
+	n, err := f.inner.WriteAt(p, off)
+	f.lastWrite.Store(max(1, int64(time.Since(began))))
+	return n, err
 }
 
 func (f *timedFile) WriteOut() {
@@ -127,8 +137,17 @@ func (f *timedFile) WriteOut() {
 	f.inner.WriteOut()
 }
 
+func (f *timedFile) WriteRange(from, to int64) error {
+	defer f.EndCall(f.BeginCall("a writeback"))
+	defer f.writes.noteStep()
+	return f.inner.WriteRange(from, to)
+}
+
 func (f *timedFile) Sync() error {
 	defer f.EndCall(f.BeginCall("an fsync"))
+	if lastWrite := time.Duration(f.lastWrite.Swap(0)); lastWrite > 0 {
+		defer f.writes.noteFsync(time.Now().Add(-lastWrite))
+	}
 	return f.inner.Sync()
 }
 

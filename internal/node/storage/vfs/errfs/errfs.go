@@ -31,11 +31,12 @@ const (
 	Truncate
 	Size
 	Close
+	WriteRange
 )
 
 var kindNames = [...]string{
 	"create", "openrw", "open", "remove", "removeall", "rename", "mkdirall", "list", "stat",
-	"syncdir", "lock", "usage", "read", "write", "sync", "truncate", "size", "close",
+	"syncdir", "lock", "usage", "read", "write", "sync", "truncate", "size", "close", "writerange",
 }
 
 func (k Kind) String() string { return kindNames[k] }
@@ -232,6 +233,11 @@ func (f *file) Close() error {
 
 func (f *file) Sync() error {
 	return f.fs.do(Op{Kind: Sync, Path: f.Name()}, f.inner.Sync)
+}
+
+func (f *file) WriteRange(from, to int64) error {
+	op := Op{Kind: WriteRange, Path: f.Name(), Offset: from, SizeBytes: int(to - from)}
+	return f.fs.do(op, func() error { return f.inner.WriteRange(from, to) })
 }
 
 func (f *file) Truncate(sizeBytes int64) error {

@@ -1,0 +1,176 @@
+package partition
+
+import (
+	"slices"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+)
+
+// fakePeers has its values by broker id.
+type fakePeers struct {
+	delaysMs [4]int64
+	links    [4]Link
+}
+
+func (p *fakePeers) DelayMs(d Disk) int64   { return p.delaysMs[d.Broker] }
+func (p *fakePeers) Link(broker int32) Link { return p.links[broker] }
+
+// troubled is a partition of broker 1 whose followers 2 and 3 have all records.
+type troubled struct {
+	*leaders
+	*Core
+	peers fakePeers
+}
+
+func newTroubled(minISR int, strict bool) *troubled {
+	l := newLeaders(1)
+	tr := &troubled{leaders: l, Core: l.cores[0]}
+	tr.cfg.Peers, tr.cfg.MinISR = &tr.peers, minISR
+	tr.cfg.Strict, tr.fsynced = strict, strict
+	l.run(testTickMs, always)
+	return tr
+}
+
+// pass appends a record in each tick, and has the given followers fetch it. It returns early, with the proposal, if the
+// leader hands over.
+func (tr *troubled) pass(forMs int64, fetching ...int32) *AlterPartition {
+	for end := tr.nowMs + forMs; tr.nowMs < end; {
+		tr.nowMs += testTickMs
+		tr.LocalAppended(tr.nowMs, tr.logEnd+1)
+		tr.LocalDurable(tr.nowMs, tr.logEnd)
+		for _, id := range fetching {
+			tr.peers.links[id].FetchedMs = tr.nowMs
+			tr.fetch(tr.Core, id)
+		}
+		fx := tr.Tick(tr.nowMs)
+		if fx.Alter != nil && fx.Alter.HandOver {
+			return fx.Alter
+		}
+		tr.settle(tr.Core, fx)
+	}
+	return nil
+}
+
+func TestASlowFollowerHoldsNothingUpUntilItHasRecovered(t *testing.T) {
+	tr := newTroubled(2, true)
+	tr.peers.delaysMs[3] = 3000
+	tr.pass(testLagMs, 2, 3)
+	if !slices.Equal(tr.committed, []int32{1, 2}) || tr.removals != 1 {
+		t.Fatalf("the ISR is %v after %d removals", tr.committed, tr.removals)
+	}
+	tr.pass(testTickMs, 2)
+	if tr.hw != tr.logEnd {
+		t.Error("the high watermark waits for the slow follower")
+	}
+	tr.peers.delaysMs[3] = 0
+	tr.pass(testTickMs, 2, 3)
+	if len(tr.committed) != 3 {
+		t.Errorf("after its recovery the ISR is %v", tr.committed)
+	}
+}
+
+func TestASlowFollowerComesBackWhenItIsNeeded(t *testing.T) {
+	tr := newTroubled(2, true)
+	tr.peers.delaysMs[3] = 3000
+	tr.pass(testStallMs, 2, 3)
+	tr.pass(4*testStallMs, 3)
+	if !slices.Equal(tr.committed, []int32{1, 3}) || tr.hw != tr.logEnd {
+		t.Errorf("the ISR is %v, and %d records wait", tr.committed, tr.logEnd-tr.hw)
+	}
+}
+
+func TestASlowDiskMovesNothingThatDoesNotWaitForIt(t *testing.T) {
+	for slow := range int32(3) {
+		tr := newTroubled(2, false)
+		tr.peers.delaysMs[slow+1] = 3000
+		if handOver := tr.pass(testLagMs, 2, 3); handOver != nil || tr.removals > 0 {
+			t.Errorf("broker %d is slow: %d removals, and the hand-over %v", slow+1, tr.removals, handOver)
+		}
+	}
+}
+
+func TestPropertyAReplicaGivesWayOnlyToEnoughBetterOnes(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		tr := newTroubled(rapid.IntRange(1, 3).Draw(t, "min ISR"), true)
+		for id := 1; id <= 3; id++ {
+			tr.peers.delaysMs[id] = rapid.SampledFrom([]int64{0, 100, 499, 500, 1000, 3000, 12_000}).Draw(t, "delay")
+		}
+		handOver := tr.pass(testLagMs, 2, 3)
+		left := tr.committed
+		if handOver != nil {
+			left = nil
+			for _, m := range handOver.ISR[1:] {
+				left = append(left, m.ID)
+			}
+		}
+		for id := int32(1); id <= 3; id++ {
+			delayMs := tr.peers.delaysMs[id]
+			better := slices.DeleteFunc(slices.Clone(left), func(other int32) bool { return 4*tr.peers.delaysMs[other] > delayMs })
+			if givesWay := delayMs >= 500 && len(better) >= tr.minISR(); givesWay == slices.Contains(left, id) {
+				t.Fatalf("broker %d: the replicas %v are left, of which %v are doing better", id, left, better)
+			}
+		}
+	})
+}
+
+func TestALeaderThatNoFollowerReachesHandsOverToAllOfThem(t *testing.T) {
+	for _, strict := range []bool{true, false} {
+		tr := newTroubled(2, strict)
+		if early := tr.pass(cutOffAfterMs); early != nil {
+			t.Fatalf("it hands over early: %+v", early)
+		}
+		if handOver := tr.pass(2 * testTickMs); handOver == nil || len(handOver.ISR) != 3 {
+			t.Errorf("the hand-over is %+v, and the ISR %v", handOver, tr.committed)
+		}
+	}
+}
+
+func TestALeaderThatMayNotBeTheCauseStays(t *testing.T) {
+	for name, look := range map[string]func(*troubled){
+		"a follower fetches other partitions": func(tr *troubled) { tr.peers.links[2].FetchedMs = tr.nowMs },
+		"no broker reaches another":           func(tr *troubled) { tr.peers.links[2].Unreachable = true },
+		"only it has acknowledged records":    func(tr *troubled) { tr.AckedAloneBelow(tr.logEnd) },
+	} {
+		tr := newTroubled(2, true)
+		for range testLagMs/testTickMs - 1 {
+			look(tr)
+			if tr.pass(testTickMs) != nil {
+				t.Fatalf("%s, and the leader hands over", name)
+			}
+		}
+	}
+}
+
+func TestALeaderThatHasHandedOverSendsItsProducersOnBeforeItsMetadataSaysSo(t *testing.T) {
+	tr := newTroubled(2, true)
+	handOver := tr.pass(testLagMs)
+	tr.AlterPartitionResult(tr.nowMs, AlterResult{Token: handOver.Token, Code: kerrors.NewLeaderElected})
+	v := tr.View()
+	done, code := v.Acked(Append{NextOffset: tr.logEnd, Reign: v.Reign, Acks: -1}, Reached{HighWatermark: tr.hw})
+	if !done || code != kerrors.NotLeaderOrFollower || v.Admit(-1) != kerrors.NotLeaderOrFollower {
+		t.Errorf("an append that waits is done: %v, with %v; a new one gets %v", done, code, v.Admit(-1))
+	}
+	all := []int32{1, 2, 3}
+	tr.BecomeLeader(tr.nowMs, State{Leader: 1, LeaderEpoch: 2, PartitionEpoch: 3, Replicas: all, ISR: all}, LogEnds{End: tr.logEnd})
+	if v = tr.View(); v.Admit(-1) != kerrors.None {
+		t.Errorf("when it leads again, an append gets %v", v.Admit(-1))
+	}
+}
+
+func TestNoRecordWaitsForARestartedFollowerUntilItHasCaughtUp(t *testing.T) {
+	tr := newTroubled(2, true)
+	stoppedAt := tr.logEnd
+	without := State{Leader: 1, PartitionEpoch: 5, Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2}, Fsynced: true}
+	tr.BecomeLeader(tr.nowMs, without, LogEnds{End: tr.logEnd, Durable: tr.logEnd})
+	tr.cfg.Brokers = func(id int32) Broker { return Broker{Known: true, Epoch: map[int32]int64{3: 7}[id]} }
+	for offset := stoppedAt; offset < stoppedAt+3; offset++ {
+		tr.pass(2*testStallMs, 2)
+		tr.ReplicaFetched(tr.nowMs, ReplicaFetch{ReplicaID: 3, BrokerEpoch: 7, FetchOffset: offset, Durable: offset, LeaderEnd: tr.logEnd})
+		if tr.pass(testTickMs, 2); tr.hw != tr.logEnd {
+			t.Fatalf("the high watermark waits for a follower at %d of %d", offset, tr.logEnd)
+		}
+	}
+}

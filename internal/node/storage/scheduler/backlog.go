@@ -1,0 +1,89 @@
+package scheduler
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// backlogTime is how long the disk may need for all that is not durable. So much of a burst passes at the speed of
+	// memory. It is less than the time after which a call counts as hanging, because a stop writes a tail at once.
+	backlogTime = 3 * time.Second
+	// The limit of the backlog has these bounds, and begins with the third value.
+	minBacklogBytes, maxBacklogBytes, firstBacklogBytes = 8 << 20, 4 << 30, 256 << 20
+	// maxHoldBack is the longest that one append delays the next. A producer has five requests under way, and waits
+	// ten seconds at least.
+	maxHoldBack = 2 * time.Second
+	// recountAfter is the age up to which a count of the backlog is used again.
+	recountAfter = 10 * time.Millisecond
+)
+
+// backlog is what the logs have appended and not made durable. It is counted from the logs themselves, and only when it
+// may be large. So neither a truncation nor a deletion can leave bytes in it that no longer exist. Its mu is a leaf.
+type backlog struct {
+	limitBytes atomic.Int64
+	// doneBytes of Scheduler.appendedBytes were not in the backlog at the last count.
+	doneBytes atomic.Int64
+
+	mu        sync.Mutex
+	logs      []*Entry // had a tail at the last count, or have got one since
+	countedAt time.Time
+}
+
+func (b *backlog) add(e *Entry) {
+	if e.inBacklog.Load() || e.inBacklog.Swap(true) {
+		return
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.logs = append(b.logs, e)
+}
+
+// excess returns by how much the backlog exceeds one part in so many of its limit, and then the mean size of a tail.
+func (s *Scheduler) excess(parts int64) (excessBytes, meanTailBytes int64) {
+	b := &s.backlog
+	if s.appendedBytes.Load()-b.doneBytes.Load() <= b.limitBytes.Load()/parts {
+		return 0, 0
+	}
+	logs := s.countBacklog()
+	sizeBytes := s.appendedBytes.Load() - b.doneBytes.Load()
+	return max(0, sizeBytes-b.limitBytes.Load()/parts), sizeBytes / int64(max(1, logs))
+}
+
+// countBacklog returns how many logs have a tail, and forgets the others.
+func (s *Scheduler) countBacklog() int {
+	b := &s.backlog
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if time.Since(b.countedAt) < recountAfter {
+		return len(b.logs)
+	}
+	doneBytes := s.appendedBytes.Load()
+	b.logs = slices.DeleteFunc(b.logs, func(e *Entry) bool {
+		e.inBacklog.Store(false) // first, so that either this count or the append itself keeps the log
+		tailBytes := e.Log.TailBytes()
+		doneBytes -= tailBytes
+		return tailBytes == 0 || e.inBacklog.Swap(true)
+	})
+	b.doneBytes.Store(doneBytes)
+	b.countedAt = time.Now()
+	return len(b.logs)
+}
+
+// HoldBack returns how long the writer of a log should wait before its next append. That is the time which the disk
+// needs for the backlog beyond its limit. It is 0 for a log that has little of the backlog. A log that catches up waits
+// from half of the limit on, so that the others need not.
+func (s *Scheduler) HoldBack(e *Entry, catchesUp bool) time.Duration {
+	parts := int64(1)
+	if catchesUp {
+		parts = 2
+	}
+	excessBytes, meanTailBytes := s.excess(parts)
+	if excessBytes == 0 || e.Log.TailBytes() < meanTailBytes/2 {
+		return 0
+	}
+	share := float64(excessBytes) / float64(s.backlog.limitBytes.Load())
+	return min(time.Duration(share*float64(backlogTime)), maxHoldBack)
+}

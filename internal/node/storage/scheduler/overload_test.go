@@ -1,0 +1,273 @@
+package scheduler
+
+import (
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/errfs"
+)
+
+// volume serves requests in the order of their arrival, at a rate, and adds a latency to each.
+type volume struct {
+	bytesPerSecond int64
+	latency        time.Duration
+
+	mu         sync.Mutex
+	freeAt     time.Time
+	movedBytes int64
+	longest    time.Duration
+}
+
+func gp3() *volume { return &volume{bytesPerSecond: 125 << 20, latency: time.Millisecond} }
+
+func (v *volume) transfer(sizeBytes int64) {
+	v.mu.Lock()
+	now := time.Now()
+	if v.freeAt.Before(now) {
+		v.freeAt = now
+	}
+	v.freeAt = v.freeAt.Add(time.Duration(sizeBytes) * time.Second / time.Duration(v.bytesPerSecond))
+	takes := v.freeAt.Sub(now) + v.latency
+	v.movedBytes += sizeBytes
+	v.longest = max(v.longest, takes)
+	v.mu.Unlock()
+	time.Sleep(takes)
+}
+
+// usage returns the share of its rate that the volume has delivered in a time, and its longest request.
+func (v *volume) usage(in time.Duration) (share float64, longest time.Duration) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return float64(v.movedBytes) / in.Seconds() / float64(v.bytesPerSecond), v.longest
+}
+
+// load runs writers and readers on a volume until a deadline.
+type load struct {
+	*disk
+	until   time.Time
+	running sync.WaitGroup
+}
+
+func newLoad(t *testing.T, v *volume, lasts time.Duration) *load {
+	files := errfs.Wrap(vfs.NewMem(), errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
+		if op.Kind == errfs.Sync {
+			v.transfer(4096)
+		}
+		return nil
+	}})
+	d := newDisk(t, files)
+	d.volume = v
+	return &load{disk: d, until: time.Now().Add(lasts)}
+}
+
+func (ld *load) goesOn() bool { return time.Now().Before(ld.until) }
+
+// flood appends at three times the volume's rate, as far as the scheduler allows. It returns the largest backlog.
+func (ld *load) flood(logs int, delay time.Duration) (largestBytes *int64) {
+	const batchBytes = 512 << 10
+	all := ld.newLogs(logs, ld.volume.latency)
+	largestBytes = new(int64)
+	ld.running.Go(func() {
+		for i := 0; ld.goesOn(); i++ {
+			l := all[i%logs]
+			l.append(batchBytes, delay)
+			var backlogBytes int64
+			for _, each := range all {
+				backlogBytes += each.TailBytes()
+			}
+			*largestBytes = max(*largestBytes, backlogBytes)
+			time.Sleep(max(ld.HoldBack(&l.entry, delay == CatchingUp), batchBytes*time.Second/time.Duration(3*ld.volume.bytesPerSecond)))
+		}
+	})
+	return largestBytes
+}
+
+// quietP99 writes small records to a strict log until the load ends.
+func (ld *load) quietP99() time.Duration {
+	l := ld.newLog(ld.volume.latency)
+	var times []time.Duration
+	for ld.goesOn() {
+		began := time.Now()
+		l.append(100, Awaited)
+		if pause := ld.HoldBack(&l.entry, false); pause > 0 {
+			ld.t.Errorf("a quiet log is held back for %v", pause)
+		}
+		for l.TailBytes() > 0 {
+			time.Sleep(ld.volume.latency / 2)
+		}
+		times = append(times, time.Since(began))
+		time.Sleep(37 * time.Millisecond)
+	}
+	ld.running.Wait()
+	slices.Sort(times)
+	return times[len(times)*99/100]
+}
+
+func TestOverloadSlowsTheWritersAndNobodyElse(t *testing.T) {
+	const lasts = time.Minute
+	delays := map[string]time.Duration{"strict": Awaited, "replicated": MaxDelay, "relaxed": AtCheckpoint, "catching up": CatchingUp}
+	for name, delay := range delays {
+		for _, logs := range []int{1, 3, 40} {
+			synctest.Test(t, func(t *testing.T) {
+				v := gp3()
+				ld := newLoad(t, v, lasts)
+				largestBytes := ld.flood(logs, delay)
+				p99 := ld.quietP99()
+				share, longest := v.usage(lasts)
+				if p99 > 8*wantedWindow || longest > time.Second {
+					t.Errorf("%s, %d logs: the p99 of a quiet log is %v, and the longest call took %v", name, logs, p99, longest)
+				}
+				if *largestBytes > 5*v.bytesPerSecond {
+					t.Errorf("%s, %d logs: the backlog has reached %d MiB", name, logs, *largestBytes>>20)
+				}
+				if least := map[bool]float64{true: 0.55, false: 0.9}[logs == 1]; share < least {
+					t.Errorf("%s, %d logs: the writers get %.2f of the volume", name, logs, share)
+				}
+			})
+		}
+	}
+}
+
+// The window must follow the latency. Otherwise a distant disk would be left with one small step at a time.
+func TestADistantDiskKeepsItsRate(t *testing.T) {
+	for _, latency := range []time.Duration{10 * time.Millisecond, 40 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			v := &volume{bytesPerSecond: 60 << 20, latency: latency}
+			ld := newLoad(t, v, time.Minute)
+			ld.flood(8, MaxDelay)
+			ld.quietP99()
+			if share, _ := v.usage(time.Minute); share < 0.8 {
+				t.Errorf("with a latency of %v the writers get %.2f of the disk", latency, share)
+			}
+		})
+	}
+}
+
+func TestABurstBelowTheLimitHoldsNobodyBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ld := newLoad(t, gp3(), 0)
+		l := ld.newLog(time.Millisecond)
+		for range 3 {
+			for range 150 {
+				l.append(1<<20, MaxDelay)
+				if pause := ld.HoldBack(&l.entry, false); pause > 0 {
+					t.Fatalf("held back for %v with a tail of %d MiB", pause, l.TailBytes()>>20)
+				}
+			}
+			time.Sleep(5 * time.Second)
+		}
+	})
+}
+
+// A truncation or a deletion takes a tail away without any fsync.
+func TestATailThatIsGoneHoldsNobodyBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDisk(t, vfs.NewMem())
+		if err := d.Close(); err != nil {
+			t.Fatal(err)
+		}
+		gone, other := d.newLog(0), d.newLog(0)
+		gone.append(200<<20, MaxDelay)
+		other.append(200<<20, MaxDelay)
+		if d.HoldBack(&other.entry, false) == 0 {
+			t.Fatal("nobody is held back above the limit")
+		}
+		gone.end = 0
+		time.Sleep(recountAfter)
+		if pause := d.HoldBack(&other.entry, false); pause > 0 {
+			t.Errorf("held back for %v by a log that has no tail", pause)
+		}
+	})
+}
+
+// coldFile has nothing in the page cache but what was prefetched.
+type coldFile struct {
+	volume    *volume
+	cachedEnd int64
+}
+
+func (f *coldFile) FirstUncached(from, to int64) int64 { return min(max(from, f.cachedEnd), to) }
+
+func (f *coldFile) Prefetch(from, to int64) {
+	f.volume.transfer(to - from)
+	f.cachedEnd = to
+}
+
+func (ld *load) readOldRecords(readers int) []*coldFile {
+	files := make([]*coldFile, readers)
+	for i := range files {
+		f := &coldFile{volume: ld.volume}
+		files[i] = f
+		ld.running.Go(func() {
+			for ld.goesOn() {
+				ld.Prefetch(f, f.cachedEnd, f.cachedEnd+1<<20)
+			}
+		})
+	}
+	return files
+}
+
+func TestReadersOfOldRecordsLeaveTheDiskToAnFsync(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const lasts = 2 * time.Minute // a window that feeds on its own queue grows slowly
+		v := gp3()
+		ld := newLoad(t, v, lasts)
+		ld.readOldRecords(10)
+		p99 := ld.quietP99()
+		if share, _ := v.usage(lasts); p99 > 2*wantedWindow || share < 0.9 {
+			t.Errorf("the p99 of a write is %v, and the readers get %.2f of the volume", p99, share)
+		}
+	})
+}
+
+func TestAwaitedStepsGoFirstAndNoOtherStarves(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const lasts = 20 * time.Second
+		v := gp3()
+		ld := newLoad(t, v, lasts)
+		ld.flood(8, Awaited)
+		var readBytes int64
+		files := ld.readOldRecords(10)
+		ld.quietP99()
+		for _, f := range files {
+			readBytes += f.cachedEnd
+		}
+		if share := float64(readBytes) / float64(v.movedBytes); share < 0.15 || share > 0.35 {
+			t.Errorf("the readers get %.2f of the volume", share)
+		}
+	})
+}
+
+func TestAStepThatHangsGivesItsPlaceUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &window{began: time.Now()}
+		hanging := w.begin(writing, minWindowBytes, true)
+		w.end(w.begin(writing, minWindowBytes, true), minWindowBytes)
+		w.end(hanging, minWindowBytes)
+		if waited := time.Since(w.began); waited != stepLapses || !w.isEmpty() {
+			t.Errorf("the next step has waited for %v, and %d bytes are under way", waited, w.underWayBytes)
+		}
+	})
+}
+
+func TestPropertyTheCostOfAByteLiesBetweenThoseOfItsSteps(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		var cost byteCost
+		var measured []float64
+		for range rapid.IntRange(1, 100).Draw(t, "steps") {
+			sizeBytes := rapid.Int64Range(1, maxWindowBytes).Draw(t, "size")
+			busy := time.Duration(rapid.Int64Range(int64(time.Microsecond), int64(time.Minute)).Draw(t, "busy"))
+			cost.note(sizeBytes, cost.bytesIn(wantedWindow, minWindowBytes, maxWindowBytes), busy)
+			measured = append(measured, float64(busy)/float64(sizeBytes))
+			if cost.nanoseconds < slices.Min(measured)*0.999 || cost.nanoseconds > slices.Max(measured)*1.001 {
+				t.Fatalf("the cost is %v after %v", cost.nanoseconds, measured)
+			}
+		}
+	})
+}

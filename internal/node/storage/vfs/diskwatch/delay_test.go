@@ -1,0 +1,93 @@
+package diskwatch
+
+import (
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/errfs"
+)
+
+func writeAndSync(t *testing.T, file vfs.File) {
+	if _, err := file.WriteAt([]byte("x"), 0); err != nil {
+		t.Error(err)
+	}
+	if err := file.Sync(); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestADiskThatEndsOtherWritesIsBusyAndDoesNotHang(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		release := make(chan struct{})
+		f, _, _ := watched(t, errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
+			if op.Kind == errfs.Sync && op.Path == "/a/long" {
+				<-release
+			}
+			return nil
+		}})
+		other, d := create(t, f, "/a/other"), f.Disks()[0]
+		long := create(t, f, "/a/long")
+		var syncing sync.WaitGroup
+		syncing.Go(func() { writeAndSync(t, long) })
+		defer syncing.Wait()
+		defer close(release)
+		for range freeingHangsAfter/time.Second - 1 {
+			time.Sleep(time.Second)
+			if d.Hangs() {
+				t.Fatalf("it hangs after %v", d.Sample().OldestSync)
+			}
+			if err := other.WriteRange(0, 1); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(time.Second)
+		if !d.Hangs() {
+			t.Error("one file can hang for ever unnoticed")
+		}
+	})
+}
+
+func TestOnlyALastingDelayIsReportedAndItEndsWithoutWrites(t *testing.T) {
+	for _, slowCall := range []errfs.Kind{errfs.Sync, errfs.Write} { // a direct write leaves nothing to its fsync
+		synctest.Test(t, func(t *testing.T) {
+			var delay atomic.Int64
+			f, _, logged := watched(t, errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
+				if op.Kind == slowCall && strings.HasPrefix(op.Path, "/a/") {
+					time.Sleep(time.Duration(delay.Load()))
+				}
+				return nil
+			}})
+			file := create(t, f, "/a/log")
+			delay.Store(int64(3 * time.Second))
+			writeAndSync(t, file)
+			delay.Store(0)
+			for range 20 {
+				time.Sleep(time.Second)
+				if got := f.Delay("/a"); got > 0 {
+					t.Fatalf("one slow fsync counts as a lasting delay of %v", got)
+				}
+			}
+
+			delay.Store(int64(3 * time.Second))
+			writeAndSync(t, file)
+			time.Sleep(10 * time.Second)
+			if got := f.Delay("/a").Round(time.Millisecond); got != 3*time.Second {
+				t.Errorf("the delay of a slow disk is %v", got)
+			}
+			delay.Store(0)
+			time.Sleep(slowMemory * checkEvery)
+			if f.Delay("/a") == 0 {
+				t.Error("the disk counts as recovered too early")
+			}
+			time.Sleep(slowSamples * checkEvery)
+			if lines := strings.Join(logged(), "\n"); f.Delay("/a") > 0 || !strings.Contains(lines, "no longer slow") {
+				t.Errorf("after its recovery, the delay is %v, and the log has: %s", f.Delay("/a"), lines)
+			}
+		})
+	}
+}

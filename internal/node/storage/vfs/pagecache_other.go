@@ -1,0 +1,7 @@
+//go:build !linux
+
+package vfs
+
+func firstUncached(_ uintptr, _, to int64) int64 { return to }
+
+func prefetch(uintptr, int64, int64) {}
