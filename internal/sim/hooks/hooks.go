@@ -56,6 +56,8 @@ type Surroundings struct {
 	Disk func() vfs.FS
 	// Descriptors is the limit by which a node sizes its cache of open files.
 	Descriptors uint64
+	// StepDivisor makes the steps of long writes and the limit of the backlog so many times smaller, to suit small logs.
+	StepDivisor int64
 	// Bucket returns the store that a file:// URL names.
 	Bucket func(dir string) objstore.Store
 	// NodeCreated is called by a process that is about to run a node, or to format its disks.

@@ -18,16 +18,19 @@ type Disk struct {
 	Files *vfs.Mem
 	// Latency is the longest usual time of an fsync. Slowness is added to each.
 	Latency, Slowness time.Duration
+	// BytesPerSecond is the rate at which the disk works off its queue. With 0 it has no limit.
+	BytesPerSecond int64
 	// Shortage is zero while nothing is short.
 	Shortage Shortage
-	// FailsNext, unless it is nil, lets the next operation for which it is true fail with EIO. The fsync of a file then
+	// FailsNext, unless it is nil, lets the next operation for which it is true fail with EIO. A file's fsync or step then
 	// drops its dirty pages, as Linux does. Other operations change nothing.
 	FailsNext func(errfs.Op) bool
 	// OnChange is called before each change of the disk, and OnFailure for each one that fails. Both may be nil.
 	OnChange, OnFailure func(errfs.Op)
 
-	lab  *Lab
-	busy busyTime
+	lab   *Lab
+	busy  busyTime
+	queue queue
 }
 
 // Shortage lets operations fail because the disk is full, or because the process has no descriptors left.
@@ -119,6 +122,7 @@ var (
 
 func (m *mount) before(op errfs.Op) *errfs.Fault {
 	d := m.disk
+	d.awaitQueue(op)
 	switch {
 	case isSync(op):
 		d.take(d.Slowness + d.lab.UpTo(d.Latency))
@@ -160,7 +164,7 @@ func (m *mount) fault(op errfs.Op) *errfs.Fault {
 	d := m.disk
 	if d.FailsNext != nil && d.FailsNext(op) {
 		d.FailsNext = nil
-		if op.Kind == errfs.Sync {
+		if op.Kind == errfs.Sync || op.Kind == errfs.WriteRange {
 			m.files.DropDirty(op.Path)
 		}
 		d.lab.Tell(fmt.Sprintf("the disk fails at: %v %s", op.Kind, op.Path))

@@ -8,7 +8,7 @@ import (
 
 // stepCalls are the methods before which an engine may be delayed. What it has checked until then, without the lock or
 // before the write, may no longer be true afterwards.
-var stepCalls = []string{"Lock", "RLock", "AppendAsLeader", "AppendAsFollower", "TruncateTo", "appendMarker", "Initialize"}
+var stepCalls = []string{"Lock", "RLock", "AppendAsLeader", "AppendAsFollower", "AppendFetched", "TruncateTo", "appendMarker", "Initialize"}
 
 // addSteps puts a step before each statement with one of stepCalls, and returns the names of those calls.
 func addSteps(files []*goFile) (calls []string) {

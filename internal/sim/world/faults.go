@@ -101,6 +101,8 @@ var machineFaults = []faultKind{
 	{name: "full-disk", percent: 55, hitsDisk: true, begin: fillDisk},
 	{name: "no-descriptors", percent: 25, hitsDisk: true, begin: useUpDescriptors},
 	{name: "slow-disk", percent: 15, delays: true, begin: slowDisk},
+	{name: "lastingly-slow-disk", percent: 10, delays: true, atLeast: 12 * time.Second, begin: slowDisk},
+	{name: "failed-step", percent: 15, hitsDisk: true, announcesItself: true, begin: failNext(errfs.WriteRange)},
 	{name: "failed-fsync", percent: 20, hitsDisk: true, announcesItself: true, begin: failNext(errfs.Sync)},
 	{name: "failed-read", percent: 10, hitsDisk: true, announcesItself: true, begin: failNext(errfs.Read)},
 	{name: "failed-directory-fsync", percent: 10, hitsDisk: true, announcesItself: true, begin: failNext(errfs.SyncDir)},

@@ -28,7 +28,7 @@ var themes = map[string]string{
 	"deleted-starts": `topic:purged quiet-partitions delete-records kill isolate-and-kill full-disk aim:start aim:new-log-start
 		diverge-and-return purged-b.durability=replicated purged-b.replicas=3`,
 	"power": "power-cut power-cut-of-all full-disk transactions aim:start aim:failed-write aim:new-segment",
-	"bad-disks": `failed-fsync failed-read failed-directory-fsync flipped-bits flipped-index-bits flipped-metadata-bit
+	"bad-disks": `failed-fsync failed-step step-divisor=1024 lastingly-slow-disk failed-read failed-directory-fsync flipped-bits flipped-index-bits flipped-metadata-bit
 		topic:ledger calm-start=6s`,
 	"last-copies": `pair-of-faults slip:late-disk scrub topic:ledger topic:table calm-start=6s
 		ledger-a.replicas=2 ledger-a.durability=strict table-a.replicas=2 table-a.durability=strict`,

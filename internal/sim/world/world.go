@@ -99,6 +99,7 @@ func Play(spec run.Spec, story *bufio.Writer, report func(run.Result)) {
 		Listen:      w.Listen,
 		Disk:        w.FS,
 		Descriptors: choose[uint64](w, "descriptors", 32, 1<<20),
+		StepDivisor: choose[int64](w, "step-divisor", 1, 1024),
 		Bucket:      func(string) objstore.Store { return w.bucket },
 		NodeCreated: func(n hooks.Node) { w.inside[w.Current()] = n },
 	})
