@@ -151,7 +151,7 @@ func (n *node) watchDisk() {
 	}
 	n.host.Disk.OnFailure = func(op errfs.Op) {
 		n.diskFailedAt = machine.Now()
-		if op.Kind == errfs.Sync && n.isBroker {
+		if (op.Kind == errfs.Sync || op.Kind == errfs.WriteRange) && n.isBroker {
 			w.excusePowerCut(n, 50) // the kernel drops the pages that it could not write
 		}
 		w.happen(failedWrite, n, w.partitionAt(op.Path))
