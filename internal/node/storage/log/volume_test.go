@@ -147,7 +147,7 @@ func TestALongTailIsWrittenInStepsAndSegmentBySegment(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
 		var steps int
-		unsynced := map[string]bool{}
+		unsynced, unwrittenBytes := map[string]bool{}, map[string]int{}
 		cfg := largeConfig(config.Replicated)
 		cfg.SegmentBytes = 4 << 20
 		h := mustStart(t, errfs.Wrap(vfs.NewMem(), errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
@@ -163,8 +163,15 @@ func TestALongTailIsWrittenInStepsAndSegmentBySegment(t *testing.T) {
 				if len(unsynced) > 1 || op.SizeBytes > 1<<20 {
 					t.Errorf("a step of %d bytes, while these are not fsynced: %v", op.SizeBytes, unsynced)
 				}
+				unwrittenBytes[op.Path] -= op.SizeBytes
+			case errfs.Write:
+				unwrittenBytes[op.Path] += op.SizeBytes
 			case errfs.Sync:
+				if strings.HasSuffix(op.Path, segment.LogSuffix) && unwrittenBytes[op.Path] > 1<<20 {
+					t.Errorf("an fsync has %d bytes to write", unwrittenBytes[op.Path])
+				}
 				delete(unsynced, op.Path)
+				delete(unwrittenBytes, op.Path)
 			default:
 			}
 			return nil

@@ -34,11 +34,12 @@ type Journal struct {
 	files [len(journal.Files)]*journal.File
 
 	// mu is held from the copy of a round's first tail until the round is durable.
-	mu     sync.Mutex
-	active journalHalf
-	round  journal.Round
-	tail   []byte
-	closed bool
+	mu      sync.Mutex
+	active  journalHalf
+	round   journal.Round
+	tail    []byte
+	copiers copiers
+	closed  bool
 
 	// Only Empty uses these.
 	spare      journalHalf
@@ -72,15 +73,13 @@ const (
 	refused // the log needs an fsync of its segments
 )
 
-// add copies the tail of a log into the round. If nobody waits for it, it must not exceed shortBytes. The caller holds j.mu.
-func (j *Journal) add(e *Entry, isAwaited bool, shortBytes int64) addResult {
+// add puts the tail of a log into the round, unless it exceeds maxBytes. ahead is its copy, or nil. The caller holds j.mu.
+func (j *Journal) add(e *Entry, isAwaited bool, maxBytes int64, ahead *tailCopy) addResult {
 	maxLogs := j.s.o.MaxOpenFiles
-	maxBytes := int64(2 * maxBurstTailBytes) // the tail may have grown since the round looked at it
 	roundBytes := maxRoundBytes
 	if !isAwaited {
 		roundBytes += deferredRoomBytes
 		maxLogs -= maxLogs / 8 // the rest is for logs that somebody waits for
-		maxBytes = shortBytes
 	}
 	hasPlace := j.active.logs[e] || len(j.active.logs) < maxLogs
 	if j.closed || j.s.o.JournalBytes == 0 || !hasPlace || j.active.fillsUp && !isAwaited {
@@ -89,15 +88,20 @@ func (j *Journal) add(e *Entry, isAwaited bool, shortBytes int64) addResult {
 	if j.round.SizeBytes() >= roundBytes {
 		return roundIsFull
 	}
-	entry, ok := e.Log.CopyTail(j.tail, maxBytes)
-	if !ok {
+	if ahead == nil {
+		ahead = &tailCopy{}
+		ahead.entry, ahead.ok = e.Log.CopyTail(j.tail, maxBytes)
+		if len(ahead.entry.Batches) > 0 {
+			j.tail = ahead.entry.Batches
+		}
+	}
+	if !ahead.ok {
 		return refused
 	}
-	if len(entry.Batches) == 0 { // usually the last round has taken this append along
+	if len(ahead.entry.Batches) == 0 { // usually the last round has taken this append along
 		return alreadyDurable
 	}
-	j.round.Add(entry)
-	j.tail = entry.Batches
+	j.round.Add(ahead.entry)
 	j.active.logs[e] = true
 	return copied
 }

@@ -152,10 +152,16 @@ func (s *Scheduler) serveRound() (journaled []*Entry, sizeBytes int64, err error
 	j := s.Journal
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	limits := tailLimits{awaited, shortBytes}
+	copies := j.copiers.copyAhead(logs, s.o.Copiers, limits)
 	journaled = logs[:0]
 	for i, e := range logs {
 		isAwaited := i < awaited
-		switch j.add(e, isAwaited, shortBytes) {
+		var ahead *tailCopy
+		if i < len(copies) {
+			ahead = &copies[i]
+		}
+		switch j.add(e, isAwaited, limits.at(i), ahead) {
 		case copied:
 			journaled = append(journaled, e)
 		case roundIsFull:
@@ -177,6 +183,19 @@ func (s *Scheduler) serveRound() (journaled []*Entry, sizeBytes int64, err error
 		return journaled[:0], 0, err
 	}
 	return journaled, sizeBytes, nil
+}
+
+// tailLimits are the longest tails that a round takes of its logs, of which the awaited ones come first.
+type tailLimits struct {
+	awaited    int
+	shortBytes int64
+}
+
+func (l tailLimits) at(i int) int64 {
+	if i < l.awaited {
+		return 2 * maxBurstTailBytes // the tail may have grown since the round looked at it
+	}
+	return l.shortBytes
 }
 
 // journalTailBytes is where writing a tail twice costs as much as an fsync of its own: at what the disk writes in half the
@@ -218,25 +237,27 @@ func (e *Entry) takesJournal(shortBytes int64) bool {
 	return true
 }
 
-// takeDue returns the logs of a round, how many at their front are awaited, and by how many appends.
+// takeDue returns the logs of a round, each once, how many at their front are awaited, and by how many appends.
 func (s *Scheduler) takeDue() (logs []*Entry, awaited, requests int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	logs, awaited, requests = s.awaited, len(s.awaited), s.roundRequests
 	s.awaited, s.spare = s.spare, nil
 	s.roundRequests, s.arrivedBytes = 0, 0
-	for _, e := range logs {
-		e.awaited = false
-	}
 	if awaited > 0 {
 		s.awaitedAt = time.Now()
 	}
 	if s.deferredDue {
 		for _, e := range s.deferred {
 			e.deferred.Store(false)
+			if !e.awaited {
+				logs = append(logs, e)
+			}
 		}
-		logs = append(logs, s.deferred...)
 		s.deferred, s.deferredDue = nil, false
+	}
+	for _, e := range logs[:awaited] {
+		e.awaited = false
 	}
 	return logs, awaited, requests
 }

@@ -2,6 +2,7 @@ package scheduler
 
 import (
 	"math"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -74,7 +75,7 @@ type Observer interface {
 	Synced(took time.Duration, requests int, err error)
 }
 
-// Options configure a Scheduler. Only Observer and DeferDelay may be left out.
+// Options configure a Scheduler. Only Observer, Copiers and DeferDelay may be left out.
 type Options struct {
 	FS  vfs.FS
 	Dir string
@@ -82,6 +83,8 @@ type Options struct {
 	JournalBytes int64
 	// MaxOpenFiles limits the logs that use the journal between two checkpoints, and the files that are being freed.
 	MaxOpenFiles int
+	// Copiers is how many goroutines may copy the tails of a round. The default follows the cores.
+	Copiers int
 	// DeferDelay takes the place of MaxDelay in tests.
 	DeferDelay time.Duration
 	Observer   Observer
@@ -126,6 +129,9 @@ type Scheduler struct {
 func New(o Options) *Scheduler {
 	if o.DeferDelay == 0 {
 		o.DeferDelay = MaxDelay
+	}
+	if o.Copiers == 0 {
+		o.Copiers = min(runtime.GOMAXPROCS(0)/coresPerCopier, maxCopiers)
 	}
 	s := &Scheduler{o: o}
 	s.window.began = time.Now()
