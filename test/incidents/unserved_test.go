@@ -40,6 +40,6 @@ func TestTheCheckFailsWhileAnOnlyReplicaHasNoLogOrAGap(t *testing.T) {
 	s.both("cluster describe").wants(0, "2 replicas")
 
 	move(away, data)
-	const soundDisks = "the disks are all right|the disk is nearly full" // which the machine that runs the test may be
+	const soundDisks = "the disks are online and have space|the disk is nearly full" // which the machine that runs the test may be
 	s.until("all replicas in sync", "cluster describe --check").wants(0, soundDisks).lacks("problem")
 }

@@ -75,7 +75,7 @@ func (h *health) show(a *app.App, someFenced, someUnserved bool) {
 	case someFenced || len(h.gaps) > 0:
 		a.Printf("not all disks were seen\n")
 	case len(h.Findings) == 0 && !someUnserved:
-		a.Printf("the disks are all right\n")
+		a.Printf("the disks are online and have space\n")
 	}
 }
 

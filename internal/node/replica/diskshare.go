@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"time"
+
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 )
@@ -45,4 +47,19 @@ func (m *Manager) diskShareOf(part *ProducePartition) log.DiskShare {
 		return v.log.Disk().Share()
 	}
 	return nil
+}
+
+// lookForRoom is how often an append looks whether its disk is still overrun.
+const lookForRoom = 50 * time.Millisecond
+
+// awaitRoom keeps the request, and so its connection, waiting while the disk is overrun. It takes no lock. It ends when the
+// append would be refused anyway, or when the client is about to give up.
+func (op *produceOp) awaitRoom(p *Partition, in *ProduceInput) {
+	limit := max(time.Duration(in.TimeoutMs)*time.Millisecond, minDurableWait)
+	for ; op.waitedForRoom < limit && !op.m.refusing.Load(); op.waitedForRoom += lookForRoom {
+		if v := p.view.Load(); v.log == nil || !v.log.Disk().IsOverrun(false) || v.leading(-1) != kerrors.None {
+			return
+		}
+		time.Sleep(lookForRoom)
+	}
 }

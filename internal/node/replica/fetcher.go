@@ -78,7 +78,7 @@ type followed struct {
 	asked       partition.FetchPosition
 	awaited     bool // the current fetch includes it, and no answer has been applied yet
 	trouble     backoff
-	heldUntil   time.Time // it is left out until then, because its disk is behind
+	heldUntil   time.Time // it is left out until then, because its disk is behind; zero otherwise
 	throttle    *throttle // of the current fetch, or nil
 	credit      partition.Credit
 }
@@ -294,6 +294,20 @@ func (fp *followed) holdBack(a *leaderAnswer) {
 	if pause := fp.p.view.Load().log.Disk().HoldBack(a.isAhead(fp.asked)); pause > 0 {
 		fp.heldUntil = time.Now().Add(pause)
 	}
+}
+
+// heldFor returns how much longer the partition is left out.
+func (fp *followed) heldFor(now time.Time, catchesUp bool) time.Duration {
+	switch {
+	case fp.heldUntil.IsZero():
+		return 0
+	case fp.heldUntil.After(now):
+		return fp.heldUntil.Sub(now)
+	case fp.p.view.Load().log.Disk().IsOverrun(catchesUp):
+		return lookForRoom
+	}
+	fp.heldUntil = time.Time{}
+	return 0
 }
 
 // note leaves a partition out for a while after an error. The others go on.

@@ -74,7 +74,7 @@ func (f *fetcher) plan() time.Duration {
 // planPartition adds a partition to the fetch if it can. It reports whether the partition waits for
 // something that does not make it due.
 func (f *fetcher) planPartition(pl *fetchPlan, fp *followed) (again bool) {
-	if pause := max(fp.trouble.until.Sub(pl.now), fp.heldUntil.Sub(pl.now)); pause > 0 {
+	if pause := max(fp.trouble.until.Sub(pl.now), fp.heldFor(pl.now, f.lane == catchingUp || f.lane == moving)); pause > 0 {
 		pl.within(pause + time.Millisecond)
 		return true
 	}

@@ -109,6 +109,9 @@ func (s *isrSender) request(batch []isrProposal) *kmsg.AlterPartitionRequest {
 		if a.HandOver {
 			apis.FlagHandOver.Set(&p.UnknownTags)
 		}
+		if a.CutOff {
+			apis.FlagCutOff.Set(&p.UnknownTags)
+		}
 		if a.LacksCommitted {
 			apis.FlagLacksCommitted.Set(&p.UnknownTags)
 		}

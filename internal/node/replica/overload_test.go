@@ -10,6 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/peer"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/errfs"
@@ -100,7 +102,7 @@ func TestAFollowerLeavesOutThePartitionThatOverloadsItsDisk(t *testing.T) {
 		if got := f.partitions(); !slices.Equal(got, []int32{1}) {
 			t.Fatalf("it fetches %v", got)
 		}
-		time.Sleep(3 * time.Second)
+		time.Sleep(time.Minute)
 		f.answer()
 		if got := l.next().partitions(); len(got) != 2 {
 			t.Errorf("after its pause it fetches %v", got)
@@ -134,5 +136,32 @@ func TestALeaderThatCannotBeDialedIsReportedUntilItIsReached(t *testing.T) {
 		if got := l.m.Unreachable(); len(got) > 0 {
 			t.Errorf("afterwards, unreachable are %v", got)
 		}
+	})
+}
+
+// Each request stands for another connection, whose pause does not hold the next one back.
+func TestManyProducersCannotMakeTheBacklogGrowWithoutEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, slowSteps())
+		r.opts.TopicConfig = func(*image.Image, string) config.TopicConfig {
+			cfg := config.DefaultTopicConfig()
+			cfg.Durability = config.Replicated
+			return cfg
+		}
+		r.checkpointMs = time.Hour.Milliseconds() // a checkpoint would wait for a lock of the log, which stops the clock
+		r.start()
+		defer r.stop(false)
+		r.topic("t", topicID(1), 1, 0)
+		for range 90 {
+			bulk := ProducePartition{TP: tpID("t", topicID(1), 0), Records: batchOf(t, 1, strings.Repeat("x", 900<<10))}
+			if res := r.produceAll(&ProduceInput{Acks: 1, TimeoutMs: 60_000, Version: 9, Partitions: []ProducePartition{bulk}}); res[0].Err != nil {
+				t.Fatal(res[0].Err)
+			}
+			time.Sleep(200 * time.Millisecond)
+		}
+		if backlogBytes := r.m.table.Load().get("t", 0).view.Load().log.AckedNotDurableBytes(); backlogBytes > 16<<20 {
+			t.Errorf("the backlog has %d MiB", backlogBytes>>20)
+		}
+		time.Sleep(2 * time.Minute)
 	})
 }

@@ -29,7 +29,7 @@ type peers struct {
 }
 
 type peerState struct {
-	fetchedMs int64 // when it last fetched from this broker
+	fetchedMs int64 // see partition.Link
 	slowDisks wire.SlowDisks
 	// dialing is set while a goroutine tries to reach it, and unreachable from the first failure until a success.
 	dialing, unreachable bool
@@ -54,12 +54,14 @@ func (ps *peers) get(id int32) peerState {
 	return peerState{}
 }
 
-// DelayMs implements partition.Peers.
-func (ps *peers) DelayMs(d partition.Disk) int64 {
+// Delay implements partition.Peers.
+func (ps *peers) Delay(d partition.Disk) partition.Delay {
+	disks := ps.get(d.Broker).slowDisks
 	if d.Broker == ps.m.opts.NodeID {
-		return ps.m.opts.SlowDisks().DelayMs(d.Dir)
+		disks = ps.m.opts.SlowDisks()
 	}
-	return ps.get(d.Broker).slowDisks.DelayMs(d.Dir)
+	slow := disks.Of(d.Dir)
+	return partition.Delay{MostlyMs: slow.MostlyMs, WorstMs: slow.WorstMs}
 }
 
 // Link implements partition.Peers. While this broker was paused, it could not notice a fetch.
@@ -75,7 +77,7 @@ func (m *Manager) noteFetchOf(in *FetchInput) {
 	}
 	nowMs := m.opts.SteadyMs()
 	m.peers.update(in.ReplicaID, func(p *peerState) {
-		p.fetchedMs = nowMs
+		p.fetchedMs = max(p.fetchedMs, nowMs+int64(in.MaxWaitMs))
 		p.slowDisks = in.SlowDisks
 	})
 }

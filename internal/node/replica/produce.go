@@ -65,6 +65,7 @@ type produceOp struct {
 	// schemasAwaited means that Schemas.AwaitCurrent was called, and has returned schemasErr.
 	schemasAwaited bool
 	schemasErr     error
+	waitedForRoom  time.Duration
 }
 
 type produceWait struct {
@@ -91,6 +92,7 @@ func (op *produceOp) append(in *ProduceInput, i int) {
 		Records: part.Records, LeaderEpoch: -1, Origin: record.OriginClient, ProduceVersion: in.Version, Guard: part.Guard,
 		Schemas: in.Schemas,
 	}
+	op.awaitRoom(p, in)
 	info, v, err := p.appendAsLeader(in.Acks, input)
 	if err != nil && record.NamesUnknownSchema(err) {
 		if err = op.awaitSchemas(in.Schemas); err == nil {

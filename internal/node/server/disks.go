@@ -58,6 +58,7 @@ func (b *brokerRole) reportStall(context.Context) {
 	health := lifecycle.Health{Starved: b.node.Starved(), Hangs: b.diskHangs(), Unreachable: b.replicas.Unreachable()}
 	for _, d := range b.fs.Disks() {
 		health.StuckMs = max(health.StuckMs, d.Stuck().Milliseconds())
+		health.SlowMs = max(health.SlowMs, d.Delay().Worst.Milliseconds())
 	}
 	b.lifecycle.SetHealth(health)
 }
@@ -66,8 +67,8 @@ func (b *brokerRole) reportStall(context.Context) {
 func (b *brokerRole) slowDisksAmong(dirs []*logdir.Dir) func() wire.SlowDisks {
 	return func() (slow wire.SlowDisks) {
 		for _, dir := range dirs {
-			if delay := b.fs.Delay(dir.Path); delay > 0 {
-				slow = append(slow, wire.SlowDisk{Dir: dir.ID, DelayMs: delay.Milliseconds()})
+			if delay := b.fs.Delay(dir.Path); delay.Worst > 0 {
+				slow = append(slow, wire.SlowDisk{Dir: dir.ID, MostlyMs: delay.Mostly.Milliseconds(), WorstMs: delay.Worst.Milliseconds()})
 			}
 		}
 		return slow

@@ -83,11 +83,12 @@ func (r *Registry) CollectTLS(listener string, read func() TLSSample) {
 
 // CollectDisks registers a collector for the disks of the data directories.
 func (r *Registry) CollectDisks(read func() []DiskSample) {
-	r.onScrape([]*metric{diskSize, diskFree, fsyncRunning}, nil, func(emit func(*metric, float64, ...string)) {
+	r.onScrape([]*metric{diskSize, diskFree, fsyncRunning, fsyncSlow}, nil, func(emit func(*metric, float64, ...string)) {
 		for _, d := range read() {
 			emit(diskSize, float64(d.TotalBytes), d.Dir)
 			emit(diskFree, float64(d.FreeBytes), d.Dir)
 			emit(fsyncRunning, d.OldestSync.Seconds(), d.Dir)
+			emit(fsyncSlow, d.UsualSync.Seconds(), d.Dir)
 		}
 	})
 }

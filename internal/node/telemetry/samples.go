@@ -33,6 +33,7 @@ type DiskSample struct {
 	Dir                   string
 	TotalBytes, FreeBytes int64
 	OldestSync            time.Duration // age of the slowest fsync or other call that is running; 0 if there is none
+	UsualSync             time.Duration // of a disk that is lastingly slow; otherwise 0
 }
 
 // CleanerSample describes the work of the log cleaner here.

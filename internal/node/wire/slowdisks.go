@@ -14,34 +14,38 @@ import (
 const slowDisksTag = 10_014
 
 const (
-	slowDiskBytes = len(types.UUID{}) + 4
+	slowDiskBytes = len(types.UUID{}) + 8
 	maxSlowDisks  = 256
 )
 
-// SlowDisk is a data directory, and how long it lastingly takes for an fsync.
+// SlowDisk is a data directory, and how long it takes for an fsync: mostly, and at its worst of late.
 type SlowDisk struct {
-	Dir     types.UUID
-	DelayMs int64
+	Dir               types.UUID
+	MostlyMs, WorstMs int64
 }
 
 // SlowDisks are those of one broker.
 type SlowDisks []SlowDisk
 
-// DelayMs returns 0 for a directory that is not slow. If the metadata names none, it may be any.
-func (disks SlowDisks) DelayMs(dir types.UUID) (delayMs int64) {
+// Of returns no delay for a directory that is not slow. If the metadata names none, it may be any.
+func (disks SlowDisks) Of(dir types.UUID) SlowDisk {
+	found := SlowDisk{Dir: dir}
 	for _, d := range disks {
 		if d.Dir == dir || dir.Reserved() {
-			delayMs = max(delayMs, d.DelayMs)
+			found.MostlyMs = max(found.MostlyMs, d.MostlyMs)
+			found.WorstMs = max(found.WorstMs, d.WorstMs)
 		}
 	}
-	return delayMs
+	return found
 }
 
 // SetSlowDisks adds the field, unless there are none.
 func SetSlowDisks(tags *kmsg.Tags, disks SlowDisks) {
 	var content []byte
 	for _, d := range disks {
-		content = binary.BigEndian.AppendUint32(append(content, d.Dir[:]...), uint32(d.DelayMs))
+		content = append(content, d.Dir[:]...)
+		content = binary.BigEndian.AppendUint32(content, uint32(d.MostlyMs))
+		content = binary.BigEndian.AppendUint32(content, uint32(d.WorstMs))
 	}
 	if content != nil {
 		tags.Set(slowDisksTag, content)
@@ -53,7 +57,9 @@ func SlowDisksIn(tags *kmsg.Tags) (disks SlowDisks) {
 	content, _ := apis.FindTag(tags, slowDisksTag)
 	for entry := range slices.Chunk(content, slowDiskBytes) {
 		if len(entry) == slowDiskBytes && len(disks) < maxSlowDisks {
-			disks = append(disks, SlowDisk{Dir: types.UUID(entry), DelayMs: int64(binary.BigEndian.Uint32(entry[len(types.UUID{}):]))})
+			delays := entry[len(types.UUID{}):]
+			mostlyMs, worstMs := binary.BigEndian.Uint32(delays), binary.BigEndian.Uint32(delays[4:])
+			disks = append(disks, SlowDisk{Dir: types.UUID(entry), MostlyMs: int64(mostlyMs), WorstMs: int64(worstMs)})
 		}
 	}
 	return disks

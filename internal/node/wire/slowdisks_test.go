@@ -12,10 +12,10 @@ import (
 func TestOnlyTheSlowDiskOfABrokerCounts(t *testing.T) {
 	slow, other := types.UUID{1}, types.UUID{2}
 	var tags kmsg.Tags
-	SetSlowDisks(&tags, SlowDisks{{Dir: slow, DelayMs: 3000}})
+	SetSlowDisks(&tags, SlowDisks{{Dir: slow, MostlyMs: 3000, WorstMs: 6000}})
 	for dir, wantMs := range map[types.UUID]int64{slow: 3000, other: 0, types.UnassignedDir: 3000} {
-		if got := SlowDisksIn(&tags).DelayMs(dir); got != wantMs {
-			t.Errorf("the delay of %v is %d ms, want %d", dir, got, wantMs)
+		if got := SlowDisksIn(&tags).Of(dir); got.MostlyMs != wantMs || got.WorstMs != 2*wantMs {
+			t.Errorf("the delay of %v is %+v, want %d ms", dir, got, wantMs)
 		}
 	}
 }

@@ -33,6 +33,8 @@ const (
 	// FlagLacksCommitted goes with FlagHandOver. The other member of the new ISR has committed records
 	// that the leader lacks, so it is to lead even if that leaves too few replicas in sync.
 	FlagLacksCommitted Flag = 10_008
+	// FlagCutOff goes with FlagHandOver too. No other member fetches, and the leader is to stay unless they cannot reach it.
+	FlagCutOff Flag = 10_009
 )
 
 // Set adds the flag to tags.

@@ -74,7 +74,7 @@ func (c *Core) alterPartition(
 	b.fsynced = apis.FlagFsynced.In(&rp.UnknownTags)
 	b.byLeader = true
 	if apis.FlagHandOver.In(&rp.UnknownTags) {
-		b.handOver(apis.FlagLacksCommitted.In(&rp.UnknownTags))
+		b.handOver(apis.FlagLacksCommitted.In(&rp.UnknownTags), apis.FlagCutOff.In(&rp.UnknownTags))
 	}
 	next, rec := p.commit(b)
 	if rec != nil && rec.Leader != req.BrokerID && rec.Leader != recordschema.LeaderUnchanged {
@@ -94,13 +94,14 @@ func (c *Core) alterPartition(
 	return out
 }
 
-// handOver takes a leader that cannot append out of the ISR, so that another member leads. That
-// helps only if the others are enough to acknowledge records without it. A leader that lacks
+// handOver takes a leader that cannot serve out of the ISR, so that another member leads. That helps
+// only if the others are doing better, and are enough to acknowledge records without it. A leader that lacks
 // committed records goes in any case.
-func (b *change) handOver(lacksCommitted bool) {
+func (b *change) handOver(lacksCommitted, isCutOff bool) {
 	others := without(b.isr, b.part.Leader)
 	enough := len(others) >= min(b.minISR, len(b.replicas))
-	if (enough || lacksCommitted) && slices.ContainsFunc(others, b.acceptable) {
+	noBetter := slices.ContainsFunc(others, func(id int32) bool { return !b.core.canTakeOver(id, b.part.Leader, isCutOff) })
+	if (enough && !noBetter || lacksCommitted) && slices.ContainsFunc(others, b.acceptable) {
 		b.isr = others
 	}
 }

@@ -202,7 +202,8 @@ func (c *Core) balanceLeaders() []recordschema.MetadataRecord {
 // cannot on all of that broker's partitions, so this is found out quickly.
 func (p *plan) electPreferred(t *image.Topic, k types.PartitionKey) {
 	part := t.Partitions[k.Partition]
-	if part.Leader == recordschema.NoLeader || part.InISR(part.PreferredReplica()) && !p.c.onProbation(part.PreferredReplica()) {
+	preferred := part.PreferredReplica()
+	if part.Leader == recordschema.NoLeader || part.InISR(preferred) && !p.c.onProbation(preferred) && !p.c.isSlowerThan(preferred, part.Leader) {
 		_ = p.c.electLeader(p, t.Name, k.Partition, electionTypePreferred)
 	}
 }

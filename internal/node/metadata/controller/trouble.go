@@ -15,6 +15,9 @@ const (
 	stuckTag       apis.Number = 10_032
 	onlyHangsTag   apis.Flag   = 10_033
 	unreachableTag             = 10_034
+	slowTag        apis.Number = 10_035
+	// From these times on, a broker is too stuck to take a partition over, and too slow to get one back.
+	tooStuckMs, tooSlowMs = 2000, 500
 	// betterFactor says how much shorter a broker must have waited for its disks to be doing better than another.
 	betterFactor = 4
 	// maxUnreachable limits what is remembered of one heartbeat.
@@ -25,6 +28,8 @@ const (
 type Trouble struct {
 	// StuckMs is for how long one of its disks has left a call waiting, and has done nothing else.
 	StuckMs int64
+	// SlowMs is how long one of its disks has lately taken for its fsyncs, or 0.
+	SlowMs int64
 	// OnlyHangs is set if a disk that hangs is its only reason to ask for fencing.
 	OnlyHangs bool
 	// Unreachable are the brokers that it cannot connect to as a follower.
@@ -35,6 +40,9 @@ type Trouble struct {
 func (t Trouble) AddTo(req *kmsg.BrokerHeartbeatRequest) {
 	if t.StuckMs > 0 {
 		stuckTag.Set(&req.UnknownTags, t.StuckMs)
+	}
+	if t.SlowMs > 0 {
+		slowTag.Set(&req.UnknownTags, t.SlowMs)
 	}
 	if t.OnlyHangs {
 		onlyHangsTag.Set(&req.UnknownTags)
@@ -50,6 +58,7 @@ func (t Trouble) AddTo(req *kmsg.BrokerHeartbeatRequest) {
 
 func troubleIn(req *kmsg.BrokerHeartbeatRequest) Trouble {
 	t := Trouble{StuckMs: max(0, stuckTag.Or(&req.UnknownTags, 0)), OnlyHangs: onlyHangsTag.In(&req.UnknownTags)}
+	t.SlowMs = max(0, slowTag.Or(&req.UnknownTags, 0))
 	ids, _ := apis.FindTag(&req.UnknownTags, unreachableTag)
 	for ; len(ids) >= 4 && len(t.Unreachable) < maxUnreachable; ids = ids[4:] {
 		t.Unreachable = append(t.Unreachable, int32(binary.BigEndian.Uint32(ids)))
@@ -79,6 +88,26 @@ func (c *Core) fencingHelps(id int32) bool {
 		}
 	}
 	return false
+}
+
+func (c *Core) troubleOf(id int32) Trouble {
+	if pr := c.progress[id]; pr != nil {
+		return pr.trouble
+	}
+	return Trouble{}
+}
+
+// canTakeOver reports whether a broker is doing better than a leader that wants to hand over. One that only does not
+// fetch may be waiting for its own disk.
+func (c *Core) canTakeOver(id, leader int32, isCutOff bool) bool {
+	t := c.troubleOf(id)
+	return t.StuckMs < tooStuckMs && (!isCutOff || slices.Contains(t.Unreachable, leader))
+}
+
+// isSlowerThan reports whether a broker has a lastingly slow disk, and another is doing better.
+func (c *Core) isSlowerThan(id, other int32) bool {
+	slowMs := c.troubleOf(id).SlowMs
+	return slowMs >= tooSlowMs && c.troubleOf(other).SlowMs <= slowMs/betterFactor
 }
 
 // isUnreachable reports whether some broker could not follow this one.

@@ -7,6 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
 )
 
@@ -60,17 +61,49 @@ func TestAHangingBrokerIsFencedOnlyForAReplicaThatIsDoingBetter(t *testing.T) {
 	}
 }
 
-func TestABrokerLeadsAgainOnlyWhenItsFollowersReachIt(t *testing.T) {
+func TestABrokerLeadsAgainOnlyWhenItIsFastAndItsFollowersReachIt(t *testing.T) {
 	r := roomWithPartition(2, 1, 2, 3)
 	r.brokers[2].trouble.Unreachable = []int32{1}
 	r.pass(100_000, allBut())
 	if r.leader() != 2 {
 		t.Fatalf("broker %d leads", r.leader())
 	}
+	r.brokers[0].trouble.SlowMs = 3000
 	r.brokers[2].trouble = Trouble{}
+	if r.pass(100_000, allBut()); r.leader() != 2 {
+		t.Fatalf("broker %d leads while the preferred one is slow", r.leader())
+	}
+	r.brokers[0].trouble = Trouble{}
 	r.pass(31_000, allBut())
 	if r.leader() != 1 {
 		t.Errorf("broker %d leads after all reach the preferred one", r.leader())
+	}
+}
+
+func TestALeaderHandsOverOnlyToBrokersThatAreDoingBetter(t *testing.T) {
+	for name, tc := range map[string]struct {
+		followers  Trouble
+		isCutOff   bool
+		wantLeader int32
+	}{
+		"they are well":            {Trouble{}, false, 2},
+		"their disks are stuck":    {Trouble{StuckMs: 9000}, false, 1},
+		"they cannot reach it":     {Trouble{Unreachable: []int32{1}}, true, 2},
+		"they merely do not fetch": {Trouble{}, true, 1},
+	} {
+		r := roomWithPartition(1, 1, 2, 3)
+		r.brokers[1].trouble, r.brokers[2].trouble = tc.followers, tc.followers
+		r.pass(1000, allBut())
+		asked := kmsg.AlterPartitionRequestTopicPartition{NewISR: []int32{1, 2, 3}}
+		apis.FlagHandOver.Set(&asked.UnknownTags)
+		if tc.isCutOff {
+			apis.FlagCutOff.Set(&asked.UnknownTags)
+		}
+		topic := kmsg.AlterPartitionRequestTopic{TopicID: id("t"), Partitions: []kmsg.AlterPartitionRequestTopicPartition{asked}}
+		req := kmsg.AlterPartitionRequest{Version: 2, BrokerID: 1, BrokerEpoch: r.epoch(1), Topics: []kmsg.AlterPartitionRequestTopic{topic}}
+		if r.must(r.core.AlterPartition(&req).Records); r.leader() != tc.wantLeader {
+			t.Errorf("%s: broker %d leads", name, r.leader())
+		}
 	}
 }
 

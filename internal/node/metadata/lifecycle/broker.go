@@ -181,8 +181,8 @@ type Health struct {
 	// Starved is set if it cannot write metadata, and Hangs if one of its disks does.
 	Starved, Hangs bool
 	// The controller compares these with those of other brokers; see controller.Trouble.
-	StuckMs     int64
-	Unreachable []int32
+	StuckMs, SlowMs int64
+	Unreachable     []int32
 }
 
 func (h Health) stalled() bool { return h.Starved || h.Hangs }
@@ -455,7 +455,9 @@ func (b *Broker) heartbeat() (*kmsg.BrokerHeartbeatResponse, *kmsg.BrokerHeartbe
 	b.mu.Lock()
 	cannotServe := !b.ready || !b.caughtUp || b.health.Starved
 	req.WantFence = cannotServe || b.health.Hangs
-	controller.Trouble{StuckMs: b.health.StuckMs, OnlyHangs: b.health.Hangs && !cannotServe, Unreachable: b.health.Unreachable}.AddTo(req)
+	trouble := controller.Trouble{StuckMs: b.health.StuckMs, SlowMs: b.health.SlowMs, Unreachable: b.health.Unreachable}
+	trouble.OnlyHangs = b.health.Hangs && !cannotServe
+	trouble.AddTo(req)
 	req.WantShutdown = b.stopping
 	req.CordonedLogDirs = b.cordoned
 	for _, d := range b.offline {

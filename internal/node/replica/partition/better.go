@@ -13,21 +13,29 @@ import "slices"
 const (
 	// betterFactor is how many times as fast a disk must be to be doing better than another.
 	betterFactor = 4
-	// cutOffAfterMs is how long no follower may fetch anything from a leader while records wait. It is below the default of
-	// the lag limit, at which the leader would be left alone in the ISR, and long enough for it to have dialed them.
+	// cutOffAfterMs is how long no follower may fetch anything from a leader. It is below the default of the lag limit, at
+	// which the leader would be left alone in the ISR, and long enough for the brokers to have dialed each other.
 	cutOffAfterMs = 10_000
 )
 
 // Peers tells how the brokers are doing, this one included.
 type Peers interface {
-	// DelayMs returns how long a disk lastingly takes for an fsync, or 0.
-	DelayMs(d Disk) int64
+	Delay(d Disk) Delay
 	Link(broker int32) Link
+}
+
+// Delay says how long a disk takes for an fsync. It is zero for one that is not slow.
+//
+// A replica leaves by what it mostly takes now, against the worst of the others. It comes back by its worst, against what
+// they take now. So disks that become slow or recover some seconds apart move nothing.
+type Delay struct {
+	MostlyMs int64 // in most of the last seconds
+	WorstMs  int64 // in some seconds of the last half minute
 }
 
 // Link describes the connections between this broker and another.
 type Link struct {
-	FetchedMs   int64 // when the other last fetched any partition from this one
+	FetchedMs   int64 // until when its last fetch from this one, of any partition, may have waited here
 	Unreachable bool  // this one cannot connect to the other
 }
 
@@ -48,11 +56,11 @@ func (c *Core) withoutStalled(nowMs int64, isr []int32) []int32 {
 	})
 }
 
-func (c *Core) delayMs(id int32) int64 {
+func (c *Core) delay(id int32) Delay {
 	if r := c.remote(id); r != nil {
-		return c.cfg.Peers.DelayMs(r.disk())
+		return c.cfg.Peers.Delay(r.disk())
 	}
-	return c.cfg.Peers.DelayMs(Disk{Broker: id, Dir: c.dir})
+	return c.cfg.Peers.Delay(Disk{Broker: id, Dir: c.dir})
 }
 
 // isSlow reports whether a replica's disk is lastingly slow, and enough members of isr are doing better.
@@ -60,15 +68,25 @@ func (c *Core) isSlow(id int32, isr []int32) bool {
 	if c.cfg.Peers == nil || !c.watchesStalls() {
 		return false
 	}
-	delayMs := c.delayMs(id)
-	if delayMs == 0 || delayMs < c.cfg.StallTimeMaxMs/2 {
+	isMember := slices.Contains(isr, id)
+	own := c.delay(id)
+	ownMs := own.WorstMs
+	if isMember {
+		ownMs = own.MostlyMs
+	}
+	if ownMs == 0 || ownMs < c.cfg.StallTimeMaxMs/2 {
 		return false
 	}
 	better := 0
 	for _, other := range isr {
+		theirs := c.delay(other)
+		theirsMs := theirs.MostlyMs
+		if isMember {
+			theirsMs = theirs.WorstMs
+		}
 		r := c.remote(other)
 		isKnown := r == nil || r.brokerEpoch != epochNone && !r.stalled
-		if isKnown && c.delayMs(other)*betterFactor <= delayMs {
+		if isKnown && theirsMs*betterFactor <= ownMs {
 			better++
 		}
 	}
@@ -83,27 +101,38 @@ func (c *Core) withoutSlow(isr []int32) []int32 {
 // AckedAloneBelow notes that records below end may have been acknowledged with acks=1. Call it before Tick.
 func (c *Core) AckedAloneBelow(end int64) { c.acksOneEnd = end }
 
-// noteWaiting is a step of Tick.
-func (c *Core) noteWaiting(nowMs int64) {
-	if c.hw >= c.logEnd {
-		c.waitingSinceMs = 0
-	} else if c.waitingSinceMs == 0 {
-		c.waitingSinceMs = nowMs
-	}
-}
-
-// isCutOff reports whether records wait because no follower in isr reaches this broker, although it reaches them. A leader
-// that has acknowledged some of those records must stay, because no successor could fetch them.
-func (c *Core) isCutOff(nowMs int64, isr []int32) bool {
-	sinceMs := nowMs - min(cutOffAfterMs, c.cfg.LagTimeMaxMs/2)
-	if c.cfg.Peers == nil || c.waitingSinceMs == 0 || c.waitingSinceMs > sinceMs || c.acksOneEnd > c.hw {
+// isCutOff reports whether records wait because no follower in the ISR reaches this broker, although it reaches them. A
+// leader that may have acknowledged some of those records must stay, because no successor could fetch them. One that needs
+// no follower goes on alone.
+func (c *Core) isCutOff(nowMs int64) bool {
+	if c.cfg.Peers == nil || c.minISR() == 1 || c.hw >= c.logEnd || c.acksOneEnd > c.hw || !c.mayHandOver(nowMs, c.committed) {
 		return false
 	}
-	return !slices.ContainsFunc(isr, func(id int32) bool {
-		if id == c.cfg.NodeID {
+	sinceMs := nowMs - min(cutOffAfterMs, c.cfg.LagTimeMaxMs/2)
+	return !slices.ContainsFunc(c.committed, func(id int32) bool {
+		r := c.remote(id)
+		if r == nil {
 			return false
 		}
 		link := c.cfg.Peers.Link(id)
-		return link.FetchedMs > sinceMs || link.Unreachable
+		return max(link.FetchedMs, r.lastCaughtUpMs) > sinceMs || link.Unreachable
 	})
+}
+
+// handOverIfCutOff takes two Ticks. From the first on, the leader acknowledges nothing alone. So the second knows all that
+// it has acknowledged so.
+func (c *Core) handOverIfCutOff(nowMs int64) *AlterPartition {
+	wasCutOff := c.cutOff
+	c.cutOff = c.isCutOff(nowMs)
+	if !wasCutOff || !c.cutOff {
+		return nil
+	}
+	c.propose(c.committed)
+	c.pending.sent.CutOff = true
+	return c.handOver(nowMs)
+}
+
+// mayBeReplacedSoon reports whether the leader has asked for a successor, or is about to.
+func (c *Core) mayBeReplacedSoon() bool {
+	return c.cutOff || c.pending != nil && c.pending.sent.HandOver
 }

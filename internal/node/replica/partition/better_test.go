@@ -6,16 +6,21 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/tidemark-io/tidemark/internal/node/metadata/brokerlease"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 )
 
 // fakePeers has its values by broker id.
 type fakePeers struct {
 	delaysMs [4]int64
+	worstMs  [4]int64 // if it is more
 	links    [4]Link
 }
 
-func (p *fakePeers) DelayMs(d Disk) int64   { return p.delaysMs[d.Broker] }
+func (p *fakePeers) Delay(d Disk) Delay {
+	return Delay{MostlyMs: p.delaysMs[d.Broker], WorstMs: max(p.delaysMs[d.Broker], p.worstMs[d.Broker])}
+}
+
 func (p *fakePeers) Link(broker int32) Link { return p.links[broker] }
 
 // troubled is a partition of broker 1 whose followers 2 and 3 have all records.
@@ -65,7 +70,11 @@ func TestASlowFollowerHoldsNothingUpUntilItHasRecovered(t *testing.T) {
 	if tr.hw != tr.logEnd {
 		t.Error("the high watermark waits for the slow follower")
 	}
-	tr.peers.delaysMs[3] = 0
+	tr.peers.delaysMs[3], tr.peers.worstMs[3] = 0, 3000
+	if tr.pass(testStallMs, 2, 3); len(tr.committed) != 2 {
+		t.Error("it is back in a good moment")
+	}
+	tr.peers.worstMs[3] = 0
 	tr.pass(testTickMs, 2, 3)
 	if len(tr.committed) != 3 {
 		t.Errorf("after its recovery the ISR is %v", tr.committed)
@@ -119,10 +128,10 @@ func TestPropertyAReplicaGivesWayOnlyToEnoughBetterOnes(t *testing.T) {
 func TestALeaderThatNoFollowerReachesHandsOverToAllOfThem(t *testing.T) {
 	for _, strict := range []bool{true, false} {
 		tr := newTroubled(2, strict)
-		if early := tr.pass(cutOffAfterMs); early != nil {
+		if early := tr.pass(cutOffAfterMs - testTickMs); early != nil {
 			t.Fatalf("it hands over early: %+v", early)
 		}
-		if handOver := tr.pass(2 * testTickMs); handOver == nil || len(handOver.ISR) != 3 {
+		if handOver := tr.pass(3 * testTickMs); handOver == nil || !handOver.CutOff || len(handOver.ISR) != 3 {
 			t.Errorf("the hand-over is %+v, and the ISR %v", handOver, tr.committed)
 		}
 	}
@@ -171,6 +180,48 @@ func TestNoRecordWaitsForARestartedFollowerUntilItHasCaughtUp(t *testing.T) {
 		tr.ReplicaFetched(tr.nowMs, ReplicaFetch{ReplicaID: 3, BrokerEpoch: 7, FetchOffset: offset, Durable: offset, LeaderEnd: tr.logEnd})
 		if tr.pass(testTickMs, 2); tr.hw != tr.logEnd {
 			t.Fatalf("the high watermark waits for a follower at %d of %d", offset, tr.logEnd)
+		}
+	}
+}
+
+func TestDisksThatBecomeSlowOrRecoverSomeSecondsApartMoveNothing(t *testing.T) {
+	for name, peers := range map[string]fakePeers{
+		"the others are becoming slow too, or have just recovered": {delaysMs: [4]int64{1: 600}, worstMs: [4]int64{2: 600, 3: 600}},
+		"the others have forgotten it first":                       {worstMs: [4]int64{1: 600}},
+	} {
+		tr := newTroubled(2, true)
+		tr.peers = peers
+		if tr.pass(testLagMs, 2, 3) != nil {
+			t.Errorf("%s, and the leader hands over", name)
+		}
+	}
+}
+
+func TestALeaderThatWasCutOffWhileItWasIdleHandsOverAtItsFirstRecord(t *testing.T) {
+	tr := newTroubled(2, true)
+	tr.nowMs += 2 * testLagMs
+	if handOver := tr.pass(2 * testTickMs); handOver == nil || len(handOver.ISR) != 3 {
+		t.Errorf("the hand-over is %+v, and the ISR %v", handOver, tr.committed)
+	}
+}
+
+// A record with acks=1 comes at any moment. The engine tells the core of it before the next Tick.
+func TestALeaderThatIsCutOffNeverBothAcknowledgesAloneAndHandsOver(t *testing.T) {
+	for comesAtMs := int64(cutOffAfterMs - 3*testTickMs); comesAtMs <= cutOffAfterMs+3*testTickMs; comesAtMs += testTickMs {
+		tr := newTroubled(2, false)
+		handOver := tr.pass(comesAtMs)
+		v := tr.View()
+		record := Append{NextOffset: tr.logEnd, Reign: v.Reign, Acks: 1}
+		acked, _ := v.Acked(record, Reached{HighWatermark: tr.hw, Lease: brokerlease.Steady})
+		if handOver == nil {
+			handOver = tr.pass(testTickMs) // this Tick has looked just before the record came
+		}
+		tr.AckedAloneBelow(record.NextOffset)
+		if handOver == nil {
+			handOver = tr.pass(4 * testTickMs)
+		}
+		if acked == (handOver != nil) {
+			t.Errorf("at %d ms: acknowledged: %v; the hand-over: %+v", comesAtMs, acked, handOver)
 		}
 	}
 }

@@ -161,9 +161,9 @@ type Core struct {
 	ownPaces         Paces    // used without Config.Paces
 
 	// See better.go.
-	dir            types.UUID // of this replica
-	waitingSinceMs int64      // since when every Tick has found uncommitted records, or 0
-	acksOneEnd     int64
+	dir        types.UUID // of this replica
+	cutOff     bool       // as of the last Tick
+	acksOneEnd int64
 }
 
 // New returns the Core of a replica without a role. highWatermark is the checkpointed

@@ -29,15 +29,23 @@ func (c *Core) AppendRefused(nowMs int64) Effects {
 	return c.effects()
 }
 
-// wantsHandOver reports whether the leader cannot append, is slow or is cut off, and the other members of isr are enough
+// wantsHandOver reports whether the leader cannot append or is slow, and the other members of isr are enough
 // to go on without it.
 func (c *Core) wantsHandOver(nowMs int64, isr []int32) bool {
 	r := &c.refusals
-	if nowMs < r.notBeforeMs || len(isr) <= c.minISR() {
-		return false
-	}
 	cannotAppend := r.open && nowMs >= r.sinceMs+handOverAfterMs
-	return cannotAppend || c.isSlow(c.cfg.NodeID, isr) || c.isCutOff(nowMs, isr)
+	return c.mayHandOver(nowMs, isr) && (cannotAppend || c.isSlow(c.cfg.NodeID, isr))
+}
+
+func (c *Core) mayHandOver(nowMs int64, isr []int32) bool {
+	return nowMs >= c.refusals.notBeforeMs && len(isr) > c.minISR()
+}
+
+// handOver makes the pending proposal ask for another leader, and returns it.
+func (c *Core) handOver(nowMs int64) *AlterPartition {
+	c.pending.sent.HandOver = true
+	c.refusals = refusals{notBeforeMs: nowMs + c.cfg.LagTimeMaxMs, restUntilMs: nowMs + restMs}
+	return new(c.pending.sent)
 }
 
 // CannotMend notes that the leader of leaderEpoch has no room to fill its gap. It hands over if whoever may succeed it is

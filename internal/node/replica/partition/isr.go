@@ -22,6 +22,8 @@ type AlterPartition struct {
 	HandOver bool
 	// LacksCommitted goes with HandOver. The other member has committed records that the leader lacks.
 	LacksCommitted bool
+	// CutOff goes with HandOver too. The other members do not fetch, and must have said that they cannot reach the leader.
+	CutOff bool
 }
 
 // ISRMember is a replica in the proposed ISR. BrokerEpoch is the one that the replica
@@ -82,9 +84,11 @@ func (c *Core) Tick(nowMs int64) Effects {
 	}
 	c.findStalled(nowMs)
 	fx := c.advance(nowMs) // a follower that was about to join may no longer count
-	c.noteWaiting(nowMs)
 	if c.pending != nil {
 		return fx
+	}
+	if fx.Alter = c.handOverIfCutOff(nowMs); c.cutOff {
+		return fx // its followers are not the ones to remove
 	}
 	isr := slices.DeleteFunc(slices.Clone(c.committed), func(id int32) bool { return id != c.cfg.NodeID && !c.inSync(id, nowMs) })
 	isr = c.withoutStalled(nowMs, isr)
@@ -97,8 +101,7 @@ func (c *Core) Tick(nowMs int64) Effects {
 		fx.Alter = c.propose(isr) // until this is confirmed, the maximal ISR keeps the removed replicas
 	}
 	if handOver {
-		fx.Alter.HandOver, c.pending.sent.HandOver = true, true
-		c.refusals = refusals{notBeforeMs: nowMs + c.cfg.LagTimeMaxMs, restUntilMs: nowMs + restMs}
+		fx.Alter = c.handOver(nowMs)
 	}
 	return fx
 }

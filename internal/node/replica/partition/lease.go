@@ -13,7 +13,7 @@ import (
 // acksAlone reports whether the leader may acknowledge acks=1 before its followers have the record. What they
 // lack is lost if the leader is replaced, so a shaky lease is enough only while the high watermark cannot move.
 func (v *View) acksAlone(lease brokerlease.State) bool {
-	if v.retiring {
+	if v.retiring || v.leaving {
 		return false
 	}
 	return v.Solo || lease == brokerlease.Steady || lease == brokerlease.Shaky && !v.enoughISR

@@ -142,7 +142,7 @@ func (c *Core) setRemotes(nowMs int64, st State, newLeader, newEpoch bool) {
 	old := c.remotes
 	c.remotes = nil
 	if newEpoch {
-		c.waitingSinceMs = 0
+		c.cutOff = false
 	}
 	for n, id := range st.Replicas {
 		if id == c.cfg.NodeID {

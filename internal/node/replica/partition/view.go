@@ -35,6 +35,7 @@ type View struct {
 
 	retiring   bool // see Core.Retire
 	handedOver bool // another broker leads. This one may be too slow to read that in the metadata soon
+	leaving    bool // see Core.mayBeReplacedSoon
 	strict     bool // acknowledged means fsynced
 	enoughISR  bool // the committed ISR is large enough to accept acks=-1
 	enoughAcks bool // the maximal ISR is large enough to acknowledge acks=-1
@@ -45,7 +46,7 @@ func (c *Core) View() View {
 	return View{
 		Role: c.role, Leader: c.leader, LeaderEpoch: c.leaderEpoch, PartitionEpoch: c.partitionEpoch,
 		Reign: c.reign, EpochStart: c.epochStart, Solo: len(c.replicas) <= 1, InSync: c.inISR, Heir: c.heir(),
-		retiring: c.retiring || c.handedOver, handedOver: c.handedOver,
+		retiring: c.retiring || c.handedOver, handedOver: c.handedOver, leaving: c.mayBeReplacedSoon(),
 		AwaitsBucket: c.awaitsBucket, strict: c.cfg.Strict, enoughISR: !c.underMinISR(), enoughAcks: len(c.maximal) >= c.minISR(),
 	}
 }

@@ -35,6 +35,9 @@ func (d Disk) HoldBack(catchesUp bool) time.Duration {
 	return d.l.home.disk.HoldBack(&d.l.entry, catchesUp)
 }
 
+// IsOverrun reports whether the next append must wait, however long its writer has been held back already.
+func (d Disk) IsOverrun(catchesUp bool) bool { return d.l.home.disk.IsOverrun(&d.l.entry, catchesUp) }
+
 // PacesReads reports whether Prefetch has anything to do.
 func (d Disk) PacesReads() bool { return d.l.home.disk.PacesReads() }
 

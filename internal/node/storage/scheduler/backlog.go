@@ -30,6 +30,8 @@ type backlog struct {
 	mu        sync.Mutex
 	logs      []*Entry // had a tail at the last count, or have got one since
 	countedAt time.Time
+	// usualTailBytes is the size of the tail that the average byte of the backlog lies in.
+	usualTailBytes int64
 }
 
 func (b *backlog) add(e *Entry) {
@@ -41,49 +43,61 @@ func (b *backlog) add(e *Entry) {
 	b.logs = append(b.logs, e)
 }
 
-// excess returns by how much the backlog exceeds one part in so many of its limit, and then the mean size of a tail.
-func (s *Scheduler) excess(parts int64) (excessBytes, meanTailBytes int64) {
+// excess returns by how much the backlog exceeds one part in so many of its limit, and then backlog.usualTailBytes.
+func (s *Scheduler) excess(parts int64) (excessBytes, usualTailBytes int64) {
 	b := &s.backlog
 	if s.appendedBytes.Load()-b.doneBytes.Load() <= b.limitBytes.Load()/parts {
 		return 0, 0
 	}
-	logs := s.countBacklog()
+	usualTailBytes = s.countBacklog()
 	sizeBytes := s.appendedBytes.Load() - b.doneBytes.Load()
-	return max(0, sizeBytes-b.limitBytes.Load()/parts), sizeBytes / int64(max(1, logs))
+	return max(0, sizeBytes-b.limitBytes.Load()/parts), usualTailBytes
 }
 
-// countBacklog returns how many logs have a tail, and forgets the others.
-func (s *Scheduler) countBacklog() int {
+// countBacklog forgets the logs without a tail, and returns backlog.usualTailBytes.
+func (s *Scheduler) countBacklog() int64 {
 	b := &s.backlog
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if time.Since(b.countedAt) < recountAfter {
-		return len(b.logs)
+		return b.usualTailBytes
 	}
-	doneBytes := s.appendedBytes.Load()
+	appendedBytes := s.appendedBytes.Load()
+	var sizeBytes int64
+	var squares float64
 	b.logs = slices.DeleteFunc(b.logs, func(e *Entry) bool {
 		e.inBacklog.Store(false) // first, so that either this count or the append itself keeps the log
 		tailBytes := e.Log.TailBytes()
-		doneBytes -= tailBytes
+		sizeBytes += tailBytes
+		squares += float64(tailBytes) * float64(tailBytes)
 		return tailBytes == 0 || e.inBacklog.Swap(true)
 	})
-	b.doneBytes.Store(doneBytes)
+	b.doneBytes.Store(appendedBytes - sizeBytes)
+	b.usualTailBytes = int64(squares / float64(max(1, sizeBytes)))
 	b.countedAt = time.Now()
-	return len(b.logs)
+	return b.usualTailBytes
 }
 
-// HoldBack returns how long the writer of a log should wait before its next append. That is the time which the disk
-// needs for the backlog beyond its limit. It is 0 for a log that has little of the backlog. A log that catches up waits
-// from half of the limit on, so that the others need not.
-func (s *Scheduler) HoldBack(e *Entry, catchesUp bool) time.Duration {
+// overdue returns how long the disk needs for the backlog beyond its limit, or 0 for a log that has little of it. A log
+// that catches up has half of the limit, so that the others need not wait.
+func (s *Scheduler) overdue(e *Entry, catchesUp bool) time.Duration {
 	parts := int64(1)
 	if catchesUp {
 		parts = 2
 	}
-	excessBytes, meanTailBytes := s.excess(parts)
-	if excessBytes == 0 || e.Log.TailBytes() < meanTailBytes/2 {
+	excessBytes, usualTailBytes := s.excess(parts)
+	if excessBytes == 0 || e.Log.TailBytes() < usualTailBytes/4 {
 		return 0
 	}
-	share := float64(excessBytes) / float64(s.backlog.limitBytes.Load())
-	return min(time.Duration(share*float64(backlogTime)), maxHoldBack)
+	return time.Duration(float64(excessBytes) / float64(s.backlog.limitBytes.Load()) * float64(backlogTime))
+}
+
+// HoldBack returns how long the writer of a log should wait before its next append.
+func (s *Scheduler) HoldBack(e *Entry, catchesUp bool) time.Duration {
+	return min(s.overdue(e, catchesUp), maxHoldBack)
+}
+
+// IsOverrun reports whether a log must get no append now. Its writers are so many that their longest pause is too short.
+func (s *Scheduler) IsOverrun(e *Entry, catchesUp bool) bool {
+	return s.overdue(e, catchesUp) > maxHoldBack
 }

@@ -271,3 +271,21 @@ func TestPropertyTheCostOfAByteLiesBetweenThoseOfItsSteps(t *testing.T) {
 		}
 	})
 }
+
+func TestAModerateLogIsNotHeldBackBesideABusyOneAndManyTinyOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDisk(t, vfs.NewMem())
+		if err := d.Close(); err != nil {
+			t.Fatal(err)
+		}
+		for _, l := range d.newLogs(100, 0) {
+			l.append(100, MaxDelay)
+		}
+		busy, moderate := d.newLog(0), d.newLog(0)
+		moderate.append(8<<20, MaxDelay)
+		busy.append(2*firstBacklogBytes, MaxDelay)
+		if pause := d.HoldBack(&moderate.entry, false); pause > 0 || !d.IsOverrun(&busy.entry, false) {
+			t.Errorf("the moderate log is held back for %v; the busy one is overrun: %v", pause, d.IsOverrun(&busy.entry, false))
+		}
+	})
+}

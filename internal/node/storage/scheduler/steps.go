@@ -1,5 +1,8 @@
 package scheduler
 
+// maxFollowedBacklogs is when steps give up on the end of a log. Many writers can each add a request beyond the limit.
+const maxFollowedBacklogs = 16
+
 // writeInSteps brings what a log has not written to the disk, until an fsync has only a step left. Otherwise that fsync
 // would fill the disk's queue with all of it, and could take so long that the disk seems to hang.
 //
@@ -15,7 +18,7 @@ func (s *Scheduler) writeInSteps(e *Entry, isAwaited func() bool) error {
 	}
 	s.window.users.Add(1)
 	defer s.window.users.Add(-1)
-	for followedBytes := -unwrittenBytes; followedBytes < 2*s.backlog.limitBytes.Load(); {
+	for followedBytes := -unwrittenBytes; followedBytes < maxFollowedBacklogs*s.backlog.limitBytes.Load(); {
 		st := s.window.begin(writing, unwrittenBytes, isAwaited())
 		writtenBytes, err := e.Log.WriteStep(st.sizeBytes)
 		s.window.end(st, writtenBytes)

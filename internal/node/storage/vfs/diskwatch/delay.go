@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// A disk is lastingly slow if most of the last slowSamples looks have found it so. It then counts as slow for
-	// slowMemory more looks, so that it does not get its work back in a good moment.
-	slowSamples, slowMemory = 15, 30
+	// A delay is judged by the last slowSamples looks. One that someSamples of them have shown is remembered for slowMemory
+	// more looks, so that a disk does not get its work back in a good moment.
+	slowSamples, someSamples, slowMemory = 15, 4, 20
 	// slowFsync is the least delay that other brokers are told. From reportedDelay on it is logged, and by default its
 	// replicas give way.
 	slowFsync, reportedDelay = 100 * time.Millisecond, 500 * time.Millisecond
@@ -57,7 +57,8 @@ func (w *writes) takeMean() (time.Duration, bool) {
 // delays finds out how long a disk lastingly takes for an fsync, from one sample for each look.
 type delays struct {
 	samples [slowSamples]time.Duration
-	medians [slowMemory]time.Duration
+	highs   [slowMemory]time.Duration
+	median  time.Duration
 	looks   int
 }
 
@@ -66,25 +67,35 @@ func (ds *delays) add(sample time.Duration) {
 	ds.samples[ds.looks%slowSamples] = sample
 	sorted := ds.samples
 	slices.Sort(sorted[:])
-	ds.medians[ds.looks%slowMemory] = sorted[slowSamples/2]
+	ds.median = sorted[slowSamples/2]
+	ds.highs[ds.looks%slowMemory] = sorted[slowSamples-someSamples]
 }
 
 func (ds *delays) newest() time.Duration { return ds.samples[ds.looks%slowSamples] }
 
-// lasting returns 0 for a disk that is not slow.
-func (ds *delays) lasting() time.Duration {
-	if worst := slices.Max(ds.medians[:]); worst >= slowFsync {
-		return worst
-	}
-	return 0
+// Delay says how long a disk takes for an fsync.
+type Delay struct {
+	Mostly time.Duration // in most of the last seconds
+	Worst  time.Duration // in some seconds of the last half minute
 }
 
-// Delay returns how long the disk of a watched directory has lately taken for most of its fsyncs, or 0 if it is not slow.
-func (f *FS) Delay(dir string) time.Duration {
-	if d := f.named[dir]; d != nil {
-		return time.Duration(d.delay.Load())
+// lasting returns no delay for a disk that is not slow.
+func (ds *delays) lasting() Delay {
+	if worst := slices.Max(ds.highs[:]); worst >= slowFsync {
+		return Delay{Mostly: ds.median, Worst: worst}
 	}
-	return 0
+	return Delay{}
+}
+
+// Delay returns that of a watched directory.
+func (f *FS) Delay(dir string) Delay { return f.named[dir].Delay() }
+
+// Delay is zero for a disk that is not slow.
+func (d *Disk) Delay() Delay {
+	if d == nil || d.delay.Load() == nil {
+		return Delay{}
+	}
+	return *d.delay.Load()
 }
 
 // Stuck returns for how long the disk has left a call waiting, and has done nothing else.
@@ -98,10 +109,13 @@ func (d *Disk) sampleDelay() {
 	}
 	d.delays.add(sample)
 	delay := d.delays.lasting()
-	switch was := time.Duration(d.delay.Swap(int64(delay))); {
-	case delay >= reportedDelay && was < reportedDelay:
-		d.log.Warn("the disk is lastingly slow; replicas on faster disks take over where there are enough of them", "fsync", delay.Round(time.Millisecond))
-	case delay < reportedDelay && was >= reportedDelay:
+	d.delay.Store(&delay)
+	switch {
+	case !d.isReportedSlow && delay.Mostly >= reportedDelay:
+		d.isReportedSlow = true
+		d.log.Warn("the disk is lastingly slow; replicas on faster disks take over where there are enough of them", "fsync", delay.Mostly.Round(time.Millisecond))
+	case d.isReportedSlow && delay.Worst < reportedDelay:
+		d.isReportedSlow = false
 		d.log.Info("the disk is no longer slow")
 	}
 	d.needsProbe.Store(!measured && sample >= slowFsync)

@@ -68,7 +68,7 @@ func TestOnlyALastingDelayIsReportedAndItEndsWithoutWrites(t *testing.T) {
 			delay.Store(0)
 			for range 20 {
 				time.Sleep(time.Second)
-				if got := f.Delay("/a"); got > 0 {
+				if got := f.Delay("/a").Worst; got > 0 {
 					t.Fatalf("one slow fsync counts as a lasting delay of %v", got)
 				}
 			}
@@ -76,16 +76,16 @@ func TestOnlyALastingDelayIsReportedAndItEndsWithoutWrites(t *testing.T) {
 			delay.Store(int64(3 * time.Second))
 			writeAndSync(t, file)
 			time.Sleep(10 * time.Second)
-			if got := f.Delay("/a").Round(time.Millisecond); got != 3*time.Second {
+			if got := f.Delay("/a").Mostly.Round(time.Millisecond); got != 3*time.Second {
 				t.Errorf("the delay of a slow disk is %v", got)
 			}
 			delay.Store(0)
 			time.Sleep(slowMemory * checkEvery)
-			if f.Delay("/a") == 0 {
-				t.Error("the disk counts as recovered too early")
+			if got := f.Delay("/a"); got.Worst == 0 || got.Mostly >= slowFsync {
+				t.Errorf("soon after its recovery, the delay is %+v", got)
 			}
-			time.Sleep(slowSamples * checkEvery)
-			if lines := strings.Join(logged(), "\n"); f.Delay("/a") > 0 || !strings.Contains(lines, "no longer slow") {
+			time.Sleep((slowSamples + 2) * checkEvery)
+			if lines := strings.Join(logged(), "\n"); f.Delay("/a").Worst > 0 || !strings.Contains(lines, "no longer slow") {
 				t.Errorf("after its recovery, the delay is %v, and the log has: %s", f.Delay("/a"), lines)
 			}
 		})

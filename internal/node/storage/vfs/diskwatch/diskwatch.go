@@ -126,8 +126,10 @@ type Disk struct {
 	turns atomic.Uint32 // see nextLane
 
 	writes writes
-	delays delays       // only Run uses it
-	delay  atomic.Int64 // see Delay
+	delay  atomic.Pointer[Delay]
+	// Only Run uses these two.
+	delays         delays
+	isReportedSlow bool
 
 	// needsProbe is set if the disk was slow, and no fsync has shown since whether it still is.
 	needsProbe atomic.Bool
