@@ -19,7 +19,7 @@ func TestDisksAreAllRightOnlyIfAllWereSeen(t *testing.T) {
 		"a silent broker": {description{Health: &health{gaps: cover.Gaps{{What: "broker 2"}}}}, false},
 	} {
 		var out strings.Builder
-		if showHealth(&app.App{Out: &out}, &c.d); strings.Contains(out.String(), "all right") != c.allRight {
+		if showHealth(&app.App{Out: &out}, &c.d); strings.Contains(out.String(), "have space") != c.allRight {
 			t.Errorf("%s: %s", name, &out)
 		}
 	}
