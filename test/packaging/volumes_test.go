@@ -78,7 +78,7 @@ func TestDataInTheLayerIsAllowedAndNamed(t *testing.T) {
 	c := startContainer(t, img, o)
 	c.awaitOutput(`data +` + inLayer + `, in the container's own layer\n +memory +128 MiB .*\n +durability +strict, but a new container starts without`)
 	out := c.mustExec("tidemark cluster describe")
-	if !strings.Contains(out, "broker 1: "+inLayer+" is in the container's own layer") || strings.Contains(out, "all right") {
+	if !strings.Contains(out, "broker 1: "+inLayer+" is in the container's own layer") || strings.Contains(out, "have space") {
 		t.Errorf("cluster describe says:\n%s", out)
 	}
 
