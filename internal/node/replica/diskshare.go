@@ -24,6 +24,9 @@ func (op *produceOp) appendAll(in *ProduceInput) {
 // appends wait for that change.
 func (op *produceOp) appendWithinShare(in *ProduceInput, i int, requestBytes int64) {
 	part := &in.Partitions[i]
+	if p := op.awaitRoom(in, part); p != nil {
+		defer p.admitsWaiter.Store(false)
+	}
 	if share := op.m.diskShareOf(part); share != nil {
 		if err := share.Hold(requestBytes); err != nil {
 			part.Err = kerrors.New(kerrors.KafkaStorageError, "%v", err)
@@ -52,14 +55,33 @@ func (m *Manager) diskShareOf(part *ProducePartition) log.DiskShare {
 // lookForRoom is how often an append looks whether its disk is still overrun.
 const lookForRoom = 50 * time.Millisecond
 
-// awaitRoom keeps the request, and so its connection, waiting while the disk is overrun. It takes no lock. It ends when the
-// append would be refused anyway, or when the client is about to give up.
-func (op *produceOp) awaitRoom(p *Partition, in *ProduceInput) {
+// awaitRoom keeps the request, and so its connection, waiting while the disk is overrun. It holds neither a lock nor the
+// share of the disk. It ends when the append would be refused anyway, or when the client is about to give up.
+//
+// Those who have waited append one at a time, or they would all find the same room. So the caller must clear admitsWaiter of
+// the result, unless that is nil.
+func (op *produceOp) awaitRoom(in *ProduceInput, part *ProducePartition) *Partition {
+	p, code := op.m.lookup(part.TP, kerrors.UnknownTopicID)
+	if code != kerrors.None || part.Err != nil {
+		return nil
+	}
 	limit := max(time.Duration(in.TimeoutMs)*time.Millisecond, minDurableWait)
-	for ; op.waitedForRoom < limit && !op.m.refusing.Load(); op.waitedForRoom += lookForRoom {
-		if v := p.view.Load(); v.log == nil || !v.log.Disk().IsOverrun(false) || v.leading(-1) != kerrors.None {
-			return
+	for hasWaited := false; op.waitedForRoom < limit && !op.m.refusing.Load(); hasWaited = true {
+		v := p.view.Load()
+		switch {
+		case v.log == nil:
+			return nil
+		case v.log.Disk().IsOverrun(false):
+			if v.leading(-1) != kerrors.None {
+				return nil
+			}
+		case !hasWaited:
+			return nil
+		case p.admitsWaiter.CompareAndSwap(false, true):
+			return p
 		}
 		time.Sleep(lookForRoom)
+		op.waitedForRoom += lookForRoom
 	}
+	return nil
 }

@@ -75,6 +75,7 @@ type Partition struct {
 	queued                       atomic.Bool // true while in the waker's queue
 	ticking, unreported, unsaved atomic.Bool // true while on the worklist of that name
 	awaitingLease, unstable      atomic.Bool // the same
+	admitsWaiter                 atomic.Bool // see awaitRoom
 	awaitingLoad                 atomic.Bool // true while wakeReadersSoon has a timer
 
 	acksOneEnd atomic.Int64 // the offset after the newest append with acks=1 (see retire)

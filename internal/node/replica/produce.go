@@ -92,7 +92,6 @@ func (op *produceOp) append(in *ProduceInput, i int) {
 		Records: part.Records, LeaderEpoch: -1, Origin: record.OriginClient, ProduceVersion: in.Version, Guard: part.Guard,
 		Schemas: in.Schemas,
 	}
-	op.awaitRoom(p, in)
 	info, v, err := p.appendAsLeader(in.Acks, input)
 	if err != nil && record.NamesUnknownSchema(err) {
 		if err = op.awaitSchemas(in.Schemas); err == nil {

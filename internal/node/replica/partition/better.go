@@ -3,8 +3,9 @@ package partition
 import "slices"
 
 // A replica gives way only to replicas that are doing better, and only if those are enough to acknowledge records without
-// it. So if all are in the same trouble, nobody moves. It comes back when that no longer holds. There are three troubles:
+// it. So if all are in the same trouble, nobody moves. It comes back when that no longer holds. There are four troubles:
 //
+//   - A follower lags, but makes progress. Those that have lately been caught up are doing better.
 //   - A follower has stalled (see findStalled). Those that keep up are doing better.
 //   - A disk is lastingly slow, and the partition waits for fsyncs. Much faster disks are doing better.
 //   - No follower reaches the leader. They are doing better if the leader reaches them.
@@ -37,6 +38,19 @@ type Delay struct {
 type Link struct {
 	FetchedMs   int64 // until when its last fetch from this one, of any partition, may have waited here
 	Unreachable bool  // this one cannot connect to the other
+}
+
+// withoutLagging returns the ISR without the followers that have been behind for the lag limit. If the others are not enough,
+// those stay that still make progress. On an overloaded cluster they all lag, and without them nothing would be committed.
+func (c *Core) withoutLagging(nowMs int64) []int32 {
+	lags := func(id int32) bool { return id != c.cfg.NodeID && !c.inSync(id, nowMs) }
+	if isr := slices.DeleteFunc(slices.Clone(c.committed), lags); len(isr) >= c.minISR() {
+		return isr
+	}
+	return slices.DeleteFunc(slices.Clone(c.committed), func(id int32) bool {
+		r := c.remote(id)
+		return lags(id) && (r == nil || nowMs-r.lastProgressMs > c.cfg.LagTimeMaxMs)
+	})
 }
 
 // withoutStalled returns isr without its stalled followers, if enough others keep up.

@@ -225,3 +225,25 @@ func TestALeaderThatIsCutOffNeverBothAcknowledgesAloneAndHandsOver(t *testing.T)
 		}
 	}
 }
+
+func TestFollowersThatAllLagStayInSyncWhileTheyMakeProgress(t *testing.T) {
+	tr := newTroubled(2, false)
+	lag := func(ids ...int32) {
+		for range 2 * testLagMs / testTickMs {
+			tr.LocalAppended(tr.nowMs, tr.logEnd+10)
+			for _, id := range ids {
+				offset := tr.remote(id).logEnd + 1
+				tr.peers.links[id].FetchedMs = tr.nowMs
+				fx, _ := tr.ReplicaFetched(tr.nowMs, ReplicaFetch{ReplicaID: id, FetchOffset: offset, Durable: offset, LeaderEnd: tr.logEnd})
+				tr.settle(tr.Core, fx)
+			}
+			tr.pass(testTickMs)
+		}
+	}
+	if lag(2, 3); tr.removals > 0 {
+		t.Fatalf("%d removals while both lag alike", tr.removals)
+	}
+	if lag(2); !slices.Equal(tr.committed, []int32{1, 2}) || tr.removals != 1 {
+		t.Errorf("when one stands still, the ISR is %v after %d removals", tr.committed, tr.removals)
+	}
+}

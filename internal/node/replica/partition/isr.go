@@ -90,7 +90,7 @@ func (c *Core) Tick(nowMs int64) Effects {
 	if fx.Alter = c.handOverIfCutOff(nowMs); c.cutOff {
 		return fx // its followers are not the ones to remove
 	}
-	isr := slices.DeleteFunc(slices.Clone(c.committed), func(id int32) bool { return id != c.cfg.NodeID && !c.inSync(id, nowMs) })
+	isr := c.withoutLagging(nowMs)
 	isr = c.withoutStalled(nowMs, isr)
 	isr = c.withoutSlow(isr)
 	// The controller keeps others eligible while it doubts that this leader lives. Any proposal

@@ -22,6 +22,7 @@ type remote struct {
 	lastFetchLeaderEnd int64 // the leader's log end at its last fetch
 	lastFetchMs        int64
 	lastCaughtUpMs     int64
+	lastProgressMs     int64 // when its position last rose
 	brokerEpoch        int64
 
 	// At offset syncing, the follower has all that the leader had at syncingMs. In strict
@@ -139,6 +140,9 @@ func (r *remote) fetched(nowMs int64, f ReplicaFetch, strict bool) {
 	position := r.position(strict)
 	if position != before {
 		r.moved()
+	}
+	if position > before && before != UnknownOffset {
+		r.lastProgressMs = nowMs
 	}
 	if position >= r.syncing {
 		r.lastCaughtUpMs = max(r.lastCaughtUpMs, r.syncingMs)
