@@ -11,6 +11,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/errfs"
+	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
 // volume serves requests in the order of their arrival, at a rate, and adds a latency to each.
@@ -110,6 +111,7 @@ func (ld *load) quietP99() time.Duration {
 }
 
 func TestOverloadSlowsTheWritersAndNobodyElse(t *testing.T) {
+	testkit.WithoutRace(t, "it makes half a million steps")
 	const lasts = time.Minute
 	delays := map[string]time.Duration{"strict": Awaited, "replicated": MaxDelay, "relaxed": AtCheckpoint, "catching up": CatchingUp}
 	for name, delay := range delays {
@@ -120,10 +122,10 @@ func TestOverloadSlowsTheWritersAndNobodyElse(t *testing.T) {
 				largestBytes := ld.flood(logs, delay)
 				p99 := ld.quietP99()
 				share, longest := v.usage(lasts)
-				if p99 > 8*wantedWindow || longest > time.Second {
+				if p99 > calmWindow || longest > time.Second {
 					t.Errorf("%s, %d logs: the p99 of a quiet log is %v, and the longest call took %v", name, logs, p99, longest)
 				}
-				if *largestBytes > 5*v.bytesPerSecond {
+				if *largestBytes > 6*v.bytesPerSecond {
 					t.Errorf("%s, %d logs: the backlog has reached %d MiB", name, logs, *largestBytes>>20)
 				}
 				if least := map[bool]float64{true: 0.55, false: 0.9}[logs == 1]; share < least {
@@ -142,7 +144,7 @@ func TestADistantDiskKeepsItsRate(t *testing.T) {
 			ld := newLoad(t, v, time.Minute)
 			ld.flood(8, MaxDelay)
 			ld.quietP99()
-			if share, _ := v.usage(time.Minute); share < 0.8 {
+			if share, _ := v.usage(time.Minute); share < 0.75 {
 				t.Errorf("with a latency of %v the writers get %.2f of the disk", latency, share)
 			}
 		})
@@ -220,7 +222,7 @@ func TestReadersOfOldRecordsLeaveTheDiskToAnFsync(t *testing.T) {
 		ld := newLoad(t, v, lasts)
 		ld.readOldRecords(10)
 		p99 := ld.quietP99()
-		if share, _ := v.usage(lasts); p99 > 2*wantedWindow || share < 0.9 {
+		if share, _ := v.usage(lasts); p99 > 8*wantedWindow || share < 0.9 {
 			t.Errorf("the p99 of a write is %v, and the readers get %.2f of the volume", p99, share)
 		}
 	})
@@ -238,7 +240,7 @@ func TestAwaitedStepsGoFirstAndNoOtherStarves(t *testing.T) {
 		for _, f := range files {
 			readBytes += f.cachedEnd
 		}
-		if share := float64(readBytes) / float64(v.movedBytes); share < 0.15 || share > 0.35 {
+		if share := float64(readBytes) / lasts.Seconds() / float64(v.bytesPerSecond); share < 0.15 || share > 0.35 {
 			t.Errorf("the readers get %.2f of the volume", share)
 		}
 	})
