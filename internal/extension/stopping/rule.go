@@ -54,6 +54,20 @@ func (n *Node) Lacks() string {
 	return ""
 }
 
+// StandIn returns the broker that clients are to find while no broker is in sync: the lowest that can answer them. It is
+// only one, so that whoever counts the ready nodes still sees that none may stop.
+func StandIn(brokers []Node) (id int32, ok bool) {
+	for _, b := range brokers {
+		if b.Lacks() == "" {
+			return 0, false
+		}
+		if !b.Fenced && !b.Silent && (!ok || b.ID < id) {
+			id, ok = b.ID, true
+		}
+	}
+	return id, ok
+}
+
 // Partitions counts partitions, and names the first.
 type Partitions struct {
 	Count int      `json:"count"`

@@ -7,7 +7,9 @@ import (
 	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/extension/stopping"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum"
+	"github.com/tidemark-io/tidemark/internal/node/telemetry"
 )
 
 // inSync is the probe of /readyz?in-sync: whether the cluster has this node back, so that the next one may
@@ -39,12 +41,25 @@ func (s *Server) inSync(context.Context) error {
 	if !ok || b.IncarnationID != s.incarnation {
 		return errors.New("the broker is not registered")
 	}
-	node := stopping.Node{Fenced: b.Fenced, Silent: b.InControlledShutdown, Behind: stopping.Behind(im.Replication(nil))[b.ID]}
-	if lacks := node.Lacks(); lacks != "" {
+	brokers := brokersIn(im)
+	self := brokers[slices.IndexFunc(brokers, func(n stopping.Node) bool { return n.ID == b.ID })]
+	if id, ok := stopping.StandIn(brokers); ok && id == self.ID {
+		return fmt.Errorf("the broker %s, and %w", self.Lacks(), telemetry.ErrStandsIn)
+	}
+	if lacks := self.Lacks(); lacks != "" {
 		return errors.New("the broker " + lacks)
 	}
 	if s.broker.replicas.Mending() {
 		return errors.New("the broker is copying missing records from other replicas")
 	}
 	return nil
+}
+
+// brokersIn returns what the metadata says of each broker.
+func brokersIn(im *image.Image) (brokers []stopping.Node) {
+	behind := stopping.Behind(im.Replication(nil))
+	for b := range im.Cluster.All() {
+		brokers = append(brokers, stopping.Node{ID: b.ID, Broker: true, Fenced: b.Fenced, Silent: b.InControlledShutdown, Behind: behind[b.ID]})
+	}
+	return brokers
 }

@@ -41,7 +41,7 @@ type AdminOptions struct {
 	// Ready is the readiness probe; nil means always ready. It may take 5 s, and its
 	// result is reused for half a second.
 	Ready func(ctx context.Context) error
-	// InSync takes the place of Ready for "/readyz?in-sync".
+	// InSync takes the place of Ready for "/readyz?in-sync". With "&keep-one", ErrStandsIn passes too.
 	InSync func(ctx context.Context) error
 	// Pages serves all other paths, if it is not nil. With Admit, it must have a login of its own.
 	Pages http.Handler
@@ -56,6 +56,9 @@ type AdminOptions struct {
 	RemotePprof bool
 	Logger      *slog.Logger // nil: slog.Default()
 }
+
+// ErrStandsIn is part of the error of the one node that stands in for a cluster in which no broker is in sync.
+var ErrStandsIn = errors.New("no other broker is in sync either")
 
 // Need is what a route of a secured node demands. The zero value is the strictest.
 type Need int
@@ -227,7 +230,7 @@ func readiness(w http.ResponseWriter, r *http.Request, p *prober, o AdminOptions
 	}
 	verbose := asked || o.Admit == nil && !o.mayBeWebsite(r)
 	switch err := p.ready(); {
-	case err == nil:
+	case err == nil, errors.Is(err, ErrStandsIn) && r.URL.Query().Has("keep-one"):
 		fmt.Fprintln(w, "ready")
 	case verbose:
 		http.Error(w, "not ready: "+err.Error(), http.StatusServiceUnavailable)

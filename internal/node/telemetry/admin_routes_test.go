@@ -67,6 +67,25 @@ func TestAMisspelledProbeStillChecksThatTheNodeIsInSync(t *testing.T) {
 	}
 }
 
+func TestANodeThatStandsInIsReadyOnlyForWhoAsksToKeepOne(t *testing.T) {
+	for _, c := range []struct {
+		lacks error
+		query string
+		want  int
+	}{
+		{ErrStandsIn, "in-sync&keep-one", http.StatusOK},
+		{ErrStandsIn, "in-sync", http.StatusServiceUnavailable},
+		{errors.New("it is behind"), "in-sync&keep-one", http.StatusServiceUnavailable},
+	} {
+		w := httptest.NewRecorder()
+		mux := adminMux(AdminOptions{Registry: New("test"), InSync: func(context.Context) error { return c.lacks }})
+		mux.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost/readyz?"+c.query, nil))
+		if w.Code != c.want {
+			t.Errorf("/readyz?%s while %v: status %d, want %d", c.query, c.lacks, w.Code, c.want)
+		}
+	}
+}
+
 func TestProfilesAreNotServedThroughAProxy(t *testing.T) {
 	mux := adminMux(AdminOptions{Registry: New("test")})
 	for header, want := range map[string]int{

@@ -28,9 +28,6 @@ metadata:
   {{- end }}
 spec:
   type: {{ (.Values.service).type | default "ClusterIP" }}
-  # A pod that is out of sync is not ready, and can still answer. Kafka's clients try again if they get one that cannot.
-  # Those of a schema registry often do not.
-  publishNotReadyAddresses: {{ empty (include "tidemark.registryPort" .) }}
   selector: {{- include "tidemark.selector" . | nindent 4 }}
   ports:
     - {name: clients, port: 9092}
