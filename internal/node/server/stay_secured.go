@@ -22,7 +22,7 @@ func (s *base) isSecured() bool {
 		listeners = s.cfg.ControllerListeners
 	}
 	hasLogin := slices.ContainsFunc(listeners, func(e types.Endpoint) bool { return s.cfg.DemandsLogin(e.Listener) })
-	hasACLs := s.authorizer.Enforces() && !s.authorizer.IsSuperUser(principal.Anonymous)
+	hasACLs := !s.authorizer.IsSuperUser(principal.Anonymous) && !s.cfg.Authorizer.AllowIfNoACL
 	return hasLogin || hasACLs
 }
 

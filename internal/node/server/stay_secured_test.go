@@ -39,7 +39,7 @@ func TestASecuredNodeStartsOpenOnlyIfThatIsAskedForByName(t *testing.T) {
 	for name, secured := range map[string][]string{"a login": withSCRAM, "ACLs": {withACLs}} {
 		root := t.TempDir()
 		runAndStop(t, root, secured...)
-		for _, open := range [][]string{nil, {withACLs, "super.users=User:ANONYMOUS"}} {
+		for _, open := range [][]string{nil, {withACLs, "super.users=User:ANONYMOUS"}, {withACLs, "allow.everyone.if.no.acl.found=true"}} {
 			_, checkErr := checkUnchanged(t, root, settingsIn(t, root, open...))
 			ctx, stop := context.WithCancel(t.Context())
 			startErr := Run(ctx, settingsIn(t, root, open...), Options{Started: stop})
