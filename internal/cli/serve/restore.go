@@ -40,7 +40,8 @@ The new cluster begins with restore.hold=true, and deletes nothing until you uns
 is restored, but damage in the bucket has cost records. See docs/operations/backup.md.
 
 --unattended is for a container that runs the command on all nodes at once, and before every start. It needs the new
-cluster's id. The other nodes wait for the plan, and a node that is restored already is left as it is.`
+cluster's id, and must be followed by "tidemark cluster join --replace". The other nodes wait for the plan. Each node is
+restored only once, also if it loses its disk afterwards. Open settings for a secured cluster need security.allow.open.`
 
 // RestoreCommand returns the restore command of "tidemark backup".
 func RestoreCommand(a *app.App, node Restorer) *cobra.Command {
@@ -124,7 +125,7 @@ func (r *restoreRun) run(ctx context.Context, node Restorer) error {
 	r.progress.end()
 	switch {
 	case errors.Is(err, config.ErrRestoredAlready):
-		r.a.Note("node %d is restored for cluster %s already; nothing was changed", r.cfg.NodeID, r.args.Format.ClusterID)
+		r.a.Note("node %d was restored for cluster %s already, or has no logs to restore; nothing was changed", r.cfg.NodeID, r.args.Format.ClusterID)
 		return nil
 	case r.declined != nil && r.a.JSON():
 		return errors.Join(r.a.Emit(restored{Restoration: plan}), r.declined)

@@ -26,7 +26,7 @@ type Restore struct {
 	// that of Source, the first controller makes a new one.
 	Format Format
 	// Unattended is for a restore that runs before every start. It waits for the plan of the first controller, and ends with
-	// ErrRestoredAlready on a node that it has restored.
+	// ErrRestoredAlready on a node that has nothing to get from the point.
 	Unattended bool
 	// Confirm is shown the plan on the first controller, before anything changes. The restore ends with its error.
 	Confirm func(Restoration) error
@@ -94,6 +94,8 @@ type Restoration struct {
 	// NodeID is the node on which the command runs. Founds is set if that is the first controller.
 	NodeID int32 `json:"node_id"`
 	Founds bool  `json:"founds"`
+	// OpensData is set on the first controller if the source had users or ACLs, and its own settings are open.
+	OpensData bool `json:"opens_data,omitempty"`
 	// FreeBytes is the room in its data directories before the restore, or nil if that is unknown.
 	FreeBytes *int64 `json:"free_bytes"`
 	// Replicas counts the logs that this node has got. Done means that it may start.

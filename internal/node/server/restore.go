@@ -71,7 +71,7 @@ type restorer struct {
 }
 
 func (r *restorer) run(ctx context.Context) error {
-	if err := runRestoreSteps(ctx, r.checkEmpty, r.chooseID, r.openBuckets); err != nil {
+	if err := runRestoreSteps(ctx, r.skipIfRestored, r.checkEmpty, r.chooseID, r.openBuckets, r.leaveToJoin); err != nil {
 		return err
 	}
 	patient := objstore.Patiently(ctx, r.args.Setback)
@@ -104,9 +104,6 @@ func (r *restorer) checkEmpty(context.Context) error {
 	}
 	r.repeats = slices.Contains(found.metadata.names, restoringFile)
 	r.continues = r.repeats && slices.Contains(found.metadata.names, continuableFile)
-	if r.args.Unattended && !r.repeats && logdir.WasRestoredAs(r.fs, r.cfg.MetadataDir, r.args.Format.ClusterID) {
-		return config.ErrRestoredAlready
-	}
 	isLeftOver := func(d dirContents) bool { return r.repeats && d.formatted }
 	if used, ok := found.find(func(d dirContents) bool { return (d.used || d.metadataLog) && !isLeftOver(d) }); ok {
 		return fmt.Errorf("%w: %s is not empty. A restore makes a new cluster, and overwrites nothing: "+
@@ -229,6 +226,9 @@ func (r *restorer) makePlan(ctx context.Context) error {
 		return fmt.Errorf("%w: the point is from a newer release: %w", config.ErrRefused, err)
 	}
 	r.takePlan()
+	if err := r.checkStaysClosed(); err != nil {
+		return err
+	}
 	return r.args.Confirm(r.plan.Restoration)
 }
 
@@ -237,10 +237,17 @@ func (r *restorer) takePlan() {
 	r.hasPlan = true
 	r.continues = r.continues && r.isStored
 	r.plan.NodeID, r.plan.Founds = r.cfg.NodeID, r.founds
+	r.plan.OpensData = r.founds && r.opensData()
 	r.plan.FreeBytes = nil
 	if !r.repeats {
 		r.plan.FreeBytes = r.freeBytes()
 	}
+}
+
+// opensData reports whether the point is from a cluster with users or ACLs, and these settings would serve it to everybody.
+func (r *restorer) opensData() bool {
+	im := r.plan.Image
+	return im.Scram.Len()+im.ACLs.Len() > 0 && !r.isSecured() && !r.cfg.AllowOpen
 }
 
 func (r *restorer) storePlan(ctx context.Context) error {

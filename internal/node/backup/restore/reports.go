@@ -27,7 +27,7 @@ type report struct {
 }
 
 func (p *Plan) reportKey(broker int32) string {
-	return fmt.Sprint(tier.RestoreFolder(p.ClusterID), reportPrefix, broker)
+	return fmt.Sprint(tier.RestoreFolder(p.target.ClusterID), reportPrefix, broker)
 }
 
 // readReports takes a missing report for an empty one.
@@ -43,6 +43,16 @@ func (p *Plan) readReports(ctx context.Context) error {
 		}
 		return err
 	})
+}
+
+// HasFinished reports whether a broker has once got all its logs. It needs no plan.
+func (p *Plan) HasFinished(ctx context.Context, broker int32) (bool, error) {
+	var own report
+	err := readJSON(ctx, p.target, p.reportKey(broker), &own)
+	if errors.Is(err, objstore.ErrNotFound) {
+		return false, nil
+	}
+	return err == nil && own.Finished, err
 }
 
 func (p *Plan) writeReport(ctx context.Context, isFinished bool) error {
