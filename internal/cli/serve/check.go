@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/node/config"
@@ -54,6 +56,22 @@ var stateWords = map[string]string{
 	"new":          "not formatted: the server starts without data there",
 	"needs_format": `not formatted: a new node needs "tidemark cluster join", a new disk "tidemark cluster format"`,
 	"unreadable":   "cannot be read by this user",
+}
+
+// checkStart is "server --check".
+func checkStart(cmd *cobra.Command, a *app.App, node Node, src config.ServerSources) error {
+	cfg, err := load(cmd, src)
+	if err == nil {
+		if err = report(cmd.Context(), a, node, src, &cfg); err == nil {
+			return nil
+		}
+		noteWarnings(a.Err, cfg.Warnings)
+	}
+	if input, isLate := lateInput(os.Getenv(envMayLack), err, os.LookupEnv); isLate {
+		a.Note("the settings cannot be checked before %s is there; without it: %v", input, err)
+		return nil
+	}
+	return err
 }
 
 // report prints what a server would do with a configuration, or returns the error with which it would not start.

@@ -55,7 +55,9 @@ func Command(a *app.App, node Node) *cobra.Command {
 			"--check is a dry run of the start. It reads the settings, certificates, keytabs and data directories, tries\n" +
 			"the ports, and recovers the logs in memory. If the start would be refused, it prints the same error, with\n" +
 			"exit code 1. It changes no file, and connects to no other node, bucket or OAuth provider. While the node\n" +
-			"runs, it leaves out the logs and the ports in use. Run it with the user and the environment of the server.\n\n" +
+			"runs, it leaves out the logs and the ports in use. Run it with the user and the environment of the server.\n" +
+			"The variable " + envMayLack + " may list variables and absolute paths that come only later, separated by\n" +
+			"colons. A refusal that may be due to one of them is then a note, with exit code 0.\n\n" +
 			"--healthcheck asks /readyz of the server that runs with these settings, and exits with 1 unless it is ready. In a\n" +
 			"container it takes the flags of the container's command. It passes with a note if that command is no server, or\n" +
 			"if the admin listener is off.",
@@ -72,14 +74,11 @@ func Command(a *app.App, node Node) *cobra.Command {
 				<-cmd.Context().Done()
 				return nil
 			}
+			if check {
+				return checkStart(cmd, a, node, src)
+			}
 			cfg, err := load(cmd, src)
 			if err != nil {
-				return err
-			}
-			if check {
-				if err = report(cmd.Context(), a, node, src, &cfg); err != nil {
-					noteWarnings(a.Err, cfg.Warnings)
-				}
 				return err
 			}
 			cfg.KafkaReadyLines = kafkaReadyLines
