@@ -90,8 +90,12 @@ func TestSeriesSurviveANewCoordinatorAndRestarts(t *testing.T) {
 	awaitSeries(t, admin, ofGroup, "in 15, read 15, committed 9, lag 6, gaps 0")
 
 	coordinator := kadm.NewClient(admin).FindGroupCoordinators(t.Context(), "billing")["billing"].NodeID
+	before := ofGroup
+	before.ToMs = time.Now().UnixMilli()
 	c.Stop(coordinator)
 	sampled("in 0, read 0, committed 0, lag 6, gaps 1")
+	work(3, true) // nobody knows the member's position until it has fetched from the new leaders
+	after := sampled("in 0, read 0, committed 0, lag 0, gaps 1")
 	work(3, true)
 	sampled("in 0, read 0, committed 0, lag 0, gaps 1")
 	c.Restart(coordinator)
@@ -99,8 +103,9 @@ func TestSeriesSurviveANewCoordinatorAndRestarts(t *testing.T) {
 		c.Stop(node)
 		c.Restart(node)
 	}
-	awaitSeries(t, admin, ofGroup, "in 18, read 18, committed 18, lag 0, gaps 0")
-	awaitSeries(t, admin, series.Question{}, "in 21, read 0, committed 0, lag -1, gaps 0")
+	awaitSeries(t, admin, before, "in 15, read 15, committed 9, lag 6, gaps 0")
+	awaitSeries(t, admin, after, "in 3, read 3, committed 3, lag 0, gaps 0")
+	awaitSeries(t, admin, series.Question{}, "in 24, read 0, committed 0, lag -1, gaps 0")
 }
 
 func TestSeriesTakeDescribeOnTheirTopicAndGroup(t *testing.T) {
