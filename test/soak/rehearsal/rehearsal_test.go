@@ -36,7 +36,7 @@ func TestAShopMovesFromKafkaUnderLoadAndGoesBackAfterItsTombstonesHaveExpired(t 
 	r.setUpMirrors()
 	r.openShop()
 	r.moveHere()
-	r.count("the move of two units and four users", 10)
+	r.count("the move of two units and four users, without the remedies of its stops,", 10)
 	r.expireTombstones()
 	r.goBack()
 	r.count("the way back, without the remedies of its stops,", 3)
@@ -147,14 +147,20 @@ func (r *rehearsal) moveHere() {
 		switched = "this cluster takes writes"
 		silent   = "nothing was written late"
 	)
+	// The new cluster has an authority of its own, so each cut-over stops once.
+	verifyCopy := func() {
+		first := r.next("change run")
+		r.expect(exitStopped, first, "CONNECT: ")
+		r.expect(0, first+` --resume "the client files have the new authority"`, waiting)
+	}
 	r.expect(0, r.next("change plan cutover users"), `users \(profiles\)`)
-	r.expect(0, r.next("change run"), waiting)
+	verifyCopy()
 	r.stopProfiles()
 	r.stopProfiles = r.startProfiles(r.fresh)
 	r.expect(0, r.next("change run"), switched, silent)
 
 	r.expect(0, r.next("change plan cutover orders"), "counts moves too", "changelog moves too", "repartition moves too")
-	r.expect(0, r.next("change run"), waiting)
+	verifyCopy()
 	r.stopConsumers()
 	r.stopOrders()
 	r.stopOrders = r.startPython(r.fresh, shopUser, "produce")
