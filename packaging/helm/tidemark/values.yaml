@@ -34,7 +34,7 @@ controllers:
 # reaches port 9644 of a pod can use it too.
 settings: {}
 
-# A job runs "tidemark apply" with these after each installation, upgrade and rollback. See docs/operations/apply.md.
+# A job runs "tidemark apply" with these after each installation and upgrade. See docs/operations/apply.md.
 apply:
   # Such as {orders: {partitions: 6, config: {retention.ms: 30d}}}.
   topics: {}
@@ -43,11 +43,13 @@ apply:
   # Such as [allow billing --consume orders --group billing].
   acls: []
   quotas: []
-  # Removes the users, ACLs, quotas and topic settings that are not listed. No topic is ever deleted.
+  # Removes the users, ACLs, quotas and topic settings that are not listed. No topic is ever deleted. A part that is
+  # empty is left alone, so remove the last user, ACL or quota by hand.
   prune: false
 
-# Jobs that refuse wrong settings before an upgrade, and the removal of a node with data before an upgrade or a rollback.
-# They get env and volumes, but no podAnnotations. Turn them off if the settings need files that they cannot have.
+# Jobs that refuse wrong settings before an installation or an upgrade, and the removal of a node with data before an
+# upgrade or a rollback. They get env, and the volumes of secrets and ConfigMaps as those are before the change. They get
+# no podAnnotations. Turn them off if the settings need other files.
 hooks: true
 
 # Fills empty volumes from the restore points of the cluster with the id "from". Take it out afterwards.

@@ -166,7 +166,6 @@ func TestWhatPlatformsExpect(t *testing.T) {
 		"podSecurityContext: {runAsNonRoot: true}":                     `securityContext: {"runAsNonRoot":true}`,
 		"securityContext: {runAsNonRoot: true}":                        `securityContext: {"runAsNonRoot":true}`,
 		"service: {type: LoadBalancer}":                                "type: LoadBalancer",
-		"schemaRegistryListener: ':8081'":                              "publishNotReadyAddresses: false",
 		"networkPolicy: {enabled: true, clients: [{podSelector: {}}]}": "- ports: [{port: 9092}]\n      from: [{\"podSelector\":{}}]",
 
 		"prometheus: {monitor: true, endpoint: {interval: 5s}}\nsettings: {admin.ssl.listener: CLIENTS}": `"scheme":"https"`,
@@ -182,7 +181,7 @@ func TestWhatPlatformsExpect(t *testing.T) {
 			t.Errorf("%s: want %q", values, want)
 		}
 	}
-	for values, unwanted := range map[string]string{"hooks: false": "kind: Job", "podSecurityContext: {runAsNonRoot: true}": "65532", issuer: "--check"} {
+	for values, unwanted := range map[string]string{"hooks: false": "kind: Job", "podSecurityContext: {runAsNonRoot: true}": "65532", "imagePullSecrets: [{name: ours}]": "pre-install"} {
 		if strings.Contains(render(t, values), unwanted) {
 			t.Errorf("%s: has %q", values, unwanted)
 		}
@@ -206,5 +205,14 @@ func TestTheChartHasTheShippedAlerts(t *testing.T) {
 	must(t, err)
 	if copied, _ := os.ReadFile(filepath.Join(chart, "files", "alerts.yml")); string(copied) != string(shipped) {
 		t.Error("they differ: cp monitoring/alerts.yml packaging/helm/tidemark/files")
+	}
+}
+
+// Kubernetes takes 256 KiB of annotations, and "kubectl apply" puts the whole StatefulSet into one.
+func TestLargeSettingsFitIntoTheAnnotations(t *testing.T) {
+	for document := range strings.SplitSeq(render(t, "settings: {some.list: "+strings.Repeat("x", 30_000)+"}"), "\n---\n") {
+		if len(document) > 200_000 {
+			t.Errorf("a document has %d bytes: %.200s", len(document), document)
+		}
 	}
 }

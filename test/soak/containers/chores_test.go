@@ -58,26 +58,33 @@ func (r *release) evict() {
 	r.awaitReady(3)
 }
 
-// fallBehind keeps a follower from fetching. It must not count for the budget, and clients must still find it.
+// whileNotFetching runs do while these nodes cannot reach the other nodes' port for replication.
+func (r *release) whileNotFetching(ids []int, do func()) {
+	r.t.Helper()
+	rule := func(verb, ip string) {
+		_, err := run(onMachine("ip", "rule", verb, "from", ip, "ipproto", "tcp", "dport", "9094", "blackhole"))
+		must(r.t, err)
+	}
+	for _, id := range ids {
+		ip := r.get("pod/"+pod(id), "{.status.podIP}")
+		rule("add", ip)
+		defer rule("del", ip)
+	}
+	do()
+}
+
+// fallBehind keeps a follower from fetching. It must not count for the budget.
 func (r *release) fallBehind() {
 	r.t.Log("a replica out of sync")
 	topics, err := kadm.NewClient(r.load.connect()).ListTopics(r.t.Context(), "load")
 	must(r.t, err)
 	partition := topics["load"].Partitions[0]
 	late := int(slices.DeleteFunc(slices.Clone(partition.Replicas[1:]), func(id int32) bool { return id == partition.Leader })[0])
-	ip := r.get("pod/"+pod(late), "{.status.podIP}")
-	rule := func(verb string) {
-		_, err := run(onMachine("ip", "rule", verb, "from", ip, "ipproto", "tcp", "dport", "9094", "blackhole"))
-		must(r.t, err)
-	}
-	rule("add")
-	r.awaitField("pod/"+pod(late), readiness, "False")
-	r.awaitField("pdb/tidemark", "{.status.disruptionsAllowed}", "0")
-	r.wantRefusal(r.tryEviction(int(partition.Leader)), "disruption budget")
-	endpoint := fmt.Sprintf(`jsonpath={.items[0].endpoints[?(@.targetRef.name==%q)].conditions}`, pod(late))
-	r.kubectlUntil(func(out string) bool { return strings.Contains(out, `"ready":true,"serving":false`) },
-		"get", "endpointslices", "-l", "kubernetes.io/service-name=tidemark", "--output", endpoint)
-	rule("del")
+	r.whileNotFetching([]int{late}, func() {
+		r.awaitField("pod/"+pod(late), readiness, "False")
+		r.awaitField("pdb/tidemark", "{.status.disruptionsAllowed}", "0")
+		r.wantRefusal(r.tryEviction(int(partition.Leader)), "disruption budget")
+	})
 	r.awaitReady(3)
 }
 

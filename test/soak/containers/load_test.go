@@ -84,3 +84,11 @@ func (l *load) readAll() {
 	})
 	l.t.Logf("checked: %s, %d records", l.t.Name(), next)
 }
+
+// someRecord polls once, and fails if that brings no record.
+func someRecord(ctx context.Context, consumer *kgo.Client) error {
+	if fetches := consumer.PollFetches(ctx); fetches.NumRecords() == 0 {
+		return fmt.Errorf("there is none: %w", fetches.Err())
+	}
+	return nil
+}

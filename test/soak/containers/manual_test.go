@@ -60,12 +60,7 @@ func (r *release) installSecured() {
 
 	outside := testkit.NewClient(t, append(admin, kgo.SeedBrokers(machine+":31002"), kgo.ConsumeTopics("load"))...)
 	defer outside.Close()
-	testkit.Await(t, "a record through the node ports", func(ctx context.Context) error {
-		if fetches := outside.PollFetches(ctx); fetches.NumRecords() == 0 {
-			return fmt.Errorf("there is none: %w", fetches.Err())
-		}
-		return nil
-	})
+	testkit.Await(t, "a record through the node ports", func(ctx context.Context) error { return someRecord(ctx, outside) })
 	brokers, err = kadm.NewClient(outside).ListBrokers(t.Context())
 	if err != nil || brokers[0].Host != machine || brokers[0].Port != 31001 {
 		t.Errorf("clients outside are told %+v: %v", brokers, err)
@@ -96,6 +91,8 @@ func (r *release) refuseMistakes() {
 	r.wantRefusal(r.tryUpgrade("controllers: {count: 3}"), "cannot change")
 	r.wantRefusal(r.tryUpgrade("fullnameOverride: kafka"), "cannot change")
 	r.wantRefusal(r.tryUpgrade(wrongSetting), "7d")
+	r.wantRefusal(r.tryUpgrade("settings: {admin.ssl.keystore.type: PEM, admin.ssl.keystore.location: /etc/tidemark/typo.pem}"), "typo.pem")
+	r.wantRefusal(r.tryUpgrade("{clusterId: streams-2, restore: {from: streams}}"), "clusterId cannot change")
 	if r.uids(1, 2, 3) != before {
 		r.t.Fatal("a pod has been replaced")
 	}
@@ -136,9 +133,12 @@ func (r *release) grow() {
 	three, before := r.revision(), r.uids(1, 2, 3)
 	r.upgrade(4, "replicas: 4")
 	r.tidemark("topic", "create", "wide", "-p", "4", "-r", "4")
+	four := r.revision()
 	_, err := r.helm("rollback", "tidemark", three)
 	r.wantRefusal(err, "node 4 has 4 replicas")
-	r.awaitReady(4)
+	_, err = r.helm("rollback", "tidemark", four) // the release is pending until then
+	must(r.t, err)
+	r.upgrade(4)
 	if r.uids(1, 2, 3) != before {
 		r.t.Error("scaling has replaced a pod")
 	}
@@ -164,6 +164,8 @@ func (r *release) restore() {
 	r.kubectl("delete", "pod", pod(2)) // its restore runs again
 	r.awaitLog(pod(2), "restore", "already")
 	r.awaitReady(4)
+	r.replaceVolume(3, 4) // it joins, and gets its vote back
+	r.awaitVoters(3)
 	r.upgrade(4)
 	r.tidemark("config", "unset", "--cluster", "restore.hold")
 	r.replaceVolume(1, 4)

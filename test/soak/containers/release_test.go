@@ -32,6 +32,8 @@ type release struct {
 	// values are files in YAML, of which the later win. Every upgrade gets all of them.
 	values []string
 	load   *load
+	// adminProperties is the client file that makeKeys has made.
+	adminProperties string
 }
 
 func newRelease(t *testing.T, values ...string) *release {
@@ -220,7 +222,8 @@ func (r *release) makeKeysAndPassword(nodes int) (authority []byte, password str
 	r.kubectl(secret...)
 	authority, err := os.ReadFile(dir + "/ca.pem")
 	must(t, err)
-	admin, err := os.ReadFile(dir + "/admin.properties")
+	r.adminProperties = dir + "/admin.properties"
+	admin, err := os.ReadFile(r.adminProperties)
 	must(t, err)
 	return authority, string(regexp.MustCompile(`password="(.*)"`).FindSubmatch(admin)[1])
 }

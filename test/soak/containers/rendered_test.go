@@ -79,6 +79,7 @@ func TestRenderedManifests(t *testing.T) {
 	t.Log("the loss of two voters, and a recovery in an idle pod")
 	must(t, r.sync("idle: [1]"))
 	r.awaitField("statefulset/tidemark", "{.status.replicas}", "0")
+	r.wantRefusal(r.sync("replicas: 2"), "tidemark-1") // it cannot ask the cluster, and knows of node 3
 	r.kubectl("delete", "pvc", "data-"+pod(2), "data-"+pod(3))
 	r.awaitField("pod/tidemark-idle-1", "{.status.phase}", "Running")
 	r.kubectl(inPod("tidemark-idle-1", "cluster", "recover", "--config", "/etc/tidemark/tidemark-1.properties", "--yes")...)
@@ -96,5 +97,8 @@ func TestSeparateControllersRun(t *testing.T) {
 	r.load.check()
 	_, err := r.helm("uninstall", "tidemark")
 	must(t, err)
+	r.wantRefusal(r.sync("controllers: {count: 0}"), "immutable")
+	r.wantRefusal(r.tryUpgrade("controllers: {count: 0}"), "tidemark-tidemark-layout")
+	r.kubectl("delete", "configmap", "tidemark-tidemark-layout") // the chart of the last release had none
 	r.wantRefusal(r.tryUpgrade("controllers: {count: 0}"), "data-tidemark-controller-1")
 }

@@ -29,7 +29,8 @@ metadata:
   name: {{ include "tidemark.name" . }}-apply
   labels: {{- include "tidemark.labels" . | nindent 4 }}
   annotations:
-    helm.sh/hook: post-install,post-upgrade,post-rollback
+    # Not after a rollback, in which a refusal would leave the release pending, and prune would remove the newer users.
+    helm.sh/hook: post-install,post-upgrade
     helm.sh/hook-delete-policy: before-hook-creation
     helm.sh/hook-output-log-policy: hook-failed
 spec:

@@ -12,7 +12,7 @@ these has a second guard: in layout.yaml, or in the node. */}}
 {{- $hadOtherName := and (ne $name .Release.Name) (eq (dig "metadata" "labels" "app.kubernetes.io/name" "" $unnamed) "tidemark")
       (eq (dig "metadata" "labels" "app.kubernetes.io/instance" "" $unnamed) .Release.Name) }}
 {{- if or $hadOtherName (and $layout (not (hasKey $layout.data (include "tidemark.layoutKey" .)))) }}
-{{- fail "fullnameOverride and controllers.count cannot change, because the names of the volumes follow from them" }}
+{{- fail (printf "fullnameOverride and controllers.count cannot change, because the names of the volumes follow from them. For a new cluster, uninstall the old one, and delete its claims and the ConfigMap %s" (include "tidemark.layout" .)) }}
 {{- end }}
 
 {{- if not $present }}
@@ -42,6 +42,10 @@ these has a second guard: in layout.yaml, or in the node. */}}
 
 {{- if and (.Values.restore).from (or (not .Values.clusterId) (eq .Values.clusterId .Values.restore.from)) }}
 {{- fail "restore.from needs a new id for the restored cluster in clusterId, such as streams-2" }}
+{{- end }}
+{{- $runningID := dig "spec" "template" "metadata" "annotations" (include "tidemark.fileKey" "format.json") "{}" $present | fromJson }}
+{{- if and (dig "status" "readyReplicas" 0 $present) (ne (toString (.Values.clusterId | default "")) (get $runningID "cluster_id")) }}
+{{- fail "clusterId cannot change while the cluster runs. A restore needs empty volumes; see docs/reference/kubernetes.md" }}
 {{- end }}
 {{- range .Values.idle }}
 {{- if gt (int .) (int (include "tidemark.lastNode" $)) }}{{ fail (printf "idle: there is no node %v" .) }}{{ end }}

@@ -34,25 +34,22 @@ spec:
 {{- $count := int (include "tidemark.controllers" .) }}
 {{- $last := int (include "tidemark.lastNode" .) }}
 
-{{- /* The check reads the certificate, which an issuer makes only after the hooks. */}}
-{{- if or (not .Values.security.issuerRef) (lookup "v1" "Secret" .Release.Namespace (printf "%s-tls" $name)) }}
+{{- /* A parent chart may create the secrets for pulling the image, or the account, only after the hooks. Without $present,
+lookup may just be turned off. */}}
+{{- $canPull := true }}
+{{- range .Values.imagePullSecrets }}{{ $canPull = and $canPull (lookup "v1" "Secret" $.Release.Namespace .name) }}{{ end }}
+{{- $beforeInstall := and $canPull (or (include "tidemark.createsAccount" .) (not (.Values.serviceAccount).name)) }}
+{{- if or $canPull (not $present) }}
 {{- $ids := list 1 (add1 $count | int) | uniq }}
+{{- $early := include "tidemark.early" (list $ $ids) | fromJson }}
+{{- $root := dict "Values" (merge (pick $early "env" "volumes") (omit .Values "env" "volumes")) "Release" .Release "Chart" .Chart }}
 ---
 # Refuses settings with which a node would not start, before any pod stops.
-{{ include "tidemark.hook" (dict "root" $ "name" "check" "when" "pre-upgrade" "ids" $ids) }}
-      # A volume of the user's may be one that only one machine can mount.
-      affinity:
-        podAffinity:
-          preferredDuringSchedulingIgnoredDuringExecution:
-            - weight: 100
-              podAffinityTerm:
-                topologyKey: kubernetes.io/hostname
-                labelSelector:
-                  matchLabels: {{- include "tidemark.selector" . | nindent 20 }}
+{{ include "tidemark.hook" (dict "root" $ "name" "check" "when" (ternary "pre-upgrade" "pre-upgrade,pre-install" (not $beforeInstall)) "ids" $ids) }}
       volumes:
         - {name: data, emptyDir: {}}
-        {{- include "tidemark.configVolume" (dict "root" $ "ids" $ids) | nindent 8 }}
-        {{- range .Values.volumes }}
+        {{- include "tidemark.configVolume" (dict "root" $ "ids" $ids "mayLackKeys" true) | nindent 8 }}
+        {{- range $early.volumes }}
         - {{ toJson . }}
         {{- end }}
       {{- range $ids }}
@@ -60,15 +57,17 @@ spec:
       {{ eq . (last $ids) | ternary "containers" "initContainers" }}:
         - name: node-{{ . }}
           args: [server, --check, --config, /etc/tidemark/{{ include "tidemark.podName" (list $ .) }}.properties]
-          {{- include "tidemark.node" $ | nindent 10 }}
+          {{- include "tidemark.node" $root | nindent 10 }}
           {{- include "tidemark.smallResources" $ | nindent 10 }}
       {{- end }}
 {{- end }}
 
 {{- /* A rollback runs the hooks that its target was rendered with, so that one is always there. */}}
-{{- $mayShrink := or (not $present) (gt (int $present.spec.replicas) (int .Values.replicas)) }}
+{{- $running := int (dig "spec" "replicas" 0 $present) }}
+{{- $mayShrink := or (not $running) (gt $running (int .Values.replicas)) }}
 {{- $domain := include "tidemark.domain" . }}
 {{- $leaving := list (printf "%s-controller-%d.%s." $name (add1 $count) (include "tidemark.controllerDomain" .)) }}
+{{- $leaving = append $leaving (printf "%s-stopped-%d.%s.svc.%s." $name (add1 $last) .Release.Namespace .Values.clusterDomain) }}
 {{- range append (until $count) $last }}{{ $leaving = append $leaving (printf "%s-%d.%s." $name (add1 .) $domain) }}{{ end }}
 ---
 # Refuses a change that would remove the pod of a node with replicas or with a vote.

@@ -24,3 +24,16 @@ spec:
       {{- include "tidemark.node" $ | nindent 6 }}
       {{- include "tidemark.smallResources" $ | nindent 6 }}
 {{- end }}
+{{- if .Values.idle }}
+{{- range $id := untilStep 2 (int (add1 (include "tidemark.lastNode" .))) 1 }}
+---
+# A stopped node has no pod, and so no name in DNS. This name tells the hook may-shrink that the node exists.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "tidemark.name" $ }}-stopped-{{ $id }}
+  labels: {{- include "tidemark.labels" $ | nindent 4 }}
+spec:
+  ports: [{port: 9092}]
+{{- end }}
+{{- end }}

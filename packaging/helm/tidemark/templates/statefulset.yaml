@@ -8,8 +8,9 @@
 {{- end }}
 {{- range $set := $sets }}
 {{- with $set.root }}
-{{- /* A fixed number of pods carry their settings, so that scaling changes no pod. */}}
-{{- $ids := untilStep $set.first (add $set.first (empty $set.suffix | ternary 12 $set.count) | int) 1 }}
+{{- /* A fixed number of pods carry their settings, so that scaling changes no pod. Kubernetes limits the annotations. */}}
+{{- $fitting := div 120000 (len (include "tidemark.server" (list $ $set.first))) }}
+{{- $ids := untilStep $set.first (add $set.first (min $fitting (empty $set.suffix | ternary 12 $set.count)) | int) 1 }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -99,8 +100,9 @@ spec:
             {{- end }}
           {{- $https := not (empty (include "tidemark.https" .)) }}
           # This paces rollouts and evictions. The plain /readyz would fail on all pods when the quorum is lost.
+          # If no pod is in sync, one stays ready, so that the bootstrap service is not empty.
           readinessProbe:
-            httpGet: {path: "/readyz?in-sync", port: 9644, scheme: {{ ternary "HTTPS" "HTTP" $https }}}
+            httpGet: {path: "/readyz?in-sync&keep-one", port: 9644, scheme: {{ ternary "HTTPS" "HTTP" $https }}}
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 2

@@ -1,0 +1,41 @@
+package containers
+
+import (
+	"regexp"
+	"testing"
+)
+
+// The secrets come after the hooks, as those of a parent chart or of the same application in Argo CD do.
+func TestSecretsMayComeWithTheInstallation(t *testing.T) {
+	r := newRelease(t, `
+replicas: 1
+security: {secret: tidemark-keys}
+env: [{name: TIDEMARK_NUM_PARTITIONS, valueFrom: {secretKeyRef: {name: extra, key: partitions}}}]
+volumes: [{name: extra, secret: {secretName: extra}}, {name: bucket, persistentVolumeClaim: {claimName: bucket}}]
+volumeMounts: [{name: extra, mountPath: /extra}, {name: bucket, mountPath: /bucket}]`)
+	must(t, r.tryUpgrade())
+	r.makeKeys(1)
+	r.kubectl("create", "secret", "generic", "extra", "--from-literal", "partitions=2")
+	must(t, r.send(bucketClaim, "create"))
+	r.awaitReady(1)
+	r.wantRefusal(r.tryUpgrade(wrongSetting), "7d")
+}
+
+func TestAWrongSettingAtTheInstallation(t *testing.T) {
+	r := newRelease(t)
+	r.wantRefusal(r.tryUpgrade(wrongSetting), "7d")
+
+	t.Log("without the hooks, all pods fail")
+	must(t, r.tryUpgrade(wrongSetting, "hooks: false"))
+	r.awaitLog(pod(1), "join", "7d")
+	must(t, r.tryUpgrade())
+	notes, err := r.helm("get", "notes", "tidemark")
+	must(t, err)
+	advice := regexp.MustCompile(`kubectl delete pod .*`).FindString(notes)
+	if advice == "" {
+		t.Fatalf("the upgrade does not say how to go on:\n%s", notes)
+	}
+	_, err = run(onMachine("sh", "-c", advice))
+	must(t, err)
+	r.awaitReady(3)
+}
