@@ -46,7 +46,7 @@ func TestABadNightIsToldInOrderWithItsCosts(t *testing.T) {
 	n.evening()
 	n.play(n.crash, `^Node 3 crashed, and stayed down for (up to )?\d`)
 	n.play(n.storm, `^Group billing rebalanced \(\d+ times in .*\), which took \d.* a member of client flapper left`)
-	n.play(n.poison, `^Group shipping got stuck at offset 42 of orders/0 for \d.*, with 5 attempts and \d+ records waiting`)
+	n.play(n.poison, `^Group shipping got stuck at offset 42 of orders/0 for \d.*, with 5 attempts and [\d,]+ records waiting`)
 	n.play(n.shortenRetention, `^The settings of topic clicks changed: retention.ms from the default to 1000`, `deleted up to 500 records .* of clicks/0`)
 	n.play(n.electUncleanly, `^An unclean election gave payments/0 to node 2.* lost up to 20 records \(offsets 100 to 119\)`)
 	n.play(func() { n.Stop(); n.Start() }, `^Nodes 1, 2 and 3 stopped .*and stayed down for up to \d`)

@@ -49,15 +49,49 @@ func rewind(after *Evidence, events []history.Event) *Evidence {
 		if e.Node != nil && (e.Kind == history.Fenced || e.Kind == history.Unfenced) {
 			before.setUp(*e.Node, e.Kind == history.Fenced)
 		}
-		for _, t := range e.Topics {
+	}
+	for _, c := range slices.Backward(before.changesIn(events)) {
+		c.at.undo(c.State)
+	}
+	return before
+}
+
+// partitionEvent is what one event tells of one partition of an evidence.
+type partitionEvent struct {
+	history.Partition
+	event *history.Event
+	topic string
+	at    *Partition
+}
+
+// byPartition splits events, and leaves out the partitions that the evidence does not have.
+func (e *Evidence) byPartition(events []history.Event) (split []partitionEvent) {
+	for i := range events {
+		for _, t := range events[i].Topics {
 			for _, p := range t.Partitions {
-				if was := before.findIn(t, p.Index); was != nil && p.State != nil {
-					was.undo(p.State)
+				if at := e.findIn(t, p.Index); at != nil {
+					split = append(split, partitionEvent{p, &events[i], t.Name, at})
 				}
 			}
 		}
 	}
-	return before
+	return split
+}
+
+// changesIn returns the changes of leaders, ISRs and replicas, in the order in which each partition has had them. The times
+// do not tell that order, because an event has the time of the first of its changes, which may be of another partition.
+func (e *Evidence) changesIn(events []history.Event) []partitionEvent {
+	changes := slices.DeleteFunc(e.byPartition(events), func(c partitionEvent) bool { return c.State == nil || c.event.Kind == history.Lost })
+	placeInEpoch := func(s *history.State) int {
+		if s.Leader != s.FormerLeader {
+			return 0
+		}
+		return 1
+	}
+	slices.SortStableFunc(changes, func(a, b partitionEvent) int {
+		return cmp.Or(cmp.Compare(a.State.LeaderEpoch, b.State.LeaderEpoch), cmp.Compare(placeInEpoch(a.State), placeInEpoch(b.State)))
+	})
+	return changes
 }
 
 func (e *Evidence) setUp(node int32, up bool) {

@@ -69,22 +69,18 @@ func (r recollection) fates() map[*Partition]*fate {
 	minISRStands := !slices.ContainsFunc(r.after.History.Events, func(e history.Event) bool {
 		return slices.ContainsFunc(e.Settings, func(s history.Setting) bool { return s.Name == minISR })
 	})
-	for _, e := range r.after.History.Events {
-		for _, t := range e.Topics {
-			for _, p := range t.Partitions {
-				at := r.after.findIn(t, p.Index)
-				if at == nil {
-					continue
-				}
-				if fates[at] == nil {
-					fates[at] = &fate{compacts: r.after.compacts(t.Name), oneCommits: minISRStands && at.MinISR == boundary.At(1), lastLeader: -1}
-				}
-				if e.Kind == history.Lost {
-					fates[at].lose(e, p)
-				} else if p.State != nil {
-					fates[at].change(&e, p)
-				}
-			}
+	fateOf := func(p partitionEvent) *fate {
+		if fates[p.at] == nil {
+			fates[p.at] = &fate{compacts: r.after.compacts(p.topic), oneCommits: minISRStands && p.at.MinISR == boundary.At(1), lastLeader: -1}
+		}
+		return fates[p.at]
+	}
+	for _, p := range r.after.changesIn(r.after.History.Events) {
+		fateOf(p).change(p.event, p.Partition)
+	}
+	for _, p := range r.after.byPartition(r.after.History.Events) {
+		if p.event.Kind == history.Lost {
+			fateOf(p).lose(*p.event, p.Partition)
 		}
 	}
 	return fates
@@ -97,7 +93,7 @@ func (f *fate) change(e *history.Event, p history.Partition) {
 		f.ledAlone = f.oneCommits && len(s.FormerISR) == 1
 	}
 	if s.Leader != s.FormerLeader {
-		f.changedMs = e.AtMs
+		f.changedMs = max(f.changedMs, e.AtMs)
 	}
 	for _, l := range p.Logs {
 		// A replica outside the ISR may still have the records that an earlier election has lost.
@@ -127,12 +123,12 @@ func (f *fate) elect(atMs int64, p history.Partition) {
 
 // lose takes what a replica has given up. It has found that place by the leader epochs, as epochlog does.
 func (f *fate) lose(e history.Event, p history.Partition) {
-	if e.Text != history.AfterUncleanElection || len(f.elections) == 0 || p.Offsets == nil || len(p.Logs) == 0 {
+	el := f.electionBefore(e.AtMs)
+	if e.Text != history.AfterUncleanElection || el == nil || p.Offsets == nil || len(p.Logs) == 0 {
 		e.Topics = []history.Topic{{Partitions: []history.Partition{p}}}
 		f.other = append(f.other, e)
 		return
 	}
-	el := f.elections[len(f.elections)-1]
 	had := p.Logs[0]
 	committed := had.HighWatermark
 	if had.Node == el.lastLeader {
@@ -147,6 +143,16 @@ func (f *fate) lose(e history.Event, p history.Partition) {
 	}
 	widen(&el.lost, from, min(committed, p.Offsets.To))
 	widen(&el.givenUp, p.Offsets.From, p.Offsets.To)
+}
+
+// electionBefore returns the last unclean election up to a time, or nil.
+func (f *fate) electionBefore(atMs int64) *election {
+	for _, el := range slices.Backward(f.elections) {
+		if el.atMs <= atMs {
+			return el
+		}
+	}
+	return nil
 }
 
 // widen adds offsets to a range. What a log lacks of another has no holes.

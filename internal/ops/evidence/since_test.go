@@ -2,6 +2,7 @@ package evidence
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -72,6 +73,10 @@ func TestTheHistoryCountsWhatAnUncleanElectionHasLost(t *testing.T) {
 		"a clean election":              {diverged[:1], 1, ""},
 		"the last leader is gone":       {diverged, 1, silent},
 		"it returns, and had led alone": {returned, 1, "log finding: orders/2: CUT 20: " + election + " has lost offsets 100 to 119\n"},
+		"a later change of the ISR belongs to an event that began before the election": {
+			slices.Insert(slices.Clone(returned), 2, leads(12, history.ISRShrank, 2, 2, 3, []int32{2, 3})), 1,
+			"log finding: orders/2: CUT 20: " + election + " has lost offsets 100 to 119\n",
+		},
 		"it could not commit alone": {returned, 2, "log finding: orders/2: CUT 5: " + election + " has lost offsets 100 to 104\n" +
 			"log unknown: orders/2: after " + election + ", replicas gave up offsets 100 to 119, which may all have been committed\n"},
 		"it has noted its high watermark before the moment": {[]history.Event{
@@ -107,6 +112,10 @@ func TestTheHistoryStandsInForAnEarlierEvidence(t *testing.T) {
 		"a broker has returned": {
 			[]history.Event{{AtMs: 11_000, Kind: history.Unfenced, Node: new(int32(3))}, leads(12, history.LeadersChanged, 1, 3, 7, []int32{1, 2})},
 			"nodes info: 3 is back\nleader epoch info: orders/2: 6 -> 7, leader 1 -> 3\nin sync info: orders/2: {1,2} -> {1,2,3}\n",
+		},
+		"a later change of the ISR belongs to an event that began before the election": {
+			[]history.Event{leads(11, history.ISRGrew, 3, 3, 7, []int32{2, 3}), leads(12, history.LeadersChanged, 1, 3, 7, []int32{1, 2, 3})},
+			"leader epoch info: orders/2: 6 -> 7, leader 1 -> 3\n",
 		},
 		"a replica was taken away": {
 			[]history.Event{ofOrders(11, history.Reassigned, history.Partition{State: &history.State{
