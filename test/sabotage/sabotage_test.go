@@ -31,6 +31,11 @@ var sabotages = []sabotage{
 		by: guard{"node/replica/partition", "TestAcksOneNeedsALeaseOrTheHighWatermark"}, complaint: "acknowledged alone true",
 	},
 	{
+		name: "obey a leader's late answer about replaced records", file: "node/replica/partition/follower.go",
+		right: " && asked.LastEpoch == now.LastEpoch", wrong: "",
+		by: guard{"node/replica/partition", "TestAnAnswerAboutRecordsThatWereReplacedSinceIsIgnored"}, complaint: "the late answer is obeyed",
+	},
+	{
 		name: "switch CheckQuorum off", file: "node/metadata/quorum/node.go",
 		right: "CheckQuorum: true", wrong: "CheckQuorum: false",
 		by: guard{"node/metadata/quorum", "TestIsolatedLeaderStepsDown"}, complaint: "a leader without a majority still leads",

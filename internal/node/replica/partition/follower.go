@@ -139,9 +139,14 @@ func (c *Core) OwesDurable() bool {
 
 // Fetched decides what to do with the leader's answer. asked is the position that the fetch
 // named. The role must not change until the step is carried out.
+//
+// An answer counts only for the log that it is about. The offset alone does not show that, because the log may have been
+// truncated and have grown to the same end meanwhile.
 func (c *Core) Fetched(asked FetchPosition, a FetchAnswer, log Epochs) Step {
+	now := c.Position(log)
+	isSameLog := asked.Offset == now.Offset && asked.LastEpoch == now.LastEpoch
 	switch {
-	case c.role != RoleFollower || asked.LeaderEpoch != c.leaderEpoch || asked.Offset != c.fetchOffset():
+	case c.role != RoleFollower || asked.LeaderEpoch != c.leaderEpoch || !isSameLog:
 		return Step{Action: Ignore}
 	case c.kept != nil && a.Diverging == nil:
 		return c.fetchedWhileKeeping(a)
