@@ -41,7 +41,7 @@ is restored, but damage in the bucket has cost records. See docs/operations/back
 
 --unattended is for a container that runs the command on all nodes at once, and before every start. It needs the new
 cluster's id, and must be followed by "tidemark cluster join --replace". The other nodes wait for the plan. Each node is
-restored only once, also if it loses its disk afterwards. Open settings for a secured cluster need security.allow.open.`
+restored only once: it is left as it is afterwards, and the command refuses if its disk is empty again.`
 
 // RestoreCommand returns the restore command of "tidemark backup".
 func RestoreCommand(a *app.App, node Restorer) *cobra.Command {

@@ -77,8 +77,9 @@ func printWarnings(a *app.App, p config.Restoration) {
 		printList(a, "it has later offsets in", writtenByTopic(later.Written))
 		printList(a, "it lacks only the end of these partitions, so that their transactions may be torn", later.Stale)
 	}
-	if p.OpensData {
-		a.Printf("warning: cluster %s had users or ACLs. These settings have no login and no ACLs, so everybody could read its records\n", p.Source)
+	if p.LacksSecurity {
+		a.Printf("warning: cluster %s was secured, and these settings have no login and no ACLs. The node starts only with "+
+			"security, or with security.allow.open=true\n", p.Source)
 	}
 	if p.Expires != nil {
 		a.Printf("warning: the point cannot be pinned. If cluster %s still runs, it expires from %s on; raise backup.keep.ms there "+

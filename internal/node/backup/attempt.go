@@ -232,7 +232,8 @@ func (a *attempt) collect(ctx context.Context) (*tier.Point, error) {
 		return nil, err
 	}
 	a.merge(point, shares)
-	points.Notes{Settings: a.settings, KeepMs: a.s.Config().KeepMs, Bases: encodeBases(a.bases)}.AddTo(point)
+	isSecured := a.s.opts.IsSecured != nil && a.s.opts.IsSecured()
+	points.Notes{Settings: a.settings, KeepMs: a.s.Config().KeepMs, Secured: isSecured, Bases: encodeBases(a.bases)}.AddTo(point)
 	return point, nil
 }
 

@@ -94,8 +94,8 @@ type Restoration struct {
 	// NodeID is the node on which the command runs. Founds is set if that is the first controller.
 	NodeID int32 `json:"node_id"`
 	Founds bool  `json:"founds"`
-	// OpensData is set on the first controller if the source had users or ACLs, and its own settings are open.
-	OpensData bool `json:"opens_data,omitempty"`
+	// LacksSecurity is set on a broker with open settings if the source was secured. It refuses to start with them.
+	LacksSecurity bool `json:"lacks_security,omitempty"`
 	// FreeBytes is the room in its data directories before the restore, or nil if that is unknown.
 	FreeBytes *int64 `json:"free_bytes"`
 	// Replicas counts the logs that this node has got. Done means that it may start.

@@ -71,7 +71,7 @@ type restorer struct {
 }
 
 func (r *restorer) run(ctx context.Context) error {
-	if err := runRestoreSteps(ctx, r.skipIfRestored, r.checkEmpty, r.chooseID, r.openBuckets, r.leaveToJoin); err != nil {
+	if err := runRestoreSteps(ctx, r.skipIfRestored, r.checkEmpty, r.chooseID, r.openBuckets, r.checkFirstTime); err != nil {
 		return err
 	}
 	patient := objstore.Patiently(ctx, r.args.Setback)
@@ -226,9 +226,6 @@ func (r *restorer) makePlan(ctx context.Context) error {
 		return fmt.Errorf("%w: the point is from a newer release: %w", config.ErrRefused, err)
 	}
 	r.takePlan()
-	if err := r.checkStaysClosed(); err != nil {
-		return err
-	}
 	return r.args.Confirm(r.plan.Restoration)
 }
 
@@ -237,18 +234,15 @@ func (r *restorer) takePlan() {
 	r.hasPlan = true
 	r.continues = r.continues && r.isStored
 	r.plan.NodeID, r.plan.Founds = r.cfg.NodeID, r.founds
-	r.plan.OpensData = r.founds && r.opensData()
+	r.plan.LacksSecurity = r.getsSecuredRecords() && !r.isSecured() && !r.cfg.AllowOpen
 	r.plan.FreeBytes = nil
 	if !r.repeats {
 		r.plan.FreeBytes = r.freeBytes()
 	}
 }
 
-// opensData reports whether the point is from a cluster with users or ACLs, and these settings would serve it to everybody.
-func (r *restorer) opensData() bool {
-	im := r.plan.Image
-	return im.Scram.Len()+im.ACLs.Len() > 0 && !r.isSecured() && !r.cfg.AllowOpen
-}
+// getsSecuredRecords reports whether this node is to count as one that was secured, and so refuses to start open.
+func (r *restorer) getsSecuredRecords() bool { return r.cfg.IsBroker && r.plan.WasSecured() }
 
 func (r *restorer) storePlan(ctx context.Context) error {
 	if r.isStored {
@@ -281,6 +275,7 @@ func (r *restorer) fillOrBeginAgain(ctx context.Context) error {
 func (r *restorer) fillDirectories(ctx context.Context) error {
 	return r.lockDirectories(r.directoryOptions(r.newID, false), func() error {
 		r.dirs.NoteRestored()
+		r.dirs.NoteSecured(r.getsSecuredRecords())
 		if err := r.saveAllCopies(); err != nil {
 			return err
 		}

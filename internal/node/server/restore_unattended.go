@@ -10,7 +10,7 @@ import (
 )
 
 // An unattended restore runs before every start of every node, also when the new cluster has long been running. So it
-// fills the disks of a node only once. "cluster join" follows it, and takes care of a disk that is lost later.
+// fills the disks of a node only once. "cluster join" follows it.
 
 // skipIfRestored needs no bucket, because every restart passes here. Only the first controller must have been restored
 // itself, which shows that its cluster was not founded empty.
@@ -27,27 +27,20 @@ func (r *restorer) skipIfRestored(context.Context) error {
 	return nil
 }
 
-// leaveToJoin keeps the old point from a broker that has had it before. That broker would take itself for complete, and
-// would not get its vote back. A node that is only a controller has nothing to download.
-func (r *restorer) leaveToJoin(ctx context.Context) error {
+// checkFirstTime refuses a broker that has had the point before, and has lost its disk. If it has served since, it would
+// take the old point for complete, and would not get its vote back. If it has not, the bucket may have its only records.
+// A node that is only a controller has nothing to download, and only joins.
+func (r *restorer) checkFirstTime(ctx context.Context) error {
 	if !r.args.Unattended || r.founds || r.repeats {
 		return nil
 	}
 	if !r.cfg.IsBroker {
 		return config.ErrRestoredAlready
 	}
-	hasFinished, err := r.plan.HasFinished(ctx, r.cfg.NodeID)
-	if hasFinished {
-		return config.ErrRestoredAlready
+	if hasFinished, err := r.plan.HasFinished(ctx, r.cfg.NodeID); !hasFinished {
+		return err
 	}
-	return err
-}
-
-// checkStaysClosed refuses what a restore by hand warns of, because nobody would read that warning.
-func (r *restorer) checkStaysClosed() error {
-	if !r.args.Unattended || !r.plan.OpensData {
-		return nil
-	}
-	return fmt.Errorf("%w: cluster %s had users or ACLs, but these settings have no login and no ACLs, so everybody could read "+
-		"and delete its records. Add the security settings. To open it on purpose, set security.allow.open=true", config.ErrRefused, r.args.Source)
+	return fmt.Errorf("%w: this node was restored for cluster %s before, and its disk is empty again. If that cluster has served, "+
+		"start the node without the restore, and it copies its replicas from the other brokers. Otherwise restore all nodes "+
+		"again, with empty disks and another cluster id", config.ErrRefused, r.newID)
 }

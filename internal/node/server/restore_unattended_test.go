@@ -4,10 +4,9 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
 func TestAnUnattendedRestoreWaitsForThePlanAndRunsOnlyOnce(t *testing.T) {
@@ -51,7 +50,7 @@ func TestAnUnattendedRestoreWaitsForThePlanAndRunsOnlyOnce(t *testing.T) {
 	}
 }
 
-func TestADiskThatIsLostAfterAnUnattendedRestoreIsReplacedFromTheCluster(t *testing.T) {
+func TestADiskThatIsLostAfterAnUnattendedRestoreDoesNotGetTheOldPointAgain(t *testing.T) {
 	t.Parallel()
 	bucket := t.TempDir()
 	old := startTiered(t, bucket, 1, pointsOnDemand...)
@@ -63,39 +62,40 @@ func TestADiskThatIsLostAfterAnUnattendedRestoreIsReplacedFromTheCluster(t *test
 
 	c.stop(2)
 	c.disks[2] = vfs.NewMem()
+	if _, err := restoreOnto(t.Context(), c.config(2), c.disks[2], args); !errors.Is(err, config.ErrRefused) {
+		t.Fatalf("on the empty disk: %v", err)
+	}
 	replace := config.Join{Format: args.Format, Replace: true, Waiting: func(string) {}, Losing: func(int, []string) {}}
-	for _, disk := range []string{"empty", "joined"} {
-		if _, err := restoreOnto(t.Context(), c.config(2), c.disks[2], args); !errors.Is(err, config.ErrRestoredAlready) {
-			t.Fatalf("on a disk that is %s: %v", disk, err)
-		}
-		_, _, err := newServer(c.config(2), Options{fs: c.disks[2]}).join(t.Context(), replace)
-		old.must(err)
+	_, _, err := newServer(c.config(2), Options{fs: c.disks[2]}).join(t.Context(), replace)
+	old.must(err)
+	if _, err := restoreOnto(t.Context(), c.config(2), c.disks[2], args); !errors.Is(err, config.ErrRestoredAlready) {
+		t.Fatalf("after the node has joined: %v", err)
 	}
 	c.startRegistered(2)
 }
 
-func TestARestoreDoesNotOpenTheRecordsOfASecuredClusterUnnoticed(t *testing.T) {
+func TestABrokerThatIsRestoredFromASecuredClusterDoesNotStartOpen(t *testing.T) {
 	t.Parallel()
-	bucket := t.TempDir()
-	old := startTiered(t, bucket, 1, pointsOnDemand...)
-	ann := kadm.UpsertSCRAM{User: "ann", Mechanism: kadm.ScramSha512, Iterations: 4096, Password: "pw"}
-	_, err := old.admin.AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{ann})
-	old.must(err)
-	old.takePoint()
-	c := emptyCluster(t, bucket, 1)
-	restore := func(newID string, unattended bool, set ...string) (config.Restoration, error) {
-		c.set = set
-		return restoreOnto(t.Context(), c.config(0), vfs.NewMem(), config.Restore{Unattended: unattended, Format: config.Format{ClusterID: newID}})
+	// The metadata has no trace of this login, which is only in the node's file.
+	secured := rig.Spec{
+		Listeners: []rig.Listener{{Protocol: rig.Plaintext}, {Protocol: rig.SASLSSL}},
+		Security:  &rig.Security{Nodes: rig.Plaintext, Mechanisms: []string{rig.Plain}, Users: []string{"reader"}},
 	}
-	if plan, err := restore("by-hand", false); err != nil || !plan.OpensData {
-		t.Errorf("a restore by hand warns: %v, with the error %v", plan.OpensData, err)
-	}
-	if _, err := restore("open", true); !errors.Is(err, config.ErrRefused) {
-		t.Errorf("an unattended restore onto open settings: %v", err)
-	}
-	for newID, setting := range map[string]string{"secured": withACLs, "on-purpose": "security.allow.open=true"} {
-		if plan, err := restore(newID, true, setting); err != nil || plan.OpensData {
-			t.Errorf("with %s, the restore warns: %v, with the error %v", setting, plan.OpensData, err)
+	for _, spec := range []rig.Spec{{}, secured} {
+		bucket, isSecured := t.TempDir(), spec.Security != nil
+		spec.Settings = append([]string{"remote.log.storage.url=file://" + bucket, "admin.metrics.login=false"}, pointsOnDemand...)
+		old := startSide(t, testClusterID, spec, 1, nil)
+		old.takePoint()
+		c := emptyCluster(t, bucket, 1)
+		plan, err := restoreOnto(t.Context(), c.config(0), c.disks[0], config.Restore{})
+		old.must(err)
+		if plan.LacksSecurity != isSecured {
+			t.Errorf("the source was secured: %v, and the plan warns: %v", isSecured, plan.LacksSecurity)
 		}
+		if isSecured {
+			c.refuses(0, wasSecured)
+			c.set = append(c.set, "security.allow.open=true")
+		}
+		c.start(0)
 	}
 }

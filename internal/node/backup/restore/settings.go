@@ -24,3 +24,6 @@ func (p *Plan) applySettings() (err error) {
 	p.Image, err = inforce.Apply(p.Image, differences)
 	return err
 }
+
+// WasSecured reports whether the point says that its cluster was secured. That of an older release does not.
+func (p *Plan) WasSecured() bool { return p.point != nil && points.NotesOf(p.point).Secured }

@@ -24,6 +24,8 @@ type Notes struct {
 	Settings map[string]string `json:"settings,omitempty"`
 	// KeepMs is backup.keep.ms on the broker that has taken the point. It is 0 for a release that knows no pins.
 	KeepMs int64 `json:"keep_ms"`
+	// Secured is set if that broker had logins or ACLs. Those of its files are in no other part of the point.
+	Secured bool `json:"secured,omitempty"`
 	// Bases is a tier.Share with the new chains that are unfinished. The point names their uploads, and no restore reads them.
 	Bases []byte `json:"bases,omitempty"`
 }
