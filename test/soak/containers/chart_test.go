@@ -181,7 +181,7 @@ func TestWhatPlatformsExpect(t *testing.T) {
 			t.Errorf("%s: want %q", values, want)
 		}
 	}
-	for values, unwanted := range map[string]string{"hooks: false": "kind: Job", "podSecurityContext: {runAsNonRoot: true}": "65532", "imagePullSecrets: [{name: ours}]": "pre-install"} {
+	for values, unwanted := range map[string]string{"hooks: false": "kind: Job", "podSecurityContext: {runAsNonRoot: true}": "65532", "replicas: 2": "keep-one"} {
 		if strings.Contains(render(t, values), unwanted) {
 			t.Errorf("%s: has %q", values, unwanted)
 		}
@@ -194,7 +194,7 @@ func TestTheChartIsADependency(t *testing.T) {
 	const shop = `{apiVersion: v2, name: shop, version: 1.0.0, dependencies: [{name: tidemark, version: "*", condition: tidemark.enabled}]}`
 	must(t, os.WriteFile(filepath.Join(parent, "Chart.yaml"), []byte(shop), 0o644))
 	out, err := run(exec.Command(program(t, "helm"), "template", "shop", parent, "--set", "tidemark.image=tidemark,tidemark.enabled=true,tidemark.fullnameOverride=kafka"))
-	if err != nil || !strings.Contains(out, "kafka-1.kafka-nodes.") || strings.Contains(out, "\n  name: shop\n") {
+	if err != nil || !strings.Contains(out, "kafka-1.kafka-nodes.") || strings.Contains(out, "\n  name: shop\n") || strings.Contains(out, "pre-install") {
 		t.Errorf("%v\n%s", err, out)
 	}
 }

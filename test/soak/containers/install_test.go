@@ -19,6 +19,12 @@ volumeMounts: [{name: extra, mountPath: /extra}, {name: bucket, mountPath: /buck
 	must(t, r.send(bucketClaim, "create"))
 	r.awaitReady(1)
 	r.wantRefusal(r.tryUpgrade(wrongSetting), "7d")
+
+	t.Log("a wrong value in a secret, which does not block the repair")
+	r.kubectl("patch", "secret", "extra", "-p", `{"stringData": {"partitions": "many"}}`)
+	r.kubectl("delete", "pod", pod(1))
+	r.awaitLog(pod(1), "join", "many")
+	must(t, r.tryUpgrade())
 }
 
 func TestAWrongSettingAtTheInstallation(t *testing.T) {

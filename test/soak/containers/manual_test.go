@@ -92,6 +92,7 @@ func (r *release) refuseMistakes() {
 	r.wantRefusal(r.tryUpgrade("fullnameOverride: kafka"), "cannot change")
 	r.wantRefusal(r.tryUpgrade(wrongSetting), "7d")
 	r.wantRefusal(r.tryUpgrade("settings: {admin.ssl.keystore.type: PEM, admin.ssl.keystore.location: /etc/tidemark/typo.pem}"), "typo.pem")
+	r.wantRefusal(r.tryUpgrade("security: {secret: typo}"), "node-1.pem")
 	r.wantRefusal(r.tryUpgrade("{clusterId: streams-2, restore: {from: streams}}"), "clusterId cannot change")
 	if r.uids(1, 2, 3) != before {
 		r.t.Fatal("a pod has been replaced")
@@ -164,8 +165,9 @@ func (r *release) restore() {
 	r.kubectl("delete", "pod", pod(2)) // its restore runs again
 	r.awaitLog(pod(2), "restore", "already")
 	r.awaitReady(4)
-	r.replaceVolume(3, 4) // it joins, and gets its vote back
-	r.awaitVoters(3)
+	r.kubectl("delete", "pvc", "data-"+pod(4), "--wait=false")
+	r.kubectl("delete", "pod", pod(4))
+	r.awaitLog(pod(4), "restore", "start the node without the restore")
 	r.upgrade(4)
 	r.tidemark("config", "unset", "--cluster", "restore.hold")
 	r.replaceVolume(1, 4)

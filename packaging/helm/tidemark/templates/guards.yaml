@@ -44,7 +44,9 @@ these has a second guard: in layout.yaml, or in the node. */}}
 {{- fail "restore.from needs a new id for the restored cluster in clusterId, such as streams-2" }}
 {{- end }}
 {{- $runningID := dig "spec" "template" "metadata" "annotations" (include "tidemark.fileKey" "format.json") "{}" $present | fromJson }}
-{{- if and (dig "status" "readyReplicas" 0 $present) (ne (toString (.Values.clusterId | default "")) (get $runningID "cluster_id")) }}
+{{- $ready := int (dig "status" "readyReplicas" 0 $present) }}
+{{- $isOtherID := ne (toString (.Values.clusterId | default "")) (get $runningID "cluster_id") }}
+{{- if and $ready (eq $ready (int $present.spec.replicas)) $isOtherID (or $runningID (.Values.restore).from) }}
 {{- fail "clusterId cannot change while the cluster runs. A restore needs empty volumes; see docs/reference/kubernetes.md" }}
 {{- end }}
 {{- range .Values.idle }}

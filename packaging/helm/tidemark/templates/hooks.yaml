@@ -34,18 +34,21 @@ spec:
 {{- $count := int (include "tidemark.controllers" .) }}
 {{- $last := int (include "tidemark.lastNode" .) }}
 
-{{- /* A parent chart may create the secrets for pulling the image, or the account, only after the hooks. Without $present,
-lookup may just be turned off. */}}
-{{- $canPull := true }}
-{{- range .Values.imagePullSecrets }}{{ $canPull = and $canPull (lookup "v1" "Secret" $.Release.Namespace .name) }}{{ end }}
-{{- $beforeInstall := and $canPull (or (include "tidemark.createsAccount" .) (not (.Values.serviceAccount).name)) }}
-{{- if or $canPull (not $present) }}
+{{- /* A parent chart creates its objects only after the hooks, and so may Argo CD, which has no lookup. A cluster without
+a ready pod has nothing to lose, and the check would read the old secrets that its repair replaces. */}}
+{{- $running := int (dig "spec" "replicas" 0 $present) }}
+{{- $mayCome := not (and .Chart.IsRoot $present) }}
+{{- $checks := or (not $running) (dig "status" "readyReplicas" 0 $present) }}
+{{- if and $present $mayCome }}
+{{- range .Values.imagePullSecrets }}{{ $checks = and $checks (lookup "v1" "Secret" $.Release.Namespace .name) }}{{ end }}
+{{- end }}
+{{- if $checks }}
 {{- $ids := list 1 (add1 $count | int) | uniq }}
-{{- $early := include "tidemark.early" (list $ $ids) | fromJson }}
+{{- $early := include "tidemark.early" (list $ $ids $mayCome) | fromJson }}
 {{- $root := dict "Values" (merge (pick $early "env" "volumes") (omit .Values "env" "volumes")) "Release" .Release "Chart" .Chart }}
 ---
 # Refuses settings with which a node would not start, before any pod stops.
-{{ include "tidemark.hook" (dict "root" $ "name" "check" "when" (ternary "pre-upgrade" "pre-upgrade,pre-install" (not $beforeInstall)) "ids" $ids) }}
+{{ include "tidemark.hook" (dict "root" $ "name" "check" "when" (ternary "pre-upgrade,pre-install" "pre-upgrade" .Chart.IsRoot) "ids" $ids) }}
       volumes:
         - {name: data, emptyDir: {}}
         {{- include "tidemark.configVolume" (dict "root" $ "ids" $ids "mayLackKeys" true) | nindent 8 }}
@@ -63,7 +66,6 @@ lookup may just be turned off. */}}
 {{- end }}
 
 {{- /* A rollback runs the hooks that its target was rendered with, so that one is always there. */}}
-{{- $running := int (dig "spec" "replicas" 0 $present) }}
 {{- $mayShrink := or (not $running) (gt $running (int .Values.replicas)) }}
 {{- $domain := include "tidemark.domain" . }}
 {{- $leaving := list (printf "%s-controller-%d.%s." $name (add1 $count) (include "tidemark.controllerDomain" .)) }}

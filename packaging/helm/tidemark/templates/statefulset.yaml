@@ -100,9 +100,10 @@ spec:
             {{- end }}
           {{- $https := not (empty (include "tidemark.https" .)) }}
           # This paces rollouts and evictions. The plain /readyz would fail on all pods when the quorum is lost.
-          # If no pod is in sync, one stays ready, so that the bootstrap service is not empty.
+          # If no pod is in sync, one stays ready, so that the bootstrap service is not empty. Of two pods, that would
+          # allow the eviction of the other.
           readinessProbe:
-            httpGet: {path: "/readyz?in-sync&keep-one", port: 9644, scheme: {{ ternary "HTTPS" "HTTP" $https }}}
+            httpGet: {path: "/readyz?in-sync{{ if ge (int $.Values.replicas) 3 }}&keep-one{{ end }}", port: 9644, scheme: {{ ternary "HTTPS" "HTTP" $https }}}
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 2
