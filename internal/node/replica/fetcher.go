@@ -296,14 +296,21 @@ func (fp *followed) holdBack(a *leaderAnswer) {
 	}
 }
 
-// heldFor returns how much longer the partition is left out.
-func (fp *followed) heldFor(now time.Time, catchesUp bool) time.Duration {
+// backlog is what a disk has yet to make durable. log.Disk is one.
+type backlog interface {
+	IsBehind(catchesUp bool) bool
+	IsOverrun(catchesUp bool) bool
+}
+
+// heldFor returns for how long the partition is left out before the next look. Its pause was an estimate, which is far too
+// long for a disk that has been slow. So it ends when the disk has caught up.
+func (fp *followed) heldFor(now time.Time, disk backlog, catchesUp bool) time.Duration {
 	switch {
 	case fp.heldUntil.IsZero():
 		return 0
-	case fp.heldUntil.After(now):
-		return fp.heldUntil.Sub(now)
-	case fp.p.view.Load().log.Disk().IsOverrun(catchesUp):
+	case fp.heldUntil.After(now) && disk.IsBehind(catchesUp):
+		return min(fp.heldUntil.Sub(now), lookForRoom)
+	case disk.IsOverrun(catchesUp):
 		return lookForRoom
 	}
 	fp.heldUntil = time.Time{}

@@ -74,7 +74,8 @@ func (f *fetcher) plan() time.Duration {
 // planPartition adds a partition to the fetch if it can. It reports whether the partition waits for
 // something that does not make it due.
 func (f *fetcher) planPartition(pl *fetchPlan, fp *followed) (again bool) {
-	if pause := max(fp.trouble.until.Sub(pl.now), fp.heldFor(pl.now, f.lane == catchingUp || f.lane == moving)); pause > 0 {
+	held := fp.heldFor(pl.now, fp.p.view.Load().log.Disk(), f.lane == catchingUp || f.lane == moving)
+	if pause := max(fp.trouble.until.Sub(pl.now), held); pause > 0 {
 		pl.within(pause + time.Millisecond)
 		return true
 	}

@@ -35,6 +35,9 @@ func (d Disk) HoldBack(catchesUp bool) time.Duration {
 	return d.l.home.disk.HoldBack(&d.l.entry, catchesUp)
 }
 
+// IsBehind reports whether the backlog of the disk exceeds its limit, whichever logs have it.
+func (d Disk) IsBehind(catchesUp bool) bool { return d.l.home.disk.IsBehind(catchesUp) }
+
 // IsOverrun reports whether the next append must wait, however long its writer has been held back already.
 func (d Disk) IsOverrun(catchesUp bool) bool { return d.l.home.disk.IsOverrun(&d.l.entry, catchesUp) }
 

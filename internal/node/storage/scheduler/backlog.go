@@ -78,14 +78,23 @@ func (s *Scheduler) countBacklog() int64 {
 	return b.usualTailBytes
 }
 
-// overdue returns how long the disk needs for the backlog beyond its limit, or 0 for a log that has little of it. A log
-// that catches up has half of the limit, so that the others need not wait.
-func (s *Scheduler) overdue(e *Entry, catchesUp bool) time.Duration {
-	parts := int64(1)
+// excessFor gives a log that catches up half of the limit, so that the others need not wait.
+func (s *Scheduler) excessFor(catchesUp bool) (excessBytes, usualTailBytes int64) {
 	if catchesUp {
-		parts = 2
+		return s.excess(2)
 	}
-	excessBytes, usualTailBytes := s.excess(parts)
+	return s.excess(1)
+}
+
+// IsBehind reports whether the backlog exceeds its limit.
+func (s *Scheduler) IsBehind(catchesUp bool) bool {
+	excessBytes, _ := s.excessFor(catchesUp)
+	return excessBytes > 0
+}
+
+// overdue returns how long the disk needs for the backlog beyond its limit, or 0 for a log that has little of it.
+func (s *Scheduler) overdue(e *Entry, catchesUp bool) time.Duration {
+	excessBytes, usualTailBytes := s.excessFor(catchesUp)
 	if excessBytes == 0 || e.Log.TailBytes() < usualTailBytes/4 {
 		return 0
 	}
