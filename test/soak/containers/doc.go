@@ -2,8 +2,8 @@
 //
 // The chart runs on the Kubernetes of test/peers/kubernetes, which has one machine with a real kubelet, under the
 // restricted Pod Security Standard. One test follows the manual under load, from the installation to a restore. Others
-// have evictions and faults, the order of Argo CD, and the chart of the last release. Argo CD and cert-manager do not run:
-// the tests do what those would. A cluster that runs already is used, and left running.
+// have evictions and faults, a rollout by hand, the order of Argo CD, and the chart of the last release. Argo CD and
+// cert-manager do not run: the tests do what those would. A cluster that runs already is used, and left running.
 //
 // The compose files are read by the real docker-compose, and run without a container engine. A container is the binary
 // in an otherwise empty, read-only root, with the user and the variables of packaging/Dockerfile, in a network namespace.
