@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -591,4 +592,44 @@ func BenchmarkPublish(b *testing.B) {
 	stop()
 	<-ended
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "rows/s")
+}
+
+// slowPartitioning gives the client time to send a part of a round, and counts the batches that are written.
+type slowPartitioning struct{ batches atomic.Int64 }
+
+func (*slowPartitioning) OnProduceRecordPartitioned(*kgo.Record, int32) {
+	time.Sleep(5 * time.Millisecond) // a busy machine
+}
+
+func (s *slowPartitioning) OnProduceBatchWritten(kgo.BrokerMetadata, string, int32, kgo.ProduceBatchMetrics) {
+	s.batches.Add(1)
+}
+
+// If the first round for a topic had two batches and the first were refused, the second would overtake it.
+func TestTheFirstRoundForATopicIsOneBatch(t *testing.T) {
+	cluster := tidemarktest.Start(t, tidemarktest.Options{Topics: []tidemarktest.Topic{{Name: "orders", Partitions: 1}}})
+	hook := &slowPartitioning{}
+	p, err := NewPublisher(nil, PublisherOptions{Brokers: cluster.Addrs(), Options: []kgo.Opt{kgo.WithHooks(hook)}, Lease: time.Hour})
+	if err != nil {
+		t.Fatal(err)
+	}
+	cl, err := p.client()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	round := make([]Row, 40)
+	for i := range round {
+		round[i].Message = order("a", i)
+	}
+	p.renewed = time.Now()
+	for _, s := range p.send(t.Context(), cl, round) {
+		if s.record == nil || s.err != nil {
+			t.Fatalf("%s was not published: %v", s.row.Message.ID, s.err)
+		}
+	}
+	testkit.Until(t, "the hook to hear of a batch", func() bool { return hook.batches.Load() > 0 })
+	if batches := hook.batches.Load(); batches != 1 {
+		t.Errorf("the round has %d batches", batches)
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -207,13 +208,21 @@ func (p *Publisher) send(ctx context.Context, cl *sender, round []Row) []sent {
 	}
 	answers := make(chan answer, len(round))
 	results := make([]sent, len(round))
+	var placing sync.WaitGroup
+	placing.Add(len(round))
 	for i, row := range round {
 		results[i] = sent{row: row}
 		m := row.Message
 		headers := append(slices.Clone(m.Headers), kgo.RecordHeader{Key: consumer.HeaderEventID, Value: []byte(m.ID)})
-		cl.Produce(context.WithoutCancel(ctx), &kgo.Record{Topic: m.Topic, Key: m.Key, Value: m.Value, Headers: headers},
-			func(r *kgo.Record, err error) { answers <- answer{i, r, err} })
+		record := &kgo.Record{Topic: m.Topic, Key: m.Key, Value: m.Value, Headers: headers}
+		placed := sync.OnceFunc(placing.Done)
+		record.Context = context.WithValue(context.WithoutCancel(ctx), placedKey{}, placed)
+		cl.Produce(record.Context, record, func(r *kgo.Record, err error) {
+			answers <- answer{i, r, err}
+			placed()
+		})
 	}
+	awaitPlacing(&placing, time.Until(limit)/2)
 	_ = cl.Flush(ctx) // rows that are not flushed in time have no answer
 	missing := len(round)
 	for more := true; more; {
@@ -236,6 +245,21 @@ func (p *Publisher) send(ctx context.Context, cl *sender, round []Row) []sent {
 		cl.limit.Store(nil)
 	}
 	return results
+}
+
+// awaitPlacing waits until each record of a round is in its partition's batch, or has failed. franz-go places the records
+// of a new topic one by one when its metadata comes, and a flush meanwhile would split the batch. The limit keeps a topic
+// without metadata from holding up the others.
+func awaitPlacing(placing *sync.WaitGroup, limit time.Duration) {
+	done := make(chan struct{})
+	go func() { // closing the client fails the records that are left
+		placing.Wait()
+		close(done)
+	}()
+	select {
+	case <-done:
+	case <-time.After(limit):
+	}
 }
 
 // refused reports whether an error proves that the broker did not append the record.

@@ -100,6 +100,16 @@ func (c *senderConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
+// placedKey is the key, in a record's context, of the function to call when the record is in a batch.
+type placedKey struct{}
+
+// OnProduceRecordPartitioned implements a hook of franz-go.
+func (s *sender) OnProduceRecordPartitioned(r *kgo.Record, _ int32) {
+	if placed, ok := r.Context.Value(placedKey{}).(func()); ok {
+		placed()
+	}
+}
+
 const produceKey = 0
 
 // OnBrokerWrite implements a hook of franz-go.
