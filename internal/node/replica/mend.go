@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"log/slog"
@@ -11,7 +10,6 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
-	"github.com/tidemark-io/tidemark/internal/protocol/record"
 )
 
 // mender fills the gaps of one replica from the others (partition/gap.go). It carries out what its core decides.
@@ -24,7 +22,6 @@ type mender struct {
 	// Only the mender's goroutine uses the fields below.
 	core    *mend.Mender // nil once the partition knows that it has no gap
 	copying *wholeCopy   // or nil
-	strays  []string     // that have not been compared with the leader's log
 }
 
 // mendRound is a mender at work on one log, in one leader epoch.
@@ -49,7 +46,7 @@ func (md *mender) hasWork() bool {
 		return v.log.AwaitsPeers()
 	}
 	_, missing := v.log.FirstMissing()
-	return missing || md.core != nil || len(md.strays) > 0 || md.p.awaitsProof(v)
+	return missing || md.core != nil || md.p.awaitsProof(v)
 }
 
 // round reports whether it has advanced, so that the next one can begin at once.
@@ -78,8 +75,6 @@ func (md *mender) round(ctx context.Context) (advanced bool, err error) {
 		return r.prove(ctx)
 	case missing:
 		return r.askAll(ctx, sources)
-	case v.Role == partition.RoleFollower:
-		r.dropStrays(ctx)
 	}
 	return false, nil
 }
@@ -322,32 +317,4 @@ func (r *mendRound) compareAt(ctx context.Context, s *mendSource, end int64) (le
 		epoch = -1
 	}
 	return s.compare(ctx, end, epoch)
-}
-
-// dropStrays removes the strays of which the leader has committed every batch, byte for byte. The others stay for a
-// person, and are not compared again before the next start.
-func (r *mendRound) dropStrays(ctx context.Context) {
-	s := r.turnTo(r.view.Leader)
-	for len(r.strays) > 0 {
-		var a leaderAnswer
-		removed, err := r.l.RemoveStrayIfCopied(r.strays[0], func(b record.Batch) (_ bool, err error) {
-			if !bytes.HasPrefix(a.records, b) {
-				if a, err = s.read(ctx, b.BaseOffset()); err != nil {
-					return false, err
-				}
-			}
-			rest, isCopied := bytes.CutPrefix(a.records, b)
-			if a.records = rest; isCopied && b.NextOffset() > a.highWatermark {
-				return false, mend.ErrUnproven
-			}
-			return isCopied, nil
-		})
-		if err != nil {
-			return
-		}
-		if removed {
-			r.p.logger().Info("removed records that were set aside, because the leader has them all", "directory", r.strays[0])
-		}
-		r.strays = r.strays[1:]
-	}
 }

@@ -87,7 +87,7 @@ func (m *Manager) startMender(p *Partition, l *log.Log, isNew bool) {
 	if running := ms.all[p]; running != nil {
 		signal(running.woken)
 	} else if ms.ctx.Err() == nil {
-		md := &mender{p: p, strays: strays, woken: make(chan struct{}, 1)}
+		md := &mender{p: p, woken: make(chan struct{}, 1)}
 		if missing {
 			md.core = mend.New()
 		}

@@ -47,13 +47,13 @@ func noNodeMendsWhatAllLack(s *choreScene) {
 	}
 }
 
-func allNodesSetASecondLogAsideAndRemoveIt(s *choreScene) {
+func allNodesSetASecondLogAside(s *choreScene) {
 	for id, disk := range s.made.now {
 		s.copyTree(id, disk, "/a/on-a-0", "/b/on-a-0")
 	}
 	s.start(0, 1, 2)
 	for _, n := range s.nodes {
-		n.logs.find(s.t, `(removed a stray)`)
+		n.logs.find(s.t, `(the directory is renamed and kept)`)
 	}
 	s.hasEverything()
 }

@@ -264,7 +264,6 @@ func (b *brokerRole) register(ctx context.Context) error {
 	b.replicas.ResumeMoves()
 	b.logs.StartRetention()
 	b.whileServing(b.freeSpace)
-	b.whileServing(b.removeNeedlessStrays)
 	b.reportDisks(b.background)
 	b.lifecycle.ReadyToUnfence()
 	return b.awaitOrDie(ctx, "unfencing by the controller", b.lifecycle.Unfenced())

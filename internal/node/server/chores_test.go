@@ -357,7 +357,7 @@ func TestChoresOnOneNodeOfThree(t *testing.T) {
 	play("replicas that do not fit wait for their disk", replicasThatDoNotFitWaitForTheirDisk)
 	play("replicas are copied to a mount point when they fit", replicasAreCopiedToAMountPointWhenTheyFit)
 	play("all at once: no node mends what all lack", noNodeMendsWhatAllLack)
-	play("all at once: a second log", allNodesSetASecondLogAsideAndRemoveIt)
+	play("all at once: a second log", allNodesSetASecondLogAside)
 	play("all at once: a mount", allNodesExitUnderAMount)
 	play("all at once: a segment is removed", allNodesStartAgainForARemovedSegment)
 	play("all at once: the disks hang", allDisksHang)

@@ -12,7 +12,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
@@ -143,27 +142,6 @@ func TestLastLeaderGetsItsOldestRecordsBackFromAFollower(t *testing.T) {
 		t.Errorf("of what both lack in part, it has %d batches from %d on", len(got.batches), got.start)
 	}
 	awaitStatus(t, "http://"+s.adminOf(2)+"/readyz?in-sync", http.StatusOK)
-}
-
-func TestFollowerDropsAStrayOnlyIfTheLeaderHasAllOfIt(t *testing.T) {
-	t.Parallel()
-	s := startWithBucket(t, "gaps", 2)
-	s.create("t", []int32{0, 1}, smallSegments)
-	s.fill("t", 4)
-	batches := s.logOf(0, "t").batches
-	other := slices.Clone(batches[3])
-	other.SetPartitionLeaderEpoch(7)
-	s.stop(1)
-	kept := "t-0." + strings.Repeat("0", 32) + "-stray"
-	for name, last := range map[string][]byte{kept: other, "t-0." + strings.Repeat("1", 32) + "-stray": batches[3]} {
-		s.must(s.disks[1].MkdirAll("/data/" + name))
-		s.must(checkpoint.WriteFile(s.disks[1], "/data/"+name+"/"+segment.FileName(10, segment.LogSuffix), slices.Concat(batches[1], batches[2], last)))
-	}
-	s.start(1)
-	s.nodes[1].logs.find(t, `(removed records that were set aside)`)
-	if left := s.straysOn(1); !slices.Equal(left, []string{kept}) {
-		t.Errorf("it keeps %v", left)
-	}
 }
 
 // Such a follower can never catch up, so it never becomes the whole copy that a compacted log would rather have.

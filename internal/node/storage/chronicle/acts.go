@@ -56,8 +56,6 @@ var (
 		"new clients wait or are turned away",
 	}
 	quietActs = []string{
-		"removed a stray directory",
-		"removed records that were set aside",
 		"copied missing records from another replica",
 		"a compacted log was copied as a whole",
 		"the leader has compacted records that this replica lacks",

@@ -175,12 +175,12 @@ func TestActsComeFromTheLogAtAnyLevelAndRepeatsAreCounted(t *testing.T) {
 		var log bytes.Buffer
 		logger := slog.New(n.Handler(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelError})))
 		logger.Warn("connection closed")
-		logger.With("partition", "a-b-3").Info("removed a stray directory", "broker", 2, "error", "hush")
+		logger.With("partition", "a-b-3").Info("copied missing records from another replica", "broker", 2, "error", "hush")
 		for range 100 {
 			logger.Error("broken")
 		}
 		n.pass(periodMs / 1000)
-		first := []string{"0 started", "0 unasked removed a stray directory (broker=2)"}
+		first := []string{"0 started", "0 unasked copied missing records from another replica (broker=2)"}
 		events := n.want(append(first, slices.Repeat([]string{"0 unasked broken"}, maxSingles+1)...)...).Events
 		if events[1].Topics[0].Name != "a-b" || events[len(events)-1].Repeats != 89 || strings.Count(log.String(), "\n") != 100 {
 			t.Errorf("%+v, and the log\n%s", events, &log)

@@ -379,26 +379,6 @@ func TestRetentionDoesNotPassRecordsThatAnotherReplicaMayHave(t *testing.T) {
 	}
 }
 
-func TestStrayGoesOnlyIfEachOfItsBatchesIsCopied(t *testing.T) {
-	s := newSlipScene(t, 600, true)
-	h := startWithPeers(t, s.mem)
-	defer h.stop(false)
-	l := h.log(t)
-	need(t, l.SetAsideAndTruncateTo(10))
-	stray := l.Strays()[0]
-	for _, leaderLacks := range []int64{10, 35, none} {
-		seen := 0
-		removed, err := l.RemoveStrayIfCopied(stray, func(b record.Batch) (bool, error) {
-			seen++
-			return b.BaseOffset() != leaderLacks && slices.Equal(b, slipBatches()[b.BaseOffset()]), nil
-		})
-		_, gone := s.mem.Stat(stray)
-		if err != nil || removed != (leaderLacks == none) || removed != (gone != nil) || removed && (seen != 26 || len(l.Strays()) > 0) {
-			t.Errorf("the leader lacks %d: removed %t after %d batches: %v", leaderLacks, removed, seen, err)
-		}
-	}
-}
-
 func TestNothingIsStableWhileTheProducersAreReadAfterAFill(t *testing.T) {
 	mem := newSlipScene(t, 600, true).copy()
 	removeSegment(t, mem, 0)
