@@ -31,7 +31,6 @@ var unaskedActs = []struct{ act, lookAlike, allAtOnce string }{
 	{"Sets truncated records aside", "TestPropertyCommittedRecordsOutliveAWrongLeader", "TestAllFollowersSetTheirOwnRecordsAsideAfterAnUncleanElection"},
 	{"Keeps committed records, and stops following", "TestDeposedLeaderReplacesItsRecord", "TestAllFollowersKeepCommittedRecordsUntilTheLongestLogLeads"},
 	{"Scrubs its closed segments", "TestScrubTakesNoReadErrorForDamage", "TestScrubMendsAllReplicasAtOnce"},
-	{"Verifies what it has sent", "TestOnlyAReaderThatIsStuckAtDamageGetsItReported", "TestNewFollowerMakesTheOthersMendTheirFlippedBits"},
 	{"Refuses damaged records, and copies them from another replica", "TestHarmlessHolesAreNotReportedWithoutTheSummary", "TestCompactedFollowerKeepsWhatItsLeaderCannotReplace"},
 	{"Joins parts of two compacted logs", "internal/node/replica/mend/testdata/copy_must_fit", "internal/node/replica/mend/testdata/all_replicas_have_gaps"},
 	{"Hands over a compacted log", "TestCompactedLogIsCopiedIfOnlyTheCleanedVersionFits", "TestLeaderThatCannotMendHandsOverOnlyToEnoughWholeReplicas"},

@@ -35,7 +35,7 @@ var brokerLogRows = []row{
 	{"log.roll.jitter.hours", TypeInt, "0", readOnly, byName, atLeast(0), "Hours of random reduction of log.roll.hours, so that not all partitions roll at once."},
 	{"log.roll.jitter.ms", TypeLong, null, clusterWide, byName, atLeast(0), "Random reduction of log.roll.ms, in ms, so that not all partitions roll at once."},
 	{"log.roll.ms", TypeLong, null, clusterWide, byName, atLeast(1), "A new segment is started after this time, in ms, even when the old one is not full."},
-	{"log.scrub.interval.ms", TypeLong, "604800000", readOnly | ours, into("Replica.ScrubIntervalMs"), atLeast(0), "How often a broker reads all its closed segments to find damage, in ms. It spreads the reads over this time, and reads at most 8 MiB a second in each data directory. 0 turns the scrub off."},
+	{"log.scrub.interval.ms", TypeLong, "604800000", readOnly | ours, into("Replica.ScrubIntervalMs"), atLeast(0), "How often a broker reads all its closed segments to find damage, in ms. It spreads the reads over this time, and reads at most 8 MiB a second in each data directory. 0 turns these passes off, but a batch that a reader is stuck on is still verified."},
 	{"num.partitions", TypeInt, "1", readOnly | ofBoth, into("Controller.NumPartitions"), atLeast(1), "Number of partitions of a topic that is created without one."},
 	{"num.recovery.threads.per.data.dir", TypeInt, "2", readOnly, into("Log.RecoveryThreadsPerDataDir"), atLeast(1), "Logs that are loaded and recovered at the same time, per data directory. Tidemark loads at least eight."},
 	{"num.replica.alter.log.dirs.threads", TypeInt, null, readOnly, effect{reason: "a broker moves one replica at a time into each data directory"}, free, "Threads that move replicas between data directories."},

@@ -37,6 +37,7 @@ type Manager struct {
 	fetchers    fetchers
 	mirrors     mirrors
 	menders     menders
+	scrubHints  map[*logdir.Dir]chan suspicion // read-only after Start
 
 	dirMoves   dirMoves
 	throttles  throttles
@@ -119,7 +120,7 @@ func (m *Manager) Start(logs *log.Manager) {
 		logs.SetStrandedAside()
 	}
 	m.checkpoints.load(m.dirs(), logs, m.opts.Logger)
-	m.background.Go(func() { m.menders.recheckSuspicions(m.menders.ctx) })
+	m.startScrub()
 	m.background.Go(func() {
 		m.every(m.opts.Config.HighWatermarkCheckpointIntervalMs, func() {
 			m.checkpointChanges()

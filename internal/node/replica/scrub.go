@@ -13,7 +13,6 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
-	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/wait"
 )
@@ -22,8 +21,10 @@ const (
 	scrubFile         = "scrub-position"
 	maxScrubFileBytes = 4096
 	scrubStepBytes    = 1 << 20
-	// A pass is spread over its interval, within these rates.
+	// A pass is spread over its interval, within these rates. The maximum includes the reads for hints.
 	minScrubBytesPerSecond, maxScrubBytesPerSecond = 256 << 10, 8 << 20
+	// minCheckBytes is what a smaller read counts as, because a volume also limits its IOPS.
+	minCheckBytes = 256 << 10
 	// scrubRest is the time from a start to the first read, between two looks at the clock, and between two saves.
 	scrubRest = 10 * time.Minute
 )
@@ -47,32 +48,36 @@ func (m *Manager) Scrubbed() (intactBytes, damaged, unreadable int64) {
 	return c.intactBytes.Load(), c.damaged.Load(), c.unreadable.Load()
 }
 
-// scrubber reads the closed segments of one data directory, so that damage is found while other replicas are intact.
+// scrubber verifies the logs of one data directory, so that damage is found while other replicas are intact. It reads all
+// closed segments in passes, and between two steps it reads where a hint points (scrub_hints.go).
 type scrubber struct {
-	m   *Manager
-	fs  vfs.FS
-	dir *logdir.Dir
+	m     *Manager
+	dir   *logdir.Dir
+	hints <-chan suspicion
 
 	at             scrubPosition
 	savedAt        time.Time
 	bytesPerSecond int64
 }
 
-// StartScrub starts the scrub of all data directories, unless it is turned off. Call it after Start.
-func (m *Manager) StartScrub(fs vfs.FS) {
-	if m.opts.Config.ScrubIntervalMs == 0 {
-		return
-	}
+func (m *Manager) startScrub() {
+	m.scrubHints = map[*logdir.Dir]chan suspicion{}
 	for _, dir := range m.opts.Dirs {
-		s := &scrubber{m: m, fs: fs, dir: dir}
+		hints := make(chan suspicion, maxSuspicions)
+		m.scrubHints[dir] = hints
+		s := &scrubber{m: m, dir: dir, hints: hints}
 		m.menders.running.Go(func() { s.run(m.menders.ctx) })
 	}
 }
 
 func (s *scrubber) run(ctx context.Context) {
 	intervalMs := s.m.opts.Config.ScrubIntervalMs
+	if intervalMs == 0 { // turns off the passes, but a stuck reader still needs its batch repaired
+		_ = s.followHints(ctx, nil) // ends only with ctx
+		return
+	}
 	rest := time.Duration(min(intervalMs, scrubRest.Milliseconds())) * time.Millisecond
-	for wait.Sleep(ctx, rest) == nil && !s.dir.IsOffline() {
+	for s.pause(ctx, rest) == nil && !s.dir.IsOffline() {
 		if s.savedAt.IsZero() {
 			s.load()
 		}
@@ -87,9 +92,41 @@ func (s *scrubber) run(ctx context.Context) {
 	}
 }
 
+// pause delays the next step of a pass, and follows hints meanwhile.
+func (s *scrubber) pause(ctx context.Context, d time.Duration) error {
+	due := time.NewTimer(d)
+	defer due.Stop()
+	return s.followHints(ctx, due.C)
+}
+
+func (s *scrubber) followHints(ctx context.Context, until <-chan time.Time) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-until:
+			return nil
+		case hint := <-s.hints:
+			hint.p.recheck(hint.offset, hint.sizeBytes)
+			if err := limitScrubRate(ctx, hint.sizeBytes); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// limitScrubRate follows every read of a scrubber, so passes and hints together stay below the maximum rate.
+func limitScrubRate(ctx context.Context, readBytes int64) error {
+	return wait.Sleep(ctx, timeToRead(readBytes, maxScrubBytesPerSecond))
+}
+
+func timeToRead(sizeBytes, bytesPerSecond int64) time.Duration {
+	return time.Duration(max(sizeBytes, minCheckBytes)) * time.Second / time.Duration(bytesPerSecond)
+}
+
 func (s *scrubber) load() {
 	s.savedAt = time.Now()
-	data, err := checkpoint.ReadFile(s.fs, s.dir.Join(scrubFile), maxScrubFileBytes)
+	data, err := checkpoint.ReadFile(s.dir.FS(), s.dir.Join(scrubFile), maxScrubFileBytes)
 	if err != nil || json.Unmarshal(data, &s.at) != nil {
 		s.at = scrubPosition{}
 	}
@@ -100,8 +137,8 @@ func (s *scrubber) save() {
 	if s.dir.IsOffline() {
 		return
 	}
-	data, _ := json.Marshal(s.at)                               // its fields always encode
-	_ = checkpoint.WriteFile(s.fs, s.dir.Join(scrubFile), data) // the next start only reads more
+	data, _ := json.Marshal(s.at)                                     // its fields always encode
+	_ = checkpoint.WriteFile(s.dir.FS(), s.dir.Join(scrubFile), data) // the next start only reads more
 }
 
 // scrubTarget is a log with closed segments.
@@ -178,8 +215,8 @@ func (s *scrubber) readSegment(ctx context.Context, t scrubTarget, seg *segment.
 		if err != nil && !scrub.IsDone() && t.isInService() {
 			s.report(t, seg, err)
 		}
-		pause := timeToRead(intactBytes, s.bytesPerSecond) + job.PauseAfter(began, intactBytes)
-		if wait.Sleep(ctx, pause) != nil || err != nil {
+		next := time.Now().Add(timeToRead(intactBytes, s.bytesPerSecond) + job.PauseAfter(began, intactBytes))
+		if limitScrubRate(ctx, intactBytes) != nil || s.pause(ctx, time.Until(next)) != nil || err != nil {
 			return
 		}
 	}
@@ -194,4 +231,29 @@ func (s *scrubber) report(t scrubTarget, seg *segment.Segment, err error) {
 	}
 	t.p.logger().Warn("the scrub cannot read a segment, and goes on with the next; check the disk", "file", seg.LogPath(), "error", err)
 	counts.unreadable.Add(1)
+}
+
+// recheck verifies what a read at offset returns.
+func (p *Partition) recheck(offset, sizeBytes int64) {
+	v := p.view.Load()
+	if v.check() != kerrors.None || offset < v.log.LocalStartOffset() || offset >= v.log.LogEndOffset() {
+		return
+	}
+	seg, _ := log.SegmentAt(v.log, offset)
+	wasKnown := seg.Damaged()
+	err := seg.Recheck(offset, sizeBytes)
+	if errors.Is(err, segment.ErrCorrupt) && !(wasKnown && v.Solo) {
+		p.foundDamage(v.log, seg, err)
+	}
+}
+
+// foundDamage has a segment mended. In an only replica it is just reported: a gap would stop consumers, uploads and
+// moves, and bring no record back.
+func (p *Partition) foundDamage(l *log.Log, seg *segment.Segment, found error) {
+	if !p.view.Load().Solo {
+		log.MendDamage(l, seg, found)
+		return
+	}
+	p.logger().Error("the only replica of a partition has a damaged batch; stop the broker and put the file back, "+
+		"or give the batch up with \"tidemark cluster accept-loss\"", "error", found)
 }

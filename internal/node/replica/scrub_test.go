@@ -17,8 +17,9 @@ import (
 )
 
 // newScrubRig has an only replica with four closed segments of one record, and returns the size of each.
-func newScrubRig(t *testing.T, fs vfs.FS) (r *rig, segmentBytes int64) {
+func newScrubRig(t *testing.T, fs vfs.FS, interval time.Duration) (r *rig, segmentBytes int64) {
 	r = newRig(t, fs)
+	r.opts.Config.ScrubIntervalMs = interval.Milliseconds()
 	r.onGap = func(*log.Log) { t.Error("the log has got a gap") }
 	cfg := config.DefaultTopicConfig()
 	cfg.SegmentBytes = 1024
@@ -33,9 +34,8 @@ func newScrubRig(t *testing.T, fs vfs.FS) (r *rig, segmentBytes int64) {
 	return r, segmentBytes
 }
 
-// scrubOnce starts the scrub, and lets the virtual time of a pass go by.
+// scrubOnce lets the virtual time of a pass go by.
 func (r *rig) scrubOnce() (intactBytes, damaged, unreadable int64) {
-	r.m.StartScrub(r.fs)
 	time.Sleep(scrubRest + time.Minute)
 	return r.m.Scrubbed()
 }
@@ -69,7 +69,7 @@ func TestScrubGoesOnWhereItWas(t *testing.T) {
 		atRest:                       0,
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			r, segmentBytes := newScrubRig(t, vfs.NewMem())
+			r, segmentBytes := newScrubRig(t, vfs.NewMem(), time.Hour)
 			checkpoint.WriteFile(r.fs, "/data/"+scrubFile, []byte(position))
 			if intactBytes, _, _ := r.scrubOnce(); intactBytes != segments*segmentBytes {
 				t.Errorf("from %s it has read %d bytes", position, intactBytes)
@@ -82,13 +82,12 @@ func TestScrubGoesOnWhereItWas(t *testing.T) {
 }
 
 func TestScrubOnlyReportsDamageOfAnOnlyReplica(t *testing.T) {
-	for intervalMs, want := range map[int64]int64{0: 0, time.Hour.Milliseconds(): 1} {
+	for interval, want := range map[time.Duration]int64{0: 0, time.Hour: 1} {
 		synctest.Test(t, func(t *testing.T) {
-			r, _ := newScrubRig(t, vfs.NewMem())
-			r.m.opts.Config.ScrubIntervalMs = intervalMs
+			r, _ := newScrubRig(t, vfs.NewMem(), interval)
 			r.spoil(2)
 			if _, damaged, _ := r.scrubOnce(); damaged != want || int64(len(r.m.Unserved())) != want || !r.serves(1, 2) {
-				t.Errorf("with the interval %d, it finds %d segments, and reports %v", intervalMs, damaged, r.m.Unserved())
+				t.Errorf("with the interval %v, it finds %d segments, and reports %v", interval, damaged, r.m.Unserved())
 			}
 		})
 	}
@@ -103,7 +102,7 @@ func TestScrubTakesNoReadErrorForDamage(t *testing.T) {
 					return &errfs.Fault{Err: syscall.EIO}
 				}
 				return nil
-			}}))
+			}}), time.Hour)
 			left.Store(failures)
 			_, damaged, unreadable := r.scrubOnce()
 			left.Store(0)
@@ -125,7 +124,7 @@ func TestScrubSpreadsAPassOverItsInterval(t *testing.T) {
 func TestOnlyAReaderThatIsStuckAtDamageGetsItReported(t *testing.T) {
 	for name, offsets := range map[string][]int64{"repeats": {2, 2, 2}, "jumps": {2, 1 << 60}} {
 		synctest.Test(t, func(t *testing.T) {
-			r, _ := newScrubRig(t, vfs.NewMem())
+			r, _ := newScrubRig(t, vfs.NewMem(), 0) // hints are followed even if the passes are off
 			r.spoil(2)
 			for conn := range uint64(10) {
 				r.serves(conn, 2) // many readers of one offset
@@ -144,4 +143,23 @@ func TestOnlyAReaderThatIsStuckAtDamageGetsItReported(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestPassesAndHintsShareOneRateLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, segmentBytes := newScrubRig(t, vfs.NewMem(), time.Millisecond)
+		beforeBytes, _, _ := r.m.Scrubbed()
+		p := r.m.table.Load().get("t", 0)
+		for range maxSuspicions {
+			p.suspect(1, segmentBytes)
+		}
+		time.Sleep(time.Second)
+		synctest.Wait()
+		afterBytes, _, _ := r.m.Scrubbed()
+		steps := (afterBytes - beforeBytes) / segmentBytes
+		hints := int64(maxSuspicions - len(r.m.scrubHints[r.set.Dirs[0]]))
+		if steps == 0 || hints == 0 || steps+hints > maxScrubBytesPerSecond/minCheckBytes+1 {
+			t.Errorf("one second had %d steps of a pass and %d hints", steps, hints)
+		}
+	})
 }

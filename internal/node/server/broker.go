@@ -119,7 +119,6 @@ func (b *brokerRole) openLogs(context.Context) error {
 	b.keepFree(b.cfg.Disks)
 	b.lifecycle.Cordon(b.logs.Cordoned())
 	b.replicas.Start(b.logs)
-	b.replicas.StartScrub(b.fs)
 	b.onStop(stopServices, infallible(b.replicas.Close))
 	b.onStop(stopServices, infallible(b.remote.Close))
 	b.openMirrors()
