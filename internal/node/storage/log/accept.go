@@ -147,21 +147,9 @@ func (l *Log) sealForSalvage(s *spoiltSegment) (generation uint64, err error) {
 
 // keepSpoilt puts the file of a segment into a new stray directory, and returns its path.
 func (l *Log) keepSpoilt(seg *segment.Segment) (string, error) {
-	d, fs := l.home, l.home.m.o.FS
-	path := d.dir.Join(retiredName(l.tp, straySuffix))
-	err := fs.MkdirAll(path)
-	if err == nil {
-		err = l.linkOrCopy(seg, filepath.Join(path, segment.FileName(seg.BaseOffset(), segment.LogSuffix)))
-	}
-	if err == nil {
-		err = d.synced(errors.Join(fs.SyncDir(path), fs.SyncDir(d.dir.Path)), "sync the names of "+path)
-	}
-	if err != nil {
-		_ = fs.RemoveAll(path) // what stays of it is a stray like any other
-		return "", err
-	}
-	d.noteAside(segments.Aside{Path: path})
-	return path, nil
+	return l.copyToStray(func(dir string) error {
+		return l.linkOrCopy(seg, filepath.Join(dir, segment.FileName(seg.BaseOffset(), segment.LogSuffix)))
+	})
 }
 
 func (l *Log) linkOrCopy(seg *segment.Segment, name string) error {

@@ -78,18 +78,16 @@ func (l *Log) FirstUnlike(t *tier.Local) (int64, bool, error) {
 func (l *Log) setAside(from, end int64) error {
 	d := l.home
 	logger := d.logger.With("partition", l.tp.String(), "firstOffset", from, "lastOffset", end-1, "highWatermark", l.hw.Load())
-	path := d.dir.Join(retiredName(l.tp, straySuffix))
+	var path string
 	err := d.m.o.Admit(d.dir.Path)
 	if err == nil {
-		err = l.fillAside(path, from, end)
+		path, err = l.copyToStray(func(dir string) error { return l.fillAside(dir, from, end) })
 	}
 	if err == nil {
-		d.noteAside(segments.Aside{Path: path})
 		logger.Error("this replica gives up records that may have been acknowledged, and has set them aside; "+
 			"read them with \"tidemark log dump\", and remove the directory when nobody needs them", "keptIn", path)
 		return nil
 	}
-	_ = d.m.o.FS.RemoveAll(path) // what stays of it is a stray like any other
 	if !vfs.IsFull(err) {
 		return l.storage(err, "set aside records")
 	}
@@ -97,12 +95,23 @@ func (l *Log) setAside(from, end int64) error {
 	return nil
 }
 
-// fillAside creates the directory at path, with one .log file for each segment that has records in [from, end).
+// copyToStray lets save copy or link records into a new stray directory, and returns its path. After an error it removes
+// the directory, because the log still has them all.
+func (l *Log) copyToStray(save func(dir string) error) (string, error) {
+	d := l.home
+	path := d.dir.Join(retiredName(l.tp, straySuffix))
+	synced := func(err error) error { return d.synced(err, "sync the names of "+path) }
+	if err := segments.SaveInStray(d.m.o.FS, path, synced, save); err != nil {
+		_ = d.m.o.FS.RemoveAll(path) // what stays of it is a stray like any other
+		return "", err
+	}
+	d.noteAside(segments.Aside{Path: path})
+	return path, nil
+}
+
+// fillAside gives the directory at path one .log file for each segment that has records in [from, end).
 func (l *Log) fillAside(path string, from, end int64) error {
 	fs := l.home.m.o.FS
-	if err := fs.MkdirAll(path); err != nil {
-		return err
-	}
 	for offset := from; offset < end; {
 		name := filepath.Join(path, segment.FileName(offset, segment.LogSuffix))
 		// The truncation shortens the file of the first segment, and would shorten a link with it.
@@ -115,10 +124,7 @@ func (l *Log) fillAside(path string, from, end int64) error {
 		}
 		offset = next
 	}
-	if err := fs.SyncDir(path); err != nil {
-		return l.home.synced(err, "sync the names in "+path)
-	}
-	return l.home.synced(fs.SyncDir(l.home.dir.Path), "sync the name of "+path)
+	return nil
 }
 
 // linkSegment returns where the segment of offset ends. If mayLink is set, it tries to give the segment's file a second

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
+	"github.com/tidemark-io/tidemark/internal/node/storage/segments"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/errfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
@@ -121,6 +122,22 @@ func TestNoRoomToSetAsideIsReported(t *testing.T) {
 	defer h.stop(false)
 	if !h.m.LostRecords().Any() || !strings.Contains(h.logged.String(), "no room to keep them") {
 		t.Errorf("records count as lost: %v; the log says:\n%s", h.m.LostRecords().Any(), h.logged)
+	}
+}
+
+// A full disk only costs the copy. A failed fsync must not pass for that, because it cannot be repeated.
+func TestFailedFsyncOfAStrayIsNoFullDisk(t *testing.T) {
+	fs := errfs.Wrap(vfs.NewMem(), errfs.Hooks{Before: func(op errfs.Op) *errfs.Fault {
+		if op.Kind == errfs.SyncDir && strings.HasSuffix(op.Path, straySuffix) {
+			return &errfs.Fault{Err: syscall.ENOSPC}
+		}
+		return nil
+	}})
+	for _, saved := range []error{nil, syscall.ENOSPC} {
+		err := segments.SaveInStray(fs, "/data/t-0.a"+straySuffix, vfs.Final, func(string) error { return saved })
+		if err == nil || vfs.IsFull(err) {
+			t.Errorf("saving returned %v, and the result is %v", saved, err)
+		}
 	}
 }
 

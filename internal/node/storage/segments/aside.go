@@ -2,9 +2,9 @@ package segments
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/rand"
 	"encoding/hex"
-	"errors"
 	"io"
 	"path/filepath"
 	"slices"
@@ -163,13 +163,7 @@ func (l *List) setAside(d dropped, from *Start, save func(dir string) error) err
 	}
 	l.aside.Batches += max(d.batches, 1)
 	logger := l.logger.With("directory", l.dir.Path(), "batches", d.batches, "firstOffset", d.first, "lastOffset", d.last)
-	err := l.makeAside()
-	if err == nil {
-		err = save(l.aside.Path)
-		if synced := l.fs.SyncDir(l.aside.Path); synced != nil {
-			return errors.Join(err, synced)
-		}
-	}
+	err := l.saveAside(save)
 	switch {
 	case err == nil:
 		logger.Error("whole batches follow damage in the log and are set aside; they may have been acknowledged", "keptIn", l.aside.Path)
@@ -182,16 +176,26 @@ func (l *List) setAside(d dropped, from *Start, save func(dir string) error) err
 	return nil
 }
 
-// makeAside creates the directory for batches that are set aside, unless it is there.
-func (l *List) makeAside() error {
-	if l.aside.Path != "" {
-		return nil
-	}
+// saveAside is SaveInStray for the one stray directory that the recovery of this log uses.
+func (l *List) saveAside(save func(dir string) error) error {
 	parent, name := filepath.Split(l.dir.Path())
-	path := filepath.Join(parent, RetiredName(name, StraySuffix))
-	if err := l.fs.MkdirAll(path); err != nil {
+	path := cmp.Or(l.aside.Path, filepath.Join(parent, RetiredName(name, StraySuffix)))
+	return SaveInStray(l.fs, path, vfs.Final, func(dir string) error {
+		l.aside.Path = dir
+		return save(dir)
+	})
+}
+
+// SaveInStray creates the stray directory at path unless it exists, lets save put fsynced files into it, and makes their
+// names durable. It does that even if save fails, which may have moved some files already. The outcome of each fsync goes
+// through synced, and its failure takes precedence, so that the caller cannot mistake it for a full disk and go on.
+func SaveInStray(fs vfs.FS, path string, synced func(error) error, save func(dir string) error) error {
+	if err := fs.MkdirAll(path); err != nil {
 		return err
 	}
-	l.aside.Path = path
-	return vfs.Final(l.fs.SyncDir(parent))
+	if err := synced(fs.SyncDir(filepath.Dir(path))); err != nil {
+		return err
+	}
+	err := save(path)
+	return cmp.Or(synced(fs.SyncDir(path)), err)
 }

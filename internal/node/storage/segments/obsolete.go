@@ -101,10 +101,7 @@ func (l *List) liesInside(seg, before *segment.Segment, s *Summary) (bool, error
 // moveAside moves the .log of an obsolete segment into a stray directory. A full disk keeps nothing.
 func (l *List) moveAside(seg *segment.Segment) error {
 	path := seg.LogPath()
-	err := l.makeAside()
-	if err == nil {
-		err = l.fs.Rename(path, filepath.Join(l.aside.Path, filepath.Base(path)))
-	}
+	err := l.saveAside(func(dir string) error { return l.fs.Rename(path, filepath.Join(dir, filepath.Base(path))) })
 	if err != nil && !vfs.IsFull(err) {
 		return err
 	}
