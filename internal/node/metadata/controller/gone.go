@@ -22,10 +22,7 @@ func (c *Core) BrokerGone(id int32, epoch int64) Result[bool] {
 		delete(c.contacts, brokerSession{id, epoch})
 		return Result[bool]{}
 	}
-	c.progress[id].probation.suspected = true
-	p := c.newPlan()
-	c.planFenced(p, b, "nothing listens at its address any more", nil)
-	return Result[bool]{Records: p.records, Response: true}
+	return Result[bool]{Records: c.fenceEarly(b, "nothing listens at its address any more", nil), Response: true}
 }
 
 // succeeds reports whether a registration shows that the broker's last incarnation has ended.

@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/lateness"
 	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
@@ -151,17 +152,22 @@ func (c *Core) fenceSilent(nowMs int64) []recordschema.MetadataRecord {
 		} else if !c.promised(b.ID) {
 			continue
 		}
-		probation := &c.progress[b.ID].probation
-		limitMs := max(silenceLimitMs(intervalMs)<<probation.strikes, lateness.Patience(lateMs))
+		limitMs := max(silenceLimitMs(intervalMs)<<c.progress[b.ID].probation.strikes, lateness.Patience(lateMs))
 		if silentMs >= limitMs && c.othersOnTime(b.ID, nowMs, witnessMs) {
-			probation.suspected = true
-			p := c.newPlan()
-			c.planFenced(p, b, fmt.Sprintf("no sign of life for %d ms, while the other brokers were on time", silentMs), c.overdueAt(nowMs, limitMs/2))
-			return p.records
+			return c.fenceEarly(b, fmt.Sprintf("no sign of life for %d ms, while the other brokers were on time", silentMs), c.overdueAt(nowMs, limitMs/2))
 		}
 	}
 	c.silence.nextLookMs = nowMs + lookAgainMs
 	return nil
+}
+
+// fenceEarly fences a broker before its session has expired, because it is silent or its port is closed (BrokerGone).
+// If it is alive after all, its next heartbeat unfences it and puts it on probation.
+func (c *Core) fenceEarly(b *image.Broker, reason string, silent func(int32) bool) []recordschema.MetadataRecord {
+	c.progress[b.ID].probation.suspected = true
+	p := c.newPlan()
+	c.planFenced(p, b, reason, silent)
+	return p.records
 }
 
 // clusterPace returns the worst lateness that two brokers have shown, and the longest promised
