@@ -16,7 +16,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
-// In these tests and scenes, what sets off an act of docs/reference/unasked.md happens on all nodes at once.
+// In these tests and scenes, the trigger of an automatic action happens on all nodes at once.
 
 // noNodeMendsWhatAllLack: nobody is left to ask.
 func noNodeMendsWhatAllLack(s *choreScene) {

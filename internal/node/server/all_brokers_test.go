@@ -32,7 +32,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
-// In these tests and scenes, what sets off an act of docs/reference/unasked.md happens on all brokers at once.
+// In these tests and scenes, the trigger of an automatic action happens on all brokers at once.
 
 const ringVoter = 3
 

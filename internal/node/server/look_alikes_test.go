@@ -8,7 +8,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 )
 
-// In these tests, something only looks like what sets off an act of docs/reference/unasked.md.
+// In these tests, something only looks like the trigger of an automatic action.
 
 func TestOnlyAnotherDirectoryIDPassesForAMount(t *testing.T) {
 	const file = "/b/meta.properties"

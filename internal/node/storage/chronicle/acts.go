@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// A node logs what it does unasked (docs/reference/unasked.md). So the history takes every error, and the lines that
-// have one of these texts. A test finds each text in the node's source. What shows in the metadata, such as a
+// A node logs its automatic actions (docs/reference/automatic-actions.md). So the history takes every error, and the
+// lines that have one of these texts. A test finds each text in the node's source. What shows in the metadata, such as a
 // hand-over, needs no row.
 var (
 	warnedActs = []string{
