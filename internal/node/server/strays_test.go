@@ -1,6 +1,9 @@
 package server
 
 import (
+	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +12,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/node/storage/checkpoint"
 	"github.com/tidemark-io/tidemark/internal/node/storage/segment"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
@@ -33,8 +37,14 @@ func TestStraysStayEvenIfTheLeaderHasAllTheirRecords(t *testing.T) {
 
 	s.start(1)
 	s.awaitISR("recovered", 2)
-	s.moveTo("moved", 0, 1)
-	s.awaitSameLog(1, "moved", s.logOf(0, "moved"))
+	s.fill("recovered", 1) // its high watermark is saved seconds later, so all background work of the start gets its turn
+	testkit.Await(t, "the next checkpoint of the high watermarks", func(context.Context) error {
+		saved, err := checkpoint.ReadOffsets(s.disks[1], "/data/"+checkpoint.HighWatermarkFile)
+		if got := saved[types.TopicPartition{Topic: "recovered"}]; got != 50 {
+			return errors.Join(err, fmt.Errorf("it has offset %d", got))
+		}
+		return nil
+	})
 	if left := s.straysOn(1); !slices.EqualFunc(left, topics, strings.HasPrefix) {
 		t.Errorf("the strays are %v, want those of %v", left, topics)
 	}
