@@ -34,6 +34,8 @@ type Plan struct {
 	Typed string `json:"type_to_confirm,omitempty"`
 	// Doubts are those of the notes that tell of a likely slip in the request.
 	Doubts []string `json:"-"`
+	// Cautions are those of the notes that tell what an edit does to clients, each after the name of its setting.
+	Cautions []string `json:"-"`
 	// Losing has the edits of a topic's settings that may lose records, now or later.
 	Losing []LosingEdit `json:"-"`
 	// Blocked tells why the change cannot be made, and Needless why there is nothing to do.

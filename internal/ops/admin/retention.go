@@ -244,6 +244,7 @@ func (p *Plan) weigh(ctx context.Context, r *cluster.Reader, e edit, of scope) b
 		return false
 	case !loses:
 		p.note("%s", text)
+		p.Cautions = append(p.Cautions, e.name+": "+text)
 		return false
 	case !numeric:
 		p.warn("%s", text)

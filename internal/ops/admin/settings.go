@@ -24,6 +24,15 @@ type edit struct{ name, before, after string }
 
 // PlanSettings plans a change of settings. The cluster has checked the values. timeout is that of one reading.
 func PlanSettings(ctx context.Context, r *cluster.Reader, timeout time.Duration, of cluster.Resource, c cluster.Change) (*Plan, error) {
+	return planSettings(ctx, r, timeout, of, c, true)
+}
+
+// WeighSettings is PlanSettings without the cluster's check, which needs the right to make the change.
+func WeighSettings(ctx context.Context, r *cluster.Reader, timeout time.Duration, of cluster.Resource, c cluster.Change) (*Plan, error) {
+	return planSettings(ctx, r, timeout, of, c, false)
+}
+
+func planSettings(ctx context.Context, r *cluster.Reader, timeout time.Duration, of cluster.Resource, c cluster.Change, validate bool) (*Plan, error) {
 	if err := CheckMirrorKept(ctx, r, of, c); err != nil {
 		return nil, err
 	}
@@ -67,14 +76,18 @@ func PlanSettings(ctx context.Context, r *cluster.Reader, timeout time.Duration,
 			p.stake(strings.Join(p.Rows[len(p.Rows)-1], " "), 1) // the row has no secrets
 		}
 	}
-	if err := r.Alter(ctx, of, c, true); err != nil {
-		return nil, err
+	if validate {
+		if err := r.Alter(ctx, of, c, true); err != nil {
+			return nil, err
+		}
 	}
 	if len(edits) == 0 {
 		p.Needless = "It has this value already."
 		return p, nil
 	}
-	p.note("The cluster accepts this value.")
+	if validate {
+		p.note("The cluster accepts this value.")
+	}
 	p.noteUnmet(Unmet(ctx, r, of, c.Set))
 	switch of.Type {
 	case kmsg.ConfigResourceTypeTopic:

@@ -55,7 +55,7 @@ func Create(ctx context.Context, r *cluster.Reader, t NewTopic, dry bool) (NewTo
 			t.Settings[c.Name] = *c.Value
 		}
 	}
-	return t, got.TopicID, cluster.Refused(got.ErrorCode, got.ErrorMessage, "create topic %s", t.Name)
+	return t, got.TopicID, withPause(cluster.Refused(got.ErrorCode, got.ErrorMessage, "create topic %s", t.Name), resp.ThrottleMillis)
 }
 
 // PlanCreate plans a new topic.
@@ -112,7 +112,7 @@ func Grow(ctx context.Context, r *cluster.Reader, topic string, partitions int32
 	if err != nil {
 		return cluster.Failed(err, "grow topic %s", topic)
 	}
-	return cluster.Refused(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage, "grow topic %s", topic)
+	return withPause(cluster.Refused(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage, "grow topic %s", topic), resp.ThrottleMillis)
 }
 
 // PlanGrow plans more partitions.
