@@ -44,6 +44,12 @@ func (p person) writes(name, text string) {
 	}
 }
 
+// loginOf returns a client file with only a login.
+func loginOf(user, password string) string {
+	return "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-512\n" +
+		`sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="` + user + `" password="` + password + `";` + "\n"
+}
+
 func TestApplyKeepsAClusterAsItsFileSays(t *testing.T) {
 	t.Parallel()
 	testkit.OnEach(t, func(t *testing.T, system rig.System) {
@@ -80,6 +86,9 @@ func applyRefuses(root person) {
 		return root.applies(4, flags+" --yes", []string{old, replacement, "  prices:", "  fresh:\n  prices:"}, "nothing was changed", fix)
 	}
 	out := refuses("", "30d", "1d", "fix: tidemark change plan retention orders --set retention.ms=86400000")
+	if !strings.Contains(out, "tidemark change run") {
+		root.t.Errorf("the refusal does not say that the plan must be run:\n%s", out)
+	}
 	out += refuses("", "partitions: 2", "partitions: 3", "fix: tidemark change plan partitions orders --to 3")
 	for _, fix := range regexp.MustCompile(`fix: (.*)`).FindAllStringSubmatch(out, -1) {
 		root.types(0, fix[1]+" --commits-are-effects", "not begun")
@@ -104,7 +113,7 @@ func applyMendsDrift(root person) {
 	root.types(0, "tidemark topic create other && tidemark config set --topic orders retention.ms=86400000 segment.ms=600000 && "+
 		"tidemark user add guest --generate && tidemark acl allow guest --consume orders && tidemark quota set --client-id x request_percentage=50 --yes")
 	root.writes("secret", "hunter3")
-	root.applies(2, "--dry-run", nil, "~ topic orders: retention.ms 1d -> 30d", "~ user billing: another password", "segment.ms of orders", "!guest")
+	root.applies(2, "--dry-run", nil, "~ topic orders: retention.ms 1d -> 30d", "~ user billing: another password", "segment.ms of orders", "!- user guest", "users that the file does not have: guest")
 	root.applies(0, "--yes", nil, "set the password of billing")
 	root.until(0, "tidemark apply cluster.yaml --dry-run")
 	type result struct {
@@ -150,6 +159,8 @@ func TestApplySetsAPasswordThatTheListenerCannotTry(t *testing.T) {
 		anybody.types(0, apply+" --yes", "added user app")
 		anybody.types(3, apply+" --dry-run", "the password of app", "!hunter2")
 		anybody.types(0, apply+" --yes", "? user app", "set the password of app", "!hunter2")
+		anybody.writes("app.properties", loginOf("app", "hunter2"))
+		anybody.types(0, "tidemark user import app.properties -b "+c.Bootstrap(), "could not be compared")
 		anybody.types(0, "tidemark apply --export -b "+c.Bootstrap(), "app: {}")
 		anybody.types(1, "echo 'acls: [allow app --admin]' | tidemark apply - --yes -b "+c.Bootstrap(), "authorizer.class.name")
 	})

@@ -162,8 +162,11 @@ func files(root person) {
 	root.types(0, "tidemark acl list", "no ACLs")
 	root.types(0, "tidemark acl apply many.txt && tidemark acl apply many.txt", "added 2,500 ACLs", "nothing to change")
 	root.types(0, "tidemark acl list --as-file >all.txt && tidemark acl apply all.txt --prune", "nothing to change")
+	root.types(4, "head -9 all.txt | tidemark acl apply - --prune --yes", "truncated")
+	root.types(0, `(cat many.txt; echo "allow '*' --group last") | sed s/t/new/ | tidemark acl apply - --prune --dry-run`,
+		"+ ALLOW User:u9 Read on topic new959\n", "- ALLOW User:u9 Read on topic t959\n", "grants access to everybody")
 	root.types(4, "tidemark acl apply /dev/null --prune --yes", "would remove all")
-	root.types(4, "head -1 many.txt | tidemark acl apply - --prune", "User:u1 loses Read, Describe on topic t1\n")
+	root.types(4, "head -1 many.txt | tidemark acl apply - --prune", "User:u1 loses Read, Describe on topic t1\n", "does not name: User:u1,")
 	root.types(0, "head -1 many.txt | tidemark acl apply - --prune --yes", "removed 2,499 ACLs")
 	root.types(0, "tidemark acl list --as-file", "allow User:u0 --consume t0\n", "!u1")
 }

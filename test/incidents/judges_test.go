@@ -51,6 +51,8 @@ var judgedElsewhere = map[string]string{
 	"acl/why.go":           "TestWhyAsksAllNodesAndSaysWhichItCouldNot in test/access",
 	"apply/export.go":      "TestApplyKeepsAClusterAsItsFileSays in test/access",
 	"apply/run.go":         "the same",
+	"acl/apply.go":         "it fails if it cannot read the ACLs: TestACLApplyFailsIfTheClusterDiffersAfterwards in internal/cli/acl",
+	"user/import.go":       "it says when it cannot compare a password: TestApplySetsAPasswordThatTheListenerCannotTry in test/access",
 	"backup/list.go":       "TestAStoreThatFailsNeverLetsAPointPass in internal/ops/remote",
 	"bench/consume.go":     "it measures, and gives up on a log that ends early",
 	"consume/run.go":       "it prints records, and gives up on a log that ends early",

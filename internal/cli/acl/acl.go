@@ -80,6 +80,7 @@ func (o listOptions) print(a *app.App, entries []acl.Entry) error {
 		return a.Emit(map[string][]access.Record{"acls": access.Records(entries...)})
 	case o.asFile:
 		var gaps cover.Gaps
+		a.Printf("%s\n", access.BeginMark)
 		for _, e := range entries {
 			if line, ok := access.Line(e); ok {
 				a.Printf("%s\n", line)
@@ -88,6 +89,7 @@ func (o listOptions) print(a *app.App, entries []acl.Entry) error {
 			a.Printf("# LEFT OUT: %s\n", access.Sentence(e))
 			gaps = append(gaps, cover.Gap{Cause: cover.NotRead, What: access.Sentence(e), Why: "no line can name it"})
 		}
+		a.Printf("%s\n", access.EndMark)
 		if len(gaps) > 0 {
 			return app.Undecided(gaps)
 		}

@@ -1,7 +1,6 @@
 package acl
 
 import (
-	"os"
 	"reflect"
 	"slices"
 
@@ -136,42 +135,4 @@ func (o removeOptions) plan(named, entries []acl.Entry) (c access.Change, err er
 		return c, app.Failed("%s has no ACLs", who).Fix(fix, words.Shell(who))
 	}
 	return c, nil
-}
-
-func applyCommand(a *app.App) *cobra.Command {
-	var prune bool
-	var c changer
-	cmd := &cobra.Command{
-		Use:   "apply FILE",
-		Short: "Add the ACLs of a file that the cluster lacks",
-		Long: "Adds the ACLs that FILE lists. Each line is an allow or deny command, as it is typed after \"tidemark acl\", and #\n" +
-			"begins a comment. With - as FILE, it reads standard input. If any line has a mistake, no ACL is changed.",
-		Example: "  tidemark acl apply acls.txt --prune --dry-run",
-		Args:    cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			entries, err := readFile(a, args[0])
-			if err != nil {
-				return app.Usage("%w", err)
-			}
-			if prune && len(entries) == 0 {
-				return app.Refused("%s has no ACL, so --prune would remove all", args[0]).Fix("remove them with \"tidemark acl remove USER --all\"")
-			}
-			return c.run(cmd.Context(), a, func(rules access.Rules) (access.Change, error) { return rules.ChangeTo(entries, prune), nil })
-		},
-	}
-	cmd.Flags().BoolVar(&prune, "prune", false, "also remove all ACLs that the file does not have")
-	c.bind(cmd)
-	return cmd
-}
-
-func readFile(a *app.App, path string) ([]acl.Entry, error) {
-	if path == "-" {
-		return access.ReadFile("standard input", a.In)
-	}
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	return access.ReadFile(path, f)
 }

@@ -18,7 +18,11 @@ import (
 )
 
 // changer shows a change of ACLs, asks if it must, and makes it.
-type changer struct{ preview.Flags }
+type changer struct {
+	preview.Flags
+	// file is nil unless the change comes from one.
+	file *file
+}
 
 func (c *changer) bind(cmd *cobra.Command) {
 	app.BindYes(cmd, &c.Yes, "do not ask before a DENY, a removal, or anything else by which somebody loses a right")
@@ -26,7 +30,10 @@ func (c *changer) bind(cmd *cobra.Command) {
 }
 
 // consequences is a change with what follows from it.
-type consequences struct{ access.Consequences }
+type consequences struct {
+	access.Consequences
+	warnings []string
+}
 
 // needsYes does not depend on the losses alone, so that a script behaves the same on every cluster.
 func (p consequences) needsYes() bool {
@@ -43,7 +50,7 @@ func (c *changer) run(ctx context.Context, a *app.App, changeOf func(access.Rule
 		Flags: c.Flags, What: "this change",
 		Show: func() error { p.print(a, c.DryRun); return nil },
 		Plan: func(ctx context.Context, r *cluster.Reader) (_ *admin.Plan, err error) {
-			if p, err = readConsequences(ctx, r, changeOf); err != nil {
+			if p, err = c.readConsequences(ctx, r, changeOf); err != nil {
 				return nil, err
 			}
 			return p.plan(a, r, &done), nil
@@ -52,11 +59,19 @@ func (c *changer) run(ctx context.Context, a *app.App, changeOf func(access.Rule
 	if p == nil {
 		return err
 	}
-	return p.end(a, done, executed && err == nil, err)
+	applied := executed && err == nil
+	if applied && c.file != nil {
+		err = c.file.verify(ctx, a)
+	}
+	return p.end(a, done, applied, err)
 }
 
-func readConsequences(ctx context.Context, r *cluster.Reader, changeOf func(access.Rules) (access.Change, error)) (*consequences, error) {
-	rules, change, err := access.ReadChange(ctx, r, changeOf)
+func (c *changer) readConsequences(ctx context.Context, r *cluster.Reader, changeOf func(access.Rules) (access.Change, error)) (*consequences, error) {
+	read := access.ReadChange
+	if c.file != nil {
+		read = c.file.read
+	}
+	rules, change, err := read(ctx, r, changeOf)
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +79,11 @@ func readConsequences(ctx context.Context, r *cluster.Reader, changeOf func(acce
 	if err != nil {
 		return nil, err
 	}
-	return &consequences{weighed}, nil
+	p := &consequences{weighed, change.PublicGrants()}
+	if c.file != nil {
+		p.warnings = append(p.warnings, c.file.warnings(rules, change)...)
+	}
+	return p, nil
 }
 
 // plan returns the plan of the change. Its Apply puts what it has changed into done.
@@ -89,35 +108,32 @@ func (p consequences) plan(a *app.App, r *cluster.Reader, done *access.Change) *
 	})
 }
 
-// maxShown keeps each part of a preview readable. JSON has all.
-const maxShown = 200
-
+// print shows the whole change, however long it is: a reviewer approves only what is shown.
 func (p consequences) print(a *app.App, dryRun bool) {
 	if !a.JSON() {
-		some(a, p.Add, func(e acl.Entry) { a.Printf("+ %s\n", access.Sentence(e)) })
-		some(a, p.Remove, func(e acl.Entry) { a.Printf("- %s\n", access.Sentence(e)) })
-		effect := func(verb string) func(access.Effect) {
-			return func(e access.Effect) { a.Printf("%s\n", e.Sentence(verb)) }
+		for _, e := range p.Add {
+			a.Printf("+ %s\n", access.Sentence(e))
 		}
-		some(a, p.Losses, effect("loses"))
+		for _, e := range p.Remove {
+			a.Printf("- %s\n", access.Sentence(e))
+		}
+		for _, e := range p.Losses {
+			a.Printf("%s\n", e.Sentence("loses"))
+		}
 		if dryRun || p.needsYes() {
-			some(a, p.Gains, effect("gains"))
+			for _, e := range p.Gains {
+				a.Printf("%s\n", e.Sentence("gains"))
+			}
 		}
 		if p.needsYes() && len(p.Losses) == 0 {
 			a.Printf("nobody loses a right\n")
 		}
 	}
+	for _, warning := range p.warnings {
+		a.Note("warning: %s", warning)
+	}
 	for _, note := range p.Notes[:min(len(p.Notes), maxShown)] {
 		a.Note("note: %s", note)
-	}
-}
-
-func some[T any](a *app.App, items []T, show func(T)) {
-	for _, item := range items[:min(len(items), maxShown)] {
-		show(item)
-	}
-	if len(items) > maxShown {
-		a.Printf("and %s more; --format json has all\n", words.Count(len(items)-maxShown))
 	}
 }
 
@@ -134,14 +150,15 @@ func counts(c access.Change) string {
 
 // changeResult is a change in JSON. Added and Removed are the part of Add and Remove that is done.
 type changeResult struct {
-	Applied bool            `json:"applied"`
-	Add     []access.Record `json:"add"`
-	Remove  []access.Record `json:"remove"`
-	Added   int             `json:"added"`
-	Removed int             `json:"removed"`
-	Losses  []effect        `json:"losses"`
-	Gains   []effect        `json:"gains"`
-	Notes   []string        `json:"notes"`
+	Applied  bool            `json:"applied"`
+	Add      []access.Record `json:"add"`
+	Remove   []access.Record `json:"remove"`
+	Added    int             `json:"added"`
+	Removed  int             `json:"removed"`
+	Losses   []effect        `json:"losses"`
+	Gains    []effect        `json:"gains"`
+	Notes    []string        `json:"notes"`
+	Warnings []string        `json:"warnings"`
 }
 
 type effect struct {
@@ -170,7 +187,7 @@ func (p consequences) end(a *app.App, done access.Change, applied bool, failure 
 	case a.JSON():
 		if err := a.Emit(changeResult{
 			Applied: applied, Add: access.Records(p.Add...), Remove: access.Records(p.Remove...), Added: len(done.Add), Removed: len(done.Remove),
-			Losses: effectsOf(p.Losses), Gains: effectsOf(p.Gains), Notes: append([]string{}, p.Notes...),
+			Losses: effectsOf(p.Losses), Gains: effectsOf(p.Gains), Notes: append([]string{}, p.Notes...), Warnings: append([]string{}, p.warnings...),
 		}); err != nil {
 			return err
 		}

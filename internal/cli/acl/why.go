@@ -190,3 +190,15 @@ func printExplanation(a *app.App, x access.Explanation) {
 	a.Printf("%s %s %s\n", who, verb, x.What)
 	printReason(a, x)
 }
+
+// maxShown keeps each part of an explanation readable. JSON has all.
+const maxShown = 200
+
+func some[T any](a *app.App, items []T, show func(T)) {
+	for _, item := range items[:min(len(items), maxShown)] {
+		show(item)
+	}
+	if len(items) > maxShown {
+		a.Printf("and %s more; --format json has all\n", words.Count(len(items)-maxShown))
+	}
+}

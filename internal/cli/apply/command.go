@@ -2,33 +2,31 @@ package apply
 
 import (
 	"context"
-	"os"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
-	"github.com/tidemark-io/tidemark/internal/cli/app/dial"
 	"github.com/tidemark-io/tidemark/internal/cli/preview"
-	"github.com/tidemark-io/tidemark/internal/ops/access"
+	"github.com/tidemark-io/tidemark/internal/cli/user"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/desired"
-	"github.com/tidemark-io/tidemark/internal/text/textfile"
 )
 
 // Command returns the apply command.
 func Command(a *app.App) *cobra.Command {
 	var flags preview.Flags
-	var prune, exports bool
+	var options desired.Options
+	var exports bool
 	cmd := &cobra.Command{
-		Use:   "apply FILE",
-		Short: "Make topics, users, ACLs and quotas as a file says",
-		Long: "Compares the cluster with FILE, which is YAML or JSON, shows the difference, and makes it after a yes. With - as FILE,\n" +
-			"it reads standard input. It removes nothing without --prune, and never a topic. See docs/operations/apply.md.\n\n" +
-			"With --dry-run, the exit code is 2 if the cluster differs. It is 4, and nothing is changed, if the file would lose\n" +
-			"records, move keys or replicas, lock out this command or the nodes, or give a right by pruning an ACL.",
-		Example: "  tidemark apply --export > cluster.yaml\n  tidemark apply cluster.yaml --dry-run\n  tidemark apply cluster.yaml --prune --yes",
+		Use:   "apply FILE...",
+		Short: "Apply topics, users, ACLs and quotas from YAML files",
+		Long: "Compares the cluster with the files, shows the difference, and applies it after confirmation. A FILE is YAML or JSON,\n" +
+			"a directory of such files, or - for standard input. Only --prune removes anything, only within the scope of the\n" +
+			"files, and never a topic. See docs/operations/apply.md.\n\n" +
+			"The exit code is 0 if the cluster matches the files, and 2 if it differs. It is 4, and nothing is changed, if a file\n" +
+			"is truncated or for another cluster, or would lose records, move keys or replicas, lock out this command or the\n" +
+			"nodes, or grant a right by pruning an ACL.",
+		Example: "  tidemark apply --export > cluster.yaml\n  tidemark apply cluster.yaml --prune --dry-run\n  tidemark apply teams/ --prune --yes",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if exports && len(args) > 0 {
 				return app.Usage("--export prints the file, and takes none").Fix("write \"tidemark apply --export > FILE\"")
@@ -36,65 +34,43 @@ func Command(a *app.App) *cobra.Command {
 			if exports {
 				return nil
 			}
-			return cobra.ExactArgs(1)(cmd, args)
+			return cobra.MinimumNArgs(1)(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if exports {
 				return export(cmd.Context(), a)
 			}
-			r := &run{App: a, flags: flags, options: desired.Options{Prune: prune}}
-			if err := r.load(args[0]); err != nil {
-				return app.Usage("%w", err)
+			if options.DryRun = flags.DryRun; options.SkipPasswords && !options.DryRun {
+				return app.Usage("--skip-passwords needs --dry-run")
+			}
+			r := &run{App: a, flags: flags, options: options}
+			if err := r.load(args); err != nil {
+				return err
 			}
 			return r.apply(cmd.Context())
 		},
 	}
 	flags.Bind(cmd)
-	cmd.Flags().BoolVar(&prune, "prune", false, "also remove the users, ACLs, quotas and settings of its topics that the file does not have")
+	cmd.Flags().BoolVar(&options.Prune, "prune", false, "also remove the users, ACLs, quotas and topic settings that are in the scope but not in the files")
+	cmd.Flags().BoolVar(&options.SkipPasswords, "skip-passwords", false, "with --dry-run, neither read nor compare passwords")
 	cmd.Flags().BoolVar(&exports, "export", false, "print the cluster as such a file, without passwords")
-	for _, other := range []string{"prune", "yes", "dry-run"} {
+	for _, other := range []string{"prune", "yes", "dry-run", "skip-passwords"} {
 		cmd.MarkFlagsMutuallyExclusive("export", other)
 	}
 	return cmd
 }
 
-// load reads the file and its passwords.
-func (r *run) load(path string) (err error) {
-	var text []byte
-	name := path
-	if path == "-" {
-		name = "standard input"
-		r.Interactive = false // an answer could not be typed
-		text, err = textfile.ReadAll(name, r.In)
-	} else {
-		text, err = textfile.ReadFile(path)
-	}
-	if err != nil {
-		return err
-	}
-	if r.file, err = desired.Parse(name, text); err != nil {
-		return err
-	}
-	r.passwords, err = desired.ReadPasswords(r.file, filepath.Dir(path), os.Getenv)
-	return err
-}
-
-// connect returns the cluster of the command. Close its reader.
-func connect(ctx context.Context, a *app.App) (desired.Cluster, error) {
+// connect returns the cluster of the command with its ID. Close its reader.
+func connect(ctx context.Context, a *app.App) (_ desired.Cluster, id string, err error) {
 	reader, err := a.Reader(ctx)
-	logIn := func(ctx context.Context, m access.Mechanism, user, password string) error {
-		auth := scram.Auth{User: user, Pass: password}
-		mechanism := auth.AsSha512Mechanism()
-		if m == access.SHA256 {
-			mechanism = auth.AsSha256Mechanism()
-		}
-		dialer := dial.New(a.File.TLS, a.Timeout)
-		cl, err := kgo.NewClient(kgo.SeedBrokers(a.Bootstrap...), kgo.Dialer(dialer.Dial), kgo.SASL(mechanism), kgo.ClientID("tidemark-apply"))
-		if err != nil {
-			return err
-		}
-		defer cl.Close()
-		return dialer.FirstContact(ctx, cl)
+	if err != nil {
+		return desired.Cluster{}, "", err
 	}
-	return desired.Cluster{Reader: reader, Timeout: a.Timeout, LogIn: logIn}, err
+	nodes, err := reader.Nodes(ctx)
+	if err != nil {
+		reader.Close()
+		return desired.Cluster{}, "", app.From(cluster.Failed(err, "read the ID of the cluster"))
+	}
+	note := func(sentence string) { a.Note("note: %s", sentence) }
+	return desired.Cluster{Reader: reader, Timeout: a.Timeout, LogIn: user.LogIn(a, "tidemark-apply"), Note: note}, nodes.ID, nil
 }

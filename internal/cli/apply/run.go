@@ -1,9 +1,14 @@
 package apply
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/cli/preview"
@@ -14,7 +19,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
-// run is one application of a file.
+// run is one application of some files.
 type run struct {
 	*app.App
 	flags     preview.Flags
@@ -22,24 +27,29 @@ type run struct {
 	file      desired.File
 	passwords map[string]string
 
-	cluster desired.Cluster
+	cluster   desired.Cluster
+	clusterID string
 	// prepared is the newest comparison, or nil.
 	prepared *desired.Prepared
 	// done has a sentence for each step that was applied.
 	done []string
+	// remaining is how the cluster differs from the file at the last comparison.
+	remaining []desired.Line
 }
 
 func (r *run) apply(ctx context.Context) (err error) {
 	if r.JSON() { // it shows nothing that could be confirmed
 		r.Interactive = false
 	}
-	if login := r.File.Password(); login != nil {
-		r.options.Self = "User:" + login.Username()
-	}
-	if r.cluster, err = connect(ctx, r.App); err != nil {
+	if r.cluster, r.clusterID, err = connect(ctx, r.App); err != nil {
 		return err
 	}
 	defer r.cluster.Reader.Close()
+	if r.file.Cluster != "" && r.file.Cluster != r.clusterID { // before a password is tried there
+		return app.Refused("%s is for cluster %s, but this is cluster %s%s", r.file.Name, r.file.Cluster, r.clusterID, r.Where()).
+			Fix("connect to the right cluster, or correct \"cluster\" in the file")
+	}
+	r.options.Self = r.self(ctx)
 	_, err = preview.Change{
 		Flags: r.flags, What: "applying " + r.file.Name,
 		Show: func() error { r.show(); return nil },
@@ -50,6 +60,21 @@ func (r *run) apply(ctx context.Context) (err error) {
 		return err
 	}
 	return r.end(err)
+}
+
+// self returns the principal that applies the file, or "" if that is not known. The dry run of a read-only user must show
+// what somebody else's run will do.
+func (r *run) self(ctx context.Context) string {
+	login := r.File.Password()
+	if login == nil {
+		return ""
+	}
+	if r.flags.DryRun {
+		if mayAlter, told, _ := r.cluster.Reader.Allows(ctx, kmsg.ACLOperationAlter); told && !mayAlter {
+			return ""
+		}
+	}
+	return "User:" + login.Username()
 }
 
 // plan compares the file with the cluster, and returns one plan for all steps.
@@ -64,7 +89,8 @@ func (r *run) plan(ctx context.Context) (*admin.Plan, error) {
 		return nil, app.Undecided(gaps)
 	}
 	difference := desired.Diff(r.file, state, r.options)
-	if r.prepared, err = r.cluster.Prepare(ctx, r.file, difference, state.Rules, r.passwords); err != nil {
+	r.remaining = difference.Drift()
+	if r.prepared, err = r.cluster.Prepare(ctx, difference, r.passwords); err != nil {
 		return nil, err
 	}
 	if len(difference.Refusals) > 0 {
@@ -72,76 +98,91 @@ func (r *run) plan(ctx context.Context) (*admin.Plan, error) {
 		return nil, r.refusal()
 	}
 	plan := &admin.Plan{
-		Title: "Make " + words.Of(len(difference.Lines), "change"), Timeout: admin.NoTimeout,
+		Title: "Make " + words.Of(len(slices.DeleteFunc(slices.Clone(difference.Lines), isExtra)), "change"), Timeout: admin.NoTimeout,
 		Basis: fmt.Sprintf("%q %q", difference.Lines, r.prepared.Warnings),
 	}
 	if len(r.prepared.Steps) == 0 {
-		plan.Needless = "The cluster is as the file says."
+		plan.Needless = "There is nothing to change."
 	}
 	return plan.OnApply(r.applySteps), nil
 }
 
+// applySteps stops at the first step that fails, and otherwise compares the cluster with the file again.
 func (r *run) applySteps(ctx context.Context) error {
 	for _, step := range r.prepared.Steps {
-		if step.Needless != "" {
-			continue
+		done, err := r.cluster.Apply(ctx, step)
+		if conflict, ok := errors.AsType[*desired.ConflictError](err); ok {
+			return app.Finding("stopped after %s: %s", words.Of(len(r.done), "step"), conflict.Error()).
+				Fix("check that the file is current, and run the command again")
 		}
-		if err := preview.Apply(ctx, r.App, step); err != nil {
+		if err != nil {
 			r.Note("only a part may be done; running the command again does the rest")
 			return err
 		}
-		r.done = append(r.done, step.Done)
+		if done == "" {
+			continue
+		}
+		r.done = append(r.done, done)
 		if !r.JSON() {
-			r.Printf("%s\n", step.Done)
+			r.Printf("%s\n", done)
 		}
 	}
-	r.cluster.Settle(ctx, r.file, r.options)
-	return nil
+	remaining, gaps, err := r.cluster.Remaining(ctx, r.file, r.passwords, r.options)
+	if r.remaining = remaining; err == nil && len(gaps) > 0 {
+		r.Note("all steps are done, but the result could not be verified")
+		return app.Undecided(gaps)
+	}
+	return err
 }
 
-// maxShown keeps each part of the output readable. JSON has all.
+func isExtra(l desired.Line) bool { return l.Action == desired.Extra }
+
+// maxShown keeps a list of refusals readable. JSON has all.
 const maxShown = 200
 
 func (r *run) refusal() error {
 	refusals := r.prepared.Refusals
 	e := app.Refused("%s is refused, and nothing was changed:", r.file.Name)
 	var fixes []string
+	then := ""
 	for _, refusal := range refusals[:min(len(refusals), maxShown)] {
 		e.Message += app.Sprintf("\n%s", refusal.Why)
 		fixes = append(fixes, refusal.Fix)
+		then = cmp.Or(then, refusal.Then)
+	}
+	if then != "" {
+		e.Message += "\n" + then
 	}
 	fixes = slices.Compact(fixes)
 	e.Hint, e.MoreHints = fixes[0], fixes[1:]
 	return e
 }
 
-var signs = map[desired.Action]string{desired.Add: "+", desired.Change: "~", desired.Remove: "-", desired.Renew: "?"}
+var signs = map[desired.Action]string{desired.Add: "+", desired.Change: "~", desired.Remove: "-", desired.Renew: "?", desired.Extra: "*"}
 
-// show prints the difference. It leaves out no line that changes or removes something.
+func lineText(l desired.Line) string {
+	if l.Detail == "" {
+		return app.Sprintf("%s %s %s", signs[l.Action], l.Kind, l.Name)
+	}
+	return app.Sprintf("%s %s %s: %s", signs[l.Action], l.Kind, l.Name, l.Detail)
+}
+
+// show prints the whole difference, however long it is: a reviewer approves only what is shown.
 func (r *run) show() {
 	if r.JSON() {
 		return
 	}
-	added := 0
+	r.Printf("comparing %s with cluster %s%s\n", r.file.Name, r.clusterID, r.Where())
 	for _, l := range r.prepared.Lines {
-		if l.Action == desired.Add {
-			added++
-		}
-		switch {
-		case l.Action == desired.Add && added > maxShown:
-		case l.Detail == "":
-			r.Printf("%s %s %s\n", signs[l.Action], l.Kind, l.Name)
-		default:
-			r.Printf("%s %s %s: %s\n", signs[l.Action], l.Kind, l.Name, l.Detail)
-		}
-	}
-	if added > maxShown {
-		r.Printf("+ and %s more; --format json has all\n", words.Count(added-maxShown))
+		r.PrintLines(lineText(l) + "\n")
 	}
 	for _, warning := range r.prepared.Warnings {
 		r.Printf("! %s\n", warning)
 	}
-	for _, note := range r.prepared.Notes[:min(len(r.prepared.Notes), maxShown)] {
+	if len(r.prepared.NotCompared) > 0 {
+		r.Printf("not compared: %s\n", strings.Join(r.prepared.NotCompared, "; "))
+	}
+	for _, note := range r.prepared.Notes {
 		r.Note("note: %s", note)
 	}
 }
@@ -154,6 +195,10 @@ type result struct {
 	Warnings    []string          `json:"warnings"`
 	Notes       []string          `json:"notes"`
 	Done        []string          `json:"done"`
+	ClusterID   string            `json:"cluster_id"`
+	NotCompared []string          `json:"not_compared"`
+	// Remaining is how the cluster differed at the last comparison.
+	Remaining []desired.Line `json:"remaining"`
 }
 
 // end prints the result. failure is the error of the run.
@@ -163,6 +208,7 @@ func (r *run) end(failure error) error {
 	out := result{
 		Judged: app.JudgedBy(verdict), Differences: append([]desired.Line{}, p.Lines...), Refusals: append([]desired.Refusal{}, p.Refusals...),
 		Warnings: append([]string{}, p.Warnings...), Notes: append([]string{}, p.Notes...), Done: append([]string{}, r.done...),
+		ClusterID: r.clusterID, NotCompared: append([]string{}, p.NotCompared...), Remaining: append([]desired.Line{}, r.remaining...),
 	}
 	text := func() {
 		if failure == nil && len(p.Lines) == 0 {
@@ -171,13 +217,34 @@ func (r *run) end(failure error) error {
 	}
 	found := r.End(app.Ending{
 		Verdict: verdict, JSON: out, Text: text,
-		Finding: "the cluster differs from " + r.file.Name, Fix: "change the file, or apply it without --dry-run",
+		Finding: "the cluster differs from " + r.file.Name, Fix: r.fix("change the file, or apply it without --dry-run"),
 	})
 	switch {
 	case failure != nil:
 		return failure
 	case r.flags.DryRun, app.Code(found) == app.ExitError:
 		return found
+	case len(r.remaining) > 0:
+		return r.stillDiffers()
 	}
 	return nil
+}
+
+func (r *run) stillDiffers() error {
+	e := app.Finding("the cluster still differs from %s:", r.file.Name)
+	for _, l := range r.remaining {
+		e.Message += "\n" + lineText(l)
+	}
+	return e.Fix("%s", r.fix("somebody else may have changed it during this run; check that the file is current, and run the command again"))
+}
+
+// fix returns what to do about the remaining differences. usual is for those that apply can change.
+func (r *run) fix(usual string) string {
+	switch {
+	case slices.ContainsFunc(r.remaining, func(l desired.Line) bool { return !isExtra(l) }):
+		return usual
+	case slices.ContainsFunc(r.remaining, func(l desired.Line) bool { return l.Kind != "topic" }):
+		return "to remove these, give the file a scope, such as \"scope: all\"; to leave them alone, delete the empty section"
+	}
+	return "add these topics to the file, or delete them with \"tidemark topic delete\""
 }

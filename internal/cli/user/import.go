@@ -3,6 +3,7 @@ package user
 import (
 	"cmp"
 	"context"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -19,7 +20,8 @@ func importCommand(a *app.App) *cobra.Command {
 		Short: "Add the users of client files, with the passwords that their clients have",
 		Long: "Adds the user of each client file with its password, for both mechanisms of SCRAM. No cluster tells its passwords,\n" +
 			"so this is how users come along in a move. A FILE may also be the properties or the YAML of Spring Boot. A user who\n" +
-			"is already there stays as it is. If a file has a mistake, no user is added.\n\n" +
+			"is already there stays as it is, and the exit code is 2 if it has another password. If a file has a mistake, no user\n" +
+			"is added.\n\n" +
 			"With --mirror, each login must work in the old cluster. Without it, a user or a password that looks like a placeholder,\n" +
 			"such as ${kafka.password}, is refused.",
 		Example: "  tidemark user import shop.properties billing/application.yml --mirror old",
@@ -111,24 +113,42 @@ func importUsers(cmd *cobra.Command, a *app.App, paths []string, source string) 
 		return err
 	}
 	var results []setResult
+	var differing []string
 	for _, l := range logins {
 		result, err := importUser(cmd, a, l.PasswordLogin)
 		if err != nil {
 			return err
 		}
 		results = append(results, result)
+		login := access.Accepted
+		if result.Existed {
+			login, _ = LogIn(a, "tidemark-import").Try(cmd.Context(), result.User, l.Password) // a failure leaves it NotServed
+		}
+		if login == access.Rejected {
+			differing = append(differing, result.Name)
+		}
 		switch {
 		case a.JSON():
 		case result.Existed:
-			a.Printf("user %s is already there, and keeps its password\n", result.Name)
+			a.Printf("user %s is already there, %s\n", result.Name, passwordWords[login])
 		default:
 			a.Printf("added user %s with %s\n", result.Name, mechanismsOf(result.User))
 		}
 	}
 	if a.JSON() {
-		return a.Emit(map[string][]setResult{"users": results})
+		err = a.Emit(map[string][]setResult{"users": results})
 	}
-	return nil
+	if err == nil && len(differing) > 0 {
+		return app.Finding("these users have another password than their files, so their clients cannot log in: %s", strings.Join(differing, ", ")).
+			Fix("correct the file, or set the password with \"tidemark user password\"")
+	}
+	return err
+}
+
+var passwordWords = map[access.Login]string{
+	access.Accepted:  "with this password",
+	access.Rejected:  "with another password, which it keeps",
+	access.NotServed: "and keeps its password, which could not be compared on this listener",
 }
 
 func importUser(cmd *cobra.Command, a *app.App, account clientfile.PasswordLogin) (setResult, error) {

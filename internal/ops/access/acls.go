@@ -40,8 +40,14 @@ func Records(entries ...acl.Entry) []Record {
 
 // ReadACLs returns all ACLs, sorted.
 func ReadACLs(ctx context.Context, from kmsg.Requestor) ([]acl.Entry, error) {
+	return describeACLs(ctx, from, nil)
+}
+
+// describeACLs returns the sorted ACLs of a principal, or of all for nil.
+func describeACLs(ctx context.Context, from kmsg.Requestor, who *string) ([]acl.Entry, error) {
 	const what = "read the ACLs"
 	req := kmsg.NewPtrDescribeACLsRequest()
+	req.Principal = who
 	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
 	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
 	resp, err := req.RequestWith(ctx, from)
@@ -88,6 +94,8 @@ type Rules struct {
 	Observing bool
 
 	networks networkSupport
+	// mixed means that Entries has some ACLs under both principals of an account; see readAs.
+	mixed bool
 }
 
 // ReadRules reads the ACLs, and the settings of the authorizer as far as one broker tells them.
@@ -96,20 +104,25 @@ func ReadRules(ctx context.Context, r *cluster.Reader) (Rules, error) {
 	if err != nil {
 		return Rules{}, err
 	}
+	return rulesWith(ctx, r, entries), nil
+}
+
+// rulesWith adds the settings of the authorizer to the entries of a cluster.
+func rulesWith(ctx context.Context, r *cluster.Reader, entries []acl.Entry) Rules {
 	networks := readNetworkSupport(ctx, r, entries)
 	if a, err := ask(ctx, r, denials.Question{Subject: denials.Settings, Node: denials.Self}); err == nil && a.Own == "" {
-		return Rules{Entries: entries, Open: a.AllowIfNoACL, SuperUsers: a.SuperUsers, SuperUsersKnown: true, Observing: a.Observing, networks: networks}, nil
+		return Rules{Entries: entries, Open: a.AllowIfNoACL, SuperUsers: a.SuperUsers, SuperUsersKnown: true, Observing: a.Observing, networks: networks}
 	}
 	rules := Rules{Entries: entries, Open: true, Unsure: true, networks: networks}
 	nodes, err := r.Nodes(ctx)
 	if err != nil || len(nodes.Brokers) == 0 {
-		return rules, nil
+		return rules
 	}
 	settings, err := r.Settings(ctx, cluster.Resource{Type: kmsg.ConfigResourceTypeBroker, Name: strconv.Itoa(int(nodes.Brokers[0].ID))})
 	if err == nil {
 		rules.takeSettings(settings)
 	}
-	return rules, nil
+	return rules
 }
 
 // takeSettings takes what all settings of a broker show of its authorizer. Apache Kafka lists such a setting if the
@@ -153,11 +166,33 @@ func ReadChange(ctx context.Context, r *cluster.Reader, changeOf func(Rules) (Ch
 	if err != nil {
 		return Rules{}, Change{}, err
 	}
+	return confirmedChange(ctx, r, rules, ReadACLs, changeOf)
+}
+
+// ReadChangeFor is ReadChange for a comparison with the ACLs of a file. Where an account has two principals, the rules
+// have the one that the file uses.
+func ReadChangeFor(ctx context.Context, r *cluster.Reader, wanted []acl.Entry, changeOf func(Rules) (Change, error)) (Rules, Change, error) {
+	entries, mixed, err := readAs(ctx, r, wanted)
+	if err != nil {
+		return Rules{}, Change{}, err
+	}
+	rules := rulesWith(ctx, r, entries)
+	rules.mixed = mixed
+	read := func(ctx context.Context, from kmsg.Requestor) ([]acl.Entry, error) {
+		entries, _, err := readAs(ctx, from, wanted)
+		return entries, err
+	}
+	return confirmedChange(ctx, r, rules, read, changeOf)
+}
+
+func confirmedChange(
+	ctx context.Context, r *cluster.Reader, rules Rules, read func(context.Context, kmsg.Requestor) ([]acl.Entry, error), changeOf func(Rules) (Change, error),
+) (Rules, Change, error) {
 	change, refusal := changeOf(rules)
 	if refusal == nil && !change.Empty() {
 		return rules, change, nil
 	}
-	entries := cluster.ConfirmDone(ctx, r, rules.Entries, ReadACLs, func(entries []acl.Entry) bool {
+	entries := cluster.ConfirmDone(ctx, r, rules.Entries, read, func(entries []acl.Entry) bool {
 		if slices.Equal(entries, rules.Entries) {
 			return true
 		}

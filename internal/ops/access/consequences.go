@@ -18,6 +18,26 @@ func (r Rules) ChangeTo(wanted []acl.Entry, prune bool) Change {
 	return change
 }
 
+// IsPublic reports whether an entry gives a right to everybody, or to clients that have not logged in.
+func IsPublic(e acl.Entry) bool {
+	return e.Permission == acl.Allow && (e.Principal == acl.Everybody || e.Principal == userPrefix+"ANONYMOUS")
+}
+
+// PublicGrants returns a warning for each new entry that IsPublic.
+func (c Change) PublicGrants() (warnings []string) {
+	for _, e := range c.Add {
+		if !IsPublic(e) {
+			continue
+		}
+		who := "everybody"
+		if e.Principal != acl.Everybody {
+			who = "unauthenticated clients"
+		}
+		warnings = append(warnings, "this grants access to "+who+": "+Sentence(e))
+	}
+	return warnings
+}
+
 // Consequences is a change with what follows from it.
 type Consequences struct {
 	Change

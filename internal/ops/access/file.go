@@ -18,11 +18,13 @@ import (
 const MaxFileEntries = 500_000
 
 // ReadFile reads a file of ACLs. Each line is a command "allow" or "deny" as it is typed after
-// "tidemark acl", and # begins a comment. Nothing in it is expanded or run.
+// "tidemark acl", and # begins a comment. Nothing in it is expanded or run. A truncated export is ErrTruncated.
 func ReadFile(name string, src io.Reader) ([]acl.Entry, error) {
 	var all []acl.Entry
 	lines := textfile.NewLines(name, src)
+	var marks Marks
 	for lines.Next() {
+		marks.See(string(lines.Bytes()))
 		entries, err := ParseLine(string(lines.Bytes()))
 		if err == nil && len(all)+len(entries) > MaxFileEntries {
 			err = fmt.Errorf("the file has more than the limit of %s ACLs", words.Count(MaxFileEntries))
@@ -34,6 +36,9 @@ func ReadFile(name string, src io.Reader) ([]acl.Entry, error) {
 	}
 	if err := lines.Err(); err != nil {
 		return nil, err
+	}
+	if marks.Truncated() {
+		return nil, &textfile.Error{File: name, Err: ErrTruncated}
 	}
 	return Sorted(all), nil
 }

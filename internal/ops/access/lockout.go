@@ -48,7 +48,9 @@ func (r Rules) LockOuts(c Change, self string) (ofNodes, ofSelf []Effect) {
 			if !concerned {
 				continue
 			}
-			mayBeSelf := who == self || who != acl.Everybody && slices.Contains(administrators, who) ||
+			// Whoever changes ACLs although none allows it is a super user, and loses nothing.
+			mayBeSelf := who != acl.Everybody && slices.Contains(administrators, who) ||
+				who == self && slices.Contains(administrators, acl.Everybody) ||
 				policies.before.Decide(client, acl.Alter, acl.TheCluster).Allowed()
 			if !mayBeSelf {
 				continue

@@ -10,7 +10,6 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
-	"github.com/tidemark-io/tidemark/internal/security/acl"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
@@ -22,33 +21,35 @@ type State struct {
 	Rules  access.Rules
 	Quotas []admin.Quota
 	// Logins has what became of a login with the password of the file, by user.
-	Logins map[string]Login
+	Logins map[string]access.Login
 	// NodesMayBeAnybody means that the nodes may log in as a stored user, and that nothing shows as which.
 	NodesMayBeAnybody bool
+	// HidesSuperUsers means that the cluster has an authorizer, and does not list its super users.
+	HidesSuperUsers bool
+	// Unread has the sections that could not be read, and that the reader can do without.
+	Unread map[string]cover.Gap
 }
-
-// Login is the result of trying a password. No request reads one.
-type Login int
-
-// The results.
-const (
-	Accepted Login = iota
-	Rejected
-	// NotServed means that the listener has none of the user's mechanisms.
-	NotServed
-)
 
 // Options say how a file is applied.
 type Options struct {
-	// Prune removes what the file lacks, of those kinds that it has.
+	// Prune removes what the file owns and does not have.
 	Prune bool
+	// DryRun means that nothing will be applied, and SkipPasswords that no password is known for that.
+	DryRun, SkipPasswords bool
 	// Self is the principal that applies the file, or "" if that is not known.
 	Self string
 }
 
 // Difference is what must change so that a cluster is as a file says. If it has refusals, none of it may be done.
 type Difference struct {
-	create       []Topic
+	want    File
+	have    State
+	options Options
+	// outside counts what is not the file's, and unpruned names what only --prune removes. Both are by section.
+	outside  map[string]int
+	unpruned map[string][]string
+
+	create, grow []Topic
 	alter        []alteration
 	setPasswords []access.User // without credentials if the user is new
 	deleteUsers  []access.User
@@ -57,8 +58,12 @@ type Difference struct {
 
 	Lines    []Line
 	Refusals []Refusal
+	// Warnings tell of harm that is no reason to refuse, such as a right that somebody loses.
+	Warnings []string
 	Notes    []string
-	// Gaps are the passwords that could not be compared.
+	// NotCompared names the parts of the cluster that the comparison has left out.
+	NotCompared []string
+	// Gaps keep a dry run from passing, but not the file from being applied.
 	Gaps cover.Gaps
 }
 
@@ -76,12 +81,13 @@ type quotaChange struct {
 // Action is what a line does.
 type Action string
 
-// The actions. Renew sets a password that may be in force already.
+// The actions. Renew sets a password that may be in force already. Extra is a difference that apply leaves as it is.
 const (
 	Add    Action = "add"
 	Change Action = "change"
 	Remove Action = "remove"
 	Renew  Action = "renew"
+	Extra  Action = "extra"
 )
 
 // Line is one difference, for people.
@@ -97,21 +103,40 @@ type Line struct {
 type Refusal struct {
 	Why string `json:"why"`
 	Fix string `json:"fix"`
+	// Then is what must follow Fix, if that only plans the change.
+	Then string `json:"then,omitempty"`
 }
 
-// Drifts reports whether the cluster is known to differ from the file.
-func (d *Difference) Drifts() bool {
-	return slices.ContainsFunc(d.Lines, func(l Line) bool { return l.Action != Renew })
+// Drift returns the lines in which the cluster is known to differ from the file.
+func (d *Difference) Drift() []Line {
+	return slices.DeleteFunc(slices.Clone(d.Lines), func(l Line) bool { return l.Action == Renew })
 }
 
-// Diff compares a file with a cluster. Prepare adds the refusals of settings, which depend on the cluster's defaults.
+// Drifts reports whether there are such lines.
+func (d *Difference) Drifts() bool { return len(d.Drift()) > 0 }
+
+func newDifference(want File, have State, o Options) *Difference {
+	return &Difference{want: want, have: have, options: o, outside: map[string]int{}, unpruned: map[string][]string{}}
+}
+
+// Diff compares a file with a cluster. Prepare adds the refusals that depend on the cluster's defaults and records.
 func Diff(want File, have State, o Options) *Difference {
-	d := &Difference{}
-	d.diffTopics(want.Topics, have.Topics, o.Prune)
-	kept := d.diffUsers(want.Users, have, o)
-	d.diffACLs(want.ACLs, have.Rules, o)
+	d := newDifference(want, have, o)
+	if d.compares(topicsSection) {
+		d.diffTopics()
+	}
+	var kept []string
+	if d.compares(usersSection) {
+		kept = d.diffUsers()
+	}
+	if d.compares(aclsSection) {
+		d.diffACLs()
+	}
 	d.checkKeptUsers(kept, have.Rules, o.Self)
-	d.diffQuotas(want.Quotas, have.Quotas, o.Prune)
+	if d.compares(quotasSection) {
+		d.diffQuotas()
+	}
+	d.sumUpSurplus()
 	return d
 }
 
@@ -120,7 +145,15 @@ func (d *Difference) line(action Action, kind, name, format string, args ...any)
 }
 
 func (d *Difference) refuse(why, fix string, args ...any) {
-	d.Refusals = append(d.Refusals, Refusal{why, fmt.Sprintf(fix, args...)})
+	d.Refusals = append(d.Refusals, Refusal{Why: why, Fix: fmt.Sprintf(fix, args...)})
+}
+
+// refuseUnlessPlanned refuses a change that "tidemark change" makes safely. plan has the arguments of "change plan".
+func (d *Difference) refuseUnlessPlanned(why, plan string, args ...any) {
+	d.Refusals = append(d.Refusals, Refusal{
+		Why: why, Fix: "tidemark change plan " + fmt.Sprintf(plan, args...) + " --why 'the file says so' --loss none",
+		Then: "\"change plan\" only writes a plan: run it with \"tidemark change run\", and then apply the file again",
+	})
 }
 
 // maxNamed bounds the names in a note.
@@ -136,26 +169,29 @@ func (d *Difference) noteNames(text string, names []string) {
 	}
 }
 
-func (d *Difference) diffTopics(want []Topic, have map[string]Topic, prune bool) {
-	others := maps.Clone(have)
-	var kept []string
-	for _, t := range want {
-		now, exists := have[t.Name]
+func (d *Difference) diffTopics() {
+	others := maps.Clone(d.have.Topics)
+	var kept, mirrors []string
+	for _, t := range d.want.Topics {
+		now, exists := d.have.Topics[t.Name]
 		if !exists {
 			d.create = append(d.create, t)
 			d.line(Add, "topic", t.Name, "%s", t.summary())
+			d.warnOfUnits(t.Name, t.Settings)
 			continue
 		}
 		delete(others, t.Name)
+		if now.MirrorOf != "" {
+			mirrors = append(mirrors, t.Name)
+		}
 		d.diffSize(t, now)
-		for _, name := range d.diffSettings(t, now.Settings, prune) {
+		for _, name := range d.diffSettings(t, now.Settings, d.options.Prune) {
 			kept = append(kept, name+" of "+t.Name)
 		}
 	}
 	d.noteNames("only --prune removes the settings that the file does not have", kept)
-	if prune && len(want) > 0 {
-		d.noteNames("only \"tidemark topic delete\" deletes the topics that the file does not have", slices.Sorted(maps.Keys(others)))
-	}
+	d.noteNames("these topics are mirrors, and if one is deleted, this file creates an ordinary topic in its place", mirrors)
+	d.diffOtherTopics(others)
 }
 
 func (t Topic) summary() string {
@@ -177,15 +213,11 @@ func shown(name, value string) string {
 	return readable(name, admin.WithoutSecrets(map[string]string{name: value}, nil)[name])
 }
 
-// planFlags end every "change plan" of a topic.
-const planFlags = "--why 'the file says so' --loss none"
-
 func (d *Difference) diffSize(t, now Topic) {
 	if t.Partitions > 0 && t.Partitions != now.Partitions {
 		d.line(Change, "topic", t.Name, "partitions %d -> %d", now.Partitions, t.Partitions)
 		if t.Partitions > now.Partitions {
-			d.refuse("more partitions would move the keys of "+t.Name+" to other partitions",
-				"tidemark change plan partitions %s --to %d %s", t.Name, t.Partitions, planFlags)
+			d.grow = append(d.grow, t)
 		} else {
 			d.refuse("topic "+t.Name+" cannot have fewer partitions",
 				"write \"partitions: %d\", or move to a new topic with \"tidemark change plan dual-publish %s\"", now.Partitions, t.Name)
@@ -197,8 +229,7 @@ func (d *Difference) diffSize(t, now Topic) {
 			before = fmt.Sprint(now.Replicas)
 		}
 		d.line(Change, "topic", t.Name, "replicationFactor %s -> %d", before, t.Replicas)
-		d.refuse("another replication factor would copy or drop replicas of "+t.Name,
-			"tidemark change plan replicas %s --to %d %s", t.Name, t.Replicas, planFlags)
+		d.refuseUnlessPlanned("another replication factor would copy or drop replicas of "+t.Name, "replicas %s --to %d", t.Name, t.Replicas)
 	}
 }
 
@@ -228,6 +259,7 @@ func (d *Difference) diffSettings(t Topic, have map[string]string, prune bool) (
 	}
 	if len(c.Set)+len(c.Unset) > 0 {
 		d.alter = append(d.alter, alteration{t, c})
+		d.warnOfUnits(t.Name, c.Set)
 	}
 	return kept
 }
@@ -239,7 +271,7 @@ func (d *Difference) refuseLoss(a alteration, e admin.LosingEdit) {
 	pair := words.Shell(e.Setting) + "=" + words.Shell(e.After)
 	switch {
 	case strings.HasPrefix(e.Setting, "retention.") && numberText().MatchString(e.After):
-		d.refuse(why, "tidemark change plan retention %s --set %s %s", a.topic.Name, pair, planFlags)
+		d.refuseUnlessPlanned(why, "retention %s --set %s", a.topic.Name, pair)
 	case sets:
 		d.refuse(why, "see what it costs with \"tidemark config set --topic %s %s --dry-run\", and then run that without --dry-run", a.topic.Name, pair)
 	default:
@@ -247,49 +279,25 @@ func (d *Difference) refuseLoss(a alteration, e admin.LosingEdit) {
 	}
 }
 
-func (d *Difference) diffACLs(want []acl.Entry, have access.Rules, o Options) {
-	if len(want) == 0 {
-		return
-	}
-	if d.acls = have.ChangeTo(want, o.Prune); d.acls.Empty() {
-		return
-	}
-	for _, e := range d.acls.Add {
-		d.line(Add, "acl", access.Sentence(e), "")
-	}
-	for _, e := range d.acls.Remove {
-		d.line(Remove, "acl", access.Sentence(e), "")
-	}
-	const fix = "keep that right in the file, or take it away with \"tidemark acl remove\" or \"tidemark acl deny\""
-	ofNodes, ofSelf := have.LockOuts(d.acls, o.Self)
-	for _, e := range ofNodes {
-		d.refuse(e.Sentence("would lose")+", which the nodes need", fix)
-	}
-	for _, e := range ofSelf {
-		d.refuse(e.Sentence("would lose")+", which may lock this command out", fix)
-	}
-	for _, e := range have.Openings(d.acls) { // the DENY may be the fence of a cut-over, which no file knows
-		d.refuse(e.Sentence("would gain")+", because --prune removes an ACL", "keep that ACL in the file, or remove it with \"tidemark acl remove\"")
-	}
-}
-
-func (d *Difference) diffQuotas(want, have []admin.Quota, prune bool) {
+func (d *Difference) diffQuotas() {
 	others := map[string]map[string]float64{}
-	for _, q := range have {
+	for _, q := range d.have.Quotas {
 		others[q.String()] = q.Limits
 	}
-	for _, q := range want {
-		d.diffQuota(q, others[q.String()], prune)
+	for _, q := range d.want.Quotas {
+		d.diffQuota(q, others[q.String()])
 		delete(others, q.String())
 	}
-	for _, q := range have {
-		if limits, other := others[q.String()]; other && len(want) > 0 {
-			d.diffQuota(admin.Quota{Entity: q.Entity}, limits, prune)
+	for _, q := range d.have.Quotas {
+		if limits, other := others[q.String()]; other && d.want.owns(quotasSection, quotaIn(q.Entity)) {
+			d.diffQuota(admin.Quota{Entity: q.Entity}, limits)
+		} else if other {
+			d.outside[quotasSection]++
 		}
 	}
 }
 
-func (d *Difference) diffQuota(q admin.Quota, have map[string]float64, prune bool) {
+func (d *Difference) diffQuota(q admin.Quota, have map[string]float64) {
 	c := quotaChange{entity: q.Entity, set: map[string]float64{}}
 	for _, name := range slices.Sorted(maps.Keys(q.Limits)) {
 		switch before, limited := have[name]; {
@@ -303,9 +311,9 @@ func (d *Difference) diffQuota(q admin.Quota, have map[string]float64, prune boo
 		c.set[name] = q.Limits[name]
 	}
 	for _, name := range slices.Sorted(maps.Keys(have)) {
-		if _, wanted := q.Limits[name]; prune && !wanted {
+		l := Line{Kind: "quota", Name: q.String(), Detail: name + " " + admin.LimitText(name, have[name])}
+		if _, wanted := q.Limits[name]; !wanted && d.surplus(quotasSection, quotaIn(q.Entity), l) == pruned {
 			c.unset = append(c.unset, name)
-			d.line(Remove, "quota", q.String(), "%s %s", name, admin.LimitText(name, have[name]))
 		}
 	}
 	if len(c.set)+len(c.unset) > 0 {

@@ -19,12 +19,17 @@ import (
 
 // applied returns what a cluster has after the changes of a difference.
 func applied(have State, d *Difference) State {
-	s := State{Topics: map[string]Topic{}, Users: map[string]access.User{}, Logins: map[string]Login{}, Rules: have.Rules}
+	s := State{Topics: map[string]Topic{}, Users: map[string]access.User{}, Logins: map[string]access.Login{}, Rules: have.Rules}
 	maps.Copy(s.Topics, have.Topics)
 	maps.Copy(s.Users, have.Users)
 	maps.Copy(s.Logins, have.Logins)
 	for _, t := range d.create {
 		s.Topics[t.Name] = Topic{Name: t.Name, Partitions: max(t.Partitions, 1), Replicas: max(t.Replicas, 1), Settings: t.Settings}
+	}
+	for _, grown := range d.grow {
+		t := s.Topics[grown.Name]
+		t.Partitions = grown.Partitions
+		s.Topics[t.Name] = t
 	}
 	for _, a := range d.alter {
 		t := s.Topics[a.topic.Name]
@@ -32,7 +37,7 @@ func applied(have State, d *Difference) State {
 		s.Topics[t.Name] = t
 	}
 	for _, u := range d.setPasswords {
-		s.Users[u.Name], s.Logins[u.Name] = access.User{Name: u.Name, Credentials: access.DefaultCredentials()}, Accepted
+		s.Users[u.Name], s.Logins[u.Name] = access.User{Name: u.Name, Credentials: access.DefaultCredentials()}, access.Accepted
 	}
 	for _, u := range d.deleteUsers {
 		delete(s.Users, u.Name)
@@ -103,7 +108,7 @@ func drawState(t *rapid.T) State {
 	s := applied(State{}, Diff(drawFile(t), State{}, Options{}))
 	s.Rules.Open = rapid.IntRange(0, 3).Draw(t, "open") == 0
 	for _, name := range slices.Sorted(maps.Keys(s.Users)) {
-		s.Logins[name] = rapid.SampledFrom([]Login{Accepted, Accepted, Accepted, Rejected}).Draw(t, "login")
+		s.Logins[name] = rapid.SampledFrom([]access.Login{access.Accepted, access.Accepted, access.Accepted, access.Rejected}).Draw(t, "login")
 	}
 	return s
 }
@@ -171,7 +176,7 @@ func TestWhatNoFileCanNameIsAGapOfTheExport(t *testing.T) {
 	entries[0].Host = "::1" // a file would write it as Java does, and that is another ACL
 	quota := admin.Quota{Entity: admin.Entity{ClientID: new("")}, Limits: map[string]float64{"request_percentage": 1}}
 	doc, gaps := cover.Seen(Export(State{Rules: access.Rules{Entries: entries}, Quotas: []admin.Quota{quota}}))
-	if len(gaps) != 2 || len(doc.ACLs)+len(doc.Quotas) > 0 {
+	if len(gaps) != 2 || len(*doc.ACLs)+len(*doc.Quotas) > 0 {
 		t.Errorf("got %+v with the gaps %v", doc, gaps)
 	}
 }
@@ -179,7 +184,7 @@ func TestWhatNoFileCanNameIsAGapOfTheExport(t *testing.T) {
 func TestAPasswordThatCannotBeComparedIsNoDriftAndNoPass(t *testing.T) {
 	file := parsed(t, "users: {app: {passwordEnv: P}, root: {passwordEnv: P}}")
 	have := applied(State{}, Diff(file, State{}, Options{}))
-	have.Logins = map[string]Login{"app": NotServed, "root": NotServed}
+	have.Logins = map[string]access.Login{"app": access.NotServed, "root": access.NotServed}
 	have.Rules.SuperUsers = []string{"User:root"}
 	d := Diff(file, have, Options{})
 	if d.Drifts() || len(d.Gaps) != 2 || len(d.Refusals) > 0 || len(d.setPasswords) != 1 || d.setPasswords[0].Name != "app" {
@@ -189,7 +194,7 @@ func TestAPasswordThatCannotBeComparedIsNoDriftAndNoPass(t *testing.T) {
 
 func TestNoUserChangesWhileItMayBeThatOfTheNodes(t *testing.T) {
 	have := applied(State{}, Diff(parsed(t, "users: {a: {passwordEnv: P}, b: {passwordEnv: P}}"), State{}, Options{}))
-	have.Logins["a"], have.NodesMayBeAnybody = Rejected, true
+	have.Logins["a"], have.NodesMayBeAnybody = access.Rejected, true
 	if d := Diff(parsed(t, "users: {a: {passwordEnv: P}, new: {passwordEnv: P}}"), have, Options{Prune: true}); len(d.Refusals) != 2 {
 		t.Errorf("got %v", d.Refusals)
 	}

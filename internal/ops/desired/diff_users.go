@@ -10,46 +10,64 @@ import (
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
-const anybodyMayBeANode = "the nodes may log in as a stored user, and the cluster does not tell as which"
-
 // diffUsers returns the users that the file lacks, and that --prune keeps all the same.
-func (d *Difference) diffUsers(want []User, have State, o Options) (kept []string) {
-	if len(want) == 0 {
-		return nil
-	}
-	vital := vitalUsers(have.Rules, o.Self)
-	others := maps.Clone(have.Users)
-	for _, u := range want {
-		now, exists := have.Users[u.Name]
+func (d *Difference) diffUsers() (kept []string) {
+	vital, doubt := vitalUsers(d.have.Rules, d.options.Self), d.have.doubts()
+	others := maps.Clone(d.have.Users)
+	var skipped []string
+	for _, u := range d.want.Users {
+		now, exists := d.have.Users[u.Name]
 		delete(others, u.Name)
-		why := vital["User:"+u.Name]
-		if why == "" && have.NodesMayBeAnybody {
-			why = anybodyMayBeANode
-		}
-		switch {
+		switch why := vital["User:"+u.Name]; {
 		case !exists:
 			d.addUser(u)
-		case u.hasPassword():
-			d.diffPassword(now, have.Logins[u.Name], why)
+		case !u.hasPassword():
+		case d.options.SkipPasswords:
+			skipped = append(skipped, u.Name)
+		case why != "":
+			d.diffPassword(now, d.have.Logins[u.Name], why)
+		default:
+			d.diffPassword(now, d.have.Logins[u.Name], doubt(u.Name))
 		}
 	}
-	if !o.Prune {
-		return nil
+	if len(skipped) > 0 {
+		d.NotCompared = append(d.NotCompared, words.Of(len(skipped), "password")+" (--skip-passwords)")
 	}
 	for _, name := range slices.Sorted(maps.Keys(others)) {
-		if vital["User:"+name] != "" {
-			kept = append(kept, name)
+		if fate := d.want.fateOf(usersSection, userIn(name), d.options); vital["User:"+name] != "" && fate != foreign {
+			if fate == pruned {
+				kept = append(kept, name)
+			}
 			continue
 		}
-		d.line(Remove, "user", name, "")
+		if d.surplus(usersSection, userIn(name), Line{Kind: "user", Name: name}) != pruned {
+			continue
+		}
 		d.deleteUsers = append(d.deleteUsers, others[name])
-		if have.NodesMayBeAnybody {
-			d.refuse("deleting user "+name+" may stop the cluster: "+anybodyMayBeANode,
+		if why := doubt(name); why != "" {
+			d.refuse("deleting user "+name+" may stop the cluster or lock its administrator out: "+why,
 				"name the user in the file, or delete it with \"tidemark user delete %s\"", words.Shell(name))
 		}
 	}
 	d.noteNames("--prune keeps the users as which this command or a node may log in", kept)
 	return kept
+}
+
+// doubts returns a function that tells why a user may be vital although nothing shows it, or "".
+func (s State) doubts() func(name string) string {
+	allowed := map[string]bool{}
+	for _, e := range s.Rules.Entries {
+		allowed[e.Principal] = allowed[e.Principal] || e.Permission == acl.Allow
+	}
+	return func(name string) string {
+		switch {
+		case s.NodesMayBeAnybody:
+			return "the nodes may log in as a stored user, and the cluster does not tell as which"
+		case s.HidesSuperUsers && !allowed["User:"+name]:
+			return "it has no ACL, so it may be a super user, and the cluster does not list those"
+		}
+		return ""
+	}
 }
 
 // checkKeptUsers refuses to remove the ACL for which a user is kept, because the next run would delete that user.
@@ -82,6 +100,9 @@ func vitalUsers(rules access.Rules, self string) map[string]string {
 
 func (d *Difference) addUser(u User) {
 	d.line(Add, "user", u.Name, "")
+	if slices.Contains(d.have.Rules.SuperUsers, "User:"+u.Name) {
+		d.Warnings = append(d.Warnings, "the new user "+u.Name+" is a super user, so its password grants all rights")
+	}
 	switch err := access.CheckName(u.Name); {
 	case err != nil:
 		d.refuse("user "+u.Name+" cannot be added: "+err.Error(), "choose another name")
@@ -93,17 +114,17 @@ func (d *Difference) addUser(u User) {
 }
 
 // diffPassword compares the password of a user that exists. vital is why it must not change, or "".
-func (d *Difference) diffPassword(u access.User, login Login, vital string) {
+func (d *Difference) diffPassword(u access.User, login access.Login, vital string) {
 	switch login {
-	case Accepted:
-	case Rejected:
+	case access.Accepted:
+	case access.Rejected:
 		d.line(Change, "user", u.Name, "another password")
 		d.setPasswords = append(d.setPasswords, u)
 		if vital != "" {
 			d.refuse("another password for "+u.Name+" may lock this command or the nodes out: "+vital,
 				"change it with \"tidemark user password %s\", and in the files of all who use it", words.Shell(u.Name))
 		}
-	case NotServed:
+	case access.NotServed:
 		d.Gaps = append(d.Gaps, cover.Gap{Cause: cover.NotRead, What: "the password of " + u.Name, Why: "only a login shows it, and this listener does not serve its SCRAM"})
 		if vital != "" {
 			d.Notes = append(d.Notes, "the password of "+u.Name+" cannot be compared, and stays as it is: "+vital)

@@ -15,12 +15,15 @@ import (
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
-// Document is a file as it is written, in YAML or JSON. Its users have no source of a password.
+// Document is a file as it is written, in YAML or JSON. Its users have no source of a password. A section that was not
+// read is nil and absent, because an empty one would mean "none".
 type Document struct {
 	Topics map[string]writtenTopic `json:"topics" yaml:"topics"`
-	Users  map[string]struct{}     `json:"users,omitempty" yaml:"users,omitempty"`
-	ACLs   []string                `json:"acls,omitempty" yaml:"acls,omitempty"`
-	Quotas []writtenQuota          `json:"quotas,omitempty" yaml:"quotas,omitempty"`
+	Users  *map[string]struct{}    `json:"users,omitempty" yaml:"users,omitempty"`
+	ACLs   *[]string               `json:"acls,omitempty" yaml:"acls,omitempty"`
+	Quotas *[]writtenQuota         `json:"quotas,omitempty" yaml:"quotas,omitempty"`
+	// Mirrors are the topics that are left out because a file would create ordinary ones in their place.
+	Mirrors []string `json:"-" yaml:"-"`
 }
 
 type writtenTopic struct {
@@ -34,12 +37,25 @@ type writtenQuota map[string]string
 
 // Export writes a cluster as a file that does not differ from it. What no file can name is left out, as a gap.
 func Export(s State) cover.Reading[Document] {
-	doc := Document{Topics: map[string]writtenTopic{}, Users: map[string]struct{}{}}
+	doc := Document{Topics: map[string]writtenTopic{}}
+	users, acls, quotas := map[string]struct{}{}, []string{}, []writtenQuota{}
 	var gaps cover.Gaps
+	wasRead := func(section string) bool {
+		gap, unread := s.Unread[section]
+		if unread {
+			gaps = append(gaps, gap)
+		}
+		return !unread
+	}
 	leaveOut := func(what string) {
 		gaps = append(gaps, cover.Gap{Cause: cover.NotRead, What: what, Why: "the file cannot name it"})
 	}
-	for name, t := range s.Topics {
+	for _, name := range slices.Sorted(maps.Keys(s.Topics)) {
+		t := s.Topics[name]
+		if t.MirrorOf != "" {
+			doc.Mirrors = append(doc.Mirrors, name)
+			continue
+		}
 		written := writtenTopic{t.Partitions, t.Replicas, map[string]string{}}
 		for setting, value := range t.Settings {
 			written.Settings[setting] = readable(setting, value)
@@ -51,21 +67,30 @@ func Export(s State) cover.Reading[Document] {
 			leaveOut("user " + name)
 			continue
 		}
-		doc.Users[name] = struct{}{}
+		users[name] = struct{}{}
 	}
 	for _, e := range s.Rules.Entries {
 		if line, ok := access.Line(e); ok && e == access.Canonical(e) {
-			doc.ACLs = append(doc.ACLs, line)
+			acls = append(acls, line)
 			continue
 		}
 		leaveOut(access.Sentence(e))
 	}
 	for _, q := range s.Quotas {
 		if written, ok := writeQuota(q); ok {
-			doc.Quotas = append(doc.Quotas, written)
+			quotas = append(quotas, written)
 			continue
 		}
 		leaveOut("the quota of " + q.String())
+	}
+	if wasRead(usersSection) {
+		doc.Users = &users
+	}
+	if wasRead(aclsSection) {
+		doc.ACLs = &acls
+	}
+	if wasRead(quotasSection) {
+		doc.Quotas = &quotas
 	}
 	return cover.Of(doc, gaps...)
 }
@@ -81,7 +106,7 @@ func writeQuota(q admin.Quota) (writtenQuota, bool) {
 	for name, limit := range q.Limits {
 		written[name] = decimal(limit)
 	}
-	text, err := Document{Quotas: []writtenQuota{written}}.YAML()
+	text, err := Document{Quotas: &[]writtenQuota{written}}.YAML()
 	if err != nil {
 		return nil, false
 	}
@@ -91,14 +116,19 @@ func writeQuota(q admin.Quota) (writtenQuota, bool) {
 
 func decimal(limit float64) string { return strconv.FormatFloat(limit, 'f', -1, 64) }
 
-// YAML returns the text of the file.
-func (d Document) YAML() ([]byte, error) {
+// YAML returns the text of the file, between the marks that show whether it is complete. Each comment becomes a line.
+func (d Document) YAML(comments ...string) ([]byte, error) {
 	var text bytes.Buffer
+	text.WriteString(access.BeginMark + "\n")
+	for _, comment := range comments {
+		text.WriteString("# " + words.Name(comment) + "\n")
+	}
 	encoder := yaml.NewEncoder(&text)
 	encoder.SetIndent(2)
 	if err := encoder.Encode(d); err != nil {
 		return nil, err
 	}
 	err := encoder.Close()
+	text.WriteString(access.EndMark + "\n")
 	return text.Bytes(), err
 }

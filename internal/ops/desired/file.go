@@ -11,15 +11,38 @@ import (
 // File is what a cluster shall have. Topics, users and ACLs are sorted.
 type File struct {
 	// Name is for messages.
-	Name   string
-	Topics []Topic
-	Users  []User
-	ACLs   []acl.Entry
-	Quotas []admin.Quota
+	Name string
+	// Cluster is the ID of the only cluster that the file may be applied to, or "".
+	Cluster string
+	Topics  []Topic
+	Users   []User
+	ACLs    []acl.Entry
+	Quotas  []admin.Quota
 
-	// quotaLines has the line of each quota, by its entity.
-	quotaLines map[string]int
+	// sources has one element for each file that was merged into this one.
+	sources []source
+	// quotaPlaces has the line of each quota, by its entity.
+	quotaPlaces map[string]place
+	// aclLines has the first line of each ACL, if the file is not merged.
+	aclLines map[acl.Entry]int
 }
+
+// source is what one file owns.
+type source struct {
+	name string
+	// scope is nil if the file has none.
+	scope *scope
+	// sections are those that it has, even if they are empty.
+	sections map[string]bool
+}
+
+// The sections of a file.
+const (
+	topicsSection = "topics"
+	usersSection  = "users"
+	aclsSection   = "acls"
+	quotasSection = "quotas"
+)
 
 // Topic is a topic with the settings that it does not inherit. A number that is 0 is left to the cluster.
 type Topic struct {
@@ -27,8 +50,10 @@ type Topic struct {
 	Partitions int32
 	Replicas   int16
 	Settings   map[string]string
+	// MirrorOf is the source of a cluster's topic that is a mirror.
+	MirrorOf string
 
-	line int
+	place
 	// lines has the line of each setting.
 	lines map[string]int
 }

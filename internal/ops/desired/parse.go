@@ -1,6 +1,7 @@
 package desired
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strconv"
@@ -15,11 +16,18 @@ import (
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
-var sections = []string{"topics", "users", "acls", "quotas"}
+var (
+	sections = []string{topicsSection, usersSection, aclsSection, quotasSection}
+	fileKeys = append([]string{"cluster", "scope"}, sections...)
+)
 
-// Parse reads a file in YAML or JSON, as package textfile returns it. An error is a textfile.Error.
+// Parse reads a file in YAML or JSON, as package textfile returns it. An error is a textfile.Error, whose cause is
+// access.ErrTruncated for an export without its end.
 func Parse(name string, text []byte) (File, error) {
 	t := &tree{name: name}
+	if isTruncated(text) {
+		return File{}, t.wrong(0, "%w", access.ErrTruncated)
+	}
 	root, err := t.document(text)
 	if err != nil {
 		return File{}, err
@@ -28,35 +36,49 @@ func Parse(name string, text []byte) (File, error) {
 	if err != nil {
 		return File{}, err
 	}
-	file := File{Name: name}
+	file := File{Name: name, quotaPlaces: map[string]place{}, aclLines: map[acl.Entry]int{}}
+	own := source{name: name, sections: map[string]bool{}}
 	for _, f := range fields {
+		own.sections[f.key] = slices.Contains(sections, f.key)
 		switch f.key {
-		case "topics":
+		case "cluster":
+			file.Cluster, err = t.clusterID(f)
+		case "scope":
+			own.scope, err = t.scope(f)
+		case topicsSection:
 			file.Topics, err = named(t, f, t.topic)
-		case "users":
+		case usersSection:
 			file.Users, err = named(t, f, t.user)
-		case "acls":
-			file.ACLs, err = t.acls(f.value)
-		case "quotas":
-			file.quotaLines = map[string]int{}
-			file.Quotas, err = t.quotas(f.value, file.quotaLines)
+		case aclsSection:
+			file.ACLs, err = t.acls(f.value, file.aclLines)
+		case quotasSection:
+			file.Quotas, err = t.quotas(f.value, file.quotaPlaces)
 		default:
-			err = t.unknown(f, "the file", sections)
+			err = t.unknown(f, "the file", fileKeys)
 		}
 		if err != nil {
 			return File{}, err
 		}
 	}
-	return file, t.checkCollisions(file.Topics)
+	file.sources = []source{own}
+	return file, cmp.Or(t.checkScope(file, own.scope, fields), checkCollisions(file.Topics))
+}
+
+func isTruncated(text []byte) bool {
+	var marks access.Marks
+	for line := range strings.FieldsFuncSeq(string(text), func(r rune) bool { return r == '\n' || r == '\r' }) {
+		marks.See(line)
+	}
+	return marks.Truncated()
 }
 
 // checkCollisions finds two topics of which a cluster would take each alone, but not both (Topic.hasCollision).
-func (t *tree) checkCollisions(topics []Topic) error {
+func checkCollisions(topics []Topic) error {
 	names := map[string]string{}
 	for _, topic := range topics {
 		unified := strings.ReplaceAll(topic.Name, ".", "_")
 		if other := names[unified]; other != "" {
-			return t.wrong(topic.line, "topic %s collides with %s: Kafka does not tell dots from underscores", topic.Name, other)
+			return topic.wrong("topic %s collides with %s: Kafka does not tell dots from underscores", topic.Name, other)
 		}
 		names[unified] = topic.Name
 	}
@@ -81,7 +103,7 @@ func named[T Topic | User](t *tree, section field, read func(field) (T, error)) 
 }
 
 func (t *tree) topic(of field) (Topic, error) {
-	topic := Topic{Name: of.key, Settings: map[string]string{}, line: of.line, lines: map[string]int{}}
+	topic := Topic{Name: of.key, Settings: map[string]string{}, place: place{t.name, of.line}, lines: map[string]int{}}
 	what := "topic " + of.key
 	switch {
 	case !types.ValidTopicName(of.key):
@@ -180,7 +202,8 @@ func (t *tree) user(of field) (User, error) {
 	return user, err
 }
 
-func (t *tree) acls(n *yaml.Node) ([]acl.Entry, error) {
+// acls notes the line of each in lines.
+func (t *tree) acls(n *yaml.Node, lines map[acl.Entry]int) ([]acl.Entry, error) {
 	items, err := t.items(n, "acls")
 	if err != nil {
 		return nil, err
@@ -203,13 +226,16 @@ func (t *tree) acls(n *yaml.Node) ([]acl.Entry, error) {
 		case len(all)+len(entries) > access.MaxFileEntries:
 			return nil, t.wrong(item.Line, "the file has more than the limit of %s ACLs", words.Count(access.MaxFileEntries))
 		}
+		for _, e := range entries {
+			lines[e] = cmp.Or(lines[e], item.Line)
+		}
 		all = append(all, entries...)
 	}
 	return access.Sorted(all), nil
 }
 
-// quotas notes the line of each in lines.
-func (t *tree) quotas(n *yaml.Node, lines map[string]int) ([]admin.Quota, error) {
+// quotas notes the line of each in places.
+func (t *tree) quotas(n *yaml.Node, places map[string]place) ([]admin.Quota, error) {
 	items, err := t.items(n, "quotas")
 	if err != nil {
 		return nil, err
@@ -220,10 +246,10 @@ func (t *tree) quotas(n *yaml.Node, lines map[string]int) ([]admin.Quota, error)
 		if err != nil {
 			return nil, err
 		}
-		if first := lines[q.String()]; first > 0 {
+		if first := places[q.String()].line; first > 0 {
 			return nil, t.wrong(item.Line, "%s has a quota already, in line %d", q.Entity, first)
 		}
-		lines[q.String()] = item.Line
+		places[q.String()] = place{t.name, item.Line}
 		all = append(all, q)
 	}
 	return all, nil

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/tidemark-io/tidemark/internal/ops/access"
@@ -66,38 +65,21 @@ const maxLogins = 4
 func (r *reading) tryPasswords(ctx context.Context, passwords map[string]string) {
 	names := slices.Sorted(maps.Keys(passwords))
 	names = slices.DeleteFunc(names, func(name string) bool { return len(r.state.Users[name].Credentials) == 0 })
-	logins, failures := make([]Login, len(names)), make([]error, len(names))
+	logins, failures := make([]access.Login, len(names)), make([]error, len(names))
 	var trying errgroup.Group
 	trying.SetLimit(maxLogins)
 	for i, name := range names {
 		trying.Go(func() error {
-			logins[i], failures[i] = r.tryPassword(ctx, r.state.Users[name], passwords[name])
+			logins[i], failures[i] = r.LogIn.Try(ctx, r.state.Users[name], passwords[name])
 			return nil
 		})
 	}
 	_ = trying.Wait() // each failure is in its place
-	r.state.Logins = map[string]Login{}
+	r.state.Logins = map[string]access.Login{}
 	for i, name := range names {
 		r.state.Logins[name] = logins[i]
 		if failures[i] != nil {
 			r.gaps = append(r.gaps, cluster.GapOf("the password of "+name, failures[i]))
 		}
 	}
-}
-
-// tryPassword tries each mechanism of a user, because each has a password of its own.
-func (c Cluster) tryPassword(ctx context.Context, u access.User, password string) (Login, error) {
-	result := NotServed
-	for _, credential := range u.Credentials {
-		switch err := c.LogIn(ctx, credential.Mechanism, u.Name, password); {
-		case err == nil:
-			result = Accepted
-		case errors.Is(err, kerr.SaslAuthenticationFailed):
-			return Rejected, nil
-		case errors.Is(err, kerr.UnsupportedSaslMechanism), errors.Is(err, kerr.IllegalSaslState):
-		default:
-			return NotServed, err
-		}
-	}
-	return result, nil
 }

@@ -8,88 +8,182 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/tidemark-io/tidemark/internal/ops/access"
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/text/words"
-	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
-// Prepared is a difference with the plans that make it.
+// Prepared is a difference with the steps that make it.
 type Prepared struct {
 	*Difference
-	// Warnings tell of harm that is no reason to refuse, such as a right that somebody loses.
-	Warnings []string
 	// Steps are in the order in which they must be applied. An application finds its topics and its login before it has
 	// the right to use them, and a user is deleted last.
-	Steps []*admin.Plan
+	Steps []Step
 }
 
-// Prepare has the cluster check each change of a difference, and refuses those that would lose records. rules are those
-// that the difference was made from.
-func (c Cluster) Prepare(ctx context.Context, f File, d *Difference, rules access.Rules, passwords map[string]string) (*Prepared, error) {
-	p := &Prepared{Difference: d}
-	var planners []func(context.Context) (*admin.Plan, error)
-	add := func(planner func(context.Context) (*admin.Plan, error)) { planners = append(planners, planner) }
-	for _, t := range d.create {
-		add(func(ctx context.Context) (*admin.Plan, error) { return c.planTopic(ctx, f, t) })
+// planner makes the steps of a difference.
+type planner struct {
+	Cluster
+	*Difference
+	// unvalidated counts the changes that the user may not have the cluster check.
+	unvalidated int
+}
+
+// Prepare has the cluster check each change of a difference, and refuses those that would lose records or move keys.
+func (c Cluster) Prepare(ctx context.Context, d *Difference, passwords map[string]string) (*Prepared, error) {
+	p, prepared := &planner{Cluster: c, Difference: d}, &Prepared{Difference: d}
+	for _, makeStep := range p.stepMakers(passwords) {
+		var step Step
+		if err := c.patiently(ctx, func() (err error) {
+			limited, cancel := c.step(ctx)
+			defer cancel()
+			step, err = makeStep(limited)
+			return err
+		}); err != nil {
+			return nil, err
+		}
+		prepared.Steps = append(prepared.Steps, step)
+		d.Warnings = slices.Concat(d.Warnings, step.shown.Warnings, step.shown.Cautions)
+		d.Notes = append(d.Notes, step.shown.Doubts...)
 	}
-	for _, a := range d.alter {
-		add(func(ctx context.Context) (*admin.Plan, error) { return c.planSettings(ctx, f, d, a) })
+	if p.unvalidated > 0 {
+		d.Notes = append(d.Notes, "the cluster has not validated "+words.Of(p.unvalidated, "change")+", because this user has only read access")
 	}
-	for _, u := range d.setPasswords {
-		add(func(context.Context) (*admin.Plan, error) { return c.planPassword(u, passwords[u.Name]), nil })
+	return prepared, nil
+}
+
+func (p *planner) stepMakers(passwords map[string]string) (all []func(context.Context) (Step, error)) {
+	add := func(makeStep func(context.Context) (Step, error)) { all = append(all, makeStep) }
+	for _, t := range p.create {
+		add(func(ctx context.Context) (Step, error) { return p.creationStep(ctx, t) })
 	}
-	if !d.acls.Empty() {
-		add(func(ctx context.Context) (*admin.Plan, error) { return c.planACLs(ctx, d, rules) })
+	for _, t := range p.grow {
+		add(func(ctx context.Context) (Step, error) { return p.growthStep(ctx, t) })
 	}
-	for _, q := range d.quotas {
-		add(func(ctx context.Context) (*admin.Plan, error) { return c.planQuota(ctx, f, d, q) })
+	for _, a := range p.alter {
+		add(func(ctx context.Context) (Step, error) { return p.settingsStep(ctx, a) })
 	}
-	for _, u := range d.deleteUsers {
-		add(func(context.Context) (*admin.Plan, error) { return c.planDeletion(u), nil })
+	for _, u := range p.setPasswords {
+		add(func(context.Context) (Step, error) { return p.passwordStep(u, passwords[u.Name]), nil })
 	}
-	for _, planner := range planners {
-		limited, cancel := c.step(ctx)
-		step, err := planner(limited)
-		cancel()
+	if !p.acls.Empty() {
+		add(p.aclStep)
+	}
+	for _, q := range p.quotas {
+		add(func(ctx context.Context) (Step, error) { return p.quotaStep(ctx, q) })
+	}
+	for _, u := range p.deleteUsers {
+		add(func(context.Context) (Step, error) { return p.deletionStep(u), nil })
+	}
+	return all
+}
+
+// excuses reports whether a dry run goes on after the cluster has refused to validate a change. Validating needs the
+// right to make the change, and comparing does not.
+func (p *planner) excuses(err error) bool {
+	if err == nil || !p.options.DryRun || cluster.GapOf("", err).Cause != cover.Permission {
+		return false
+	}
+	p.unvalidated++
+	return true
+}
+
+// replanned returns a step that is planned again before it is applied, and must then do no more than it has shown.
+func replanned(what string, shown *admin.Plan, replan func(context.Context) (*admin.Plan, error)) Step {
+	return Step{what, shown, func(ctx context.Context) (*admin.Plan, error) {
+		now, err := replan(ctx)
+		if err == nil && now.Needless == "" && (now.Blocked != "" || len(now.Losing) > 0 || !now.Within(shown.Basis, shown.Stakes)) {
+			return nil, errChanged
+		}
+		return now, err
+	}}
+}
+
+func (p *planner) creationStep(ctx context.Context, t Topic) (Step, error) {
+	asked := admin.NewTopic{Name: t.Name, Partitions: cmp.Or(t.Partitions, -1), Replicas: cmp.Or(t.Replicas, -1), Settings: t.Settings}
+	plan, err := admin.PlanCreate(ctx, p.Reader, asked)
+	switch {
+	case p.excuses(err), errors.Is(err, kerr.TopicAlreadyExists): // the last comparison shows whether it is the same
+		plan = &admin.Plan{Done: "created topic " + t.Name}
+	case err != nil:
+		return Step{}, t.placeOf(err).locate(err)
+	}
+	plan.OnApply(func(ctx context.Context) error {
+		_, _, err := admin.Create(ctx, p.Reader, asked, false)
+		if err == nil {
+			p.noteUnused(ctx, t.Name, t.Settings)
+		}
+		return doneIf(err, kerr.TopicAlreadyExists)
+	})
+	return Step{what: "topic " + t.Name, shown: about(t, plan)}, nil
+}
+
+// noteUnused tells which of the settings that were just set the cluster only stores, as "config set" does.
+func (c Cluster) noteUnused(ctx context.Context, topic string, set map[string]string) {
+	if len(set) == 0 {
+		return
+	}
+	described, _ := c.Reader.Settings(ctx, cluster.OfTopic(topic), slices.Sorted(maps.Keys(set))...) // the change stands anyway
+	for _, note := range cluster.Notes(described) {
+		c.Note("topic " + topic + ": " + note)
+	}
+}
+
+func (p *planner) growthStep(ctx context.Context, t Topic) (Step, error) {
+	replan := func(ctx context.Context) (*admin.Plan, error) {
+		return admin.PlanGrowEmpty(ctx, p.Reader, t.Name, t.Partitions)
+	}
+	plan, err := replan(ctx)
+	switch {
+	case err != nil:
+		return Step{}, t.locate(err)
+	case plan.Blocked != "":
+		p.refuseUnlessPlanned("more partitions would move the keys of "+t.Name+" to other partitions. "+plan.Blocked,
+			"partitions %s --to %d", t.Name, t.Partitions)
+	case plan.Needless == "":
+		if err := admin.Grow(ctx, p.Reader, t.Name, t.Partitions, true); err != nil && !p.excuses(err) {
+			return Step{}, t.locate(err)
+		}
+	}
+	return replanned("topic "+t.Name, about(t, plan), replan), nil
+}
+
+func (p *planner) settingsStep(ctx context.Context, a alteration) (Step, error) {
+	of := cluster.OfTopic(a.topic.Name)
+	replan := func(ctx context.Context) (*admin.Plan, error) {
+		plan, err := admin.WeighSettings(ctx, p.Reader, p.Timeout, of, a.change)
 		if err != nil {
 			return nil, err
 		}
-		p.Steps = append(p.Steps, step)
-		p.Warnings = append(p.Warnings, step.Warnings...)
-		p.Notes = append(p.Notes, step.Doubts...)
+		plan.Done = "changed the settings of " + a.topic.Name
+		return plan.OnApply(func(ctx context.Context) error {
+			err := p.Reader.Alter(ctx, of, a.change, false)
+			if err == nil {
+				p.noteUnused(ctx, a.topic.Name, a.change.Set)
+			}
+			return err
+		}), nil
 	}
-	return p, nil
-}
-
-func (c Cluster) planTopic(ctx context.Context, f File, t Topic) (*admin.Plan, error) {
-	asked := admin.NewTopic{Name: t.Name, Partitions: cmp.Or(t.Partitions, -1), Replicas: cmp.Or(t.Replicas, -1), Settings: t.Settings}
-	plan, err := admin.PlanCreate(ctx, c.Reader, asked)
-	if err != nil {
-		return nil, f.locate(t.lineOf(err), err)
+	plan, err := admin.PlanSettings(ctx, p.Reader, p.Timeout, of, a.change)
+	if p.excuses(err) {
+		plan, err = replan(ctx)
 	}
-	return about(t, plan), nil
-}
-
-func (c Cluster) planSettings(ctx context.Context, f File, d *Difference, a alteration) (*admin.Plan, error) {
-	plan, err := admin.PlanSettings(ctx, c.Reader, c.Timeout, cluster.OfTopic(a.topic.Name), a.change)
 	if err != nil {
-		return nil, f.locate(a.topic.lineOf(err), err)
+		return Step{}, a.topic.placeOf(err).locate(err)
 	}
 	for _, e := range plan.Losing {
-		d.refuseLoss(a, e)
+		p.refuseLoss(a, e)
 	}
-	plan.Done = "changed the settings of " + a.topic.Name
-	return about(a.topic, plan), nil
+	return replanned("topic "+a.topic.Name, about(a.topic, plan), replan), nil
 }
 
-// about names the topic in the warnings and doubts of its plan, which are shown among others.
+// about names the topic in the sentences of its plan, which are shown among others.
 func about(t Topic, plan *admin.Plan) *admin.Plan {
-	for _, sentences := range [][]string{plan.Warnings, plan.Doubts} {
+	for _, sentences := range [][]string{plan.Warnings, plan.Cautions, plan.Doubts} {
 		for i, sentence := range sentences {
 			sentences[i] = "topic " + t.Name + ": " + sentence
 		}
@@ -97,92 +191,24 @@ func about(t Topic, plan *admin.Plan) *admin.Plan {
 	return plan
 }
 
-// lineOf returns the line of the setting that an error of the cluster names, or else that of the topic.
-func (t Topic) lineOf(err error) int {
-	line, longest := t.line, 0
+// placeOf returns the line of the setting that an error of the cluster names, or else that of the topic.
+func (t Topic) placeOf(err error) place {
+	at, longest := t.place, 0
 	for _, name := range slices.Sorted(maps.Keys(t.lines)) {
 		if strings.Contains(err.Error(), name) && len(name) > longest {
-			line, longest = t.lines[name], len(name)
+			at.line, longest = t.lines[name], len(name)
 		}
 	}
-	return line
+	return at
 }
 
-// locate adds a line of the file to an error of the cluster, unless it is 0.
-func (f File) locate(line int, err error) error {
+// locate adds the place to an error of the cluster, unless it has no line.
+func (p place) locate(err error) error {
 	failed, ok := errors.AsType[*cluster.Error](err)
-	if !ok || line == 0 {
+	if !ok || p.line == 0 {
 		return err
 	}
 	located := *failed
-	located.What = fmt.Sprintf("%s, line %d: %s", f.Name, line, failed.What)
+	located.What = fmt.Sprintf("%s, line %d: %s", p.file, p.line, failed.What)
 	return &located
-}
-
-// planPassword keeps the mechanisms of a user that exists.
-func (c Cluster) planPassword(u access.User, password string) *admin.Plan {
-	plan, credentials := &admin.Plan{Done: "set the password of " + u.Name}, u.Credentials
-	if len(credentials) == 0 {
-		plan.Done, credentials = "added user "+u.Name, access.DefaultCredentials()
-	}
-	return plan.OnApply(func(ctx context.Context) error { return access.SetPassword(ctx, c.Reader, u, password, credentials) })
-}
-
-func (c Cluster) planDeletion(u access.User) *admin.Plan {
-	plan := &admin.Plan{Done: "deleted user " + u.Name}
-	return plan.OnApply(func(ctx context.Context) error { return access.DeleteUser(ctx, c.Reader, u) })
-}
-
-func (c Cluster) planACLs(ctx context.Context, d *Difference, rules access.Rules) (*admin.Plan, error) {
-	var coming []string
-	for _, u := range d.setPasswords {
-		coming = append(coming, u.Name)
-	}
-	weighed, err := access.Weigh(ctx, c.Reader, rules, d.acls, coming...)
-	if err != nil {
-		return nil, err
-	}
-	plan := &admin.Plan{
-		Done:    "changed " + words.Of(len(d.acls.Add)+len(d.acls.Remove), "ACL"),
-		Timeout: c.Timeout * time.Duration(access.Requests(d.acls)),
-		Doubts:  weighed.Notes,
-	}
-	for _, loss := range weighed.Losses {
-		plan.Warnings = append(plan.Warnings, loss.Sentence("loses"))
-	}
-	return plan.OnApply(func(ctx context.Context) error {
-		_, err := access.Apply(ctx, c.Reader, d.acls)
-		return err
-	}), nil
-}
-
-func (c Cluster) planQuota(ctx context.Context, f File, d *Difference, q quotaChange) (*admin.Plan, error) {
-	plan, err := admin.PlanQuota(ctx, c.Reader, q.entity, q.set, q.unset)
-	if err != nil {
-		return nil, f.locate(f.quotaLines[q.entity.String()], err)
-	}
-	isItsUser := func(u access.User) bool { return q.entity.User != nil && u.Name == *q.entity.User }
-	if slices.ContainsFunc(d.setPasswords, isItsUser) {
-		plan.Doubts = nil // the user is not there yet, but its name is no slip
-	}
-	return plan, nil
-}
-
-// How long and how often the brokers are asked whether they show a file.
-const (
-	settleFor   = 5 * time.Second
-	settleEvery = 100 * time.Millisecond
-)
-
-// Settle gives the brokers a moment to learn of the topics and quotas that the controller has confirmed, so that the
-// next run finds them. The changes of users and ACLs wait by themselves.
-func (c Cluster) Settle(ctx context.Context, f File, o Options) {
-	ctx, cancel := context.WithTimeout(ctx, settleFor)
-	defer cancel()
-	f.Users, f.ACLs = nil, nil
-	_ = wait.Until(ctx, settleEvery, func() (bool, error) { // the changes stand whether they show or not
-		reading, err := c.ReadState(ctx, f, nil, o)
-		state, gaps := cover.Seen(reading)
-		return len(gaps) == 0 && !Diff(f, state, o).Drifts(), err
-	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/tidemark-io/tidemark/internal/extension/exposure"
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/ops/access"
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
@@ -21,8 +22,9 @@ type Cluster struct {
 	Reader *cluster.Reader
 	// Timeout is that of one request.
 	Timeout time.Duration
-	// LogIn makes a new connection with a user's password, and returns the cluster's error.
-	LogIn func(ctx context.Context, m access.Mechanism, user, password string) error
+	LogIn   access.LogIn
+	// Note tells the user of something that happens during a run.
+	Note func(sentence string)
 }
 
 // step returns the context of one reading or plan, which take several requests. A file may need any number of steps.
@@ -46,16 +48,34 @@ func (r *reading) part(ctx context.Context, what string, read func(context.Conte
 	}
 }
 
-// ReadAll reads all that a file can have. A cluster without an authorizer has no ACLs.
+// sectionPart is part for some sections. Unless they are needed, a failure only marks them as unread.
+func (r *reading) sectionPart(ctx context.Context, what string, needed bool, read func(context.Context) error, sections ...string) {
+	before := len(r.gaps)
+	r.part(ctx, what, read)
+	if needed || len(r.gaps) == before {
+		return
+	}
+	for _, section := range sections {
+		r.state.Unread[section] = r.gaps[before]
+	}
+	r.gaps = r.gaps[:before]
+}
+
+func (c Cluster) newReading() *reading {
+	return &reading{Cluster: c, state: State{Unread: map[string]cover.Gap{}}}
+}
+
+// ReadAll reads all that a file can have. A cluster without an authorizer has no ACLs. The gaps do not repeat
+// State.Unread.
 func (c Cluster) ReadAll(ctx context.Context) cover.Reading[State] {
-	r := &reading{Cluster: c}
+	r := c.newReading()
 	r.part(ctx, "the topics", func(ctx context.Context) error { return r.topics(ctx, nil) })
-	r.part(ctx, "the users", func(ctx context.Context) error { return unlessAbsent(r.users(ctx)) })
-	r.part(ctx, "the ACLs", func(ctx context.Context) (err error) {
+	r.sectionPart(ctx, "the users", false, func(ctx context.Context) error { return unlessAbsent(r.users(ctx)) }, usersSection)
+	r.sectionPart(ctx, "the ACLs", false, func(ctx context.Context) (err error) {
 		r.state.Rules.Entries, err = access.ReadACLs(ctx, c.Reader)
 		return unlessAbsent(err)
-	})
-	r.part(ctx, "the quotas", func(ctx context.Context) error { return unlessAbsent(r.quotas(ctx)) })
+	}, aclsSection)
+	r.sectionPart(ctx, "the quotas", false, func(ctx context.Context) error { return unlessAbsent(r.quotas(ctx)) }, quotasSection)
 	return cover.Of(r.state, r.gaps...)
 }
 
@@ -67,55 +87,88 @@ func unlessAbsent(err error) error {
 	return err
 }
 
-// ReadState reads the kinds of things that a file has, so it needs no right on others. It tries the passwords, which are
-// by user. The error means that the file has ACLs, and the cluster no authorizer.
+// ReadState reads the sections that a file has, so it needs no right on others. It tries the passwords, which are by
+// user. The error means that the file has ACLs, and the cluster no authorizer.
 func (c Cluster) ReadState(ctx context.Context, f File, passwords map[string]string, o Options) (cover.Reading[State], error) {
-	r := &reading{Cluster: c}
-	if len(f.Topics) > 0 {
-		r.part(ctx, "the topics", func(ctx context.Context) error { return r.topicsOf(ctx, f, o.Prune) })
+	r := c.newReading()
+	section := func(section, what string, read func(context.Context) error) {
+		if !f.has(section) {
+			return
+		}
+		r.sectionPart(ctx, what, f.enforces(section), func(ctx context.Context) error {
+			if f.count(section) == 0 { // a cluster without the feature has none either
+				return unlessAbsent(read(ctx))
+			}
+			return read(ctx)
+		}, section)
 	}
+	section(topicsSection, "the topics", func(ctx context.Context) error { return r.topicsOf(ctx, f, o) })
 	var noAuthorizer error
-	if len(f.ACLs)+len(f.Users) > 0 {
-		r.part(ctx, "the ACLs", func(ctx context.Context) (err error) {
-			r.state.Rules, _, err = access.ReadChange(ctx, c.Reader, func(rules access.Rules) (access.Change, error) {
-				return rules.ChangeTo(f.ACLs, o.Prune), nil
-			})
+	if f.has(aclsSection) || f.has(usersSection) { // ACLs show which users are vital
+		r.sectionPart(ctx, "the ACLs", f.enforces(aclsSection) || f.enforces(usersSection), func(ctx context.Context) (err error) {
+			r.state.Rules, err = c.readRules(ctx, f, o)
+			r.state.HidesSuperUsers = err == nil && !r.state.Rules.SuperUsersKnown
 			if errors.Is(err, kerr.SecurityDisabled) {
-				noAuthorizer, err = err, nil
+				noAuthorizer = err
+			}
+			if noAuthorizer != nil || len(f.ACLs)+len(f.Users) == 0 {
+				return unlessAbsent(err)
 			}
 			return err
-		})
+		}, aclsSection, usersSection)
 	}
 	if len(f.ACLs) > 0 && noAuthorizer != nil {
 		return cover.Reading[State]{}, noAuthorizer
 	}
-	if len(f.Users) > 0 {
-		r.part(ctx, "the users", r.users)
+	section(usersSection, "the users", r.users)
+	if f.enforces(usersSection) {
 		r.part(ctx, "the logins of the nodes", r.nodeLogins)
 		r.tryPasswords(ctx, passwords)
 	}
-	if len(f.Quotas) > 0 {
-		r.part(ctx, "the quotas", r.quotas)
-	}
+	section(quotasSection, "the quotas", r.quotas)
 	return cover.Of(r.state, r.gaps...), nil
 }
 
-// topicsOf reads the topics of a file. With prune it adds the names of the others, which only a note needs.
-func (r *reading) topicsOf(ctx context.Context, f File, prune bool) error {
+func (c Cluster) readRules(ctx context.Context, f File, o Options) (access.Rules, error) {
+	rules, _, err := access.ReadChangeFor(ctx, c.Reader, f.ACLs, func(rules access.Rules) (access.Change, error) { return f.aclChange(rules, o), nil })
+	return rules, err
+}
+
+// topicsOf reads the topics of a file. With a scope or with prune it adds the names of the others.
+func (r *reading) topicsOf(ctx context.Context, f File, o Options) error {
 	names := make([]string, len(f.Topics))
 	for i, t := range f.Topics {
 		names[i] = t.Name
 	}
-	if err := r.topics(ctx, names); err != nil || !prune {
+	if err := r.topics(ctx, names); err != nil || !o.Prune && !f.isScoped() {
 		return err
 	}
 	all, err := r.Reader.TopicNames(ctx)
+	var owned []string
 	for _, name := range all {
-		if _, inFile := slices.BinarySearch(names, name); !inFile && !isClustersTopic(name) {
-			r.state.Topics[name] = Topic{Name: name}
+		if _, inFile := slices.BinarySearch(names, name); inFile || isClustersTopic(name) {
+			continue
+		}
+		r.state.Topics[name] = Topic{Name: name}
+		if f.isScoped() && f.owns(topicsSection, topicIn(name)) {
+			owned = append(owned, name)
 		}
 	}
+	settings, _ := cover.Seen(r.Reader.TopicSettings(ctx, owned, mirroring.SourceSetting)) // without them, a topic counts as ordinary
+	for name, described := range settings {
+		r.state.Topics[name] = Topic{Name: name, MirrorOf: mirrorSource(described)}
+	}
 	return err
+}
+
+// mirrorSource returns "" for the settings of an ordinary topic.
+func mirrorSource(settings []cluster.Setting) string {
+	for _, s := range settings {
+		if s.Name == mirroring.SourceSetting && s.Value != nil {
+			return *s.Value
+		}
+	}
+	return ""
 }
 
 // topics reads some topics, or all for nil.
@@ -136,7 +189,10 @@ func (r *reading) topics(ctx context.Context, names []string) error {
 	r.state.Topics = map[string]Topic{}
 	for _, t := range found {
 		if described, ok := settings[t.Name]; ok {
-			r.state.Topics[t.Name] = Topic{Name: t.Name, Partitions: int32(len(t.Partitions)), Replicas: replicasOf(t, targets), Settings: overrides(described)}
+			r.state.Topics[t.Name] = Topic{
+				Name: t.Name, Partitions: int32(len(t.Partitions)), Replicas: replicasOf(t, targets),
+				Settings: overrides(described), MirrorOf: mirrorSource(described),
+			}
 		}
 	}
 	return nil

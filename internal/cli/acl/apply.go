@@ -1,0 +1,132 @@
+package acl
+
+import (
+	"context"
+	"errors"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/access"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/security/acl"
+	"github.com/tidemark-io/tidemark/internal/text/words"
+	"github.com/tidemark-io/tidemark/internal/wait"
+)
+
+func applyCommand(a *app.App) *cobra.Command {
+	f := &file{}
+	c := changer{file: f}
+	cmd := &cobra.Command{
+		Use:   "apply FILE",
+		Short: "Add the ACLs of a file that the cluster lacks",
+		Long: "Adds the ACLs that FILE lists. Each line is an allow or deny command, as it is typed after \"tidemark acl\", and #\n" +
+			"begins a comment. With - as FILE, it reads standard input. If any line has a mistake, no ACL is changed.\n\n" +
+			"With --prune, the file owns all ACLs of the cluster. For one file per team, use \"tidemark apply\" with a scope.",
+		Example: "  tidemark acl apply acls.txt --prune --dry-run",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			switch f.entries, err = readFile(a, args[0]); {
+			case errors.Is(err, access.ErrTruncated):
+				return app.Refused("%w", err).Fix("%s", access.TruncatedFix)
+			case err != nil:
+				return app.Usage("%w", err)
+			case f.prune && len(f.entries) == 0:
+				return app.Refused("%s has no ACL, so --prune would remove all", args[0]).Fix("remove them with \"tidemark acl remove USER --all\"")
+			}
+			return c.run(cmd.Context(), a, f.changeOf)
+		},
+	}
+	cmd.Flags().BoolVar(&f.prune, "prune", false, "also remove all ACLs that the file does not have")
+	c.bind(cmd)
+	return cmd
+}
+
+func readFile(a *app.App, path string) ([]acl.Entry, error) {
+	if path == "-" {
+		return access.ReadFile("standard input", a.In)
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return access.ReadFile(path, f)
+}
+
+// file is the ACLs that a cluster shall have, and with prune no others.
+type file struct {
+	entries []acl.Entry
+	prune   bool
+}
+
+func (f *file) changeOf(rules access.Rules) (access.Change, error) {
+	c := rules.ChangeTo(f.entries, f.prune)
+	if err := rules.CheckAliases(f.entries, c); err != nil {
+		return c, app.Refused("%w", err).Fix("%s", access.AliasFix)
+	}
+	return c, nil
+}
+
+func (f *file) read(ctx context.Context, r *cluster.Reader, changeOf func(access.Rules) (access.Change, error)) (access.Rules, access.Change, error) {
+	return access.ReadChangeFor(ctx, r, f.entries, changeOf)
+}
+
+// warnings tell where the file does not decide who has access, and where it may remove what belongs to others.
+func (f *file) warnings(rules access.Rules, c access.Change) (warnings []string) {
+	if rules.Observing {
+		warnings = append(warnings, "ACLs are not enforced: authorizer.mode is observe")
+	}
+	for _, e := range access.Without(rules.After(c), f.entries) {
+		if e.Permission == acl.Deny || access.IsPublic(e) {
+			warnings = append(warnings, "not in the file, and kept without --prune: "+access.Sentence(e))
+		}
+	}
+	named := map[string]bool{}
+	for _, e := range f.entries {
+		named[e.Principal] = true
+	}
+	var others []string
+	for _, e := range c.Remove {
+		if !named[e.Principal] {
+			others = append(others, e.Principal)
+		}
+	}
+	if slices.Sort(others); len(others) > 0 {
+		warnings = append(warnings, "--prune removes all ACLs of principals that the file does not name: "+strings.Join(slices.Compact(others), ", "))
+	}
+	return warnings
+}
+
+// How often a cluster is compared with a file that has been applied, since brokers may be behind, and the pause between.
+const (
+	maxComparisons  = 20
+	comparisonPause = 250 * time.Millisecond
+)
+
+// verify returns an error unless the cluster matches the file.
+func (f *file) verify(ctx context.Context, a *app.App) error {
+	r, err := a.Reader(ctx)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	var left access.Change
+	comparisons := 0
+	if err := wait.Until(ctx, comparisonPause, func() (done bool, err error) {
+		comparisons++
+		_, left, err = f.read(ctx, r, func(rules access.Rules) (access.Change, error) { return rules.ChangeTo(f.entries, f.prune), nil })
+		return left.Empty() || comparisons == maxComparisons, err
+	}); err != nil {
+		return app.Inconclusive("the change is done, but the result could not be verified: %s", app.From(err).Message)
+	}
+	if left.Empty() {
+		return nil
+	}
+	return app.Finding("the change is done, but the cluster still differs from the file in %s", words.Of(len(left.Add)+len(left.Remove), "ACL")).
+		Fix("somebody else may have changed ACLs during this run; see the difference with --dry-run")
+}

@@ -1,0 +1,83 @@
+package desired
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/text/words"
+)
+
+// nouns name one item of each section.
+var nouns = map[string]string{topicsSection: "topic", usersSection: "user", aclsSection: "ACL", quotasSection: "quota"}
+
+// compares reports whether a section is compared, and lists it if not.
+func (d *Difference) compares(section string) bool {
+	gap, unread := d.have.Unread[section]
+	switch {
+	case !d.want.has(section):
+		d.NotCompared = append(d.NotCompared, section+" (no such section)")
+		return false
+	case unread:
+		d.NotCompared = append(d.NotCompared, section+" ("+gap.Why+")")
+		if d.options.Prune {
+			d.Gaps = append(d.Gaps, gap)
+		}
+	}
+	return !unread
+}
+
+// surplus accounts for something that the cluster has and the file does not. l describes it, without an action.
+func (d *Difference) surplus(section string, in selector, l Line) fate {
+	fate := d.want.fateOf(section, in, d.options)
+	switch fate {
+	case foreign:
+		d.outside[section]++
+	case unpruned:
+		d.unpruned[section] = append(d.unpruned[section], l.Name)
+	case extra:
+		l.Action, l.Detail = Extra, "kept, because an empty section removes nothing in a file without a scope"
+		d.Lines = append(d.Lines, l)
+	case pruned:
+		l.Action = Remove
+		d.Lines = append(d.Lines, l)
+	}
+	return fate
+}
+
+// sumUpSurplus tells what surplus has counted.
+func (d *Difference) sumUpSurplus() {
+	var outside []string
+	for _, section := range sections {
+		d.noteNames("only --prune removes the "+nouns[section]+"s that the file does not have", slices.Compact(d.unpruned[section]))
+		if n := d.outside[section]; n > 0 {
+			outside = append(outside, words.Of(n, nouns[section]))
+		}
+	}
+	if len(outside) > 0 {
+		d.NotCompared = append(d.NotCompared, strings.Join(outside, ", ")+" (outside the scope)")
+	}
+	if users, acls := len(d.deleteUsers), len(d.acls.Remove); users+acls > 0 && !d.want.isScoped() {
+		d.Warnings = append(d.Warnings, "the file has no scope, so --prune deletes "+words.Of(users, "user")+" and "+words.Of(acls, "ACL")+
+			" that may belong to others; add a scope, or \"scope: all\" if it owns the whole cluster")
+	}
+}
+
+// diffOtherTopics goes through the topics that the file does not have. None is deleted, but one within a scope is drift.
+func (d *Difference) diffOtherTopics(others map[string]Topic) {
+	var noted []string
+	for _, name := range slices.Sorted(maps.Keys(others)) {
+		// Kafka Streams creates these by itself, under the prefix of its application.
+		isOfStreams := strings.HasSuffix(name, "-changelog") || strings.HasSuffix(name, "-repartition")
+		switch {
+		case others[name].MirrorOf != "":
+		case !d.want.owns(topicsSection, topicIn(name)):
+			d.outside[topicsSection]++
+		case d.want.isScoped() && d.options.Prune && !isOfStreams:
+			d.line(Extra, "topic", name, "not in the file; add it, or delete it with \"tidemark topic delete\"")
+		case d.want.isScoped() || d.options.Prune:
+			noted = append(noted, name)
+		}
+	}
+	d.noteNames("only \"tidemark topic delete\" deletes the topics that the file does not have", noted)
+}

@@ -1,0 +1,99 @@
+package desired
+
+import (
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/tidemark-io/tidemark/internal/ops/access"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+)
+
+var scopeKeys = []string{"topics", "principals", "clientIds", "ips"}
+
+func (t *tree) clusterID(f field) (string, error) {
+	id, err := t.text(f.value, f.key)
+	if id = strings.TrimSpace(id); err == nil && id == "" {
+		return "", t.wrong(f.line, "cluster is empty; write the ID that \"tidemark cluster describe\" shows")
+	}
+	return id, err
+}
+
+func (t *tree) scope(of field) (*scope, error) {
+	wrong := t.wrong(of.line, "scope must be all, or have at least one of %s", strings.Join(scopeKeys, ", "))
+	if of.value.Kind == yaml.ScalarNode {
+		if of.value.Value != "all" {
+			return nil, wrong
+		}
+		return &scope{all: true}, nil
+	}
+	s := &scope{}
+	fields, err := t.fields(of.value, of.key)
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range fields {
+		i := slices.Index(scopeKeys, f.key)
+		if i < 0 {
+			return nil, t.unknown(f, of.key, scopeKeys)
+		}
+		if *[]*patterns{&s.topics, &s.principals, &s.clientIDs, &s.ips}[i], err = t.patterns(f); err != nil {
+			return nil, err
+		}
+	}
+	if s.equal(&scope{}) {
+		return nil, wrong
+	}
+	return s, nil
+}
+
+// patterns reads one pattern, or a list of them.
+func (t *tree) patterns(f field) (patterns, error) {
+	what, items := "scope."+f.key, []*yaml.Node{f.value}
+	if f.value.Kind != yaml.ScalarNode {
+		var err error
+		if items, err = t.items(f.value, what); err != nil {
+			return nil, err
+		}
+	}
+	var all patterns
+	for _, item := range items {
+		text, err := t.text(item, what)
+		name := strings.TrimSuffix(text, "*")
+		switch {
+		case err != nil:
+			return nil, err
+		case text == "", strings.Contains(name, "*") && !strings.Contains(name, "="), strings.HasSuffix(text, `\.*`), strings.HasPrefix(text, "^"),
+			f.key == "topics" && name != "" && !types.ValidTopicName(name):
+			return nil, t.wrong(item.Line, "%s takes names, and prefixes such as billing.*; it takes no other wildcards", what)
+		case f.key == "principals":
+			if err := access.CheckTyped(text); err != nil {
+				return nil, t.wrong(item.Line, "%s: %w", what, err)
+			}
+			text = access.Principal(text)
+		}
+		all = append(all, text)
+	}
+	slices.Sort(all)
+	return slices.Compact(all), nil
+}
+
+// checkScope finds what a file with a scope must not have. fields are its top-level keys.
+func (t *tree) checkScope(file File, s *scope, fields []field) error {
+	if s == nil {
+		return nil
+	}
+	for _, f := range fields {
+		if isNull(f.value) { // its lines may have been lost
+			none := map[string]string{topicsSection: "{}", usersSection: "{}", aclsSection: "[]", quotasSection: "[]"}[f.key]
+			return t.wrong(f.line, "%s has no value; write \"%s: %s\" for none, or leave it out", f.key, f.key, none)
+		}
+	}
+	for _, it := range file.items() {
+		if !s.all && !it.in(s) {
+			return t.wrong(it.line, "%s is outside the file's scope; add it to the scope, or move it to the file that owns it", it.what)
+		}
+	}
+	return nil
+}
