@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -14,11 +15,25 @@ import (
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
-// Each program deletes segments that the summary of the other has listed. None may take that for a loss.
-func TestALogGoesToTheSixthReleaseAndBackAfterKillsAndStops(t *testing.T) {
+// hasRanges reports whether the release keeps the summary of a log as ranges of offsets.
+func (r release) hasRanges() bool { return slices.Index(releases, r) >= 6 }
+
+func TestALogGoesToTheLastReleaseAndBackAfterKillsAndStops(t *testing.T) {
 	t.Parallel()
+	releases[len(releases)-1].takeTurnsOnALog(t)
+}
+
+func TestALogGoesToTheSixthReleaseAndBackAfterKillsAndStops(t *testing.T) {
+	testkit.NeedSoak(t)
+	t.Parallel()
+	releases[5].takeTurnsOnALog(t)
+}
+
+// takeTurnsOnALog lets each program delete segments that the summary of the other has listed. None may take that for a
+// loss.
+func (r release) takeTurnsOnALog(t *testing.T) {
 	const topic, written, deleted = "clicks", 8, 4
-	dir, today, older := t.TempDir(), testkit.Binary(t), releases[5].binary(t)
+	dir, today, older := t.TempDir(), testkit.Binary(t), r.binary(t)
 	has := func(name string) bool {
 		_, err := os.Stat(filepath.Join(dir, "data", topic+"-0", name))
 		return err == nil
@@ -32,9 +47,9 @@ func TestALogGoesToTheSixthReleaseAndBackAfterKillsAndStops(t *testing.T) {
 		for offset := end - written; offset < end; offset++ {
 			s.send(topic, fmt.Sprint(offset), bytes.Repeat([]byte("v"), 600)) // a segment for each
 		}
-		for i, r := range s.read(topic, end-start) {
-			if want := int64(start + i); r.Offset != want || string(r.Key) != fmt.Sprint(want) {
-				t.Fatalf("run %d has record %s at offset %d, want %d", run, r.Key, r.Offset, want)
+		for i, got := range s.read(topic, end-start) {
+			if want := int64(start + i); got.Offset != want || string(got.Key) != fmt.Sprint(want) {
+				t.Fatalf("run %d has record %s at offset %d, want %d", run, got.Key, got.Offset, want)
 			}
 		}
 		s.run(0, "cluster describe --check")
@@ -53,7 +68,8 @@ func TestALogGoesToTheSixthReleaseAndBackAfterKillsAndStops(t *testing.T) {
 		} else {
 			s.server.Stop()
 		}
-		same(t, fmt.Sprint("the ranges are there after run ", run), program == today, has("09223372036854775807.ranges.deleted"))
-		same(t, fmt.Sprint("the older summary is there after run ", run), program == older || !isKilled, has("09223372036854775807.summary.deleted"))
+		writesRanges := program == today || r.hasRanges()
+		same(t, fmt.Sprint("the ranges are there after run ", run), writesRanges, has("09223372036854775807.ranges.deleted"))
+		same(t, fmt.Sprint("the older summary is there after run ", run), !writesRanges || !isKilled, has("09223372036854775807.summary.deleted"))
 	}
 }

@@ -32,6 +32,7 @@ var releases = []release{
 	{"0.4.0", "4d972c589850f4f8f25da409cfc84b41954b3554"},
 	{"0.5.0", "372a94481f378e587d59357d14b8420eca966d22"},
 	{"0.6.0", "268f7d0e0e01f846fd76f5732788de7e21dd1b24"},
+	{"0.7.0", "f4710e4c191e771bb3fca8131b4d04d91e08892a"},
 }
 
 func (r release) isLast() bool { return r == releases[len(releases)-1] }

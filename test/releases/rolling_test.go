@@ -70,6 +70,12 @@ func TestRollingUpgradeFromTheLastReleaseAndBack(t *testing.T) {
 	}
 }
 
+func TestRollingUpgradeFromTheSixthReleaseAndBack(t *testing.T) {
+	testkit.NeedSoak(t)
+	t.Parallel()
+	releases[5].rollForwardAndBack(t)
+}
+
 func TestRollingUpgradeFromTheFifthReleaseAndBack(t *testing.T) {
 	testkit.NeedSoak(t)
 	t.Parallel()

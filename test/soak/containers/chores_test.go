@@ -17,8 +17,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
-// lastRelease is the commit of 0.6.0.
-const lastRelease = "268f7d0e"
+// lastRelease is the commit of 0.7.0.
+const lastRelease = "f4710e4c"
 
 func TestChoresAndFaults(t *testing.T) {
 	r := newRelease(t)
