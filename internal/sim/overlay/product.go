@@ -23,12 +23,12 @@ var productEdits = []edit{
 	{"node/backup/attempt.go", "\ntype attempt struct {\n", "\nvar SimAllHold, SimHasMetadata = func(uint64, []int32) {}, func(uint64, *image.Image) {}; type attempt struct {\n"},
 	{"node/storage/scheduler/steps.go", "\ntype CachedFile interface {\n", "\nvar SimDivisor int64 = 1; type CachedFile interface {\n"},
 	{"node/storage/scheduler/steps.go", "unwrittenBytes <= minJournalTailBytes", "$0/SimDivisor"},
-	{"node/storage/scheduler/steps.go", "(writing), s.roundTailBytes.Load()", "$0/SimDivisor"},
+	{"node/storage/scheduler/steps.go", "stepBytes(), s.roundTailBytes.Load()", "$0/SimDivisor"},
 	{"node/storage/scheduler/scheduler.go", "TailBytes() > minJournalTailBytes", "$0/SimDivisor"},
-	{"node/storage/scheduler/rounds.go", "latency/2, minJournalTailBytes, maxJournalTailBytes", "latency/2, minJournalTailBytes/SimDivisor, maxJournalTailBytes/SimDivisor"},
+	{"node/storage/scheduler/rounds.go", "usual()/2, minJournalTailBytes, maxJournalTailBytes", "usual()/2, minJournalTailBytes/SimDivisor, maxJournalTailBytes/SimDivisor"},
 	{"node/storage/scheduler/window.go", "minWindowBytes, maxBytes)", "minWindowBytes/SimDivisor, maxBytes/SimDivisor)"},
 	{"node/storage/scheduler/window.go", "max(minWindowBytes", "$0/SimDivisor"},
-	{"node/storage/scheduler/steps.go", "max(minBacklogBytes, min(s.window.writtenIn(backlogTime), maxBacklogBytes))", "$0/SimDivisor/min(SimDivisor, 64)"},
+	{"node/storage/scheduler/steps.go", "backlogLimit(w.rate)", "$0/SimDivisor/min(SimDivisor, 64)"},
 	// A real yield of the processor would only make a busy machine slow.
 	{"node/storage/cleaner/yield_linux.go", "_, _, _ = unix.Syscall(unix.SYS_SCHED_YIELD, 0, 0, 0)", "_ = unix.SYS_SCHED_YIELD"},
 }

@@ -31,9 +31,13 @@
 // # A disk that has more work than it can do
 //
 // Long tails are written in steps, and old records are read in steps (steps.go). All steps share a window, which is what
-// the disk does in 2 ms (window.go). So a small write never waits long, and no call has much to do. The steps also measure
-// the disk (speed.go). When the tails of all logs exceed three seconds of its work, those who write the most are held
-// back (backlog.go).
+// the disk does in 2 ms (window.go). So a small write never waits long, and no call has much to do. Reads bypass the window
+// as far as fsyncs are no slower beside them (reads.go).
+//
+// The steps and the fsync after them measure the disk (speed.go). When the tails of all logs exceed three seconds of its
+// work, those who write the most are held back (backlog.go).
+//
+// The window, the reads, the speed and the backlog are pure. Their clock and their locks are in gate.go and tails.go.
 //
 // # Work that nobody waits for
 //

@@ -148,18 +148,22 @@ func (s *Scheduler) hasRequests(e *Entry) bool {
 }
 
 // syncRest is the fsync after the steps.
-func (s *Scheduler) syncRest(e *Entry) error {
+func (s *Scheduler) syncRest(e *Entry, steps flush, isAwaited bool) error {
 	began := time.Now()
-	showsLatency := e.Log.TailBytes() > 0 && e.Log.UnwrittenBytes() <= minWindowBytes && s.window.isEmpty()
+	hasTail, restBytes := e.Log.TailBytes() > 0, e.Log.UnwrittenBytes()
+	showsLatency := restBytes <= minWindowBytes && s.gate.isEmpty()
 	e.Log.WriteOut() // the file system's journal can then take several logs in one commit
 	// Without this turn, an append that waits for a page under writeback can miss fsync after fsync, and each of them
 	// serves one client only.
 	runtime.Gosched()
-	err := e.Log.Sync()
-	if showsLatency && err == nil {
-		s.window.noteFsync(began)
+	if err := e.Log.Sync(); err != nil {
+		return err
 	}
-	return err
+	if hasTail && (steps.sizeBytes == 0 || time.Since(began) <= 4*steps.busy) { // otherwise it has done the work of the steps
+		s.gate.noteFsync(began, isAwaited, showsLatency)
+	}
+	s.endFlush(began, steps, restBytes)
+	return nil
 }
 
 // runFsync runs the fsync of one log, and tells the log. Its next fsync may begin meanwhile.
@@ -168,10 +172,10 @@ func (s *Scheduler) runFsync() {
 	f := takeFirst(&s.starting)
 	s.mu.Unlock()
 	e := f.entry
-	err := s.writeInSteps(e, func() bool { return f.requests > 0 || s.hasRequests(e) })
+	steps, err := s.writeInSteps(e, func() bool { return f.requests > 0 || s.hasRequests(e) })
 	began := time.Now()
 	if err == nil {
-		err = s.syncRest(e)
+		err = s.syncRest(e, steps, f.requests > 0)
 	}
 	s.observe(began, int(f.requests), err)
 	if err != nil && !vfs.MayRepeatSync(err) {

@@ -135,8 +135,8 @@ func (l *fakeLog) WriteStep(maxBytes int64) (int64, error) {
 	sizeBytes := min(maxBytes, l.end-l.written)
 	l.written += sizeBytes
 	l.mu.Unlock()
-	if l.d.volume != nil {
-		l.d.volume.transfer(sizeBytes)
+	if v := l.d.volume; v != nil && !v.ignoresSteps {
+		v.transfer(sizeBytes)
 	}
 	return sizeBytes, nil
 }
@@ -155,9 +155,12 @@ func (l *fakeLog) Sync() error {
 	}
 	l.inSync = true
 	l.syncs++
-	end := l.end
+	end, unsyncedBytes := l.end, l.end-l.synced
 	l.mu.Unlock()
 	_, _ = l.WriteStep(end)
+	if v := l.d.volume; v != nil && v.ignoresSteps {
+		v.transfer(unsyncedBytes)
+	}
 	err := l.fsync()
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -121,7 +121,7 @@ func (j *Journal) write(requests int) (sizeBytes int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	j.s.window.noteFsync(began)
+	j.s.gate.noteFsync(began, requests > 0, true)
 	if !j.active.fillsUp && j.active.file.FillsUp() {
 		j.active.fillsUp = true
 		j.s.o.OnJournalFillsUp()
@@ -132,7 +132,7 @@ func (j *Journal) write(requests int) (sizeBytes int64, err error) {
 // Empty drops all entries that were copied before the call, once their segments are fsynced. Rounds go on meanwhile.
 // It takes its time until the deadline, or until mustHurry reports true.
 func (j *Journal) Empty(deadline time.Time, mustHurry func() bool) error {
-	j.s.countBacklog()                                        // it must not keep logs that are deleted
+	j.s.countTails()                                          // it must not keep logs that are deleted
 	if err := j.emptySpare(deadline, mustHurry); err != nil { // the last call may have failed
 		return err
 	}
@@ -181,10 +181,11 @@ func (j *Journal) emptySpare(deadline time.Time, mustHurry func() bool) error {
 }
 
 func (j *Journal) syncJournaled(e *Entry, mustHurry func() bool) error {
-	_ = j.s.writeInSteps(e, mustHurry) // the fsync meets the same error
+	steps, _ := j.s.writeInSteps(e, mustHurry) // the fsync meets the same error
 	began := time.Now()
 	err := e.Log.SyncJournaled()
 	j.s.observe(began, 0, err)
+	j.s.endFlush(began, steps, 0)
 	return err
 }
 

@@ -18,6 +18,8 @@ import (
 type volume struct {
 	bytesPerSecond int64
 	latency        time.Duration
+	// ignoresSteps leaves all writing to the fsync, as overlayfs does.
+	ignoresSteps bool
 
 	mu         sync.Mutex
 	freeAt     time.Time
@@ -201,10 +203,10 @@ func (f *coldFile) Prefetch(from, to int64) {
 	f.cachedEnd = to
 }
 
-func (ld *load) readOldRecords(readers int) []*coldFile {
+func (ld *load) readOldRecords(from *volume, readers int) []*coldFile {
 	files := make([]*coldFile, readers)
 	for i := range files {
-		f := &coldFile{volume: ld.volume}
+		f := &coldFile{volume: from}
 		files[i] = f
 		ld.running.Go(func() {
 			for ld.goesOn() {
@@ -220,12 +222,66 @@ func TestReadersOfOldRecordsLeaveTheDiskToAnFsync(t *testing.T) {
 		const lasts = 2 * time.Minute // a window that feeds on its own queue grows slowly
 		v := gp3()
 		ld := newLoad(t, v, lasts)
-		ld.readOldRecords(10)
+		ld.readOldRecords(v, 10)
 		p99 := ld.quietP99()
 		if share, _ := v.usage(lasts); p99 > 8*wantedWindow || share < 0.9 {
 			t.Errorf("the p99 of a write is %v, and the readers get %.2f of the volume", p99, share)
 		}
 	})
+}
+
+// A disk array with a write cache: its reads are slow, and no fsync waits for them.
+func TestReadsThatDelayNoFsyncAreNotThrottled(t *testing.T) {
+	for _, writeEvery := range []time.Duration{time.Second, 10 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			const lasts = 30 * time.Second
+			platters := &volume{bytesPerSecond: 200 << 20, latency: 8 * time.Millisecond}
+			ld := newLoad(t, &volume{bytesPerSecond: 1 << 30, latency: 200 * time.Microsecond}, lasts)
+			ld.readOldRecords(platters, 8)
+			for l := ld.newLog(0); ld.goesOn(); time.Sleep(writeEvery) {
+				l.append(100, Awaited)
+			}
+			ld.running.Wait()
+			if share, _ := platters.usage(lasts); share < 0.8 {
+				t.Errorf("beside a write each %v, the readers get %.2f of the disk", writeEvery, share)
+			}
+		})
+	}
+}
+
+// A follower that catches up is such a reader.
+func TestReadsThatDelayFsyncsAtMostTripleTheirP99(t *testing.T) {
+	for _, latency := range []time.Duration{time.Millisecond, 5 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			v := &volume{bytesPerSecond: 125 << 20, latency: latency}
+			ld := newLoad(t, v, 10*time.Second)
+			alone := ld.quietP99()
+			ld.until = time.Now().Add(time.Minute)
+			ld.readOldRecords(v, 10)
+			if beside := ld.quietP99(); beside > 3*alone {
+				t.Errorf("the p99 of a write is %v alone, and %v beside the readers", alone, beside)
+			}
+		})
+	}
+}
+
+func TestWritersAreHeldBackWhereOnlyTheFsyncWrites(t *testing.T) {
+	const lasts = time.Minute
+	for _, delay := range []time.Duration{MaxDelay, AtCheckpoint, CatchingUp} {
+		for _, logs := range []int{1, 3, 40} {
+			synctest.Test(t, func(t *testing.T) {
+				v := gp3()
+				v.ignoresSteps = true
+				ld := newLoad(t, v, lasts)
+				largestBytes := ld.flood(logs, delay)
+				ld.running.Wait()
+				share, _ := v.usage(lasts)
+				if *largestBytes > 6*v.bytesPerSecond || share < 0.8 {
+					t.Errorf("delay %v, %d logs: the backlog has reached %d MiB, and the writers get %.2f of the volume", delay, logs, *largestBytes>>20, share)
+				}
+			})
+		}
+	}
 }
 
 func TestAwaitedStepsGoFirstAndNoOtherStarves(t *testing.T) {
@@ -235,7 +291,7 @@ func TestAwaitedStepsGoFirstAndNoOtherStarves(t *testing.T) {
 		ld := newLoad(t, v, lasts)
 		ld.flood(8, Awaited)
 		var readBytes int64
-		files := ld.readOldRecords(10)
+		files := ld.readOldRecords(v, 10)
 		ld.quietP99()
 		for _, f := range files {
 			readBytes += f.cachedEnd
@@ -248,12 +304,13 @@ func TestAwaitedStepsGoFirstAndNoOtherStarves(t *testing.T) {
 
 func TestAStepThatHangsGivesItsPlaceUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &window{began: time.Now()}
-		hanging := w.begin(writing, minWindowBytes, true)
-		w.end(w.begin(writing, minWindowBytes, true), minWindowBytes)
-		w.end(hanging, minWindowBytes)
-		if waited := time.Since(w.began); waited != stepLapses || !w.isEmpty() {
-			t.Errorf("the next step has waited for %v, and %d bytes are under way", waited, w.underWayBytes)
+		g := &gate{began: time.Now()}
+		_, endHanging := g.begin(writing, minWindowBytes, true)
+		_, endNext := g.begin(writing, minWindowBytes, true)
+		endNext(minWindowBytes, &flush{})
+		endHanging(minWindowBytes, &flush{})
+		if waited := time.Since(g.began); waited != stepLapses || !g.isEmpty() {
+			t.Errorf("the next step has waited for %v, and %d bytes are in flight", waited, g.window.inFlightBytes)
 		}
 	})
 }

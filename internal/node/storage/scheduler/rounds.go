@@ -58,7 +58,7 @@ func (s *Scheduler) awaitRound(e *Entry, sizeBytes int64) {
 }
 
 func (s *Scheduler) deferToRound(e *Entry, sizeBytes int64) {
-	tooMuch := s.deferredBytes.Add(sizeBytes) >= min(maxDeferredBytes, s.backlog.limitBytes.Load()/deferredParts)
+	tooMuch := s.deferredBytes.Add(sizeBytes) >= min(maxDeferredBytes, s.tails.limitBytes.Load()/deferredParts)
 	if e.deferred.Load() && !tooMuch {
 		return
 	}
@@ -200,9 +200,11 @@ func (l tailLimits) at(i int) int64 {
 
 // journalTailBytes is where writing a tail twice costs as much as an fsync of its own: at what the disk writes in half the
 // time of an fsync. The other half is shared with the logs that are fsynced beside it.
-func (s *Scheduler) journalTailBytes() int64 {
-	cost, latency := s.window.writeCost()
-	return cost.bytesIn(latency/2, minJournalTailBytes, maxJournalTailBytes)
+func (s *Scheduler) journalTailBytes() (sizeBytes int64) {
+	s.gate.with(func(w *window, _ time.Time) {
+		sizeBytes = w.costs[writing].bytesIn(w.latency.usual()/2, minJournalTailBytes, maxJournalTailBytes)
+	})
+	return sizeBytes
 }
 
 // syncLongTails begins the fsyncs of those awaited logs that the journal does not take. It returns the other logs, and

@@ -60,7 +60,7 @@ type Entry struct {
 	awaited  bool        // the entry is in Scheduler.awaited
 	deferred atomic.Bool // the entry is in Scheduler.deferred; it is read without the lock
 	timed    bool        // a timer will queue a background fsync
-	// inBacklog is set while the entry is in backlog.logs. It is used without the lock.
+	// inBacklog is set while the entry is in tails.logs. It is used without the lock.
 	inBacklog atomic.Bool
 
 	// queued is set while the log waits for an fsync of its segments, and requests counts who waits for that fsync. If
@@ -109,8 +109,8 @@ type Scheduler struct {
 	appendedBytes, deferredBytes atomic.Int64
 	writesBehind                 atomic.Bool
 	roundTailBytes               atomic.Int64 // the longest tail that waits for a round
-	window                       window
-	backlog                      backlog
+	gate                         gate
+	tails                        tails
 
 	mu sync.Mutex
 	roundState
@@ -134,10 +134,10 @@ func New(o Options) *Scheduler {
 		o.Copiers = min(runtime.GOMAXPROCS(0)/coresPerCopier, maxCopiers)
 	}
 	s := &Scheduler{o: o}
-	s.window.began = time.Now()
-	s.window.rate = lastingRate(firstBacklogBytes / backlogTime.Seconds())
-	s.window.want() // some replicas are back in sync while others still catch up
-	s.backlog.limitBytes.Store(firstBacklogBytes)
+	s.gate.began = time.Now()
+	s.gate.window.rate = firstRate
+	s.gate.want() // some replicas are back in sync while others still catch up
+	s.tails.limitBytes.Store(firstBacklogBytes)
 	s.roundTailBytes.Store(maxRoundTailBytes)
 	s.Journal = newJournal(s)
 	s.roundFunc = s.runRound
@@ -149,10 +149,10 @@ func New(o Options) *Scheduler {
 // Appended tells the scheduler of an append, which must be on its way to the disk within delay. It returns at once.
 func (s *Scheduler) Appended(e *Entry, sizeBytes int64, delay time.Duration) {
 	s.appendedBytes.Add(sizeBytes)
-	s.backlog.add(e)
+	s.tails.add(e)
 	switch {
 	case delay == AtCheckpoint:
-		if excessBytes, _ := s.excess(deferredParts); excessBytes > 0 {
+		if s.backlog(deferredParts).excessBytes > 0 {
 			s.deferToRound(e, sizeBytes)
 		}
 	case delay >= MaxDelay:
@@ -166,10 +166,10 @@ func (s *Scheduler) Appended(e *Entry, sizeBytes int64, delay time.Duration) {
 	case e.Log.TailBytes() > s.roundTailBytes.Load():
 		s.Sync(e)
 	case s.o.JournalBytes == 0:
-		s.window.want()
+		s.gate.want()
 		s.Sync(e)
 	default:
-		s.window.want()
+		s.gate.want()
 		s.awaitRound(e, sizeBytes)
 	}
 }

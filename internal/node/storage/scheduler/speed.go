@@ -42,13 +42,42 @@ func (c *byteCost) bytesIn(d time.Duration, minBytes, maxBytes int64) int64 {
 	return max(minBytes, int64(min(float64(d)/c.nanoseconds, float64(maxBytes))))
 }
 
-// lastingRate is the bytes a second of a disk while it is busy, over its last seconds of work. A single slow step says
+// writeRate is the bytes per second that a disk makes durable, over its last seconds of work. A single slow step says
 // little about it, and neither does a burst.
-type lastingRate float64
+type writeRate float64
 
-func (r *lastingRate) note(sizeBytes int64, busy time.Duration) {
+// firstRate is assumed until the disk has been measured.
+const firstRate = writeRate(firstBacklogBytes) / writeRate(backlogTime/time.Second)
+
+// flush is the part of the steps before one fsync that the rate does not include yet.
+type flush struct {
+	sizeBytes int64
+	busy      time.Duration
+}
+
+// noteStep lowers the rate at once, but leaves it to the fsync to raise it. On overlayfs, ZFS and macOS a step returns
+// without writing anything, and the fsync does all the work.
+func (r *writeRate) noteStep(f *flush, sizeBytes int64, busy time.Duration) {
+	f.sizeBytes += sizeBytes
+	f.busy += busy
+	if float64(f.sizeBytes) <= float64(*r)*f.busy.Seconds() {
+		r.note(f.sizeBytes, f.busy)
+		*f = flush{}
+	}
+}
+
+// noteFsync ends a flush. A short fsync is mostly fixed cost, so it cannot prove that a disk is slower than firstRate.
+func (r *writeRate) noteFsync(f flush, restBytes int64, busy, took time.Duration) {
+	sizeBytes := f.sizeBytes + restBytes
+	if took < calmWindow {
+		busy = min(busy, time.Duration(float64(sizeBytes)/float64(firstRate)*float64(time.Second)))
+	}
+	r.note(sizeBytes, f.busy+busy)
+}
+
+func (r *writeRate) note(sizeBytes int64, busy time.Duration) {
 	const averagedOver = 2 * time.Second
-	*r = lastingRate((float64(*r)*averagedOver.Seconds() + float64(sizeBytes)) / (averagedOver + busy).Seconds())
+	*r = writeRate((float64(*r)*averagedOver.Seconds() + float64(sizeBytes)) / (averagedOver + busy).Seconds())
 }
 
 // latency is the time of the quickest fsync of late. The others have also waited in the disk's queue.

@@ -1,5 +1,7 @@
 package scheduler
 
+import "time"
+
 // maxFollowedBacklogs is when steps give up on the end of a log. Many writers can each add a request beyond the limit.
 const maxFollowedBacklogs = 16
 
@@ -8,38 +10,47 @@ const maxFollowedBacklogs = 16
 //
 // An fsync also writes what is appended meanwhile, so the steps follow the end of the log. They reach it, because the
 // backlog holds the writers back. They give up on a writer that nothing holds back.
-func (s *Scheduler) writeInSteps(e *Entry, isAwaited func() bool) error {
+func (s *Scheduler) writeInSteps(e *Entry, isAwaited func() bool) (f flush, err error) {
 	unwrittenBytes := e.Log.UnwrittenBytes()
 	if unwrittenBytes <= minJournalTailBytes {
-		return nil
+		return f, nil
 	}
-	if unwrittenBytes <= max(s.window.stepBytes(writing), s.roundTailBytes.Load()) && isAwaited() {
-		return nil
+	if unwrittenBytes <= max(s.gate.stepBytes(), s.roundTailBytes.Load()) && isAwaited() {
+		return f, nil
 	}
-	s.window.users.Add(1)
-	defer s.window.users.Add(-1)
-	for followedBytes := -unwrittenBytes; followedBytes < maxFollowedBacklogs*s.backlog.limitBytes.Load(); {
-		st := s.window.begin(writing, unwrittenBytes, isAwaited())
-		writtenBytes, err := e.Log.WriteStep(st.sizeBytes)
-		s.window.end(st, writtenBytes)
+	s.gate.users.Add(1)
+	defer s.gate.users.Add(-1)
+	for followedBytes := -unwrittenBytes; followedBytes < maxFollowedBacklogs*s.tails.limitBytes.Load(); {
+		sizeBytes, end := s.gate.begin(writing, unwrittenBytes, isAwaited())
+		writtenBytes, err := e.Log.WriteStep(sizeBytes)
+		end(writtenBytes, &f)
 		if err != nil || writtenBytes == 0 {
-			return err
+			return f, err
 		}
-		s.renewLimits()
+		s.gate.with(s.renewLimits)
 		followedBytes += writtenBytes
 		unwrittenBytes = e.Log.UnwrittenBytes()
-		if unwrittenBytes <= s.window.stepBytes(writing) {
-			return nil
+		if unwrittenBytes <= s.gate.stepBytes() {
+			break
 		}
 	}
-	return nil
+	return f, nil
 }
 
-// renewLimits follows each step that has measured the disk. Appends read these limits without a lock.
-func (s *Scheduler) renewLimits() {
-	cost, latency := s.window.writeCost()
-	s.backlog.limitBytes.Store(max(minBacklogBytes, min(s.window.writtenIn(backlogTime), maxBacklogBytes)))
-	s.roundTailBytes.Store(cost.bytesIn(max(wantedWindow, 2*latency), minWindowBytes, maxRoundTailBytes))
+// endFlush measures the disk by the fsync after the steps, which may have left everything to it.
+func (s *Scheduler) endFlush(began time.Time, steps flush, restBytes int64) {
+	if steps.sizeBytes > 0 {
+		s.gate.with(func(w *window, now time.Time) {
+			w.endFlush(now, began, steps, restBytes)
+			s.renewLimits(w, now)
+		})
+	}
+}
+
+// renewLimits follows each measurement of the disk. Appends read these limits without a lock.
+func (s *Scheduler) renewLimits(w *window, _ time.Time) {
+	s.tails.limitBytes.Store(backlogLimit(w.rate))
+	s.roundTailBytes.Store(w.costs[writing].bytesIn(max(wantedWindow, 2*w.latency.usual()), minWindowBytes, maxRoundTailBytes))
 }
 
 // CachedFile is a file behind the page cache. Its methods are those of package vfs.
@@ -49,16 +60,16 @@ type CachedFile interface {
 }
 
 // PacesReads reports whether readers of old records must call Prefetch. Otherwise they may have all of the disk.
-func (s *Scheduler) PacesReads() bool { return s.window.isWanted() }
+func (s *Scheduler) PacesReads() bool { return s.gate.isWanted() }
 
 // Prefetch brings a range of a file into the page cache, in steps that leave the disk to those who wait for it.
 func (s *Scheduler) Prefetch(f CachedFile, from, to int64) {
-	s.window.users.Add(1)
-	defer s.window.users.Add(-1)
+	s.gate.users.Add(1)
+	defer s.gate.users.Add(-1)
 	for from = f.FirstUncached(from, to); from < to; from = f.FirstUncached(from, to) {
-		st := s.window.begin(reading, to-from, false)
-		f.Prefetch(from, from+st.sizeBytes)
-		s.window.end(st, st.sizeBytes)
-		from += st.sizeBytes
+		sizeBytes, end := s.gate.begin(reading, to-from, false)
+		f.Prefetch(from, from+sizeBytes)
+		end(sizeBytes, nil)
+		from += sizeBytes
 	}
 }
