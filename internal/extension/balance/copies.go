@@ -5,49 +5,62 @@ import (
 	"slices"
 )
 
-// harmlessPercent is how much of its free space copies may take from a disk that is near the fill limit, or beyond it.
-const harmlessPercent = 10
+const (
+	// harmlessPercent is how much of its free space all copies together may take from a disk beyond the fill limit.
+	harmlessPercent = 10
+	// smallPercent is how much of a disk's room small replicas may take beside a large one. Thousands of them would
+	// take too long one at a time.
+	smallPercent = 1
+)
 
-// Target is a data directory in which a broker may create logs.
+// Target is a data directory in which a broker may create logs, as it is now.
 type Target struct {
 	Disk
 	Logs int
-	// SpareBytes is how much it takes before the broker refuses records.
-	SpareBytes int64
+	// SpareBytes is how much it takes before the broker refuses records, and CopiedBytes how much earlier copies took.
+	SpareBytes, CopiedBytes int64
 }
 
-// CopiesFit reports whether a broker has room for new logs of these sizes, in whichever order it creates them. It puts
-// each into the directory with the fewest logs, so any directory may get the largest ones.
-func CopiesFit(sizes []int64, targets []Target) bool {
-	open := slices.DeleteFunc(slices.Clone(targets), func(t Target) bool { return t.Cordoned })
-	if len(open) == 0 {
-		open = targets
+// NextCopies picks the largest of these replicas that fits, for the target with the most room. Small ones come along, each
+// to the target with the fewest logs. The result maps indexes of sizes to indexes of targets, and is empty if nothing fits.
+func NextCopies(sizes []int64, targets []Target) map[int]int {
+	allCordoned := !slices.ContainsFunc(targets, func(t Target) bool { return !t.Cordoned })
+	room, logs := make([]int64, len(targets)), make([]int, len(targets))
+	for i, t := range targets {
+		room[i], logs[i] = t.roomForCopies(), t.Logs
+		if t.Cordoned && !allCordoned {
+			room[i] = -1
+		}
 	}
-	if len(open) == 0 {
-		return len(sizes) == 0
+	largestFirst := make([]int, len(sizes))
+	for i := range largestFirst {
+		largestFirst[i] = i
 	}
-	largestFirst := slices.SortedFunc(slices.Values(sizes), func(a, b int64) int { return cmp.Compare(b, a) })
-	added := make([]int, len(open))
-	addedBytes := make([]int64, len(open))
-	for range sizes {
-		at := 0
-		for i, t := range open {
-			if t.Logs+added[i] < open[at].Logs+added[at] {
+	slices.SortStableFunc(largestFirst, func(a, b int) int { return cmp.Compare(sizes[b], sizes[a]) })
+	next := map[int]int{}
+	for _, replica := range largestFirst {
+		isFirst, at := len(next) == 0, -1
+		for i := range targets {
+			if sizes[replica] <= room[i] && (at < 0 || isFirst && room[i] > room[at] || !isFirst && logs[i] < logs[at]) {
 				at = i
 			}
 		}
-		addedBytes[at] += largestFirst[added[at]]
-		added[at]++
-		if addedBytes[at] > open[at].roomForCopies() {
-			return false
+		if at < 0 {
+			continue
+		}
+		next[replica] = at
+		room[at] -= sizes[replica]
+		logs[at]++
+		for i := 0; isFirst && i < len(room); i++ {
+			room[i] = min(room[i], room[i]/100*smallPercent)
 		}
 	}
-	return true
+	return next
 }
 
 func (t Target) roomForCopies() int64 {
 	if !t.measured() {
 		return t.SpareBytes
 	}
-	return min(t.SpareBytes, max(t.roomBytes(DefaultFillPercent), t.UsableBytes/100*harmlessPercent))
+	return min(t.SpareBytes, max(t.roomBytes(DefaultFillPercent), t.UsableBytes/100*harmlessPercent-t.CopiedBytes))
 }

@@ -309,10 +309,11 @@ func (m *Manager) logOf(p *Partition, v *view, reg *image.Partition) (*log.Log, 
 	case failed:
 		return nil, kerrors.New(kerrors.KafkaStorageError, "%s may be in a directory that is not online (assigned to %s)", tp, assigned)
 	default:
-		if err := m.opts.MayCopy(p.tp); err != nil {
+		var err error
+		if dir, err = m.opts.PlaceCopy(p.tp); err != nil {
+			p.noLog.Store(new(kerrors.MessageOf(err))) // so that become logs nothing: the server reports all that wait together
 			return nil, err
 		}
-		dir = types.UnassignedDir
 	}
 	l, err := m.logs.CreateIn(m.dirForNewLog(tp, dir), tp, p.tp.TopicID, *p.cfg)
 	if err == nil && !here && len(reg.Replicas) == 1 && (old || dir != assigned) {

@@ -52,8 +52,8 @@ type Options struct {
 	AbsentDirs []string
 	// MayBeHidden is set if the node may ever have formatted a mount point unasked, over which a disk may yet be mounted.
 	MayBeHidden bool
-	// MayCopy returns why a replica whose data directory is gone gets no new log yet, or nil. Default: always nil.
-	MayCopy func(types.TopicIDPartition) error
+	// PlaceCopy returns the new data directory of a replica whose own is gone, or why it must wait. Default: any directory.
+	PlaceCopy func(types.TopicIDPartition) (types.UUID, error)
 	// NowMs is the wall clock, for timestamps. Default: the system's.
 	NowMs func() int64
 	// SteadyMs measures how long followers lag and readers rest. Nobody can set it, and it begins
@@ -121,8 +121,8 @@ func (o Options) withDefaults() Options {
 	if o.SlowDisks == nil {
 		o.SlowDisks = func() wire.SlowDisks { return nil }
 	}
-	if o.MayCopy == nil {
-		o.MayCopy = func(types.TopicIDPartition) error { return nil }
+	if o.PlaceCopy == nil {
+		o.PlaceCopy = func(types.TopicIDPartition) (types.UUID, error) { return types.UnassignedDir, nil }
 	}
 	if o.MaxParked == 0 {
 		o.MaxParked = 200_000

@@ -69,8 +69,8 @@ type brokerRole struct {
 	hasServed atomic.Bool
 	// restoreHold is the setting restore.hold.
 	restoreHold atomic.Bool
-	// copiesHeld says why the replicas of a disk that is gone are not copied, or is nil.
-	copiesHeld atomic.Pointer[string]
+	// copyTurn is nil unless replicas of a disk that is gone wait to be copied.
+	copyTurn atomic.Pointer[copyTurn]
 }
 
 // openLogs opens the partitions' logs and recovers them after a crash.
@@ -88,7 +88,7 @@ func (b *brokerRole) openLogs(context.Context) error {
 		AbsentDirs:  b.dirs.AbsentPaths(),
 		LeftOutDirs: b.opts.past.leftOut,
 		MayBeHidden: !b.cfg.Alone,
-		MayCopy:     b.mayCopy,
+		PlaceCopy:   b.placeCopy,
 		OnDirFailed: func(id types.UUID, _ error) { b.lifecycle.DirOffline(id) },
 	})
 	// Files that nobody uses get a quarter of the descriptors. The rest is for connections, and for files in use.
@@ -239,7 +239,7 @@ func (b *brokerRole) register(ctx context.Context) error {
 	if err := b.awaitOrDie(ctx, "reading the registration", b.seeingItself(ctx, registered)); err != nil {
 		return err
 	}
-	holdsCopies := b.holdCopies(ctx)
+	holdsCopies := b.holdCopies()
 	for _, p := range []loader.Publisher{
 		// Groups come before replicas. When an image makes this broker the leader of a
 		// group's shard, the replicas start loading the shard. Loading deletes the
@@ -256,7 +256,7 @@ func (b *brokerRole) register(ctx context.Context) error {
 	b.logs.ForgetMissingLogs()
 	b.recordLeftOutDirs()
 	if holdsCopies {
-		b.whileServing(b.copyWhenTheyFit)
+		b.whileServing(b.copyOneAtATime)
 	} else {
 		b.forgetAbsentDirs()
 	}

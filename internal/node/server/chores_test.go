@@ -355,6 +355,7 @@ func TestChoresOnOneNodeOfThree(t *testing.T) {
 	play("an unmounted disk is not written to, and comes back", unmountedDiskComesBack)
 	play("an unmounted metadata disk is replaced, and comes back", unmountedMetadataDiskComesBack)
 	play("replicas that do not fit wait for their disk", replicasThatDoNotFitWaitForTheirDisk)
+	play("replicas that fit are copied beside one that does not", replicasThatFitAreCopiedBesideOneThatDoesNot)
 	play("replicas are copied to a mount point when they fit", replicasAreCopiedToAMountPointWhenTheyFit)
 	play("all at once: no node mends what all lack", noNodeMendsWhatAllLack)
 	play("all at once: a second log", allNodesSetASecondLogAside)

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,29 +16,101 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
-	"github.com/tidemark-io/tidemark/internal/text/words"
 	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // A node that goes on without a disk (mend.go) copies that disk's replicas to its other ones, or to the file system below
-// the mount point. If they filled it, the sound replicas there would fail too. So it copies all of them or none, and
-// those that wait are offline, like the replicas of a disk that has failed.
+// the mount point. If they filled it, the healthy replicas there would fail too. So it copies one at a time, and measures
+// the free space before each. Those that wait are offline, like the replicas of a disk that has failed.
 
-// holdCopies keeps those replicas from getting a log until they are known to fit, and reports whether they have to wait.
-// Call it before they get their first image.
-func (b *brokerRole) holdCopies(ctx context.Context) bool {
-	return !b.hasPersonChangedDisks() && !b.releaseCopiesIfTheyFit(ctx)
+// copyTurn says which replicas get a log now, and in which data directory. why is for all others.
+type copyTurn struct {
+	dirs map[types.TopicPartition]types.UUID
+	why  string
 }
 
-// copyWhenTheyFit ends that wait.
-func (b *brokerRole) copyWhenTheyFit(ctx context.Context) {
-	pause := wait.Backoff{Min: joinRetry, Max: 30 * time.Second}
-	for !b.releaseCopiesIfTheyFit(ctx) {
+// queued is the reason while copies make progress.
+const queued = "replicas are copied one at a time, and it waits for its turn"
+
+// holdCopies keeps those replicas from getting a log before their turn, and reports whether there are any. Call it before
+// they get their first image. If a directory has failed, nothing is copied anyway.
+func (b *brokerRole) holdCopies() bool {
+	if lost, _ := b.replicasToCopy(); len(lost) == 0 || len(b.dirs.Failed) > 0 || b.hasPersonChangedDisks() {
+		return false
+	}
+	b.copyTurn.Store(&copyTurn{why: queued})
+	return true
+}
+
+// copyOneAtATime returns when all of them have a log.
+func (b *brokerRole) copyOneAtATime(ctx context.Context) {
+	copiedBytes := map[types.UUID]int64{}
+	pause := wait.Backoff{Min: 10 * time.Millisecond, Max: 5 * time.Second}
+	for left := 0; ; {
+		lost, catchingUp := b.replicasToCopy()
+		if len(lost) == 0 {
+			b.copyTurn.Store(nil)
+			b.replicas.CreateMissingLogs()
+			return
+		}
+		if len(lost) != left {
+			left = len(lost)
+			pause.Reset()
+		}
+		if !b.isCopying(ctx, catchingUp) {
+			turn := b.nextTurn(ctx, lost, copiedBytes)
+			if last := b.copyTurn.Swap(turn); ctx.Err() == nil && turn.why != queued && turn.why != last.why {
+				b.log.Warn("the replicas of a disk that is gone stay offline", "replicas", len(lost), "reason", turn.why)
+			}
+			b.replicas.CreateMissingLogs()
+		}
 		if wait.Sleep(ctx, pause.Next()) != nil {
 			return
 		}
 	}
-	b.replicas.CreateMissingLogs()
+}
+
+// isCopying reports whether one of these logs has yet to take space that its source shows.
+func (b *brokerRole) isCopying(ctx context.Context, catchingUp sources) bool {
+	sizes, _ := b.askSizes(ctx, catchingUp) // a log without a source does not grow
+	for tp, sizeBytes := range sizes {
+		if l, ok := b.logs.Get(tp); ok && l.SizeBytes() < sizeBytes {
+			return true
+		}
+	}
+	return false
+}
+
+// nextTurn measures the replicas and the disks, and adds what it picks to copiedBytes.
+func (b *brokerRole) nextTurn(ctx context.Context, lost sources, copiedBytes map[types.UUID]int64) *copyTurn {
+	told, err := b.askSizes(ctx, lost)
+	if len(told) == 0 {
+		return &copyTurn{why: err.Error()}
+	}
+	replicas := inOrder(told)
+	var sizes []int64
+	for _, tp := range replicas {
+		sizes = append(sizes, told[tp])
+	}
+	var targets []balance.Target
+	var ids []types.UUID
+	for _, d := range b.replicas.DescribeLogDirs(nil) {
+		if i := slices.IndexFunc(b.dataDirs(), func(dir *logdir.Dir) bool { return dir.Path == d.Path }); i >= 0 && d.Code == kerrors.None {
+			id := b.dataDirs()[i].ID
+			disk := balance.Disk{TotalBytes: d.TotalBytes, UsableBytes: d.UsableBytes, Cordoned: d.Cordoned}
+			targets = append(targets, balance.Target{Disk: disk, Logs: len(d.Logs), SpareBytes: b.fs.SpareBytes(d.Path), CopiedBytes: copiedBytes[id]})
+			ids = append(ids, id)
+		}
+	}
+	turn := &copyTurn{dirs: map[types.TopicPartition]types.UUID{}, why: queued}
+	for replica, target := range balance.NextCopies(sizes, targets) {
+		turn.dirs[replicas[replica]] = ids[target]
+		copiedBytes[ids[target]] += sizes[replica]
+	}
+	if len(turn.dirs) == 0 {
+		turn.why = fmt.Sprintf("the remaining replicas do not fit below the fill limit of %d%%. Free some space, or add a disk", balance.DefaultFillPercent)
+	}
+	return turn
 }
 
 // whileServing runs work in the background. A stop ends its context, and waits for it before the logs are closed.
@@ -63,27 +136,17 @@ func (b *brokerRole) hasPersonChangedDisks() bool {
 	return len(b.dirs.AbsentPaths()) > 0 || slices.ContainsFunc(b.dataDirs(), func(d *logdir.Dir) bool { return d.Unused })
 }
 
-func (b *brokerRole) releaseCopiesIfTheyFit(ctx context.Context) bool {
-	err := b.checkCopiesFit(ctx)
-	if err == nil {
-		b.copiesHeld.Store(nil)
-		return true
+// placeCopy is replica.Options.PlaceCopy. A log in a named directory supersedes the old one, so a peer must have a copy.
+func (b *brokerRole) placeCopy(tp types.TopicIDPartition) (types.UUID, error) {
+	turn := b.copyTurn.Load()
+	if turn == nil || !b.mayHoldCopy(tp.TopicPartition(), tp.TopicID) {
+		return types.UnassignedDir, nil
 	}
-	told := b.copiesHeld.Swap(new(err.Error()))
-	if ctx.Err() == nil && (told == nil || *told != err.Error()) {
-		b.log.Warn("the replicas of a disk that is gone stay offline", "reason", err)
+	if dir, ok := turn.dirs[tp.TopicPartition()]; ok && b.hasPeerCopy(tp.TopicPartition(), tp.TopicID) {
+		return dir, nil
 	}
-	return false
-}
-
-// mayCopy is replica.Options.MayCopy.
-func (b *brokerRole) mayCopy(tp types.TopicIDPartition) error {
-	why := b.copiesHeld.Load()
-	if why == nil || !b.mayHoldCopy(tp.TopicPartition(), tp.TopicID) {
-		return nil
-	}
-	return kerrors.New(kerrors.KafkaStorageError, "%s was on a disk that is gone, and is not copied again: %s. "+
-		`Stop the node, and mount that disk, or prepare an empty one with "tidemark cluster format"`, tp.TopicPartition(), *why)
+	return types.UnassignedDir, kerrors.New(kerrors.KafkaStorageError, "%s was on a disk that is gone, and has not been copied yet: %s. "+
+		`If that disk still exists, stop the node and mount it. "tidemark cluster format" prepares a new one`, tp.TopicPartition(), turn.why)
 }
 
 // mayHoldCopy is false if there is nothing to copy, and no disk to wait for.
@@ -91,92 +154,90 @@ func (b *brokerRole) mayHoldCopy(tp types.TopicPartition, topicID types.UUID) bo
 	return len(b.opts.past.leftOut) > 0 || b.hasPeerCopy(tp, topicID)
 }
 
-func (b *brokerRole) checkCopiesFit(ctx context.Context) error {
-	if len(b.dirs.Failed) > 0 { // then nothing is copied anyway
-		return nil
-	}
-	bySource, err := b.replicasToCopy(b.loader.Image())
-	if err != nil || len(bySource) == 0 {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, questionTimeout)
-	defer cancel()
-	var sizes []int64
-	var totalBytes int64
-	for _, source := range slices.Sorted(maps.Keys(bySource)) {
-		told, err := b.askSizes(ctx, source, bySource[source])
-		if err != nil {
-			return fmt.Errorf("broker %d does not tell how large that disk's replicas are (%w)", source, err)
-		}
-		for _, size := range told {
-			sizes = append(sizes, size)
-			totalBytes += size
-		}
-	}
-	var targets []balance.Target
-	for _, d := range b.replicas.DescribeLogDirs(nil) {
-		if d.Code == kerrors.None {
-			disk := balance.Disk{TotalBytes: d.TotalBytes, UsableBytes: d.UsableBytes, Cordoned: d.Cordoned}
-			targets = append(targets, balance.Target{Disk: disk, Logs: len(d.Logs), SpareBytes: b.fs.SpareBytes(d.Path)})
-		}
-	}
-	if !balance.CopiesFit(sizes, targets) {
-		return fmt.Errorf("the %s of that disk's replicas do not fit here", words.Bytes(totalBytes))
-	}
-	return nil
-}
+// sources has for each replica a live broker with all its records, or noSource.
+type sources map[types.TopicPartition]int32
 
-// replicasToCopy returns this broker's replicas whose data directory is gone, by a live broker that has all their records.
-func (b *brokerRole) replicasToCopy(im *image.Image) (map[int32][]types.TopicPartition, error) {
-	dirs := b.dataDirs()
-	isLivePeer := func(id int32) bool {
-		other, ok := im.Cluster.Broker(id)
-		return ok && !other.Fenced && id != b.cfg.NodeID
+const noSource = -1
+
+// replicasToCopy returns this broker's replicas whose data directory is gone, and those that have a log and are out of sync.
+func (b *brokerRole) replicasToCopy() (lost, catchingUp sources) {
+	im, dirs, self := b.loader.Image(), b.dataDirs(), b.cfg.NodeID
+	sourceOf := func(p *image.Partition) int32 {
+		for _, id := range slices.Concat([]int32{p.Leader}, p.ISR, p.ELR, p.Restarted) {
+			if other, ok := im.Cluster.Broker(id); ok && !other.Fenced && id != self {
+				return id
+			}
+		}
+		return noSource
 	}
-	bySource := map[int32][]types.TopicPartition{}
+	lost, catchingUp = sources{}, sources{}
 	for t := range im.Topics.All() {
 		for i, p := range t.Partitions {
-			assigned, isReplica := p.Directory(b.cfg.NodeID)
-			if !isReplica || assigned.Reserved() || slices.ContainsFunc(dirs, func(d *logdir.Dir) bool { return d.ID == assigned }) {
+			assigned, isReplica := p.Directory(self)
+			if !isReplica {
 				continue
 			}
 			tp := types.TopicPartition{Topic: t.Name, Partition: int32(i)}
-			if _, here := b.logs.Get(tp); here || !b.mayHoldCopy(tp, t.ID) {
-				continue
+			_, stranded := b.logs.Stranded(tp)
+			switch l, here := b.logs.Get(tp); {
+			case here && p.Leader >= 0 && !slices.Contains(p.ISR, self) && !slices.Contains(p.AddingReplicas, self) && !l.Dir().IsOffline():
+				catchingUp[tp] = sourceOf(p)
+			case here, stranded, assigned.Reserved(), slices.ContainsFunc(dirs, func(d *logdir.Dir) bool { return d.ID == assigned }):
+			case b.mayHoldCopy(tp, t.ID):
+				lost[tp] = sourceOf(p)
 			}
-			complete := slices.Concat([]int32{p.Leader}, p.ISR, p.ELR, p.Restarted)
-			at := slices.IndexFunc(complete, isLivePeer)
-			if at < 0 {
-				return nil, fmt.Errorf("no running broker can tell how large %s is", tp)
-			}
-			bySource[complete[at]] = append(bySource[complete[at]], tp)
 		}
 	}
-	return bySource, nil
+	return lost, catchingUp
 }
 
-// askSizes returns the sizes of a broker's logs. It fails if one is not there: that broker may lack a disk too.
-func (b *brokerRole) askSizes(ctx context.Context, broker int32, partitions []types.TopicPartition) (sizes []int64, err error) {
+func inOrder[V any](byPartition map[types.TopicPartition]V) []types.TopicPartition {
+	return slices.SortedFunc(maps.Keys(byPartition), func(a, b types.TopicPartition) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+}
+
+// askSizes returns the sizes that the sources report. The error explains one that is missing.
+func (b *brokerRole) askSizes(ctx context.Context, from sources) (sizes map[types.TopicPartition]int64, err error) {
+	bySource := map[int32][]types.TopicPartition{}
+	for _, tp := range inOrder(from) {
+		bySource[from[tp]] = append(bySource[from[tp]], tp)
+	}
+	sizes = map[types.TopicPartition]int64{}
+	for _, source := range slices.Sorted(maps.Keys(bySource)) {
+		if source == noSource {
+			err = fmt.Errorf("no running broker has all records of %s", bySource[source][0])
+		} else if failure := b.addSizes(ctx, source, bySource[source], sizes); failure != nil {
+			err = fmt.Errorf("broker %d does not report the size of its replicas (%w)", source, failure)
+		}
+	}
+	return sizes, err
+}
+
+// addSizes fails if the broker lacks one of the logs: it may have lost a disk too.
+func (b *brokerRole) addSizes(ctx context.Context, broker int32, partitions []types.TopicPartition, sizes map[types.TopicPartition]int64) error {
+	ctx, cancel := context.WithTimeout(ctx, questionTimeout)
+	defer cancel()
 	req := kmsg.NewPtrDescribeLogDirsRequest()
 	for _, tp := range partitions {
 		req.Topics = append(req.Topics, kmsg.DescribeLogDirsRequestTopic{Topic: tp.Topic, Partitions: []int32{tp.Partition}})
 	}
 	r, err := b.brokers.Try(ctx, broker, req)
 	if err != nil {
-		return nil, errors.New(lastCause(err))
+		return errors.New(lastCause(err))
 	}
-	resp := r.(*kmsg.DescribeLogDirsResponse)
+	resp, wanted := r.(*kmsg.DescribeLogDirsResponse), len(sizes)+len(partitions)
 	for _, d := range resp.Dirs {
 		for _, t := range d.Topics {
 			for _, p := range t.Partitions {
 				if !p.IsFuture {
-					sizes = append(sizes, p.Size)
+					sizes[types.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = p.Size
 				}
 			}
 		}
 	}
-	if resp.ErrorCode == 0 && len(sizes) < len(partitions) {
-		return nil, errors.New("it lacks one of them")
+	if resp.ErrorCode == 0 && len(sizes) < wanted {
+		return errors.New("it lacks one of them")
 	}
-	return sizes, errorIn(resp.ErrorCode, nil)
+	return errorIn(resp.ErrorCode, nil)
 }

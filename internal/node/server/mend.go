@@ -234,7 +234,7 @@ func (m *mender) goOnWithoutEmptyDisks(found contents, w membership.JoinInfo) er
 	case w.OnlyCopies > len(w.Partitions):
 		return fmt.Errorf("no other broker is known to have all records of %d partitions", w.OnlyCopies)
 	case time.Now().Before(m.mountBy):
-		return waiting("the disk may be mounted yet; if not, this node copies its replicas to its other directories if they fit")
+		return waiting("the disk may be mounted yet; if not, this node copies its replicas to its other directories, as far as they fit")
 	}
 	m.leaveOut(found.paths(dirContents.isEmpty))
 	return nil
@@ -301,7 +301,7 @@ func (m *mender) takeOwnPlace(ctx context.Context, found contents, active member
 	o.TakeBack = m.doubt == doubtFormerDisk
 	return m.lockDirectories(o, func() error {
 		m.opts.past.hasRenewed = true
-		m.log.Warn("directories of this node are empty or out of date. Other brokers have all their records, and this node copies them if they fit", "directories", found.paths(isLost))
+		m.log.Warn("directories of this node are empty or out of date. Other brokers have all their records, and this node copies those that fit", "directories", found.paths(isLost))
 		if isLost(found.metadata) {
 			if err := m.replaceMetadataLog(ctx, found, active); err != nil {
 				return err
