@@ -36,7 +36,7 @@ func (d *Difference) surplus(section string, in selector, l Line) fate {
 	case unpruned:
 		d.unpruned[section] = append(d.unpruned[section], l.Name)
 	case extra:
-		l.Action, l.Detail = Extra, "kept, because an empty section removes nothing in a file without a scope"
+		l.Action, l.Detail = Extra, strings.TrimSpace(l.Detail+" (kept: the file has no scope)")
 		d.Lines = append(d.Lines, l)
 	case pruned:
 		l.Action = Remove
@@ -57,8 +57,15 @@ func (d *Difference) sumUpSurplus() {
 	if len(outside) > 0 {
 		d.NotCompared = append(d.NotCompared, strings.Join(outside, ", ")+" (outside the scope)")
 	}
-	if users, acls := len(d.deleteUsers), len(d.acls.Remove); users+acls > 0 && !d.want.isScoped() {
-		d.Warnings = append(d.Warnings, "the file has no scope, so --prune deletes "+words.Of(users, "user")+" and "+words.Of(acls, "ACL")+
+	var deleted []string
+	if n := len(d.deleteUsers); n > 0 {
+		deleted = append(deleted, words.Of(n, "user"))
+	}
+	if n := len(d.acls.Remove); n > 0 {
+		deleted = append(deleted, words.Of(n, "ACL"))
+	}
+	if len(deleted) > 0 && !d.want.isScoped() {
+		d.Warnings = append(d.Warnings, "the file has no scope, so --prune deletes "+strings.Join(deleted, " and ")+
 			" that may belong to others; add a scope, or \"scope: all\" if it owns the whole cluster")
 	}
 }
