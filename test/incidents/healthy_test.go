@@ -174,6 +174,8 @@ var withoutCalmRow = map[string]string{
 	"exporter/command.go": "it has no exit code: the test reads its verdicts in every round",
 	"mirror/failover.go":  "it needs a second cluster that is lost: test/mirror",
 	"mirror/reverse.go":   "the same",
+	"acl/apply.go":        "it judges only after a change: TestCommandsManageUsersTokensAndACLs in test/access",
+	"user/import.go":      "it judges only the users of its files: TestTwoTeamsShareAClusterThroughAPipeline in test/access",
 }
 
 func TestEveryJudgingCommandIsAskedAboutAHealthyCluster(t *testing.T) {
