@@ -128,7 +128,7 @@ var hints = map[*kerr.Error]string{
 	kerr.TopicDeletionDisabled:      "set delete.topic.enable=true on the brokers",
 	kerr.InvalidPartitions:          "a topic has at least 1 partition, and partitions can only be added; see \"tidemark topic describe\"",
 	kerr.InvalidConfig:              "see the names and values with \"tidemark config describe --all --docs\" and --topic, --broker, --cluster or --group",
-	kerr.InvalidTopicException:      "a name has letters, digits, dots, underscores and dashes, at most 249, and is not . or ..",
+	kerr.InvalidTopicException:      "a name has letters, digits, dots, underscores and dashes, at most 249, is not . or .., and must not collide with that of another topic",
 	kerr.RequestTimedOut:            "the cluster is up but did not finish in time; look at its log, or whether a disk is full",
 	kerr.LeaderNotAvailable:         "the partition has no leader; try again, and see \"tidemark cluster describe\" if that lasts",
 	kerr.GroupIDNotFound:            "see \"tidemark group list\"",

@@ -33,6 +33,7 @@ func (c *controllerRole) open(context.Context) error {
 	bootstrap = withOwnLevel(bootstrap, c.firstOwnLevel())
 	core := controller.Options{Node: c.cfg.Node, ClusterID: c.dirs.ClusterID, Config: c.cfg.Controller, IncarnationID: c.incarnation}
 	core.NewID, core.PartitionBytes = handlers.NewID, c.partitionBytes
+	core.DiskIgnoresCase = c.dirs.AnyIgnoresCase(c.fs)
 	core.Voters, core.KRaftVersion = c.node.Voters()
 	c.shell = quorumcontroller.New(quorumcontroller.Options{
 		Log: c.node, AwaitImage: c.loader.AwaitApplied, Core: core, Voters: c.node.Voters, Bootstrap: bootstrap,

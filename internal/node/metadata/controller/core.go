@@ -48,6 +48,8 @@ type Options struct {
 	Voters []int32
 	// PartitionBytes returns what all partitions may take on this node now. Nil or 0 means no limit.
 	PartitionBytes func() int64
+	// DiskIgnoresCase is set if a directory of this node is on a case-insensitive file system.
+	DiskIgnoresCase bool
 }
 
 // Limits for one command, as in Kafka.

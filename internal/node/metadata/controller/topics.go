@@ -49,7 +49,7 @@ func (c *Core) CreateTopics(in CreateTopicsInput) Result[*kmsg.CreateTopicsRespo
 		seen[t.Topic]++
 	}
 	var refused []kmsg.CreateTopicsResponseTopic // Kafka puts these last
-	creator := &topicCreator{c: c, in: in, p: c.newPlan(), ids: map[types.UUID]bool{}, memory: c.partitionMemory()}
+	creator := &topicCreator{c: c, in: in, p: c.newPlan(), ids: map[types.UUID]bool{}, memory: c.partitionMemory(), spellings: c.spellings()}
 	for i := range in.Req.Topics {
 		t := &in.Req.Topics[i]
 		switch {
@@ -134,8 +134,9 @@ type topicCreator struct {
 	// ids are those of the topics so far.
 	ids map[types.UUID]bool
 	// restored are the ids in the bucket that they continue.
-	restored []string
-	memory   *partitionMemory
+	restored  []string
+	memory    *partitionMemory
+	spellings spellings
 }
 
 func (tc *topicCreator) create(t *kmsg.CreateTopicsRequestTopic) kmsg.CreateTopicsResponseTopic {
@@ -161,6 +162,7 @@ func (tc *topicCreator) create(t *kmsg.CreateTopicsRequestTopic) kmsg.CreateTopi
 	if err != nil {
 		return createError(t.Topic, err)
 	}
+	tc.spellings.take(t.Topic)
 	// Kafka writes the configs between the topic and its partitions.
 	tc.p.add(&recordschema.TopicRecord{Name: t.Topic, TopicID: id})
 	tc.p.records = append(tc.p.records, configRecords...)
@@ -211,6 +213,9 @@ func (tc *topicCreator) checkNameAndConfigs(t *kmsg.CreateTopicsRequestTopic) (
 	}
 	if other := tc.c.colliding(t.Topic); other != "" {
 		return nil, nil, kerrors.New(kerrors.InvalidTopicException, "Topic '%s' collides with existing topic: %s", t.Topic, other)
+	}
+	if err := tc.spellings.check(t.Topic, tc.c.opts.NodeID); err != nil {
+		return nil, nil, err
 	}
 	overrides = map[string]string{}
 	var nulls []string

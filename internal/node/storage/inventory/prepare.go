@@ -1,6 +1,8 @@
 package inventory
 
 import (
+	"errors"
+	"io/fs"
 	"maps"
 	"slices"
 	"strings"
@@ -52,6 +54,11 @@ func (inv *Inventory) restoreDirectories() error {
 			continue
 		}
 		l := &Log{Partition: tp, Path: inv.Dir.Join(tp.String())}
+		if _, err := inv.fs.Stat(l.Path); err == nil {
+			continue // the disk is case-insensitive, and another topic has got the name since this one was deleted
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
 		if err := inv.fs.MkdirAll(l.Path); err != nil {
 			return err
 		}

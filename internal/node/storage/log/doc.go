@@ -23,6 +23,7 @@
 //     end.
 //   - Everything except the bytes in the .log files and the file "tiered" can be rebuilt from them.
 //   - One value says which offsets the log has (package ranges). An edit of it is stored before a segment goes (summary.go).
+//   - A directory is deleted only as that of a known log. No partition takes a path that leads to another's (name_case.go).
 //   - A segment that is missing does not raise the log start. It leaves a gap (gaps.go), which other replicas fill (fill.go).
 //   - Deleting records never lowers the log end, even on a full disk and after a crash (Log.makeRoomForSegment).
 //   - No reader uses a transaction index from before the start until it has been checked (aborted.go).

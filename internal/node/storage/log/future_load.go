@@ -69,6 +69,9 @@ func (d *dataDir) settleFuture(left inventory.Log, complete bool) error {
 		return d.syncNames()
 	case complete:
 		d.logger.Info("finishing a move between data directories", "partition", tp.String())
+		if _, err := d.checkName(tp); err != nil {
+			return err
+		}
 		to := d.dir.Join(tp.String())
 		if err := errors.Join(m.o.FS.Rename(left.Path, to), d.syncNames()); err != nil {
 			return err

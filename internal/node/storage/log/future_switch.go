@@ -68,6 +68,9 @@ func (f *Future) Switch() (*Log, error) {
 	if err := f.complete(); err != nil {
 		return source, err
 	}
+	if _, err := d.checkName(source.tp); err != nil { // a topic with this name in another case may have come meanwhile
+		return source, d.storage(err, "look for the name of "+source.tp.String())
+	}
 	if err := f.markComplete(); err != nil {
 		return source, errors.Join(err, f.revoke())
 	}

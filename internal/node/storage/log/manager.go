@@ -3,7 +3,6 @@ package log
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -173,11 +172,12 @@ func (m *Manager) Create(tp types.TopicPartition, topicID types.UUID, cfg config
 }
 
 // lock serialises creating and deleting the log of one partition. Different partitions
-// can go on in parallel, which matters because each waits for the disk.
+// can go on in parallel, which matters because each waits for the disk. Names that differ only in
+// case share a lock, because they may share a path (name_case.go).
 func (m *Manager) lock(tp types.TopicPartition) (unlock func()) {
 	h := uint32(tp.Partition)
 	for i := range len(tp.Topic) {
-		h = h*31 + uint32(tp.Topic[i])
+		h = h*31 + uint32(tp.Topic[i]|0x20) // ASCII lower case
 	}
 	mu := &m.striped[h%uint32(len(m.striped))]
 	mu.Lock()
@@ -221,7 +221,8 @@ func (m *Manager) CreateIn(dirID types.UUID, tp types.TopicPartition, topicID ty
 }
 
 // forget makes sure that the checkpoint files do not contain a deleted partition of the
-// same name. If they do, it writes them again.
+// same name. If they do, it writes them again. That also empties the journal, from which a start could
+// restore the deleted partition's directory. So a name in another case counts too.
 func (d *dataDir) forget(tp types.TopicPartition) error {
 	d.releaseRow(tp)
 	return d.dropStaleRow(tp)
@@ -230,6 +231,11 @@ func (d *dataDir) forget(tp types.TopicPartition) error {
 func (d *dataDir) dropStaleRow(tp types.TopicPartition) error {
 	d.mu.Lock()
 	stale := d.stale[tp]
+	if !stale {
+		for other := range d.stale {
+			stale = stale || equalIgnoringCase(other, tp)
+		}
+	}
 	d.mu.Unlock()
 	if !stale {
 		return nil
@@ -240,7 +246,7 @@ func (d *dataDir) dropStaleRow(tp types.TopicPartition) error {
 // create makes an empty log in the partition directory with the given name. superseded is for makeDirectory.
 func (d *dataDir) create(tp types.TopicPartition, name string, topicID types.UUID, cfg config.TopicConfig, superseded inventory.Superseded) (*Log, error) {
 	path := d.dir.Join(name)
-	if err := d.setAsideLeftover(tp, d.dir.Join(tp.String())); err != nil {
+	if err := d.setAsideLeftover(tp); err != nil {
 		return nil, err
 	}
 	if err := d.makeDirectory(tp, path, topicID, superseded); err != nil {
@@ -280,19 +286,18 @@ func (d *dataDir) openNew(tp types.TopicPartition, name string, topicID types.UU
 	return l, nil
 }
 
-// setAsideLeftover makes room for the directory of a new partition. If one without a log
-// in service has that name, its records must not become those of the new log.
-func (d *dataDir) setAsideLeftover(tp types.TopicPartition, path string) error {
-	if _, err := d.m.o.FS.Stat(path); errors.Is(err, fs.ErrNotExist) {
-		return nil
-	} else if err != nil {
+// setAsideLeftover makes room for the directory of a new partition. If one without a log in service has that name, its
+// records must not become those of the new log. Nothing proves that they are needless, so it becomes a stray.
+func (d *dataDir) setAsideLeftover(tp types.TopicPartition) error {
+	if exists, err := d.checkName(tp); !exists {
 		return err
 	}
-	to := d.dir.Join(retiredName(tp, deleteSuffix))
-	if err := d.m.o.FS.Rename(path, to); err != nil {
+	to := d.dir.Join(retiredName(tp, straySuffix))
+	if err := d.m.o.FS.Rename(d.dir.Join(tp.String()), to); err != nil {
 		return err
 	}
-	d.removeTree(tp, to)
+	d.m.noteStray(to)
+	d.logger.Warn("an unknown directory had the name of a new partition; it is renamed and kept", "partition", tp.String(), "directory", to)
 	return nil
 }
 
