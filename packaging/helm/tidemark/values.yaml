@@ -27,6 +27,7 @@ controllers:
 
 # Settings of all nodes, by the names in docs/reference/configuration.md. A change restarts the pods one by one.
 # Whoever may read the pods can read these, so passwords belong into env.
+# An upgrade is refused if it leaves out a setting that keeps data longer. To shorten retention, set the shorter value.
 # super.users, such as [User:ops], adds to the nodes and the first user.
 #
 # The console is off. To open it, set admin.console to read, or to change, run

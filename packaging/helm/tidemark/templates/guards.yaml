@@ -1,5 +1,6 @@
-{{- /* Clear refusals, before anything is changed. Tools that only render the chart get no answer from lookup, so each of
-these has a second guard: in layout.yaml, or in the node. */}}
+{{- /* Clear refusals, before anything is changed. Tools that only render the chart get no answer from lookup, so most of
+these have a second guard: in layout.yaml, or in the node. That of retention has none, because a node cannot tell a
+forgotten value from a deliberate change. */}}
 {{- $name := include "tidemark.name" . }}
 {{- $count := int (include "tidemark.controllers" .) }}
 {{- $present := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
@@ -38,6 +39,10 @@ these has a second guard: in layout.yaml, or in the node. */}}
 {{- if (.Values.external).host }}
 {{- fail "external.host would let everybody outside into an open cluster; secure it, or add the setting security.allow.open=true" }}
 {{- end }}
+{{- end }}
+
+{{- with include "tidemark.omittedRetention" . }}
+{{- fail (printf "these values would shorten retention and delete data, because they leave out %s. Pass all values with each upgrade, or add --reuse-values. To shorten retention on purpose, set the shorter value explicitly" .) }}
 {{- end }}
 
 {{- if and (.Values.restore).from (or (not .Values.clusterId) (eq .Values.clusterId .Values.restore.from)) }}

@@ -10,6 +10,7 @@ metadata:
     argocd.argoproj.io/sync-wave: "-1" # so that the refusal comes before any pod is deleted
     argocd.argoproj.io/sync-options: Delete=false
     helm.sh/resource-policy: keep
+    tidemark.io/retention: {{ include "tidemark.retention" . | quote }} # for an installation over these volumes
 immutable: true
 data:
   {{ include "tidemark.layoutKey" . }}: The name and controllers.count of this cluster cannot change. Delete this object only with the volumes.
