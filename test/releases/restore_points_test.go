@@ -20,6 +20,9 @@ import (
 
 func (r release) hasRestorePoints() bool { return slices.Index(releases, r) >= 5 }
 
+// notesSecurity reports whether the release's nodes and points record that they were secured.
+func (r release) notesSecurity() bool { return slices.Index(releases, r) >= 6 }
+
 func (r release) restorePointsArchive() string { return r.version + "-restore-points" }
 
 // storedPoints is also the number of rounds of records and schemas that they have.
@@ -100,7 +103,10 @@ func TestStoredRestorePointsRestoreWhole(t *testing.T) {
 			l := newLevel2(t, today, unpack(t, r.restorePointsArchive()))
 			l.rounds = storedPoints
 			l.restore(today, l.onlyCluster())
-			s := l.startNode(today)
+			// The cluster was open, but has a user and ACLs. Only a point that says so may start open unasked.
+			check := execute(t, l.dir, today, "server", "--check", "--data-dir", "data", "--listen", "127.0.0.1:0", "--admin", "none")
+			same(t, "the node refuses to start open", !r.notesSecurity(), strings.Contains(check.out+check.complaints, "security.allow.open"))
+			s := l.startNode(today, fmt.Sprint("security.allow.open=", !r.notesSecurity()))
 			l.check()
 			same(t, "transactions", []string{"committed 0", "committed 1", "committed today"}, s.endOpenTransaction())
 			s.checkGroups(map[string]int64{groups[0]: storedPoints})

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/extension/exposure"
 	"github.com/tidemark-io/tidemark/internal/extension/replacing"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
@@ -65,6 +66,7 @@ type description struct {
 	outage, fix string
 	// unreadLogs are the gaps of Logs. They count only with --check.
 	unreadLogs cover.Gaps
+	security   []exposure.Report
 }
 
 func describeCommand(a *app.App) *cobra.Command {
@@ -78,7 +80,7 @@ func describeCommand(a *app.App) *cobra.Command {
 			"With --check, the exit code is 0 only if the cluster is healthy. It is 2 if the quorum or a partition has no leader,\n" +
 			"a broker is down, a voter is behind, a replica is out of the ISR or lacks its log or records, a disk is offline or\n" +
 			"full, a broker does not have the bucket of the cluster, a bucket is damaged or fails, or a mirror is on hold.\n" +
-			"It is 2 if the certificate of a node is about to expire, and a warning comes before that.\n" +
+			"It is 2 if only some nodes enforce ACLs, or if a node's certificate is about to expire (a warning comes first).\n" +
 			"It is also 2 if the metadata of a broker stays behind, or its clock or its defaults for deleting differ from those of\n" +
 			"the majority. With backup.enable, it is 2 if the newest whole restore point is older than ten intervals and than five\n" +
 			"minutes. Reassignments and warnings, such as that of restore.hold, do not count.\n\n" +
@@ -145,11 +147,12 @@ func askBrokers(parent context.Context, a *app.App, from *cluster.Reader) (*desc
 	asking.Go(func() { unreached = from.Ping(ctx) })
 	topics, minISR, gaps := d.readReplication(ctx, from)
 	d.Features, _ = from.Features(ctx) // they are shown if the cluster tells
-	asking.Go(func() { d.Certificates = from.Certificates(ctx) })
+	asking.Go(func() { d.security = from.SecurityReports(ctx) })
 	asking.Go(func() { d.readReplacements(ctx, from) })
 	d.Health = readHealth(ctx, from, nodes)
 	asking.Wait()
 	d.Health.noteEphemeral(reports.Ephemeral)
+	d.Certificates = cluster.CertificatesIn(d.security)
 	d.Strays = reports.Strays
 	d.Kept = reports.Kept
 	d.Unserved = reports.Unserved
@@ -208,6 +211,7 @@ func conclude(a *app.App, d *description, check bool) error {
 	d.Moves, d.Strays = append([]cluster.Move{}, d.Moves...), append([]cluster.Strays{}, d.Strays...)
 	d.Problems, d.Warnings = d.problems(time.Now().UnixMilli()), append(strayWarnings(d.Strays), d.Warnings...)
 	d.noteCertificates(time.Now())
+	d.noteUnenforcedACLs()
 	verdict := cover.Judge(cover.Of(d, d.Gaps...), func(d *description) bool { return d.outage != "" || check && len(d.Problems) > 0 })
 	// The outcome in JSON is that of the check, whether or not the exit code is.
 	d.Judged = app.JudgedBy(cover.Judge(cover.Of(d, d.Gaps...), func(d *description) bool { return len(d.Problems) > 0 }))

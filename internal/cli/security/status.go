@@ -28,8 +28,8 @@ func Command(a *app.App) *cobra.Command {
 		Short: "Show what each node demands, and the clients that still lack TLS or a login",
 		Long: "Shows whether the listeners of each node require TLS and authentication. During a transition to a secured cluster,\n" +
 			"it also lists the clients that \"tidemark security finish\" would lock out. The exit code is 0 if every listener of\n" +
-			"every node requires both, 2 if one does not, and 3 if a node could not be asked. It needs Describe on the cluster,\n" +
-			"and works only on Tidemark.",
+			"every node requires both. It is 2 if one does not, or if only some nodes enforce ACLs, and 3 if a node could not be\n" +
+			"asked. It needs Describe on the cluster, and works only on Tidemark.",
 		Example: "  tidemark security status --command-config admin.properties",
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return status(cmd.Context(), a, quiet) },
@@ -83,6 +83,9 @@ func status(ctx context.Context, a *app.App, quiet time.Duration) error {
 
 // fault says what keeps a cluster from being secured, and what to do next.
 func fault(reports []exposure.Report, quiet time.Duration) (finding, fix string) {
+	if finding, fix = exposure.UnenforcedACLs(reports); finding != "" {
+		return finding, fix
+	}
 	if anyIn(reports, exposure.Open) {
 		const open = "the transition is open"
 		if why := behind(reports); why != "" {

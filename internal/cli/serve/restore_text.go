@@ -78,8 +78,8 @@ func printWarnings(a *app.App, p config.Restoration) {
 		printList(a, "it lacks only the end of these partitions, so that their transactions may be torn", later.Stale)
 	}
 	if p.LacksSecurity {
-		a.Printf("warning: cluster %s was secured, and these settings have no login and no ACLs. The node starts only with "+
-			"security, or with security.allow.open=true\n", p.Source)
+		a.Printf("warning: cluster %s was secured with logins or ACLs that these settings do not enforce. The node will refuse to start. "+
+			"Add its security settings, including authorizer.class.name, or set security.allow.open=true for one start\n", p.Source)
 	}
 	if p.Expires != nil {
 		a.Printf("warning: the point cannot be pinned. If cluster %s still runs, it expires from %s on; raise backup.keep.ms there "+

@@ -232,8 +232,12 @@ func (a *attempt) collect(ctx context.Context) (*tier.Point, error) {
 		return nil, err
 	}
 	a.merge(point, shares)
-	isSecured := a.s.opts.IsSecured != nil && a.s.opts.IsSecured()
-	points.Notes{Settings: a.settings, KeepMs: a.s.Config().KeepMs, Secured: isSecured, Bases: encodeBases(a.bases)}.AddTo(point)
+	notes := points.Notes{Settings: a.settings, KeepMs: a.s.Config().KeepMs, Bases: encodeBases(a.bases)}
+	if a.s.opts.Security != nil {
+		secured, enforcesACLs := a.s.opts.Security()
+		notes.Secured, notes.EnforcedACLs = secured, &enforcesACLs
+	}
+	notes.AddTo(point)
 	return point, nil
 }
 

@@ -44,8 +44,8 @@ type Options struct {
 	Image       func() *image.Image
 	NewestImage func(context.Context) (*image.Image, error)
 	AwaitImage  func(ctx context.Context, offset int64) (*image.Image, error)
-	// IsSecured reports whether this broker demands logins or has ACLs. It may be nil.
-	IsSecured func() bool
+	// Security reports whether this broker is secured, and whether it enforces ACLs. It may be nil.
+	Security func() (secured, enforcesACLs bool)
 	// AddOwner appends to backup.owner.ids. When it returns nil, Image has the id.
 	AddOwner func(ctx context.Context, id string) error
 	// Send makes one attempt to get an answer from another broker, within a limited time.

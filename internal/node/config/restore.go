@@ -94,7 +94,7 @@ type Restoration struct {
 	// NodeID is the node on which the command runs. Founds is set if that is the first controller.
 	NodeID int32 `json:"node_id"`
 	Founds bool  `json:"founds"`
-	// LacksSecurity is set on a broker with open settings if the source was secured. It refuses to start with them.
+	// LacksSecurity is set on a broker whose settings lack the security or the ACLs of the source. It refuses to start.
 	LacksSecurity bool `json:"lacks_security,omitempty"`
 	// FreeBytes is the room in its data directories before the restore, or nil if that is unknown.
 	FreeBytes *int64 `json:"free_bytes"`

@@ -26,7 +26,7 @@ func (b *brokerRole) openBackups() {
 		AwaitImage: func(ctx context.Context, offset int64) (*image.Image, error) {
 			return b.loader.AwaitApplied(ctx, offset)
 		},
-		Logger: b.log, IsSecured: b.dirs.WasSecured,
+		Logger: b.log, Security: b.dirs.Security,
 		AddOwner: func(ctx context.Context, id string) error {
 			return tieredMetadata{b}.alter(ctx, backupreport.OwnerSetting, kmsg.IncrementalAlterConfigOpAppend, id)
 		},

@@ -95,9 +95,9 @@ func (s *base) exposure() exposure.Report {
 
 func (s *base) aclMode() string {
 	if !s.authorizer.Enforces() {
-		return "off"
+		return exposure.ACLsOff
 	}
-	return cmp.Or(strings.ToLower(s.loader.Image().Configs.Broker(s.cfg.Node).String("authorizer.mode")), "enforce")
+	return cmp.Or(strings.ToLower(s.loader.Image().Configs.Broker(s.cfg.Node).String("authorizer.mode")), exposure.ACLsEnforced)
 }
 
 func (s *base) connectedHoldovers() map[exposure.Who]int {

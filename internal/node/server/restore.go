@@ -234,15 +234,20 @@ func (r *restorer) takePlan() {
 	r.hasPlan = true
 	r.continues = r.continues && r.isStored
 	r.plan.NodeID, r.plan.Founds = r.cfg.NodeID, r.founds
-	r.plan.LacksSecurity = r.getsSecuredRecords() && !r.isSecured() && !r.cfg.AllowOpen
+	r.plan.LacksSecurity = r.checkKeepsSecurity(r.restoredSecurity()) != nil
 	r.plan.FreeBytes = nil
 	if !r.repeats {
 		r.plan.FreeBytes = r.freeBytes()
 	}
 }
 
-// getsSecuredRecords reports whether this node is to count as one that was secured, and so refuses to start open.
-func (r *restorer) getsSecuredRecords() bool { return r.cfg.IsBroker && r.plan.WasSecured() }
+// restoredSecurity returns the security that this node takes over with the records, and refuses to start without.
+func (r *restorer) restoredSecurity() (secured, enforcedACLs bool) {
+	if !r.cfg.IsBroker {
+		return false, false
+	}
+	return r.plan.Security()
+}
 
 func (r *restorer) storePlan(ctx context.Context) error {
 	if r.isStored {
@@ -275,7 +280,7 @@ func (r *restorer) fillOrBeginAgain(ctx context.Context) error {
 func (r *restorer) fillDirectories(ctx context.Context) error {
 	return r.lockDirectories(r.directoryOptions(r.newID, false), func() error {
 		r.dirs.NoteRestored()
-		r.dirs.NoteSecured(r.getsSecuredRecords())
+		r.dirs.NoteSecurity(r.restoredSecurity())
 		if err := r.saveAllCopies(); err != nil {
 			return err
 		}

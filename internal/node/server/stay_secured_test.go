@@ -55,6 +55,29 @@ func TestASecuredNodeStartsOpenOnlyIfThatIsAskedForByName(t *testing.T) {
 	}
 }
 
+func TestANodeThatEnforcedACLsDoesNotStartWithoutItsAuthorizer(t *testing.T) {
+	t.Parallel()
+	for _, rest := range [][]string{
+		withSCRAM,
+		append(slices.Clone(withSCRAM), "super.users=User:ANONYMOUS"),
+		append(slices.Clone(withSCRAM), "authorizer.mode=observe"),
+		{"allow.everyone.if.no.acl.found=true"},
+	} {
+		root := t.TempDir()
+		runAndStop(t, root, append(slices.Clone(rest), withACLs)...)
+		_, checkErr := checkUnchanged(t, root, settingsIn(t, root, rest...))
+		ctx, stop := context.WithCancel(t.Context())
+		startErr := Run(ctx, settingsIn(t, root, rest...), Options{Started: stop})
+		for _, err := range []error{checkErr, startErr} {
+			if !errors.Is(err, config.ErrRefused) || !strings.Contains(err.Error(), withACLs) {
+				t.Fatalf("with %v: the check says\n%v\nand the start\n%v", rest, checkErr, startErr)
+			}
+		}
+		runAndStop(t, root, append(slices.Clone(rest), "security.allow.open=true")...)
+		runAndStop(t, root, rest...)
+	}
+}
+
 func TestCheckRefusesOpenSettingsWhileTheSecuredNodeRuns(t *testing.T) {
 	t.Parallel()
 	root := t.TempDir()
@@ -75,14 +98,14 @@ func TestOnlyTheLossOfAllSecurityKeepsANodeFromStarting(t *testing.T) {
 	root := t.TempDir()
 	for _, settings := range [][]string{
 		nil, transition, nil, // a transition that is given up
-		withSCRAM, renamed, second, append(slices.Clone(withSCRAM), withACLs), {withACLs}, withSCRAM,
-		transition, nil, // the way back without downtime
+		withSCRAM, renamed, second, append(slices.Clone(withSCRAM), withACLs), {withACLs},
+		append(slices.Clone(transition), withACLs), nil, // the way back without downtime
 	} {
 		runAndStop(t, root, settings...)
 	}
 
-	for _, otherProgram := range []func(data string) error{dropWhatTheLastReleaseDoesNotKnow, checkpointAsKafka} {
-		runAndStop(t, root, withSCRAM...)
+	for _, otherProgram := range []func(data string) error{dropWhatOlderReleasesDoNotKnow, checkpointAsKafka} {
+		runAndStop(t, root, append(slices.Clone(withSCRAM), withACLs)...)
 		if err := otherProgram(filepath.Join(root, "data")); err != nil {
 			t.Fatal(err)
 		}
@@ -90,7 +113,7 @@ func TestOnlyTheLossOfAllSecurityKeepsANodeFromStarting(t *testing.T) {
 	}
 }
 
-func dropWhatTheLastReleaseDoesNotKnow(data string) error {
+func dropWhatOlderReleasesDoNotKnow(data string) error {
 	path := filepath.Join(data, logdir.RecordFile)
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -100,7 +123,7 @@ func dropWhatTheLastReleaseDoesNotKnow(data string) error {
 	if err != nil {
 		return err
 	}
-	record.Node.Secured = false
+	record.Node.Secured, record.Node.EnforcedACLs = false, false
 	return os.WriteFile(path, noderecord.Encode(record), 0o600)
 }
 

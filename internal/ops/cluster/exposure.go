@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/extension/exposure"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
@@ -19,12 +20,13 @@ type Certificate struct {
 	exposure.Certificate
 }
 
-// Certificates returns those of the nodes that tell, which Apache Kafka does not. The controllers are asked only if a
-// broker has one, because a silent controller costs seconds.
-func (r *Reader) Certificates(ctx context.Context) (all []Certificate) {
+// SecurityReports returns the reports of the nodes that answer, which Apache Kafka does not. The controllers are asked
+// only if a broker has some security, because a silent controller costs seconds.
+func (r *Reader) SecurityReports(ctx context.Context) []exposure.Report {
 	q := exposureQuestion()
 	q.Names = func(a exposure.Report) (brokers, controllers []int32) {
-		if len(a.Certificates) == 0 {
+		hasLogin := slices.ContainsFunc(a.Listeners, func(l exposure.Listener) bool { return l.Login })
+		if len(a.Certificates) == 0 && a.ACLs == exposure.ACLsOff && !hasLogin {
 			return nil, nil
 		}
 		return nil, a.Controllers
@@ -34,6 +36,11 @@ func (r *Reader) Certificates(ctx context.Context) (all []Certificate) {
 		return nil
 	}
 	reports, _ := cover.Seen(reading)
+	return reports
+}
+
+// CertificatesIn returns the certificates of all reports.
+func CertificatesIn(reports []exposure.Report) (all []Certificate) {
 	for _, report := range reports {
 		for _, c := range report.Certificates {
 			all = append(all, Certificate{report.Node, c})

@@ -25,5 +25,17 @@ func (p *Plan) applySettings() (err error) {
 	return err
 }
 
-// WasSecured reports whether the point says that its cluster was secured. That of an older release does not.
-func (p *Plan) WasSecured() bool { return p.point != nil && points.NotesOf(p.point).Secured }
+// Security returns whether the point's cluster was secured, and whether it enforced ACLs. What an older release has not
+// noted is inferred from the metadata: users mean that it was secured, and ACLs that it enforced them.
+func (p *Plan) Security() (secured, enforcedACLs bool) {
+	if p.point == nil {
+		return false, false
+	}
+	switch notes := points.NotesOf(p.point); {
+	case notes.EnforcedACLs != nil:
+		return notes.Secured, *notes.EnforcedACLs
+	case notes.Attempt != "":
+		return notes.Secured, notes.Secured && p.Image.ACLs.Len() > 0
+	}
+	return p.Image.Scram.Len() > 0, p.Image.ACLs.Len() > 0
+}

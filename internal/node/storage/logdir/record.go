@@ -146,16 +146,19 @@ func (s *Set) NoteMetadataEnd(present func() int64) (offset int64) {
 	return offset
 }
 
-// WasSecured reports whether the node was secured when it last registered.
-func (s *Set) WasSecured() bool { return s.record.get().Secured }
+// Security returns whether the node was secured, and whether it enforced ACLs, when it last registered.
+func (s *Set) Security() (secured, enforcedACLs bool) {
+	n := s.record.get()
+	return n.Secured, n.EnforcedACLs
+}
 
-// NoteSecured notes whether the node is secured. The next write of each copy has it.
-func (s *Set) NoteSecured(secured bool) {
+// NoteSecurity notes whether the node is secured, and whether it enforces ACLs. The next write of each copy has it.
+func (s *Set) NoteSecurity(secured, enforcesACLs bool) {
 	s.record.change(func(n *noderecord.Node) {
-		if n.Secured && !secured {
+		if n.Secured && !secured || n.EnforcedACLs && !enforcesACLs {
 			n.Revision++ // or a copy that still says so would count
 		}
-		n.Secured = secured
+		n.Secured, n.EnforcedACLs = secured, enforcesACLs
 	})
 }
 

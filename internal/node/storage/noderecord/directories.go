@@ -51,6 +51,7 @@ func Merge(found []Found) Node {
 		n.Restored = n.Restored || said.Restored
 		if said.Revision == n.Revision {
 			n.Secured = n.Secured || said.Secured
+			n.EnforcedACLs = n.EnforcedACLs || said.EnforcedACLs
 			n.MetadataEnd = max(n.MetadataEnd, said.MetadataEnd)
 			for _, d := range said.Directories {
 				n.Reached(d.ID, d.Generation)
@@ -58,7 +59,7 @@ func Merge(found []Found) Node {
 		}
 	}
 	if slices.ContainsFunc(found, func(f Found) bool { return f.Writer == OtherProgram }) { // it may have run open
-		n.Secured = false
+		n.Secured, n.EnforcedACLs = false, false
 	}
 	return n
 }

@@ -41,6 +41,9 @@ func Encode(r Record) []byte {
 	if n.Secured {
 		b = append(b, "secured\n"...)
 	}
+	if n.EnforcedACLs {
+		b = append(b, "enforced-acls\n"...)
+	}
 	if n.Restored {
 		b = append(b, "restored\n"...)
 	}
@@ -125,6 +128,8 @@ func (d *decoder) line() {
 		n.MetadataEnd = d.offset()
 	case "secured":
 		n.Secured = true
+	case "enforced-acls":
+		n.EnforcedACLs = true
 	case "restored":
 		n.Restored = true
 	case "contents":

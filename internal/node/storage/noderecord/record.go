@@ -27,8 +27,8 @@ type Record struct {
 // Node is the part of the record that is about the whole node.
 type Node struct {
 	ClusterID string
-	// Revision rises when more than a generation changes in Directories, and when MetadataEnd or Secured is reset. Only
-	// the copies with the highest revision count for those three fields.
+	// Revision rises when more than a generation changes in Directories, and when MetadataEnd, Secured or EnforcedACLs
+	// is reset. Only the copies with the highest revision count for those fields.
 	Revision    int64
 	Directories []Directory
 	// BrokerEpoch is that of the last registration whose answer the broker has seen.
@@ -41,6 +41,8 @@ type Node struct {
 	// Secured is set if the node was secured when it last registered. A release that does not know it drops it, and so
 	// does not leave it behind when it runs the node open.
 	Secured bool
+	// EnforcedACLs is set if it enforced ACLs then. The same holds for it.
+	EnforcedACLs bool
 	// Restored is set if a restore has filled the node's directories.
 	Restored bool
 }
@@ -66,7 +68,7 @@ func (n Node) Clone() Node {
 func (n Node) Equal(other Node) bool {
 	return n.ClusterID == other.ClusterID && n.Revision == other.Revision && slices.Equal(n.Directories, other.Directories) &&
 		n.BrokerEpoch == other.BrokerEpoch && n.Registering == other.Registering && n.MetadataEnd == other.MetadataEnd &&
-		n.Secured == other.Secured && n.Restored == other.Restored
+		n.Secured == other.Secured && n.EnforcedACLs == other.EnforcedACLs && n.Restored == other.Restored
 }
 
 // RanAfterStop reports whether the broker has registered since the clean stop whose marker has stoppedEpoch. A process

@@ -242,16 +242,16 @@ func TestADirectoryIsLeftOutUntilItIsBack(t *testing.T) {
 
 func TestOnlyTheNewestCopiesSayWhetherTheNodeWasSecured(t *testing.T) {
 	copyOf := func(revision int64, secured bool) Found {
-		r, err := Decode(Encode(Record{Node: Node{Revision: revision, Secured: secured}}))
+		r, err := Decode(Encode(Record{Node: Node{Revision: revision, Secured: secured, EnforcedACLs: secured}}))
 		if err != nil {
 			t.Fatal(err)
 		}
 		return Found{Copy: &r}
 	}
-	if !Merge([]Found{copyOf(1, false), copyOf(1, true), {New: true}}).Secured {
+	if n := Merge([]Found{copyOf(1, false), copyOf(1, true), {New: true}}); !n.Secured || !n.EnforcedACLs {
 		t.Error("a new disk, or a copy that knows less, makes the node forget")
 	}
-	if Merge([]Found{copyOf(1, true), copyOf(2, false)}).Secured {
+	if n := Merge([]Found{copyOf(1, true), copyOf(2, false)}); n.Secured || n.EnforcedACLs {
 		t.Error("a copy from before the node was opened counts")
 	}
 }

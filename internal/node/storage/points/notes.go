@@ -26,6 +26,8 @@ type Notes struct {
 	KeepMs int64 `json:"keep_ms"`
 	// Secured is set if that broker had logins or ACLs. Those of its files are in no other part of the point.
 	Secured bool `json:"secured,omitempty"`
+	// EnforcedACLs says whether that broker enforced ACLs. It is nil up to release 0.7.0.
+	EnforcedACLs *bool `json:"enforced_acls,omitempty"`
 	// Bases is a tier.Share with the new chains that are unfinished. The point names their uploads, and no restore reads them.
 	Bases []byte `json:"bases,omitempty"`
 }
