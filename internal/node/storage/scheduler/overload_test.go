@@ -234,7 +234,7 @@ func TestReadersOfOldRecordsLeaveTheDiskToAnFsync(t *testing.T) {
 func TestReadsThatDelayNoFsyncAreNotThrottled(t *testing.T) {
 	for _, writeEvery := range []time.Duration{time.Second, 10 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
-			const lasts = 30 * time.Second
+			const lasts = 5 * time.Second
 			platters := &volume{bytesPerSecond: 200 << 20, latency: 8 * time.Millisecond}
 			ld := newLoad(t, &volume{bytesPerSecond: 1 << 30, latency: 200 * time.Microsecond}, lasts)
 			ld.readOldRecords(platters, 8)

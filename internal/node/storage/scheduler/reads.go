@@ -3,6 +3,8 @@ package scheduler
 import "time"
 
 const (
+	// firstAllowanceBytes keeps a few readers at full speed until fsyncs have been measured beside them.
+	firstAllowanceBytes = 1 << 20
 	// judgeEvery is the least time between two changes of the allowance. A cloud volume hides an overload for a moment.
 	judgeEvery = 250 * time.Millisecond
 	// toleratedDelay is what reads may add to an fsync, or half of its usual time if that is more.
@@ -22,8 +24,9 @@ type readAllowance struct {
 	baseline            time.Duration
 	lastFsync, judgedAt time.Time
 	// fsyncs have run beside reads since judgedAt, and have taken so long together.
-	fsyncs int
-	took   time.Duration
+	fsyncs     int
+	took       time.Duration
+	wasDelayed bool // at judgedAt
 }
 
 // grant returns how much of a read may bypass the window now. All users get an equal share.
@@ -53,17 +56,19 @@ func (a *readAllowance) noteFsync(now, began time.Time, cpuWait time.Duration) {
 	}
 }
 
-// judge moves the allowance towards the size at which an fsync takes the tolerated time, by a factor of two at most.
+// judge moves the allowance towards the size at which an fsync takes the tolerated time, by a bounded factor.
+// A delay counts when it shows twice in a row, because a single slow fsync has many other causes.
 func (a *readAllowance) judge(now time.Time, tolerated time.Duration) {
 	if now.Sub(a.judgedAt) < judgeEvery {
 		return
 	}
-	factor := min(max(float64(tolerated)*float64(a.fsyncs)/float64(a.took), 0.5), 2)
-	if factor < 1 || a.isExhausted {
+	factor := min(max(float64(tolerated)*float64(a.fsyncs)/float64(a.took), 0.25), 2)
+	if factor < 1 && a.wasDelayed || factor >= 1 && a.isExhausted {
 		a.limitBytes = min(int64(float64(max(a.limitBytes, minWindowBytes))*factor), maxWindowBytes)
 	}
 	if a.limitBytes < minWindowBytes {
 		a.limitBytes = 0
 	}
-	a.judgedAt, a.fsyncs, a.took, a.isExhausted = now, 0, 0, false
+	a.judgedAt, a.fsyncs, a.took = now, 0, 0
+	a.isExhausted, a.wasDelayed = false, factor < 1
 }

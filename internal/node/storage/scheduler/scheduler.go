@@ -135,7 +135,7 @@ func New(o Options) *Scheduler {
 	}
 	s := &Scheduler{o: o}
 	s.gate.began = time.Now()
-	s.gate.window.rate = firstRate
+	s.gate.window = window{rate: firstRate, reads: readAllowance{limitBytes: firstAllowanceBytes}}
 	s.gate.want() // some replicas are back in sync while others still catch up
 	s.tails.limitBytes.Store(firstBacklogBytes)
 	s.roundTailBytes.Store(maxRoundTailBytes)

@@ -95,6 +95,18 @@ func TestPropertyReadsAreThrottledOnlyWhileFsyncsAreDelayed(t *testing.T) {
 	})
 }
 
+func TestSingleSlowFsyncsDoNotThrottleReads(t *testing.T) {
+	a := readAllowance{baseline: time.Millisecond, steps: 1}
+	for i := range 20 {
+		now := someTime.Add(time.Duration(i) * time.Second)
+		a.grant(2*maxWindowBytes, 1)
+		a.noteFsync(now, now.Add(-time.Millisecond-time.Duration(i%2)*20*time.Millisecond), 0)
+	}
+	if a.limitBytes != maxWindowBytes {
+		t.Errorf("only %d bytes may bypass the window", a.limitBytes)
+	}
+}
+
 func TestPropertyTheRateFollowsTheDiskWhicheverCallWrites(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w, now := &window{rate: firstRate}, someTime
