@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/extension/backupreport"
+	"github.com/tidemark-io/tidemark/internal/extension/bookkeeping"
 	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 )
 
@@ -14,9 +15,9 @@ const BucketSetting = "remote.log.storage.url"
 // Settings of all brokers that the brokers set themselves.
 const (
 	// MarkerSetting has the key of the object by which a broker knows the bucket of its cluster.
-	MarkerSetting = "remote.log.marker"
+	MarkerSetting = bookkeeping.BucketMarker
 	// ConflictsSetting lists the folders in which a leader has met the records of another cluster.
-	ConflictsSetting = "remote.log.conflicts"
+	ConflictsSetting = bookkeeping.BucketConflicts
 )
 
 // The limits of the settings that Tidemark adds to a tiered topic.

@@ -53,7 +53,10 @@ func (d configDescriber) describe(req *kmsg.DescribeConfigsRequest, clientID str
 				continue
 			}
 			row := resolved.Describe(name)
-			if r.ResourceType == kmsg.ConfigResourceTypeTopic && !slices.Contains(ownClientIDs, clientID) {
+			if !slices.Contains(ownClientIDs, clientID) {
+				if len(r.ConfigNames) == 0 && isClusterBookkeeping(row) && r.ResourceName == "" {
+					continue // Kafka lists only overrides here, so a tool need not look at the source
+				}
 				row = withoutBookkeepingSource(row)
 			}
 			if r.ResourceType == kmsg.ConfigResourceTypeBroker && r.ResourceName == "" {
@@ -70,9 +73,13 @@ func (d configDescriber) describe(req *kmsg.DescribeConfigsRequest, clientID str
 // for a topic's lineage only among its overrides, so they are told the source under which it is stored.
 var ownClientIDs = []string{"tidemark-cli", denials.ConsoleID}
 
-// withoutBookkeepingSource describes the bookkeeping of a topic as a default, which no tool takes for an override.
+func isClusterBookkeeping(row config.Described) bool {
+	return row.Source == config.SourceDynamicDefaultBroker && bookkeeping.IsClusterKey(row.Name)
+}
+
+// withoutBookkeepingSource describes bookkeeping as a default, which no tool takes for an override.
 func withoutBookkeepingSource(row config.Described) config.Described {
-	if bookkeeping.IsKey(row.Name) {
+	if bookkeeping.IsKey(row.Name) || isClusterBookkeeping(row) {
 		row.Source = config.SourceDefault
 		row.ReadOnly = true
 		row.Synonyms = nil

@@ -63,7 +63,7 @@ func replacedConfigs(req *kmsg.AlterConfigsRequest, done map[resourceKey]bool) (
 				}
 				delete(now, c.Name)
 			}
-			maps.DeleteFunc(now, func(key, _ string) bool { return bookkeeping.IsKey(key) }) // AlterConfigs keeps them
+			maps.DeleteFunc(now, func(key, _ string) bool { return bookkeeping.Has(r.ResourceType, r.ResourceName, key) }) // AlterConfigs keeps them
 			return len(now) == 0
 		})
 	}

@@ -238,6 +238,9 @@ func settingOf(c kmsg.DescribeConfigsResponseResourceConfig) Setting {
 	if bookkeeping.IsKey(c.Name) && text(c.Value) != "" { // under another client.id than ours, it comes as a default
 		e.Source = kmsg.ConfigSourceDynamicTopicConfig.String()
 	}
+	if bookkeeping.IsClusterKey(c.Name) && c.ReadOnly && c.Source == kmsg.ConfigSourceDefaultConfig { // likewise
+		e.Source, e.ReadOnly = kmsg.ConfigSourceDynamicDefaultBrokerConfig.String(), false
+	}
 	for _, s := range c.ConfigSynonyms {
 		e.Synonyms = append(e.Synonyms, Synonym{Name: s.Name, Value: s.Value, Source: s.Source.String()})
 	}

@@ -436,7 +436,7 @@ func (c *Core) replaceResource(r image.Resource, rr *kmsg.AlterConfigsRequestRes
 		return nil, err
 	}
 	for _, key := range slices.Sorted(maps.Keys(existing)) {
-		if !wanted[key] && !isBookkeeping(r, key) && !isTieringSetting(r, key) {
+		if !wanted[key] && !bookkeeping.Has(kmsg.ConfigResourceType(r.Type), r.Name, key) {
 			records = append(records, &recordschema.ConfigRecord{ResourceType: int8(r.Type), ResourceName: r.Name, Name: key})
 		}
 	}

@@ -14,12 +14,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
-// isTieringSetting reports whether a setting is one that the cluster keeps itself. An AlterConfigs request that leaves it
-// out does not remove it, and for a topic no request stores it.
+// isTieringSetting reports whether a setting of a topic is one that only the controller stores.
 func isTieringSetting(r image.Resource, key string) bool {
-	if r.Type == image.ResourceBroker {
-		return key == config.MarkerSetting || key == config.ConflictsSetting
-	}
 	return r.Type == image.ResourceTopic && (key == tiering.IDSetting || key == tiering.RestoreSetting)
 }
 
