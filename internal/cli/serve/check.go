@@ -61,6 +61,9 @@ var stateWords = map[string]string{
 // checkStart is "server --check".
 func checkStart(cmd *cobra.Command, a *app.App, node Node, src config.ServerSources) error {
 	cfg, err := load(cmd, src)
+	if err == nil && cfg.WrongVoters != nil {
+		return wrongVoters(&cfg)
+	}
 	if err == nil {
 		if err = report(cmd.Context(), a, node, src, &cfg); err == nil {
 			return nil
@@ -72,6 +75,10 @@ func checkStart(cmd *cobra.Command, a *app.App, node Node, src config.ServerSour
 		return nil
 	}
 	return err
+}
+
+func wrongVoters(cfg *config.ServerConfig) error {
+	return app.Failed("%w", cfg.WrongVoters).Fix("correct controller.quorum.voters in the settings of every node")
 }
 
 // report prints what a server would do with a configuration, or returns the error with which it would not start.

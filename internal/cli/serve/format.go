@@ -47,6 +47,9 @@ func FormatCommand(a *app.App, node Node) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if cfg.WrongVoters != nil && !hasFormattedDirectory(&cfg) { // a start script may format before every start
+				return wrongVoters(&cfg)
+			}
 			if format.InitialControllers, err = config.ParseInitialControllers(controllers); err != nil {
 				return app.Usage("--initial-controllers: %v", err).Fix("\"tidemark cluster new-id\" prints an id for each DIRECTORY")
 			}

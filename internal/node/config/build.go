@@ -21,6 +21,7 @@ func (l *loader) build(c *ServerConfig) error {
 			return err
 		}
 	}
+	l.noteWrongVoters(c)
 	l.advertiseHostName(c)
 	c.fill(r)
 	return cmp.Or(l.buildAdmin(c, r), l.checkLast(c), l.checkRegistry(c))

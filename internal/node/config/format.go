@@ -55,6 +55,7 @@ type InitialController struct {
 // ParseInitialControllers parses ID@HOST:PORT:DIRECTORY, separated by commas.
 func ParseInitialControllers(v string) ([]InitialController, error) {
 	var out []InitialController
+	var all []Voter
 	for _, it := range SplitList(withoutTrailingComma(v)) {
 		i := strings.LastIndexByte(it, ':')
 		dir, dirErr := types.ParseUUID(it[i+1:])
@@ -65,7 +66,10 @@ func ParseInitialControllers(v string) ([]InitialController, error) {
 		if slices.ContainsFunc(out, func(o InitialController) bool { return o.ID == voters[0].ID || o.DirectoryID == dir }) {
 			return nil, fmt.Errorf("%q has the id or the directory of another controller", it)
 		}
-		out = append(out, InitialController{voters[0], dir})
+		out, all = append(out, InitialController{voters[0], dir}), append(all, voters[0])
+	}
+	if err := checkVoterAddresses(all); err != nil && len(all) > 1 {
+		return nil, err
 	}
 	return out, nil
 }

@@ -38,6 +38,9 @@ type ServerConfig struct {
 
 	Voters           []Voter          // controller.quorum.voters
 	BootstrapServers []types.Endpoint // controller.quorum.bootstrap.servers
+	// WrongVoters says why some of Voters cannot be reached, or is nil. "server --check" and a first format fail with
+	// it. A start only warns, because the other voters may be a majority, or the metadata log may have replaced the list.
+	WrongVoters error
 	// Listed has the addresses of Voters, or else of BootstrapServers.
 	Listed []ListedController
 	// Alone means that this node is a controller and the settings name no other. Only such a
