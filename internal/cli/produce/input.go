@@ -107,7 +107,7 @@ func (w *writer) whole(name string, r io.Reader) error {
 	}
 	record, err := w.record(nil, data)
 	if err != nil {
-		return app.Failed("%s: %w", name, err)
+		return w.withLayoutFix(app.Failed("%s: %w", name, err), data)
 	}
 	return w.send(record)
 }
@@ -172,7 +172,7 @@ func (w *writer) lines(name string, r io.Reader, each func(*kgo.Record) error) e
 		}
 		record, err := w.record(key, value)
 		if err != nil {
-			return app.Failed("%s, line %d: %w", name, line, err)
+			return w.withLayoutFix(app.Failed("%s, line %d: %w", name, line, err), value)
 		}
 		if err := each(record); err != nil {
 			return err

@@ -13,7 +13,10 @@ import (
 )
 
 // Validator checks values against a JSON Schema.
-type Validator struct{ resolved *jsonschema.Resolved }
+type Validator struct {
+	root     *jsonNode
+	resolved *jsonschema.Resolved
+}
 
 // Validator compiles a JSON Schema for checking data. That fails for a pattern that Go's regular expressions lack.
 func (s *Schema) Validator() (*Validator, error) {
@@ -23,20 +26,20 @@ func (s *Schema) Validator() (*Validator, error) {
 	// The library knows two drafts, and would look for references by itself. So it gets one document of draft 2020-12.
 	w := jsonWriter{queued: map[*jsonNode]bool{}}
 	document := object{"$ref": w.refer(s.json)}
-	definitions := object{}
-	for i := 0; i < len(w.targets); i++ { //nolint:intrange // writing a target adds those that it refers to
-		definitions[strconv.Itoa(w.targets[i].id)] = w.write(w.targets[i])
+	document["$defs"] = w.definitions()
+	resolved, err := resolveJSONSchema(document)
+	if err != nil {
+		return nil, err
 	}
-	document["$defs"] = definitions
+	return &Validator{s.json, resolved}, nil
+}
+
+func resolveJSONSchema(document object) (*jsonschema.Resolved, error) {
 	var root jsonschema.Schema
 	if err := json.Unmarshal([]byte(encodeJSON(document)), &root); err != nil {
 		return nil, err
 	}
-	resolved, err := root.Resolve(nil)
-	if err != nil {
-		return nil, err
-	}
-	return &Validator{resolved}, nil
+	return root.Resolve(nil)
 }
 
 // Validate returns why a text is no JSON that fits the schema.
@@ -45,24 +48,46 @@ func (v *Validator) Validate(text []byte) error {
 	if err := json.Unmarshal(text, &value); err != nil {
 		return errors.New("the data is not JSON")
 	}
-	err := v.resolved.Validate(value)
-	if err == nil {
-		return nil
+	if err := v.resolved.Validate(value); err != nil {
+		return errors.New(lastReason(err))
 	}
-	// The library names each schema on its way. The last one says enough.
+	return nil
+}
+
+// lastReason shortens an error of the library, which names each schema on its way.
+func lastReason(err error) string {
 	const step = "validating /$defs/"
 	message := err.Error()
 	if last := strings.LastIndex(message, step); last >= 0 {
 		message = strings.TrimLeft(message[last+len(step):], "0123456789")
 		message = strings.TrimLeft(strings.ReplaceAll(message, "/properties/", "/"), "/: ")
 	}
-	return errors.New(shorten(message))
+	return shorten(message)
 }
 
 // jsonWriter turns nodes into JSON again.
 type jsonWriter struct {
 	targets []*jsonNode // of $ref
 	queued  map[*jsonNode]bool
+	// refersToAll makes every node a target, instead of writing it in place.
+	refersToAll bool
+}
+
+// definitions returns the $defs for all targets.
+func (w *jsonWriter) definitions() object {
+	all := object{}
+	for i := 0; i < len(w.targets); i++ { //nolint:intrange // writing a target adds those that it refers to
+		all[strconv.Itoa(w.targets[i].id)] = w.write(w.targets[i])
+	}
+	return all
+}
+
+// below writes a node that another one holds.
+func (w *jsonWriter) below(n *jsonNode) any {
+	if w.refersToAll {
+		return object{"$ref": w.refer(n)}
+	}
+	return w.write(n)
 }
 
 func (w *jsonWriter) refer(target *jsonNode) string {
@@ -88,20 +113,20 @@ func (w *jsonWriter) write(n *jsonNode) any {
 		if key == "$ref" {
 			out[key] = w.refer(n.one[key])
 		} else {
-			out[key] = w.write(n.one[key])
+			out[key] = w.below(n.one[key])
 		}
 	}
 	for _, key := range sortedKeys(n.lists) {
 		list := []any{}
 		for _, element := range n.lists[key] {
-			list = append(list, w.write(element))
+			list = append(list, w.below(element))
 		}
 		out[key] = list
 	}
 	for _, key := range sortedKeys(n.named) {
 		members := object{}
 		for _, name := range sortedKeys(n.named[key]) {
-			members[name] = w.write(n.named[key][name])
+			members[name] = w.below(n.named[key][name])
 		}
 		out[key] = members
 	}

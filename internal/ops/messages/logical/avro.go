@@ -39,7 +39,8 @@ type avroBuilder struct {
 	named map[string]*Shape
 }
 
-func fullName(name, namespace string) string {
+// AvroName returns the full name of a named type.
+func AvroName(name, namespace string) string {
 	if namespace == "" || strings.Contains(name, ".") {
 		return strings.TrimPrefix(name, ".")
 	}
@@ -56,7 +57,7 @@ func (b *avroBuilder) shape(t *avro.SchemaNode, namespace string) *Shape {
 		return union
 	}
 	if !isDefinition {
-		return cmp.Or(b.named[fullName(t.Type, namespace)], b.named[fullName(t.Type, "")], &Shape{tag: t.Type})
+		return cmp.Or(b.named[AvroName(t.Type, namespace)], b.named[AvroName(t.Type, "")], &Shape{tag: t.Type})
 	}
 	s := &Shape{kinds: kinds, tag: t.Type, isInteger: t.Type == "int" || t.Type == "long", codec: b.note(avroCodec(t))}
 	switch t.Type {
@@ -65,7 +66,7 @@ func (b *avroBuilder) shape(t *avro.SchemaNode, namespace string) *Shape {
 	case "map":
 		s.inner = b.shape(t.Values, namespace)
 	case "fixed", "enum", "record", "error":
-		s.tag = fullName(t.Name, t.Namespace)
+		s.tag = AvroName(t.Name, t.Namespace)
 		s.symbols = t.Symbols
 		b.named[s.tag] = s
 	}

@@ -6,17 +6,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/twmb/avro"
 	"github.com/twmb/franz-go/pkg/sr"
-	"google.golang.org/protobuf/encoding/protojson"
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/types/dynamicpb"
 
 	"github.com/tidemark-io/tidemark/internal/ops/messages/logical"
 	"github.com/tidemark-io/tidemark/internal/protocol/schemas"
@@ -49,6 +44,10 @@ func (d *Decoder) Encoder(ctx context.Context, choice, own string) (*Encoder, er
 	if err != nil {
 		return nil, err
 	}
+	return d.encoderOf(ctx, found, messageName)
+}
+
+func (d *Decoder) encoderOf(ctx context.Context, found sr.SubjectSchema, messageName string) (_ *Encoder, err error) {
 	e := &Encoder{Choice: strconv.Itoa(found.ID), ID: found.ID}
 	if found.Version > 0 {
 		e.Choice = fmt.Sprintf("%s:%d", found.Subject, found.Version)
@@ -66,7 +65,7 @@ func (d *Decoder) Encoder(ctx context.Context, choice, own string) (*Encoder, er
 	case messageName != "":
 		err = fmt.Errorf("it is %s, and only Protobuf has messages to choose from", s.kind)
 	case s.kind == Avro:
-		e.body = func(text []byte) ([]byte, error) { return encodeAvro(s.avro, text) }
+		e.body, err = avroEncoder(s.avro)
 	default:
 		e.body, err = jsonChecker(s.source)
 	}
@@ -141,70 +140,19 @@ func jsonChecker(src schemas.Source) (func([]byte) ([]byte, error), error) {
 	if err != nil {
 		return nil, err
 	}
-	return func(text []byte) ([]byte, error) { return text, validator.Validate(text) }, nil
-}
-
-func encodeAvro(s *avro.Schema, text []byte) ([]byte, error) {
-	var v any
-	if err := s.DecodeJSON(text, &v, avro.TaggedUnions()); err != nil { // the tags keep the branch that the text has chosen
+	return func(text []byte) ([]byte, error) {
+		if _, err := parseValue(text); err != nil {
+			return nil, err
+		}
+		err := validator.Validate(text)
+		if err == nil {
+			return text, nil
+		}
+		if m := validator.Locate(text); m != nil {
+			return nil, &misfit{m.Path, m.Reason}
+		}
 		return nil, err
-	}
-	// The library passes over a field that the schema lacks, so a slip in a name would lose its value.
-	kept, err := s.EncodeJSON(v, avro.TaggedUnions())
-	var in, out any
-	if err == nil && json.Unmarshal(text, &in) == nil && json.Unmarshal(kept, &out) == nil {
-		if name := dropped(in, out); name != "" {
-			return nil, fmt.Errorf("there is no field %s", name)
-		}
-	}
-	return s.Encode(v, avro.TaggedUnions())
-}
-
-// dropped returns the quoted name of a field that in has and out lacks, or "". In out, the value of every
-// union is wrapped in an object with the name of its type; in may leave that out, or shorten the name.
-func dropped(in, out any) string {
-	kept, _ := out.(map[string]any)
-	tag, wrapped := "", len(kept) == 1
-	for name := range kept {
-		tag = name
-	}
-	switch in := in.(type) {
-	case []any:
-		if wrapped {
-			return dropped(in, kept[tag])
-		}
-		list, _ := out.([]any)
-		for i := range min(len(in), len(list)) {
-			if name := dropped(in[i], list[i]); name != "" {
-				return name
-			}
-		}
-	case map[string]any:
-		for _, name := range slices.Sorted(maps.Keys(in)) {
-			field, found := kept[name]
-			switch {
-			case found, name == "null" && out == nil:
-			case wrapped && len(in) == 1 && (strings.HasSuffix(tag, "."+name) || strings.HasPrefix(name, tag+".")):
-				field = kept[tag]
-			case wrapped:
-				return dropped(in, kept[tag])
-			default:
-				return strconv.Quote(name)
-			}
-			if name := dropped(in[name], field); name != "" {
-				return name
-			}
-		}
-	}
-	return ""
-}
-
-func encodeProtobuf(kind protoreflect.MessageDescriptor, text []byte) ([]byte, error) {
-	m := dynamicpb.NewMessage(kind)
-	if err := protojson.Unmarshal(text, m); err != nil {
-		return nil, err
-	}
-	return proto.MarshalOptions{Deterministic: true}.Marshal(m)
+	}, nil
 }
 
 // messageNamed returns a message and its indexes. Without a name, the file must have only one at its first level.

@@ -30,7 +30,7 @@ func TestEncode(t *testing.T) {
 		{"1", `{"id":1}`, "\x01" + "\x02\x00", ""},
 		{"a:union", `{"long":1}`, "\x08" + "\x02\x02", ""},
 		{"nested", `[{"n":1},{"x.R":{"n":2}},{},null]`, "\x09" + "\x02\x08\x02\x02\x02\x04\x02\x00\x00\x00", ""},
-		{"nested", `[{"n":1},{"m":1}]`, "", `no field "m"`},
+		{"nested", `[{"n":1},{"m":1}]`, "", "field 1.m: the schema has no such field"},
 		{"till#Till", `{"number":3}`, "\x03" + "\x00\x08\x03", ""},
 		{"3#shop.Payment", `{"card_number":"a","cents":"2"}`, "\x03" + "\x02\x02\x0a\x01a\x10\x02", ""},
 		{"refers", ` {"shop":1,"next":{"shop":2}}`, "\x05" + `{"shop":1,"next":{"shop":2}}`, ""},

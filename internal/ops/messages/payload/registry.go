@@ -79,7 +79,7 @@ func (s *schema) text(b []byte) (string, error) {
 	switch s.kind {
 	case Avro:
 		var v any
-		if _, err := s.avro.Decode(b, &v); err != nil {
+		if _, err := s.avro.Decode(b, &v, avro.TaggedUnions()); err != nil { // or EncodeJSON may take another branch
 			return "", err
 		}
 		var err error
