@@ -30,6 +30,9 @@ func (a *App) loadSecurity() error {
 		for _, note := range file.Notes {
 			a.Note("note: %s: %s", a.CommandConfig, note)
 		}
+		if file.NoBrokers != nil && !a.gave("bootstrap-server") {
+			return Usage("--command-config %s: %v", a.CommandConfig, file.NoBrokers).Fix("choose the cluster with --bootstrap-server HOST:PORT")
+		}
 		if file.Bootstrap != "" && !a.gave("bootstrap-server") {
 			brokers, source = file.Bootstrap, "--command-config "+a.CommandConfig+": bootstrap.servers"
 		}

@@ -113,7 +113,7 @@ func (o putOptions) edit(cmd *cobra.Command, a *app.App, values map[string]strin
 		delete(values, key)
 	}
 	if cmd.Flags().Changed("command-config") {
-		copied, err := clientfile.Values(a.CommandConfig)
+		copied, err := clientfile.ClientValues(a.CommandConfig)
 		if err != nil {
 			return err
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -52,7 +51,7 @@ func ReadLogins(path string) ([]PasswordLogin, error) {
 		return nil, err
 	}
 	split := propertyDocuments
-	if extension := strings.ToLower(filepath.Ext(path)); extension == ".yml" || extension == ".yaml" {
+	if hasYAMLName(path) {
 		split = yamlDocuments
 	}
 	documents, err := split(text)
@@ -136,12 +135,8 @@ var frameworkKey = pattern.Lazy(`^(?:spring\.kafka|spring\.cloud\.stream\.kafka\
 // clientsIn returns the settings of each client of a document that has a login, by Kafka's names.
 func clientsIn(document settings) (clients []settings) {
 	byRole := map[string]settings{"": {}}
-	unbracket := strings.NewReplacer(".[", ".", "[", ".", "]", "")
 	for _, key := range slices.Sorted(maps.Keys(document)) {
-		role, name := "", key
-		if m := frameworkKey().FindStringSubmatch(unbracket.Replace(key)); m != nil {
-			role, name = m[1], m[2]
-		}
+		role, name, _ := splitFrameworkKey(key)
 		if byRole[role] == nil {
 			byRole[role] = settings{}
 		}
@@ -150,10 +145,7 @@ func clientsIn(document settings) (clients []settings) {
 	for _, role := range slices.Sorted(maps.Keys(byRole)) {
 		s := maps.Clone(byRole[""])
 		maps.Copy(s, byRole[role])
-		if s[jaasKey] == "" && s.is("jaas.enabled", "true") { // Spring makes the login module itself
-			s[jaasKey] = fmt.Sprintf("%s required username=%s password=%s;", cmp.Or(s.get("jaas.login-module", "jaas.loginModule"), "Krb5LoginModule"),
-				jaas.Quote(s["jaas.options.username"]), jaas.Quote(s["jaas.options.password"]))
-		}
+		addSpringJAAS(s)
 		hasLogin := s.get(jaasKey, "sasl.username", "sasl.password") != ""
 		isOwn := role == "" || byRole[role].get(jaasKey, "sasl.mechanism") != ""
 		if hasLogin && isOwn {
@@ -161,6 +153,14 @@ func clientsIn(document settings) (clients []settings) {
 		}
 	}
 	return clients
+}
+
+// addSpringJAAS adds the login module that Spring makes from its jaas.* settings.
+func addSpringJAAS(s settings) {
+	if s[jaasKey] == "" && s.is("jaas.enabled", "true") {
+		s[jaasKey] = fmt.Sprintf("%s required username=%s password=%s;", cmp.Or(s.get("jaas.login-module", "jaas.loginModule"), "Krb5LoginModule"),
+			jaas.Quote(s["jaas.options.username"]), jaas.Quote(s["jaas.options.password"]))
+	}
 }
 
 // passwordLoginOf returns nil for a login of another kind.

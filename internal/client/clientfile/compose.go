@@ -37,6 +37,20 @@ func Values(path string) (map[string]string, error) {
 	return s, nil
 }
 
+// ClientValues is Values for a file that may be an application's, whose settings it returns by Kafka's names.
+func ClientValues(path string) (map[string]string, error) {
+	text, err := readText(path)
+	if err != nil {
+		return nil, err
+	}
+	f := &File{path: path}
+	_, err = f.load(text)
+	if err := cmp.Or(err, checkMasksOnce(text)); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return f.s, nil
+}
+
 // Compose returns a client file with some settings. Their paths are made absolute, so that it works
 // from every directory.
 func Compose(values map[string]string) ([]byte, error) {

@@ -26,6 +26,9 @@ var errTooLarge = errors.New("it is larger than the limit of 1 MiB")
 type File struct {
 	// Bootstrap has the addresses of brokers as the file writes them, or is empty.
 	Bootstrap string
+	// NoBrokers says why Bootstrap is empty although the file may be meant for a certain cluster. The caller must then
+	// get the brokers from the user, and not from a default.
+	NoBrokers error
 	// TLS is nil for plaintext.
 	TLS *tls.Config
 	// Login is nil without SASL.
@@ -35,6 +38,7 @@ type File struct {
 	// Notes tell about settings that do not do what the user may expect.
 	Notes []string
 
+	path         string
 	s            settings
 	password     *url.Userinfo // see Password
 	withoutLogin bool
@@ -59,7 +63,7 @@ func (r Reading) Read(path string) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	f, err := (&File{withoutLogin: r.WithoutLogin, getenv: r.Getenv}).parse(text, r.Timeout)
+	f, err := (&File{path: path, withoutLogin: r.WithoutLogin, getenv: r.Getenv}).parse(text, r.Timeout)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
@@ -70,14 +74,14 @@ func (f *File) parse(text []byte, timeout time.Duration) (*File, error) {
 	if len(text) > maxFileBytes {
 		return nil, errTooLarge
 	}
-	s, keys, err := parseProperties(text)
+	keys, err := f.load(text)
 	if err != nil {
 		return nil, err
 	}
 	if err := checkMasksOnce(text); err != nil {
 		return nil, err
 	}
-	f.s = s
+	s, namesBrokers := f.s, f.s.get(bootstrapKeys...) != ""
 	if err := f.checkKeys(keys); err != nil {
 		return nil, err
 	}
@@ -89,7 +93,10 @@ func (f *File) parse(text []byte, timeout time.Duration) (*File, error) {
 	if err := f.CheckRole(Any); err != nil {
 		return nil, err
 	}
-	f.Bootstrap = s.get("bootstrap.servers", "metadata.broker.list")
+	f.Bootstrap = s.get(bootstrapKeys...)
+	if f.Bootstrap == "" && namesBrokers {
+		f.NoBrokers = errors.New("its config provider gives an empty value for bootstrap.servers")
+	}
 	if f.Bootstrap == "" && s["bootstrap.controllers"] != "" {
 		f.note("bootstrap.controllers is passed over: the commands talk to brokers")
 	}

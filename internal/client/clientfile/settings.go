@@ -94,17 +94,23 @@ func parseProperties(text []byte) (settings, []string, error) {
 // of a secret, from a value that was broken into lines.
 var settingName = pattern.Lazy(`^([a-z]+([._-][a-z]+)+|[A-Z]+([._][A-Z]+)+)$`)
 
+// isSetting reports whether a key is one of the known names, or belongs to a family of them.
+func isSetting(key string, names []string) bool {
+	bare := strings.TrimPrefix(key, registryPrefix)
+	if rest, ok := strings.CutPrefix(key, connectPrefix); ok && strings.HasPrefix(rest, "ssl.") {
+		bare = rest
+	}
+	return slices.Contains(names, key) || slices.Contains(names, bare) ||
+		strings.HasPrefix(key, "config.providers.") || strings.HasPrefix(key, "request.header.")
+}
+
 // checkKeys refuses what is most likely a slip in a setting that we act on. Like Kafka it
 // passes over other unknown settings, which may be meant for a plug-in.
 func (f *File) checkKeys(keys []string) error {
 	names, nameless := known(), 0
 	for _, k := range keys {
-		bare := strings.TrimPrefix(k, registryPrefix)
-		if rest, ok := strings.CutPrefix(k, connectPrefix); ok && strings.HasPrefix(rest, "ssl.") {
-			bare = rest
-		}
 		switch {
-		case slices.Contains(names, k), slices.Contains(names, bare), strings.HasPrefix(k, "config.providers."), strings.HasPrefix(k, "request.header."):
+		case isSetting(k, names):
 		case slices.Contains([]string{"username", "password", "clientId", "clientSecret"}, k) && f.s[jaasKey] != "":
 			return fmt.Errorf(`%s stands on a line of its own: end each line of %s but the last with \, and no space after it`, k, jaasKey)
 		case !settingName().MatchString(k) || f.s[k] == "":

@@ -59,6 +59,12 @@ func (f *flattener) add(key string, n *yaml.Node, depth int) error {
 		return f.add(key, n.Content[0], depth+1)
 	case n.Kind == yaml.MappingNode:
 		return f.addMapping(key, n, depth)
+	case n.Kind == yaml.SequenceNode:
+		for i, item := range n.Content {
+			if err := f.add(fmt.Sprintf("%s[%d]", key, i), item, depth+1); err != nil {
+				return err
+			}
+		}
 	case n.Kind == yaml.ScalarNode && n.ShortTag() != "!!null" && strings.HasPrefix(n.ShortTag(), "!!"): // not !vault
 		f.into[key] = strings.TrimSpace(n.Value)
 	}
