@@ -25,7 +25,7 @@ func TestAChangeOfSettingsWarnsIfItLosesRecords(t *testing.T) {
 	s.omits(0, "config set --cluster log.retention.ms=86400000", "warning")
 	s.says(0, "", "topic alter orders --set unclean.leader.election.enable=true", "warning: A replica that lacks acknowledged records")
 	s.says(0, "", "config set --cluster log.retention.bytes=1", "warning: Beyond that limit now", "(orders)")
-	s.says(0, "", "config set --broker 1 log.cleanup.policy=compact", "warning: From now on only the newest record")
+	s.says(0, "", "config set --broker 1 log.cleanup.policy=compact", "warning: Compaction will delete existing records")
 	s.says(0, "", "config unset --broker 1 log.cleanup.policy", "warning: From now on retention deletes")
 }
 

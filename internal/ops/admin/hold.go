@@ -28,7 +28,7 @@ func (p *Plan) weighEndOfHold(ctx context.Context, r *cluster.Reader) bool {
 	large := p.overOwnLimits(ctx, r, deleting, "retention.bytes", overSize)
 	p.warnOfExcess("retention.bytes", large, words.Bytes)
 	if compacted := topicsWithPolicy(settings, "compact"); len(compacted) > 0 {
-		p.warn("Compaction will keep only the newest record of each key in %s (%s).", words.Of(len(compacted), "topic"), firstOf(compacted))
+		p.warn("In %s (%s), compaction will delete %s.", words.Of(len(compacted), "topic"), firstOf(compacted), deletedByCompaction)
 	}
 	loses := len(old)+len(large)+len(p.Gaps) > 0
 	if !loses {

@@ -30,6 +30,8 @@ var topicNames = map[string]string{
 // losing has the settings of topics for which consequence can say that an edit loses records.
 var losing = []string{"cleanup.policy", "retention.bytes", "retention.ms", "unclean.leader.election.enable", tiering.EnableSetting}
 
+const startOfRetention = "From now on retention deletes old records, also the last one of a key and those that a group has not read yet."
+
 // LosingEdit is an edit of a setting that may lose records. After is the value that would be in force, and Why a sentence.
 type LosingEdit struct{ Setting, After, Why string }
 
@@ -75,18 +77,24 @@ func (e edit) limits() (before, after int64, ok bool) {
 	return before, after, ok
 }
 
+// gains reports whether the edit adds an item to a list.
+func (e edit) gains(item string) bool {
+	return strings.Contains(e.after, item) && !strings.Contains(e.before, item)
+}
+
 // consequence tells what the edit of a topic's setting does where that is easy to overlook, and
 // whether it may lose records. A setting that may lose some must also be in the list losing.
 func (e edit) consequence() (text string, loses bool) {
-	gains := func(word string) bool { return strings.Contains(e.after, word) && !strings.Contains(e.before, word) }
 	before, after, numeric := e.limits()
 	switch less := numeric && after < before; {
 	case e.after == unknownDefault && (e.name == "cleanup.policy" || e.name == "retention.ms" || e.name == "retention.bytes"):
 		return "The cluster does not tell its default, so records may be deleted.", true
-	case e.name == "cleanup.policy" && gains("compact"):
-		return "From now on only the newest record of each key is kept, and records without a key are refused.", true
-	case e.name == "cleanup.policy" && gains("delete"):
-		return "From now on retention deletes old records, also the last one of a key and those that a group has not read yet.", true
+	case e.name == "cleanup.policy" && e.gains("compact") && e.gains("delete"):
+		return startOfCompaction + " " + startOfRetention, true
+	case e.name == "cleanup.policy" && e.gains("compact"):
+		return startOfCompaction, true
+	case e.name == "cleanup.policy" && e.gains("delete"):
+		return startOfRetention, true
 	case e.name == "unclean.leader.election.enable" && strings.EqualFold(e.after, "true") && !strings.EqualFold(e.before, "true"):
 		return "A replica that lacks acknowledged records may become the leader, at once where a partition has none.", true
 	case e.endsTiering():
@@ -149,6 +157,9 @@ func (p *Plan) weighTopic(ctx context.Context, r *cluster.Reader, timeout time.D
 		}
 		if p.weigh(ctx, r, e, of) {
 			p.Typed = topic
+		}
+		if e.name == cleanupPolicy && e.gains("compact") {
+			p.sampleForCompaction(ctx, r, topic)
 		}
 		if before, after, ok := e.limits(); ok && after < before && (e.name == "retention.ms" || e.name == "retention.bytes") {
 			shorter[e.name] = e.after
