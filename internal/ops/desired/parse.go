@@ -24,6 +24,9 @@ var (
 // Parse reads a file in YAML or JSON, as package textfile returns it. An error is a textfile.Error, whose cause is
 // access.ErrTruncated for an export without its end.
 func Parse(name string, text []byte) (File, error) {
+	if err := foreignFormat(name, text); err != nil {
+		return File{}, err
+	}
 	t := &tree{name: name}
 	if isTruncated(text) {
 		return File{}, t.wrong(0, "%w", access.ErrTruncated)
