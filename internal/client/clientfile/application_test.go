@@ -45,6 +45,8 @@ func TestTheLoginsInTheFileOfAnApplication(t *testing.T) {
 		{"a.yml", springYAML + "---\n" + springYAML, "several of its profiles"},
 		{"a.yml", "sasl.mechanism: PLAIN\nsasl.username: ann\nsasl.password: !vault hunter2", "the password is missing"},
 		{"a.yml", "a: 1\nb: *hunter2", "it is not YAML"},
+		{"a.yml", "a:\n\tb: 1", "line 2 is indented with a tab"},
+		{"a.yml", "```yaml\na: 1", "line 1 is a Markdown fence"},
 		{"a.yml", "a: &a {b: *a}", "nested too deeply"},
 	} {
 		logins, err := ReadLogins(testkit.WriteFile(t, c.name, []byte(c.text)))

@@ -52,9 +52,9 @@ func (f *File) applicationDocuments(text []byte) ([]settings, error) {
 	documents, err := propertyDocuments(text)
 	if isNested := frameworkYAML().Match(text); isNested || hasYAMLName(f.path) {
 		// A flat client file may have a YAML name, and a properties file may have a line that looks like YAML.
-		inYAML, notYAML := yamlDocuments(text)
-		if slices.ContainsFunc(inYAML, isApplication) || notYAML != nil && isNested {
-			documents, err = inYAML, notYAML
+		inYAML, yamlErr := yamlDocuments(text)
+		if slices.ContainsFunc(inYAML, isApplication) || yamlErr != nil && isNested {
+			documents, err = inYAML, yamlErr
 		}
 	}
 	switch {

@@ -31,7 +31,7 @@ func yamlDocuments(text []byte) (documents []settings, err error) {
 		case errors.Is(err, io.EOF):
 			return documents, nil
 		case err != nil: // its text may quote a secret
-			return nil, errors.New(strings.TrimSuffix("it is not YAML: see "+yamlLine().FindString(err.Error()), ": see "))
+			return nil, notYAML(text, err)
 		}
 		f.into = settings{}
 		if err := f.add("", &document, 0); err != nil {
@@ -39,6 +39,21 @@ func yamlDocuments(text []byte) (documents []settings, err error) {
 		}
 		documents = append(documents, f.into)
 	}
+}
+
+// notYAML names the usual causes of a syntax error, or else its line.
+func notYAML(text []byte, err error) error {
+	number := 0
+	for line := range bytes.Lines(text) {
+		number++
+		switch {
+		case bytes.HasPrefix(line, []byte("\t")):
+			return fmt.Errorf("it is not YAML: line %d is indented with a tab; use spaces", number)
+		case bytes.HasPrefix(line, []byte("```")):
+			return fmt.Errorf("it is not YAML: line %d is a Markdown fence; remove it", number)
+		}
+	}
+	return errors.New(strings.TrimSuffix("it is not YAML: see "+yamlLine().FindString(err.Error()), ": see "))
 }
 
 // flattener collects the scalars of a document as they are written, so that a password such as 0123 stays a text.
