@@ -136,7 +136,7 @@ func addTools(root *cobra.Command, a *app.App, node serve.Node) {
 	root.AddCommand(clusterCommand(a, node), with.Command(a, node))
 	root.AddCommand(disk.Command(a), support.Command(a, Version()))
 	root.AddCommand(user.Command(a), acl.Command(a), security.Command(a))
-	root.AddCommand(contextcmd.Command(a), quota.Command(a), apply.Command(a))
+	root.AddCommand(contextcmd.Command(a), quota.Command(a), apply.Command(a, serve.CheckTopicSetting))
 	root.AddCommand(push.Command(a), outbox.Command(a))
 	root.AddCommand(schema.Command(a), connect.Command(a), mirror.Command(a), remote.Command(a))
 	root.AddCommand(history.Command(a))

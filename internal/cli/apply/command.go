@@ -12,11 +12,11 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/desired"
 )
 
-// Command returns the apply command.
-func Command(a *app.App) *cobra.Command {
+// Command returns the apply command. checkSetting validates a topic setting as a node of this release does.
+func Command(a *app.App, checkSetting func(name, value string) error) *cobra.Command {
 	var flags preview.Flags
 	var options desired.Options
-	var exports bool
+	var exports, checks bool
 	cmd := &cobra.Command{
 		Use:   "apply FILE...",
 		Short: "Apply topics, users, ACLs and quotas from YAML files",
@@ -40,6 +40,9 @@ func Command(a *app.App) *cobra.Command {
 			if exports {
 				return export(cmd.Context(), a)
 			}
+			if checks {
+				return check(a, args, checkSetting)
+			}
 			if options.DryRun = flags.DryRun; options.SkipPasswords && !options.DryRun {
 				return app.Usage("--skip-passwords needs --dry-run")
 			}
@@ -54,8 +57,9 @@ func Command(a *app.App) *cobra.Command {
 	cmd.Flags().BoolVar(&options.Prune, "prune", false, "also remove the users, ACLs, quotas and topic settings that are in the scope but not in the files")
 	cmd.Flags().BoolVar(&options.SkipPasswords, "skip-passwords", false, "with --dry-run, neither read nor compare passwords")
 	cmd.Flags().BoolVar(&exports, "export", false, "print the cluster as such a file, without passwords")
+	cmd.Flags().BoolVar(&checks, "check", false, "only validate the files for this release of Tidemark, without a cluster or passwords")
 	for _, other := range []string{"prune", "yes", "dry-run", "skip-passwords"} {
-		cmd.MarkFlagsMutuallyExclusive("export", other)
+		cmd.MarkFlagsMutuallyExclusive("export", "check", other)
 	}
 	return cmd
 }

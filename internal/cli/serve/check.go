@@ -77,6 +77,11 @@ func checkStart(cmd *cobra.Command, a *app.App, node Node, src config.ServerSour
 	return err
 }
 
+// CheckTopicSetting returns the error with which a node of this release would refuse one setting of a topic.
+func CheckTopicSetting(name, value string) error {
+	return config.Validate(config.ScopeTopic, name, value)
+}
+
 func wrongVoters(cfg *config.ServerConfig) error {
 	return app.Failed("%w", cfg.WrongVoters).Fix("correct controller.quorum.voters in the settings of every node")
 }
