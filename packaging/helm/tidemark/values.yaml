@@ -36,16 +36,21 @@ controllers:
 settings: {}
 
 # A job runs "tidemark apply" with these after each installation and upgrade. See docs/operations/apply.md.
+# A section that is not set is left alone.
 apply:
   # Such as {orders: {partitions: 6, config: {retention.ms: 30d}}}.
-  topics: {}
+  topics:
   # Each names the secret with its password, such as {billing: {secret: billing, key: password}}. Every run sets it.
-  users: {}
+  users:
   # Such as [allow billing --consume orders --group billing].
-  acls: []
-  quotas: []
-  # Removes the users, ACLs, quotas and topic settings that are not listed. No topic is ever deleted. A part that is
-  # empty is left alone, so remove the last user, ACL or quota by hand.
+  acls:
+  quotas:
+  # What these values own: all, or such as {topics: [billing.*], principals: [billing*]}. Set it if anybody else manages
+  # users or ACLs. With a scope, an empty section such as "acls: []" means none. Without one, it is left alone.
+  scope:
+  # The ID of the cluster that these values are for. The job refuses any other.
+  cluster:
+  # Removes the users, ACLs, quotas and topic settings that are in the scope and not listed. No topic is ever deleted.
   prune: false
 
 # Jobs that refuse wrong settings before an installation or an upgrade, and the removal of a node with data before an

@@ -1,6 +1,10 @@
 package containers
 
 import (
+	"encoding/json"
+	"os/exec"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -42,5 +46,47 @@ func TestTopicsAndUsersAsCode(t *testing.T) {
 		t.Errorf("billing sees %v: %v", topics.Names(), err)
 	}
 	r.wantRefusal(r.tryUpgrade("apply: {topics: {orders: {partitions: 3}}}"), "change plan")
+	r.wantRefusal(r.tryUpgrade("apply: {topics: {orders: {config: {retension.ms: 1d}}}}"), "pre-upgrade")
 	r.wantWhatIsCode()
+}
+
+var applyFile = regexp.MustCompile(`\n  cluster.json: (".*")\n`)
+
+// applyFiles returns the files for "tidemark apply" in the rendered chart.
+func applyFiles(t *testing.T, manifest string) (files []string) {
+	for _, m := range applyFile.FindAllStringSubmatch(manifest, -1) {
+		var file string
+		must(t, json.Unmarshal([]byte(m[1]), &file))
+		files = append(files, file)
+	}
+	return files
+}
+
+func TestAnEmptySectionOfTheValuesMeansNoneOnlyWithAScope(t *testing.T) {
+	for values, want := range map[string]string{
+		"{topics: {}, users: {}, acls: [], quotas: [], prune: true}": "",
+		"{topics: {a: }, users: {}, acls: []}":                       `{"topics":{"a":null}}`,
+		"{scope: all, acls: []}":                                     `{"acls":[],"scope":"all"}`,
+		"{scope: {principals: [a*]}, cluster: x, users: {a: {}}}":    `{"cluster":"x","scope":{"principals":["a*"]},"users":{"a":{}}}`,
+	} {
+		files := applyFiles(t, render(t, "apply: "+values))
+		if want == "" && len(files) > 0 || want != "" && !slices.Equal(files, []string{want, want}) {
+			t.Errorf("%s: the job and its check get %q, want %s", values, files, want)
+		}
+	}
+}
+
+func TestAWrongValueBelowApplyFailsBeforeAnUpgradeAndIsNotRetried(t *testing.T) {
+	const check = "args: [apply, /apply/cluster.json, --check]"
+	hooks := render(t, asCode, "--show-only", "templates/hooks.yaml")
+	job := render(t, asCode, "--show-only", "templates/apply.yaml")
+	if !strings.Contains(hooks, check) || !strings.Contains(job, check) || !strings.Contains(job, "FailJob, onExitCodes: {containerName: check-apply") {
+		t.Errorf("the hook or the job lacks the check:\n%s\n%s", hooks, job)
+	}
+	for values, isValid := range map[string]bool{asCode: true, "apply: {topics: {orders: {config: {retension.ms: 1d}}}}": false} {
+		file := testkit.WriteFile(t, "cluster.json", []byte(applyFiles(t, render(t, values))[0]))
+		if _, err := run(exec.Command(testkit.Binary(t), "apply", file, "--check")); (err == nil) != isValid {
+			t.Errorf("%s: %v", values, err)
+		}
+	}
 }

@@ -28,10 +28,11 @@ func TestWrongValuesAreRefused(t *testing.T) {
 		"serviceAccount.name=Nodes":                                  "serviceAccount",
 		"serviceAccount.create=false,serviceAccount.annotations.a=b": "needs serviceAccount.create",
 
-		"external.host=kafka.example":    "into an open cluster",
-		"restore.from=old":               "needs a new id",
-		"restore.from=old,clusterId=old": "needs a new id",
-		"idle={4}":                       "no node 4",
+		"external.host=kafka.example":     "into an open cluster",
+		"restore.from=old":                "needs a new id",
+		"restore.from=old,clusterId=old":  "needs a new id",
+		"apply.topics.orders.partitons=3": "partitons",
+		"idle={4}":                        "no node 4",
 
 		"schemaRegistryListener=8081":               "schemaRegistryListener",
 		`settings.schema\.registry\.listener=:8081`: "as the value schemaRegistryListener",

@@ -1,28 +1,14 @@
-{{- $apply := .Values.apply | default dict }}
-{{- $file := pick $apply "topics" "acls" "quotas" }}
-{{- $users := dict }}
-{{- $passwords := list }}
-{{- range $user, $password := $apply.users }}
-{{- $_ := set $users $user dict }}
-{{- if ($password).secret }}
-{{- $path := printf "password-%d" (len $passwords) }}
-{{- $_ := set $users $user (dict "passwordFile" $path) }}
-{{- $passwords = append $passwords (dict "name" $password.secret "items" (list (dict "key" ($password.key | default "password") "path" $path))) }}
-{{- end }}
-{{- end }}
-{{- $_ := set $file "users" $users }}
-
-{{- /* An idle cluster does not answer, and one that is being restored may not for hours. */}}
-{{- if and (compact (values $file)) (not .Values.idle) (not (.Values.restore).from) }}
+{{- $apply := include "tidemark.apply" . | default "{}" | fromJson }}
+{{- if $apply }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ include "tidemark.name" . }}-apply
   labels: {{- include "tidemark.labels" . | nindent 4 }}
 data:
-  cluster.json: {{ toJson $file | toJson }}
+  cluster.json: {{ toJson $apply.file }}
 ---
-# Makes the topics, users, ACLs and quotas as the values say.
+# Applies the topics, users, ACLs and quotas of the values.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -34,11 +20,13 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation
     helm.sh/hook-output-log-policy: hook-failed
 spec:
-  # The nodes may still be starting. Only a refusal is final.
+  # The nodes may still be starting, or have the old settings. A retry cannot fix a wrong file or a refusal, and would
+  # overwrite a change that somebody made during the run.
   backoffLimit: 6
   podFailurePolicy:
     rules:
-      - {action: FailJob, onExitCodes: {operator: In, values: [4]}}
+      - {action: FailJob, onExitCodes: {containerName: check-apply, operator: In, values: [1]}}
+      - {action: FailJob, onExitCodes: {operator: In, values: [2, 4]}}
   template:
     metadata:
       labels: {{- include "tidemark.podLabels" (list $ "apply") | nindent 8 }}
@@ -49,20 +37,21 @@ spec:
       serviceAccountName: {{ include "tidemark.account" . }}
       volumes:
         {{- include "tidemark.configVolume" (dict "root" $ "ids" list) | nindent 8 }}
-        - name: apply
+        - name: tidemark-apply
           projected:
             defaultMode: 0440
             sources:
               - configMap: {name: {{ include "tidemark.name" . }}-apply}
-              {{- range $passwords }}
+              {{- range $apply.passwords }}
               - secret: {{ toJson . }}
               {{- end }}
+      initContainers: {{- include "tidemark.checkApply" . | nindent 8 }}
       containers:
         - name: apply
-          args: [apply, /apply/cluster.json, --yes, {{ if $apply.prune }}--prune, {{ end }}--command-config, /etc/tidemark/client.properties, --timeout, 1m]
+          args: [apply, /apply/cluster.json, --yes, {{ if .Values.apply.prune }}--prune, {{ end }}--command-config, /etc/tidemark/client.properties, --timeout, 1m]
           {{- include "tidemark.container" . | nindent 10 }}
           {{- include "tidemark.smallResources" . | nindent 10 }}
           volumeMounts:
             - {name: config, mountPath: /etc/tidemark, readOnly: true}
-            - {name: apply, mountPath: /apply, readOnly: true}
+            - {name: tidemark-apply, mountPath: /apply, readOnly: true}
 {{- end }}

@@ -46,12 +46,32 @@ a ready pod has nothing to lose, and the check would read the old secrets that i
 {{- $ids := list 1 (add1 $count | int) | uniq }}
 {{- $early := include "tidemark.early" (list $ $ids $mayCome) | fromJson }}
 {{- $root := dict "Values" (merge (pick $early "env" "volumes") (omit .Values "env" "volumes")) "Release" .Release "Chart" .Chart }}
+{{- $when := ternary "pre-upgrade,pre-install" "pre-upgrade" .Chart.IsRoot }}
+{{- $apply := include "tidemark.apply" . | default "{}" | fromJson }}
+{{- if $apply }}
 ---
-# Refuses settings with which a node would not start, before any pod stops.
-{{ include "tidemark.hook" (dict "root" $ "name" "check" "when" (ternary "pre-upgrade,pre-install" "pre-upgrade" .Chart.IsRoot) "ids" $ids) }}
+# The new file for the check. It can be too large for an annotation.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}-check
+  labels: {{- include "tidemark.labels" . | nindent 4 }}
+  annotations:
+    helm.sh/hook: {{ $when }}
+    helm.sh/hook-weight: "-1"
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+data:
+  cluster.json: {{ toJson $apply.file }}
+{{- end }}
+---
+# Refuses settings with which a node would not start, and a wrong value below apply, before any pod stops.
+{{ include "tidemark.hook" (dict "root" $ "name" "check" "when" $when "ids" $ids) }}
       volumes:
         - {name: data, emptyDir: {}}
         {{- include "tidemark.configVolume" (dict "root" $ "ids" $ids "mayLackKeys" true) | nindent 8 }}
+        {{- if $apply }}
+        - {name: tidemark-apply, configMap: {name: {{ $name }}-check}}
+        {{- end }}
         {{- range $early.volumes }}
         - {{ toJson . }}
         {{- end }}
@@ -63,6 +83,9 @@ a ready pod has nothing to lose, and the check would read the old secrets that i
           {{- include "tidemark.node" $root | nindent 10 }}
           {{- include "tidemark.smallResources" $ | nindent 10 }}
       {{- end }}
+        {{- if $apply }}
+        {{- include "tidemark.checkApply" . | nindent 8 }}
+        {{- end }}
 {{- end }}
 
 {{- /* A rollback runs the hooks that its target was rendered with, so that one is always there. */}}
