@@ -45,7 +45,7 @@ func TestTopicsAndUsersAsCode(t *testing.T) {
 	if topics, err := kadm.NewClient(client).ListTopics(t.Context()); err != nil || !topics.Has("orders") {
 		t.Errorf("billing sees %v: %v", topics.Names(), err)
 	}
-	r.wantRefusal(r.tryUpgrade("apply: {topics: {orders: {partitions: 3}}}"), "change plan")
+	r.wantRefusal(r.tryUpgrade("apply: {topics: {orders: {config: {retention.ms: 1d}}}}"), "change plan")
 	r.wantRefusal(r.tryUpgrade("apply: {topics: {orders: {config: {retension.ms: 1d}}}}"), "pre-upgrade")
 	r.wantWhatIsCode()
 }
