@@ -18,15 +18,14 @@ const (
 	maxMendPauseMs = 2000
 )
 
-// menders runs a mender for each partition that has a gap, a proof to read (recopy.go), or strays that its leader may have
-// made needless. It also runs the searches for damage (recheck.go, scrub.go).
+// menders runs a mender for each partition that has a gap, or a proof to read (recopy.go). It also runs the scrubbers
+// (scrub.go).
 type menders struct {
 	ctx   context.Context
 	stop  context.CancelFunc
 	turns chan struct{}
 
-	suspicions chan suspicion
-	scrubbed   scrubCounts
+	scrubbed scrubCounts
 
 	mu            sync.Mutex // a leaf
 	all           map[*Partition]*mender
@@ -39,7 +38,6 @@ func (ms *menders) init() {
 	ms.turns = make(chan struct{}, mendsAtOnce)
 	ms.all = map[*Partition]*mender{}
 	ms.promisedBytes = map[string]int64{}
-	ms.suspicions = make(chan suspicion, maxSuspicions)
 }
 
 // close returns when no mender changes a log any more.
@@ -53,7 +51,7 @@ func (ms *menders) close() {
 // OnGap is log.ManagerOptions.OnGap.
 func (m *Manager) OnGap(l *log.Log) {
 	if p, _ := m.partitionOf(l); p != nil {
-		m.startMender(p, l, false)
+		m.startMender(p, l)
 	}
 }
 
@@ -70,15 +68,10 @@ func (m *Manager) Mending() bool {
 	return false
 }
 
-// startMender starts or wakes the mender of a partition, if it needs one. Only a start sets records aside that the
-// leader may have, so strays count only when the log is new to the partition.
-func (m *Manager) startMender(p *Partition, l *log.Log, isNew bool) {
-	var strays []string
-	if isNew {
-		strays = l.Strays()
-	}
+// startMender starts or wakes the mender of a partition, if it needs one.
+func (m *Manager) startMender(p *Partition, l *log.Log) {
 	_, missing := l.FirstMissing()
-	if !missing && len(strays) == 0 && !p.awaitsProof(p.view.Load()) {
+	if !missing && !p.awaitsProof(p.view.Load()) {
 		return
 	}
 	ms := &m.menders

@@ -198,7 +198,7 @@ func (m *Manager) become(p *Partition, reg *image.Partition) {
 	if len(st.Replicas) == 1 { // there is nobody to ask, so nobody has to wait
 		_ = l.GiveUpGaps() // the mender tries again
 	}
-	defer m.startMender(p, l, v.log == nil)
+	defer m.startMender(p, l)
 	// Without ELR, the last member stays in the ISR through a power cut, and its election counts as clean.
 	st.CleanIsComplete = st.Fsynced || m.image.Load().Features.ELREnabled()
 	if m.isTiered(p.tp.Topic) {

@@ -32,7 +32,7 @@ func (p *Partition) admitRecopy(l *log.Log, asked partition.FetchPosition, recop
 	}
 	proof.Verdict = mend.Reading
 	p.proof.Store(&proof)
-	p.m.startMender(p, l, false)
+	p.m.startMender(p, l)
 	return partition.Step{Action: partition.Ignore}, err
 }
 
