@@ -17,13 +17,9 @@ const actionsPage = "docs/reference/automatic-actions.md"
 var automaticActions = []struct{ action, lookAlike, allAtOnce string }{
 	// Leadership and failover
 	{"Fences a dead broker early", "TestBrokerThatWaitsForItsAnswerIsNotSilent", "allBrokersAreFencedForTheirClosedPorts"},
-	{"Hands over a compacted log", "TestCompactedLogIsCopiedIfOnlyTheCleanedVersionFits", "TestLeaderThatCannotMendHandsOverOnlyToEnoughWholeReplicas"},
-	{"Hands over on a full disk", "internal/node/replica/partition/testdata/hand_over", "TestFullDisks"},
-	{"Asks to be fenced", "TestADiskThatEndsOtherWritesIsBusyAndDoesNotHang", "allDisksHang"},
-	{"Takes a stalled follower out of the ISR", "TestFollowerThatMovesOnOtherPartitionsIsNotStalled", "TestEnoughFollowersStayInSyncWhenAllStall"},
-	{"Lets the replicas of a slow disk give way", "TestOnlyALastingDelayIsReportedAndItEndsWithoutWrites", "TestPropertyAReplicaGivesWayOnlyToEnoughBetterOnes"},
-	{"Hands over when no follower reaches it", "TestALeaderThatMayNotBeTheCauseStays", "TestALeaderThatMayNotBeTheCauseStays"},
-	{"Gives preferred partitions back within seconds", "internal/node/metadata/controller/testdata/returning_leaders", "internal/node/metadata/controller/testdata/returning_leaders_all"},
+	{"Takes an unhealthy replica out of the ISR", "TestOnlyALastingDelayIsReportedAndItEndsWithoutWrites", "allDisksHang"},
+	{"Transfers leadership", "TestALeaderThatMayNotBeTheCauseStays", "TestFullDisks"},
+	{"Restores preferred leaders within seconds", "internal/node/metadata/controller/testdata/returning_leaders", "internal/node/metadata/controller/testdata/returning_leaders_all"},
 	{"Confirms its leadership with followers, and pauses retention", "TestOnlyReplicaNeedsNoLease", "TestAllLeadersServeWithoutALeaseWhileTheirFollowersFetch"},
 	{"Elects a replica other than the last leader", "internal/node/metadata/controller/testdata/elections_new_disk", "internal/node/metadata/controller/testdata/elections_restarted"},
 	{"Re-registers", "TestReplacedBrokerDoesNotTakeItsIDBack", "allBrokersRegisterAgain"},

@@ -27,6 +27,8 @@ type description struct {
 	Fenced []cluster.Broker `json:"fenced_brokers,omitempty"`
 	// Lagging brokers answer clients from old metadata.
 	Lagging []cluster.LaggingBroker `json:"lagging_brokers,omitempty"`
+	// Unhealthy brokers run, but are slower than the others or unreachable, so the cluster works around them.
+	Unhealthy []cluster.UnhealthyBroker `json:"unhealthy_brokers,omitempty"`
 	// Replacements say what becomes of their replicas, in a cluster that has broker.replace.after.ms.
 	Replacements []replacing.Status `json:"replacements,omitempty"`
 	// Controllers is set if one of them has answered in the place of a broker.
@@ -81,6 +83,7 @@ func describeCommand(a *app.App) *cobra.Command {
 			"a broker is down, a voter is behind, a replica is out of the ISR or lacks its log or records, a disk is offline or\n" +
 			"full, a broker does not have the bucket of the cluster, a bucket is damaged or fails, or a mirror is on hold.\n" +
 			"It is 2 if only some nodes enforce ACLs, or if a node's certificate is about to expire (a warning comes first).\n" +
+			"It is 2 if a broker is unreachable from another, or its disk is much slower than those of the others.\n" +
 			"It is also 2 if the metadata of a broker stays behind, or its clock or its defaults for deleting differ from those of\n" +
 			"the majority. With backup.enable, it is 2 if the newest whole restore point is older than ten intervals and than five\n" +
 			"minutes. Reassignments and warnings, such as that of restore.hold, do not count.\n\n" +
@@ -134,7 +137,7 @@ func askBrokers(parent context.Context, a *app.App, from *cluster.Reader) (*desc
 	// What the controller answers may take all the time that there is, so it is asked beside the rest.
 	var asking sync.WaitGroup
 	var quorumErr, unreached error
-	var ofMoves, ofReports, ofBackups cover.Gaps
+	var ofMoves, ofUnhealthy, ofReports, ofBackups cover.Gaps
 	var reports cluster.BrokerReports
 	asking.Go(func() {
 		quorumErr = d.readQuorum(ctx, from)
@@ -144,6 +147,7 @@ func askBrokers(parent context.Context, a *app.App, from *cluster.Reader) (*desc
 	asking.Go(func() { reports, ofReports = cover.Seen(from.BrokerReports(ctx, nodes.IDs())) })
 	asking.Go(func() { d.Logs, d.unreadLogs = cover.Seen(readTroubledLogs(ctx, from)) })
 	asking.Go(func() { d.Backups, ofBackups = cover.Seen(from.Backups(ctx, nodes.IDs())) })
+	asking.Go(func() { d.Unhealthy, ofUnhealthy = cover.Seen(from.UnhealthyBrokers(ctx)) })
 	asking.Go(func() { unreached = from.Ping(ctx) })
 	topics, minISR, gaps := d.readReplication(ctx, from)
 	d.Features, _ = from.Features(ctx) // they are shown if the cluster tells
@@ -160,6 +164,9 @@ func askBrokers(parent context.Context, a *app.App, from *cluster.Reader) (*desc
 	d.Differences = reports.Differences
 	d.Shortages = reports.Shortages
 	d.Gaps = slices.Concat(gaps, d.Health.gaps, ofMoves, ofBackups)
+	if len(ofMoves) == 0 { // else the controller has refused the same request
+		d.Gaps = append(d.Gaps, ofUnhealthy...)
+	}
 	if len(d.Health.gaps) == 0 { // else the same brokers are missing
 		d.Gaps = append(d.Gaps, ofReports...)
 	}

@@ -49,6 +49,9 @@ func (d *description) problems(nowMs int64) []string {
 		add("broker %d %v", differing.Broker, differing.Difference)
 	}
 	all = append(all, logSentences(d.Logs, true)...)
+	for _, b := range d.Unhealthy {
+		add("broker %d %s: %s", b.Broker, b.Problem, b.Fix)
+	}
 	if p := d.Partitions; p != nil {
 		if p.Leaderless > 0 {
 			add("%s without a leader", words.Of(p.Leaderless, "partition"))

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/extension/replicahealth"
 )
 
 // MaxNamed is how many partitions a list of a Verdict names. The rest are only counted.
@@ -25,6 +27,8 @@ type Node struct {
 	Silent bool `json:"silent,omitempty"`
 	// Behind are the partitions whose ISR it has yet to join.
 	Behind Partitions `json:"behind,omitzero"`
+	// Health is what a running broker has last reported.
+	Health replicahealth.Report `json:"health,omitzero"`
 
 	Voter bool `json:"voter"`
 	// Active is the active controller, and Follows a voter that has the whole metadata log.
@@ -180,45 +184,68 @@ func (v *Verdict) judgeQuorum(nodes []Node, id int32) {
 	}
 }
 
+// judgePartitions counts on the in-sync replicas that would remain, except those that another of them outranks.
 func (v *Verdict) judgePartitions(nodes []Node, partitions iter.Seq[Partition], id int32) {
-	reliable := map[int32]bool{}
-	for _, n := range nodes {
-		reliable[n.ID] = n.Broker && !n.Fenced && !n.Silent && n.Holder == ""
+	reliable := map[int32]*Node{}
+	for i, n := range nodes {
+		if n.Broker && !n.Fenced && !n.Silent && n.Holder == "" {
+			reliable[n.ID] = &nodes[i]
+		}
 	}
 	var needing Partitions
-	var missing int32 // a replica that the first of them lacks
+	var why string // the first of them lacks a replica
 	for p := range partitions {
 		if !slices.Contains(p.Replicas, id) {
 			continue
 		}
-		there, absent := 0, id
+		var remaining []replicahealth.Replica
+		absent := id
 		for _, r := range p.Replicas {
 			switch {
 			case r == id:
-			case reliable[r] && slices.Contains(p.ISR, r):
-				there++
+			case reliable[r] != nil && slices.Contains(p.ISR, r):
+				remaining = append(remaining, replicahealth.Replica{ID: r, Report: reliable[r].Health})
 			default:
 				absent = r
 			}
 		}
+		outranked := slices.DeleteFunc(replicahealth.Rank(remaining, replicahealth.ToLead, true), isOnTop)
 		others, needed := len(p.Replicas)-1, max(p.MinISR, 1)
 		if others < needed {
 			v.Outage.add(p, MaxNamed)
 		}
-		if there < min(needed, others) {
-			if needing.add(p, 1); needing.Count == 1 {
-				missing = absent
-			}
+		if len(remaining)-len(outranked) >= min(needed, others) {
+			continue
+		}
+		switch needing.add(p, 1); {
+		case needing.Count > 1:
+		case len(outranked) > 0:
+			why = fmt.Sprintf("too few healthy replicas, because node %d %v", outranked[0].ID, outranked[0])
+		case reliable[absent] == nil && Find(nodes, absent) != nil:
+			why = "too few in-sync replicas, because " + absence(Find(nodes, absent))
+		default:
+			why = fmt.Sprintf("too few in-sync replicas, because node %d is not in sync", absent)
 		}
 	}
-	if needing.Count == 0 {
-		return
+	if needing.Count > 0 {
+		v.Waits = append(v.Waits, fmt.Sprintf("%s would have %s", needing, why))
 	}
-	why := fmt.Sprintf("node %d is not in sync", missing)
-	if n := Find(nodes, missing); n != nil && !reliable[missing] {
-		why = absence(n)
+}
+
+func isOnTop(s replicahealth.Standing) bool { return len(s.Better) == 0 }
+
+// Unhealthy returns the running brokers that the cluster works around: those that another one outranks, and those that
+// another one cannot reach.
+func Unhealthy(nodes []Node) []replicahealth.Standing {
+	var brokers []replicahealth.Replica
+	for _, n := range nodes {
+		if n.Broker && !n.Fenced {
+			brokers = append(brokers, replicahealth.Replica{ID: n.ID, Report: n.Health})
+		}
 	}
-	v.Waits = append(v.Waits, fmt.Sprintf("%s would have too few in-sync replicas, because %s", needing, why))
+	return slices.DeleteFunc(replicahealth.Rank(brokers, replicahealth.ToLead, true), func(s replicahealth.Standing) bool {
+		return isOnTop(s) && s.Problem != replicahealth.Unreachable
+	})
 }
 
 // absence says why a node cannot be counted on.

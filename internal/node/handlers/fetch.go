@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
+	"github.com/tidemark-io/tidemark/internal/extension/replicahealth"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/network"
 	"github.com/tidemark-io/tidemark/internal/node/replica"
@@ -127,7 +128,7 @@ func (b *Broker) fetchInput(r *network.Request, req *kmsg.FetchRequest) replica.
 	}
 	in.Mends = replicaID >= 0 && apis.HasTag(&req.UnknownTags, replica.MendsTag)
 	if replicaID >= 0 {
-		in.SlowDisks = wire.SlowDisksIn(&req.UnknownTags)
+		in.Health = replicahealth.In(&req.UnknownTags)
 	} else {
 		in.Client = replica.Client{ID: r.Header.ClientID, Host: r.Conn.RemoteHost(), Conn: r.Conn.ID(), Gone: r.Conn.Done()}
 		in.Client.Unlisted = apis.HasTag(&req.UnknownTags, readerreport.Tag)

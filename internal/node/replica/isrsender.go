@@ -106,13 +106,13 @@ func (s *isrSender) request(batch []isrProposal) *kmsg.AlterPartitionRequest {
 		if a.Fsynced {
 			apis.FlagFsynced.Set(&p.UnknownTags)
 		}
-		if a.HandOver {
+		if a.Transfer != partition.NoTransfer {
 			apis.FlagHandOver.Set(&p.UnknownTags)
 		}
-		if a.CutOff {
+		switch a.Transfer {
+		case partition.Unreachable:
 			apis.FlagCutOff.Set(&p.UnknownTags)
-		}
-		if a.LacksCommitted {
+		case partition.LacksCommitted:
 			apis.FlagLacksCommitted.Set(&p.UnknownTags)
 		}
 		i, ok := topics[a.key.TopicID]

@@ -218,7 +218,7 @@ func (c *leaderConn) request(s fetchsession.Request, maxWait time.Duration) *kms
 	req.Version, req.SessionID, req.SessionEpoch = followerFetchVersion, s.SessionID, s.Epoch
 	req.ReplicaState.ID, req.ReplicaState.Epoch = o.NodeID, o.BrokerEpoch()
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(maxWait.Milliseconds()), int32(o.Config.FetchMinBytes), int32(c.maxAnswerBytes())
-	wire.SetSlowDisks(&req.UnknownTags, o.SlowDisks())
+	o.Health().AddToFetch(req)
 	for i, want := range s.Partitions {
 		if i == 0 || want.TP.TopicID != s.Partitions[i-1].TP.TopicID {
 			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{TopicID: want.TP.TopicID})

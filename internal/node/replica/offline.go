@@ -50,7 +50,7 @@ func (m *Manager) propose(p *Partition, a partition.AlterPartition, retry bool) 
 	if m.opts.Controller == nil {
 		return
 	}
-	if a.LacksCommitted && !retry {
+	if a.Transfer == partition.LacksCommitted && !retry {
 		m.opts.Logger.Error("a follower has committed records that this leader lacks, so this disk may be an old copy; asking the controller to let "+
 			"that follower lead", "partition", p.tp.TopicPartition().String(), "follower", a.ISR[1].ID)
 	}

@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/extension/replicahealth"
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/brokerlease"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
@@ -15,7 +16,6 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/node/storage/objstore"
 	"github.com/tidemark-io/tidemark/internal/node/storage/remote"
-	"github.com/tidemark-io/tidemark/internal/node/wire"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
@@ -84,8 +84,8 @@ type Options struct {
 	OnDirFailed func(dir types.UUID, err error)
 	// SpareBytes returns how much the data directory at a path can take without harm to producers. Default: no limit.
 	SpareBytes func(path string) int64
-	// SlowDisks returns the data directories that are lastingly slow. Default: none.
-	SlowDisks func() wire.SlowDisks
+	// Health returns this broker's report. It is called for each fetch of a follower. Default: healthy.
+	Health func() replicahealth.Report
 	// MaxParked bounds the waiting operations of each kind. Default 200000.
 	MaxParked int
 	// Wakers is the number of goroutines that complete waiting operations. Default: half
@@ -118,8 +118,8 @@ func (o Options) withDefaults() Options {
 	if o.SpareBytes == nil {
 		o.SpareBytes = func(string) int64 { return math.MaxInt64 }
 	}
-	if o.SlowDisks == nil {
-		o.SlowDisks = func() wire.SlowDisks { return nil }
+	if o.Health == nil {
+		o.Health = func() replicahealth.Report { return replicahealth.Report{Known: true} }
 	}
 	if o.PlaceCopy == nil {
 		o.PlaceCopy = func(types.TopicIDPartition) (types.UUID, error) { return types.UnassignedDir, nil }

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/extension/replicahealth"
 	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
-	"github.com/tidemark-io/tidemark/internal/node/wire"
 	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
@@ -30,7 +30,7 @@ type peers struct {
 
 type peerState struct {
 	fetchedMs int64 // see partition.Link
-	slowDisks wire.SlowDisks
+	health    replicahealth.Report
 	// dialing is set while a goroutine tries to reach it, and unreachable from the first failure until a success.
 	dialing, unreachable bool
 	reachedMs            int64 // when such a goroutine last ended
@@ -54,14 +54,12 @@ func (ps *peers) get(id int32) peerState {
 	return peerState{}
 }
 
-// Delay implements partition.Peers.
-func (ps *peers) Delay(d partition.Disk) partition.Delay {
-	disks := ps.get(d.Broker).slowDisks
-	if d.Broker == ps.m.opts.NodeID {
-		disks = ps.m.opts.SlowDisks()
+// Health implements partition.Peers.
+func (ps *peers) Health(broker int32) replicahealth.Report {
+	if broker == ps.m.opts.NodeID {
+		return ps.m.opts.Health()
 	}
-	slow := disks.Of(d.Dir)
-	return partition.Delay{MostlyMs: slow.MostlyMs, WorstMs: slow.WorstMs}
+	return ps.get(broker).health
 }
 
 // Link implements partition.Peers. While this broker was paused, it could not notice a fetch.
@@ -78,7 +76,7 @@ func (m *Manager) noteFetchOf(in *FetchInput) {
 	nowMs := m.opts.SteadyMs()
 	m.peers.update(in.ReplicaID, func(p *peerState) {
 		p.fetchedMs = max(p.fetchedMs, nowMs+int64(in.MaxWaitMs))
-		p.slowDisks = in.SlowDisks
+		p.health = in.Health
 	})
 }
 

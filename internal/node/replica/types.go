@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
+	"github.com/tidemark-io/tidemark/internal/extension/replicahealth"
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
 	"github.com/tidemark-io/tidemark/internal/node/wire"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
@@ -90,8 +91,8 @@ type FetchInput struct {
 	Forgotten []types.TopicIDPartition
 	// Mends is set if another replica asks for records that it lacks before its end (MendsTag).
 	Mends bool
-	// SlowDisks are those that a follower reports.
-	SlowDisks wire.SlowDisks
+	// Health is what a follower reports about its broker.
+	Health replicahealth.Report
 
 	nowMs int64 // time of the last read, for consumers
 }

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/extension/replicahealth"
 	"github.com/tidemark-io/tidemark/internal/node/backup"
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/groupservice"
@@ -67,6 +68,8 @@ type brokerRole struct {
 	logsUntouched bool
 	// hasServed is set when the client listeners begin to accept connections.
 	hasServed atomic.Bool
+	// health is the newest report; see reportHealth.
+	health atomic.Pointer[replicahealth.Report]
 	// restoreHold is the setting restore.hold.
 	restoreHold atomic.Bool
 	// copyTurn is nil unless replicas of a disk that is gone wait to be copied.
@@ -76,6 +79,7 @@ type brokerRole struct {
 // openLogs opens the partitions' logs and recovers them after a crash.
 func (b *brokerRole) openLogs(context.Context) error {
 	b.openLifecycle() // first, because a data directory may fail during recovery
+	b.publishHealth(replicahealth.Report{})
 	b.openRemote()
 	b.replicas = replica.New(replica.Options{
 		NodeID: b.cfg.NodeID, Dirs: b.dataDirs(), FailedDirs: slices.Sorted(maps.Keys(b.dirs.Failed)), TopicConfig: b.topicConfig,
@@ -83,7 +87,7 @@ func (b *brokerRole) openLogs(context.Context) error {
 		Controller: replica.NewISRSender(b.cfg.NodeID, b.lifecycle.Epoch, b.isrChannel.Send),
 		Listener:   b.cfg.InterBrokerListener, BrokerEpoch: b.lifecycle.Epoch, Lease: b.lifecycle.Lease,
 		SpareBytes:  b.fs.SpareBytes,
-		SlowDisks:   b.slowDisksAmong(b.dataDirs()),
+		Health:      func() replicahealth.Report { return *b.health.Load() },
 		Dial:        b.toBrokers.Dial,
 		AbsentDirs:  b.dirs.AbsentPaths(),
 		LeftOutDirs: b.opts.past.leftOut,
@@ -117,6 +121,7 @@ func (b *brokerRole) openLogs(context.Context) error {
 		return err
 	})
 	b.keepFree(b.cfg.Disks)
+	b.watchLoad()
 	b.lifecycle.Cordon(b.logs.Cordoned())
 	b.replicas.Start(b.logs)
 	b.onStop(stopServices, infallible(b.replicas.Close))

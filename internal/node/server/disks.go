@@ -9,11 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/node/metadata/controller"
-	"github.com/tidemark-io/tidemark/internal/node/metadata/lifecycle"
 	"github.com/tidemark-io/tidemark/internal/node/replica"
-	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/diskwatch"
-	"github.com/tidemark-io/tidemark/internal/node/wire"
 	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
@@ -28,7 +25,7 @@ func (b *brokerRole) reportDisks(ctx context.Context) {
 	go b.keepReportingReplicas(ctx, b.reportReplicas(ctx))
 	go b.warnOfLeaderless(ctx)
 	go b.reportRoom(ctx)
-	for _, report := range []func(context.Context){b.reportStall, b.declineQuorum} {
+	for _, report := range []func(context.Context){b.reportHealth, b.declineQuorum} {
 		go func() {
 			select {
 			case <-b.replicas.Replicated():
@@ -49,30 +46,6 @@ func (b *brokerRole) reportDisks(ctx context.Context) {
 func (b *brokerRole) lostRecords() (lost bool, in []types.TopicPartition) {
 	loss := b.logs.LostRecords()
 	return loss.Any(), slices.Collect(maps.Keys(loss.Partitions))
-}
-
-// reportStall has the broker fenced while one of its disks hangs. Its heartbeats would go on,
-// so it would keep partitions for which it can acknowledge nothing. The same goes for a broker
-// that cannot write metadata: it could be elected and never learn it.
-func (b *brokerRole) reportStall(context.Context) {
-	health := lifecycle.Health{Starved: b.node.Starved(), Hangs: b.diskHangs(), Unreachable: b.replicas.Unreachable()}
-	for _, d := range b.fs.Disks() {
-		health.StuckMs = max(health.StuckMs, d.Stuck().Milliseconds())
-		health.SlowMs = max(health.SlowMs, d.Delay().Worst.Milliseconds())
-	}
-	b.lifecycle.SetHealth(health)
-}
-
-// slowDisksAmong returns replica.Options.SlowDisks, which is called for each fetch of a follower.
-func (b *brokerRole) slowDisksAmong(dirs []*logdir.Dir) func() wire.SlowDisks {
-	return func() (slow wire.SlowDisks) {
-		for _, dir := range dirs {
-			if delay := b.fs.Delay(dir.Path); delay.Worst > 0 {
-				slow = append(slow, wire.SlowDisk{Dir: dir.ID, MostlyMs: delay.Mostly.Milliseconds(), WorstMs: delay.Worst.Milliseconds()})
-			}
-		}
-		return slow
-	}
 }
 
 func (b *brokerRole) diskHangs() bool {

@@ -20,7 +20,7 @@ func (s *base) diskSamples() []telemetry.DiskSample {
 	var out []telemetry.DiskSample
 	for _, d := range s.fs.Disks() {
 		now := d.Sample()
-		out = append(out, telemetry.DiskSample{Dir: d.Path, TotalBytes: now.TotalBytes, FreeBytes: now.FreeBytes, OldestSync: now.OldestSync, UsualSync: d.Delay().Mostly})
+		out = append(out, telemetry.DiskSample{Dir: d.Path, TotalBytes: now.TotalBytes, FreeBytes: now.FreeBytes, OldestSync: now.OldestSync, UsualSync: d.SyncDelay()})
 	}
 	return out
 }

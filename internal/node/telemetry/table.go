@@ -69,7 +69,7 @@ var (
 var (
 	fsyncSeconds = define("tidemark_fsync_seconds", histogram, "Time of fsync calls; log is data or metadata.", "log")
 	fsyncRunning = define("tidemark_fsync_running_seconds", gauge, "How long the slowest fsync or other call to the disk has been running: a disk that hangs. 0 if none runs.", "dir")
-	fsyncSlow    = define("tidemark_fsync_slow_seconds", gauge, "How long a slow disk has taken for its fsyncs in most of the last 15 seconds. 0 for one that has not lately taken 0.1 s.", "dir")
+	fsyncSlow    = define("tidemark_fsync_slow_seconds", gauge, "How long a slow disk has taken to make a write durable in most of the last 15 seconds. 0 for one that has not lately taken 0.1 s.", "dir")
 	diskRead     = define("tidemark_disk_read_bytes_total", counter, "Bytes that the process has read from disks, and not from the page cache. Exact only on Linux.")
 	diskWritten  = define("tidemark_disk_written_bytes_total", counter, "Bytes that the process has caused to be written to disks. Exact only on Linux.")
 	diskSize     = define("tidemark_disk_size_bytes", gauge, "Size of the file system that holds the data directory.", "dir")

@@ -74,7 +74,7 @@ func (c *Core) alterPartition(
 	b.fsynced = apis.FlagFsynced.In(&rp.UnknownTags)
 	b.byLeader = true
 	if apis.FlagHandOver.In(&rp.UnknownTags) {
-		b.handOver(apis.FlagLacksCommitted.In(&rp.UnknownTags), apis.FlagCutOff.In(&rp.UnknownTags))
+		b.transfer(apis.FlagLacksCommitted.In(&rp.UnknownTags), apis.FlagCutOff.In(&rp.UnknownTags))
 	}
 	next, rec := p.commit(b)
 	if rec != nil && rec.Leader != req.BrokerID && rec.Leader != recordschema.LeaderUnchanged {
@@ -92,18 +92,6 @@ func (c *Core) alterPartition(
 		apis.FlagOthersEligible.Set(&out.UnknownTags)
 	}
 	return out
-}
-
-// handOver takes a leader that cannot serve out of the ISR, so that another member leads. That helps
-// only if the others are doing better, and are enough to acknowledge records without it. A leader that lacks
-// committed records goes in any case.
-func (b *change) handOver(lacksCommitted, isCutOff bool) {
-	others := without(b.isr, b.part.Leader)
-	enough := len(others) >= min(b.minISR, len(b.replicas))
-	noBetter := slices.ContainsFunc(others, func(id int32) bool { return !b.core.canTakeOver(id, b.part.Leader, isCutOff) })
-	if (enough && !noBetter || lacksCommitted) && slices.ContainsFunc(others, b.acceptable) {
-		b.isr = others
-	}
 }
 
 // isrMember is one broker of a requested ISR. With epoch -1, its epoch is not checked.

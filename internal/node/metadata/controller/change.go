@@ -46,8 +46,9 @@ type change struct {
 	forgetLastLeader                bool                 // it has lost its copy
 	fsynced                         bool
 
-	byLeader bool             // the leader has asked for the change, so it is alive
-	silent   func(int32) bool // see holds; nil if the change has nothing to do with a power cut
+	transfers bool             // the leader has asked to be replaced
+	byLeader  bool             // the leader has asked for the change, so it is alive
+	silent    func(int32) bool // see holds; nil if the change has nothing to do with a power cut
 
 	// The resulting ELR and Restarted. build sets them.
 	targetELR, targetRestarted []int32
@@ -124,16 +125,14 @@ func (b *change) validLeader(id int32) bool {
 
 // pickLeader returns the next leader, and whether electing it may lose data.
 func (b *change) pickLeader() (leader int32, unclean bool) {
-	if b.election == electPreferred && len(b.replicas) > 0 && b.validLeader(b.replicas[0]) {
+	if b.election == electPreferred && len(b.replicas) > 0 && b.validLeader(b.replicas[0]) && len(b.rank(b.validLeader)[0].Better) == 0 {
 		return b.replicas[0], false
 	}
-	if b.validLeader(b.part.Leader) {
+	if b.validLeader(b.part.Leader) && !b.transfers {
 		return b.part.Leader, false
 	}
-	for _, id := range b.replicas {
-		if b.validLeader(id) {
-			return id, false
-		}
+	if ranking := b.rank(b.validLeader); len(ranking) > 0 {
+		return ranking.Leader(), false
 	}
 	id, proven := b.pickRestarted()
 	switch {
@@ -150,10 +149,8 @@ func (b *change) pickLeader() (leader int32, unclean bool) {
 		return b.part.LastKnownELR[0], true
 	}
 	if b.election == electUnclean {
-		for _, id := range b.replicas {
-			if b.acceptable(id) {
-				return id, true
-			}
+		if ranking := b.rank(b.acceptable); len(ranking) > 0 {
+			return ranking.Leader(), true
 		}
 	}
 	return recordschema.NoLeader, false

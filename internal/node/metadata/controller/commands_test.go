@@ -105,6 +105,7 @@ func (w *world) heartbeat(a args, out *strings.Builder) recs {
 	req.BrokerID = int32(a.int("id", 1))
 	req.BrokerEpoch = a.int("epoch", w.epoch(req.BrokerID))
 	req.CurrentMetadataOffset = a.int("offset", w.next()-1)
+	healthy().AddToHeartbeat(req)
 	req.WantFence = a.has("want-fence")
 	req.WantShutdown = a.has("want-shutdown")
 	req.OfflineLogDirs = raw(a.names("offline"))

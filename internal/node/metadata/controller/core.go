@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/tidemark-io/tidemark/internal/extension/replicahealth"
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/majority"
@@ -119,7 +120,7 @@ type brokerProgress struct {
 	fencedFor string
 	pace      pace
 	probation probation
-	trouble   Trouble // as of its last heartbeat
+	health    replicahealth.Report // as of its last heartbeat
 }
 
 // New returns a Core that starts from the committed image, when this node becomes leader.

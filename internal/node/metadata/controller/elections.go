@@ -116,6 +116,9 @@ func (c *Core) electWanted(p *plan, topicName string, id int32, electionType int
 	if _, rec := p.commit(b); rec != nil {
 		return nil
 	}
+	if s := b.rank(b.validLeader).Of(part.PreferredReplica()); preferred && len(s.Better) > 0 {
+		return kerrors.New(kerrors.PreferredLeaderNotAvailable, "The preferred leader was not elected: broker %d %v.", s.ID, s)
+	}
 	if preferred {
 		return kerrors.New(kerrors.PreferredLeaderNotAvailable, "The preferred leader was not available.")
 	}
@@ -203,7 +206,7 @@ func (c *Core) balanceLeaders() []recordschema.MetadataRecord {
 func (p *plan) electPreferred(t *image.Topic, k types.PartitionKey) {
 	part := t.Partitions[k.Partition]
 	preferred := part.PreferredReplica()
-	if part.Leader == recordschema.NoLeader || part.InISR(preferred) && !p.c.onProbation(preferred) && !p.c.isSlowerThan(preferred, part.Leader) {
+	if part.Leader == recordschema.NoLeader || part.InISR(preferred) && !p.c.onProbation(preferred) {
 		_ = p.c.electLeader(p, t.Name, k.Partition, electionTypePreferred)
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/replicahealth"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
@@ -54,7 +55,7 @@ func (c *Core) BrokerHeartbeat(in BrokerHeartbeatInput) Result[*kmsg.BrokerHeart
 	}
 	pr.metadataOffset = req.CurrentMetadataOffset
 	pr.partitionBytes = PartitionBytesTag.Or(&req.UnknownTags, 0)
-	pr.trouble = troubleIn(req)
+	pr.health = replicahealth.InHeartbeat(req)
 	current := brokerStateOf(b)
 	if current == stateControlledShutdown && pr.shutdownOffset < 0 && c.sweepOf(b.ID) == nil {
 		// The other brokers must first read the records that removed this broker from its
@@ -115,7 +116,7 @@ func (c *Core) nextBrokerState(b *image.Broker, pr *brokerProgress, req *kmsg.Br
 		switch {
 		case req.WantFence && req.WantShutdown:
 			return stateShutdownNow
-		case req.WantFence && c.fencingHelps(b.ID):
+		case req.WantFence && (!OnlyHangsTag.In(&req.UnknownTags) || c.fencingHelps(b.ID)):
 			return stateFenced
 		case req.WantShutdown && c.index.hasLeaderships(b.ID):
 			return stateControlledShutdown

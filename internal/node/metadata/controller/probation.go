@@ -32,5 +32,5 @@ func (p *probation) noteHeartbeat(nowMs int64, late bool) {
 // onProbation reports whether the controller leaves a broker's partitions with their present leaders.
 func (c *Core) onProbation(id int32) bool {
 	pr := c.progress[id]
-	return pr != nil && pr.probation.strikes > 0 || c.isUnreachable(id)
+	return pr != nil && pr.probation.strikes > 0
 }

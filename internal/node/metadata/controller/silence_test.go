@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
 
+	"github.com/tidemark-io/tidemark/internal/extension/replicahealth"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/lateness"
 	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
@@ -38,7 +39,7 @@ type beater struct {
 	dueMs      int64
 	awaits     int64 // the offset whose commit its last heartbeat waits for
 	late       lateness.Peak
-	trouble    Trouble
+	health     replicahealth.Report
 
 	asksForLease             bool
 	leaseEndsMs, leaseOffset int64
@@ -48,7 +49,7 @@ func newRoom(brokers int32, opts Options) *room {
 	r := &room{world: newWorld(opts, true), fenced: map[int32]int64{}}
 	for b := int32(1); b <= brokers; b++ {
 		r.must([]recordschema.MetadataRecord{&recordschema.RegisterBrokerRecord{BrokerID: b, BrokerEpoch: r.next(), Fenced: true}})
-		r.brokers = append(r.brokers, &beater{id: b, intervalMs: quickMs, promises: true})
+		r.brokers = append(r.brokers, &beater{id: b, intervalMs: quickMs, promises: true, health: healthy()})
 	}
 	return r
 }
@@ -100,8 +101,10 @@ func (r *room) send(b *beater) {
 		apis.HeartbeatInterval.Set(&req.UnknownTags, b.intervalMs)
 		apis.HeartbeatLateness.Set(&req.UnknownTags, b.late.Ms(r.nowMs))
 	}
-	req.WantFence = b.trouble.OnlyHangs
-	b.trouble.AddTo(req)
+	if req.WantFence = b.health.WorstDisk().StuckMs >= replicahealth.HangMs; req.WantFence {
+		OnlyHangsTag.Set(&req.UnknownTags)
+	}
+	b.health.AddToHeartbeat(req)
 	if b.asksForLease {
 		apis.HeartbeatLease.Set(&req.UnknownTags, 0)
 	}

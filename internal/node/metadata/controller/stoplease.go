@@ -120,6 +120,9 @@ func (c *Core) nodesToStop(in StopInput) []stopping.Node {
 		}
 		if b, ok := c.now().Cluster.Broker(id); ok {
 			n.Broker, n.Fenced, n.Behind = true, b.Fenced, behind[id]
+			if !b.Fenced {
+				n.Health = c.healthOf(id)
+			}
 			n.Silent = !b.Fenced && (b.InControlledShutdown || silent(id))
 			if len(b.Endpoints) > 0 {
 				n.Host = cmp.Or(b.Endpoints[0].Host, n.Host)

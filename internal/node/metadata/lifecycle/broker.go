@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/replicahealth"
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/memory"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/brokerlease"
@@ -178,20 +179,21 @@ func (b *Broker) ReadyToUnfence() {
 
 // Health is what keeps a running broker from serving.
 type Health struct {
-	// Starved is set if it cannot write metadata, and Hangs if one of its disks does.
-	Starved, Hangs bool
-	// The controller compares these with those of other brokers; see controller.Trouble.
-	StuckMs, SlowMs int64
-	Unreachable     []int32
+	// Starved is set if it cannot write metadata.
+	Starved bool
+	// Report goes with each heartbeat. The controller ranks it against those of other brokers.
+	Report replicahealth.Report
 }
 
-func (h Health) stalled() bool { return h.Starved || h.Hangs }
+func (h Health) hangs() bool { return h.Report.WorstDisk().StuckMs >= replicahealth.HangMs }
+
+func (h Health) stalled() bool { return h.Starved || h.hangs() }
 
 // SetHealth asks the controller to fence this broker while it is starved or its disk hangs, so that others
 // lead its partitions, and to unfence it afterwards.
 func (b *Broker) SetHealth(h Health) {
 	b.mu.Lock()
-	changed := b.health.stalled() != h.stalled()
+	changed := b.health.stalled() != h.stalled() || !slices.Equal(b.health.Report.Unreachable, h.Report.Unreachable)
 	b.health = h
 	b.mu.Unlock()
 	if changed {
@@ -454,10 +456,11 @@ func (b *Broker) heartbeat() (*kmsg.BrokerHeartbeatResponse, *kmsg.BrokerHeartbe
 	req.CurrentMetadataOffset = b.opts.MetadataOffset()
 	b.mu.Lock()
 	cannotServe := !b.ready || !b.caughtUp || b.health.Starved
-	req.WantFence = cannotServe || b.health.Hangs
-	trouble := controller.Trouble{StuckMs: b.health.StuckMs, SlowMs: b.health.SlowMs, Unreachable: b.health.Unreachable}
-	trouble.OnlyHangs = b.health.Hangs && !cannotServe
-	trouble.AddTo(req)
+	req.WantFence = cannotServe || b.health.hangs()
+	if req.WantFence && !cannotServe {
+		controller.OnlyHangsTag.Set(&req.UnknownTags)
+	}
+	b.health.Report.AddToHeartbeat(req)
 	req.WantShutdown = b.stopping
 	req.CordonedLogDirs = b.cordoned
 	for _, d := range b.offline {

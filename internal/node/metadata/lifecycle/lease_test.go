@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/replicahealth"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/brokerlease"
 	"github.com/tidemark-io/tidemark/internal/node/peer/peertest"
 	"github.com/tidemark-io/tidemark/internal/protocol/apis"
@@ -81,7 +82,7 @@ func TestOlderControllerGivesALeaseWhileMetadataKeepsComing(t *testing.T) {
 		wantLease(t, b, time.Second, false, "without metadata")
 		current.Store(true)
 		wantLease(t, b, time.Second, true, "with metadata")
-		b.SetHealth(Health{Hangs: true})
+		b.SetHealth(Health{Report: replicahealth.Report{Disks: []replicahealth.Disk{{StuckMs: replicahealth.HangMs}}}})
 		wantLease(t, b, 2*time.Second, false, "when fenced")
 	})
 }

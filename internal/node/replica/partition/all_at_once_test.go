@@ -92,7 +92,7 @@ func TestAllFollowersKeepCommittedRecordsUntilTheLongestLogLeads(t *testing.T) {
 	r := newTrio(t, [3]epochLog{whole[:2], whole[:4], whole})
 	for leader := range int32(2) {
 		proposals := r.elect(leader)
-		if len(proposals) != 1 || !proposals[0].LacksCommitted || proposals[0].ISR[1].ID != leader+1 {
+		if len(proposals) != 1 || proposals[0].Transfer != LacksCommitted || proposals[0].ISR[1].ID != leader+1 {
 			t.Fatalf("leader %d proposes %+v", leader, proposals)
 		}
 		for id, c := range r.cores {

@@ -77,16 +77,16 @@ func (c *Core) fetchedWhileKeeping(a FetchAnswer) Step {
 // yieldTo proposes that a follower leads which keeps committed records, if it has all that this leader has committed.
 // The other followers leave the ISR, because they have copied this log and lack those records too.
 func (c *Core) yieldTo(nowMs int64, r *remote) *AlterPartition {
-	if c.pending != nil || nowMs < c.refusals.notBeforeMs || !c.mayJoin(r) {
+	if !c.mayJoin(r) {
+		return nil
+	}
+	alter := c.transfer(nowMs, LacksCommitted, []int32{c.cfg.NodeID, r.id})
+	if alter == nil {
 		return nil
 	}
 	if !slices.Contains(c.committed, r.id) {
 		c.maximal = append(slices.Clone(c.committed), r.id)
 	}
 	c.yielded = true
-	c.refusals.notBeforeMs = nowMs + c.cfg.LagTimeMaxMs // an older controller may leave the lead here
-	c.propose([]int32{c.cfg.NodeID, r.id})
-	c.pending.sent.HandOver = true
-	c.pending.sent.LacksCommitted = true
-	return new(c.pending.sent)
+	return alter
 }

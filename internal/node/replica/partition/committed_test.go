@@ -100,11 +100,11 @@ func TestPropertyCommittedRecordsOutliveAWrongLeader(t *testing.T) {
 		case p.setAside && !lacks && st.CleanSince == 0:
 			t.Fatalf("%v with high watermark %d sets records aside that were never committed", own, hw)
 		}
-		yields := p.proposal != nil && p.proposal.LacksCommitted
+		yields := p.proposal != nil && p.proposal.Transfer == LacksCommitted
 		if want := keeps && len(p.leaderLog) == len(common); yields != want || keeps && !yields && p.proposal != nil {
 			t.Fatalf("%v proposes %+v for %v, which keeps its records: %t", p.leaderLog, p.proposal, own, keeps)
 		}
-		if yields && (!p.proposal.HandOver || !slices.Equal(p.proposal.ISR, []ISRMember{{2, 2}, {1, 1}})) {
+		if yields && !slices.Equal(p.proposal.ISR, []ISRMember{{2, 2}, {1, 1}}) {
 			t.Fatalf("the proposal %+v does not make the follower the leader", p.proposal)
 		}
 	})
@@ -148,7 +148,7 @@ func TestLeaderThatHasYieldedSetsItsTailAside(t *testing.T) {
 	c.BecomeLeader(1, State{Leader: 1, LeaderEpoch: 3, Replicas: []int32{1, 2}, ISR: []int32{1}}, own[:2].ends())
 	c.LocalAppended(1, 3)
 	fx, _ := c.ReplicaFetched(1, ReplicaFetch{ReplicaID: 2, BrokerEpoch: 2, FetchOffset: 2, Durable: 2, LeaderEnd: 3, KeepsCommitted: true})
-	if fx.Alter == nil || !fx.Alter.LacksCommitted || c.HighWatermark() != 2 {
+	if fx.Alter == nil || fx.Alter.Transfer != LacksCommitted || c.HighWatermark() != 2 {
 		t.Fatalf("it proposes %+v with the high watermark at %d", fx.Alter, c.HighWatermark())
 	}
 	c.BecomeFollower(State{Leader: 2, LeaderEpoch: 4, PartitionEpoch: 1, CleanIsComplete: true}, own.ends())

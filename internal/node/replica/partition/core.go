@@ -39,13 +39,13 @@ type Config struct {
 	LagTimeMaxMs int64 // replica.lag.time.max.ms
 	MinISR       int   // min.insync.replicas, before the cap by the replication factor
 	Strict       bool  // durability=strict: only durable bytes count
-	// StallTimeMaxMs is replica.stall.time.max.ms. With 0, no follower counts as stalled.
+	// StallTimeMaxMs is replica.stall.time.max.ms. With 0, no replica counts as stalled or slow.
 	StallTimeMaxMs int64
 	// Brokers looks up a broker in the newest image. If nil, every broker is unknown.
 	Brokers func(id int32) Broker
 	// Paces is shared by all partitions of a broker. If nil, the partition has its own.
 	Paces PaceKeeper
-	// Peers is shared too. If nil, no disk is slow and no leader is cut off.
+	// Peers is shared too. If nil, no broker has reported its health.
 	Peers Peers
 }
 
@@ -156,21 +156,19 @@ type Core struct {
 
 	inELR bool // it is among State.Eligible
 
-	mayMissDeletions bool     // see noteAbsence
-	refusals         refusals // of appends, while leading
-	ownPaces         Paces    // used without Config.Paces
+	mayMissDeletions bool  // see noteAbsence
+	ownPaces         Paces // used without Config.Paces
 
-	// See better.go.
-	dir        types.UUID // of this replica
-	cutOff     bool       // as of the last Tick
-	acksOneEnd int64
+	dir       types.UUID // of this replica
+	successor int32      // see predictSuccessor
+	transfers transfers
 }
 
 // New returns the Core of a replica without a role. highWatermark is the checkpointed
 // one.
 func New(cfg Config, highWatermark int64) *Core {
 	return &Core{
-		cfg: cfg, leader: NoLeader, leaderEpoch: -1, partitionEpoch: -1, gapSharedIn: -1,
+		cfg: cfg, leader: NoLeader, leaderEpoch: -1, partitionEpoch: -1, gapSharedIn: -1, successor: NoLeader,
 		epochStart: UnknownOffset, hw: highWatermark, leaderHW: UnknownOffset,
 	}
 }

@@ -18,6 +18,7 @@
 //     effective min ISR. Kafka 4.x has no exception to this.
 //   - At most one AlterPartition is in flight. Until its outcome is known, the maximal
 //     ISR is the union of the committed and the proposed ISR.
+//   - Only the lag limit and LacksCommitted make the leader propose fewer replicas than replicahealth.Floor.
 //   - A follower joins the ISR only with records that were compared with the leader's, or with none.
 //   - A follower removes records only where its leader's epochs say so (see NextFetch), or
 //     when it is known to lack committed ones (see noteAbsence).

@@ -81,7 +81,7 @@ func TestLeaderThatCannotMendHandsOverOnlyToEnoughWholeReplicas(t *testing.T) {
 		c := New(Config{NodeID: 1, MinISR: tc.minISR, LagTimeMaxMs: 30_000, Brokers: func(int32) Broker { return Broker{Known: true} }}, 0)
 		c.BecomeLeader(0, State{Leader: 1, LeaderEpoch: 3, Replicas: all, ISR: all}, LogEnds{End: 6, HasGap: true})
 		alter := c.CannotMend(1, tc.epoch, tc.whole).Alter
-		if handsOver := alter != nil && alter.HandOver; handsOver != tc.handsOver {
+		if handsOver := alter != nil && alter.Transfer == NoRoomToRepair; handsOver != tc.handsOver {
 			t.Errorf("%s: it hands over: %t", name, handsOver)
 		}
 		c.AlterPartitionResult(2, AlterResult{Token: 1, Code: kerrors.OperationNotAttempted})

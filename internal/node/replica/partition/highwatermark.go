@@ -7,7 +7,7 @@ func (c *Core) LocalAppended(nowMs, logEnd int64) Effects {
 	if logEnd > c.logEnd {
 		c.logEnd = logEnd
 	}
-	c.refusals.open = false
+	c.transfers.refusing = false
 	return c.advance(nowMs)
 }
 
@@ -73,7 +73,7 @@ func (c *Core) advance(nowMs int64) Effects {
 
 // joining reports whether a follower outside the ISR is caught up and may enter it.
 func (c *Core) joining(r *remote, nowMs int64) bool {
-	return c.caughtUp(r, nowMs) && !r.stalled && c.eligible(r) && !c.isSlow(r.id, c.committed)
+	return c.caughtUp(r, nowMs) && !r.stalled && c.eligible(r) && !c.staysOut(nowMs, r.id)
 }
 
 func (c *Core) raise(hw int64) Effects {

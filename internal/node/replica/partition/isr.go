@@ -18,12 +18,8 @@ type AlterPartition struct {
 	Recovered bool
 	// Fsynced is the new value of State.Fsynced.
 	Fsynced bool
-	// HandOver asks the controller to take the leader out of the ISR and to elect another member.
-	HandOver bool
-	// LacksCommitted goes with HandOver. The other member has committed records that the leader lacks.
-	LacksCommitted bool
-	// CutOff goes with HandOver too. The other members do not fetch, and must have said that they cannot reach the leader.
-	CutOff bool
+	// Transfer, unless it is NoTransfer, asks the controller to elect another member.
+	Transfer Transfer
 }
 
 // ISRMember is a replica in the proposed ISR. BrokerEpoch is the one that the replica
@@ -52,8 +48,8 @@ type pendingAlter struct {
 // start of this leader's epoch. From this moment the follower holds back the high
 // watermark, because the controller may accept the proposal before this leader knows. If
 // the proposal fails, that was merely stricter than necessary.
-func (c *Core) expand(r *remote) *AlterPartition {
-	if c.pending != nil || slices.Contains(c.committed, r.id) || !c.mayJoin(r) || c.isSlow(r.id, c.committed) {
+func (c *Core) expand(nowMs int64, r *remote) *AlterPartition {
+	if c.pending != nil || slices.Contains(c.committed, r.id) || !c.mayJoin(r) || c.staysOut(nowMs, r.id) {
 		return nil
 	}
 	isr := append(slices.Clone(c.committed), r.id)
@@ -76,32 +72,30 @@ func (c *Core) mayJoin(r *remote) bool {
 }
 
 // Tick proposes to remove followers that have been behind for longer than the lag limit,
-// and those that give way to better ones (better.go). It also keeps State.Fsynced up to date,
-// and hands over if the leader gives way or its appends fail. Call it several times within each of the two limits.
+// and unhealthy ones (health.go). It also keeps State.Fsynced up to date, and asks for a transfer if the
+// leader is unhealthy (transfer.go). Call it several times within each of the two limits.
 func (c *Core) Tick(nowMs int64) Effects {
 	if c.role != RoleLeader || c.awaitsBucket {
 		return c.effects()
 	}
 	c.findStalled(nowMs)
+	c.predictSuccessor(nowMs)
 	fx := c.advance(nowMs) // a follower that was about to join may no longer count
 	if c.pending != nil {
 		return fx
 	}
-	if fx.Alter = c.handOverIfCutOff(nowMs); c.cutOff {
+	if fx.Alter = c.transferIfUnreachable(nowMs); c.transfers.unreachable {
 		return fx // its followers are not the ones to remove
 	}
-	isr := c.withoutLagging(nowMs)
-	isr = c.withoutStalled(nowMs, isr)
-	isr = c.withoutSlow(isr)
+	isr, isSlow := c.withoutUnhealthy(nowMs, c.withoutLagging(nowMs))
+	if fx.Alter = c.transfer(nowMs, c.diskProblem(nowMs, isSlow), isr); fx.Alter != nil {
+		return fx
+	}
 	// The controller keeps others eligible while it doubts that this leader lives. Any proposal
 	// shows that it does.
 	doubted := c.othersEligible && len(c.committed) >= c.minISR()
-	handOver := c.wantsHandOver(nowMs, isr)
-	if len(isr) < len(c.committed) || c.claimsFsynced() != c.fsynced || doubted || handOver {
+	if len(isr) < len(c.committed) || c.claimsFsynced() != c.fsynced || doubted {
 		fx.Alter = c.propose(isr) // until this is confirmed, the maximal ISR keeps the removed replicas
-	}
-	if handOver {
-		fx.Alter = c.handOver(nowMs)
 	}
 	return fx
 }
@@ -158,7 +152,7 @@ func (c *Core) AlterPartitionResult(nowMs int64, res AlterResult) Effects {
 		kerrors.InvalidUpdateVersion, kerrors.InvalidRequest, kerrors.NewLeaderElected:
 		// An earlier attempt may or may not have been applied. Keep the maximal ISR until
 		// the metadata log shows the result.
-		c.handedOver = res.Code == kerrors.NewLeaderElected && c.pending.sent.HandOver
+		c.handedOver = res.Code == kerrors.NewLeaderElected && c.pending.sent.Transfer != NoTransfer
 		return c.effects()
 	}
 	fx := c.effects()

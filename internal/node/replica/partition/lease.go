@@ -19,7 +19,8 @@ func (v *View) acksAlone(lease brokerlease.State) bool {
 	return v.Solo || lease == brokerlease.Steady || lease == brokerlease.Shaky && !v.enoughISR
 }
 
-// heir returns the follower that the controller elects if this leader is fenced: the first one in sync.
+// heir returns the follower that the controller elects if this leader is fenced: the first one in sync, unless
+// another outranks it.
 //
 // A lease cannot save a record that was acknowledged just before the leader was paused. In strict durability the
 // record is sent to the followers during the leader's fsync, so it costs little to wait for that too. The other
@@ -28,17 +29,17 @@ func (c *Core) heir() int32 {
 	if !c.cfg.Strict || !c.watchesStalls() || c.underMinISR() {
 		return NoLeader
 	}
-	for i := range c.remotes {
-		r := &c.remotes[i]
-		if !slices.Contains(c.committed, r.id) {
-			continue
-		}
-		if r.stalled {
+	r := c.remote(c.successor)
+	for i := 0; r == nil || !slices.Contains(c.committed, r.id); i++ {
+		if i == len(c.remotes) {
 			return NoLeader
 		}
-		return r.id
+		r = &c.remotes[i]
 	}
-	return NoLeader
+	if r.stalled {
+		return NoLeader
+	}
+	return r.id
 }
 
 // Confirmed reports whether this replica leads, and every other replica that the controller could have

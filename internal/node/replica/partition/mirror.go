@@ -8,7 +8,7 @@ import "slices"
 func (c *Core) StartedAgain(nowMs int64, log LogEnds) Effects {
 	c.setLog(log)
 	c.markerEnd = min(c.markerEnd, c.logEnd)
-	c.refusals.open = false
+	c.transfers.refusing = false
 	c.clampHighWatermark()
 	c.advance(nowMs)
 	return Effects{HighWatermark: c.hw, Advanced: true}

@@ -127,7 +127,7 @@ func (c *Core) ReplicaFetched(nowMs int64, f ReplicaFetch) (Effects, kerrors.Cod
 	}
 	if f.KeepsCommitted {
 		fx.Alter = c.yieldTo(nowMs, r)
-	} else if alter := c.expand(r); alter != nil {
+	} else if alter := c.expand(nowMs, r); alter != nil {
 		fx.Alter = alter
 	}
 	return fx, kerrors.None

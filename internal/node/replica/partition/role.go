@@ -73,9 +73,9 @@ func (c *Core) BecomeFollower(st State, log LogEnds) Effects {
 	c.setRegistration(st)
 	c.role = RoleFollower
 	c.awaitsBucket = false
-	c.refusals.open = false
+	c.transfers.refusing = false
 	if c.inISR {
-		c.refusals.restUntilMs = 0 // the leader waits for it
+		c.transfers.restUntilMs = 0 // the leader waits for it
 	}
 	if fx.NewEpoch {
 		c.leaderHW = UnknownOffset
@@ -142,7 +142,7 @@ func (c *Core) setRemotes(nowMs int64, st State, newLeader, newEpoch bool) {
 	old := c.remotes
 	c.remotes = nil
 	if newEpoch {
-		c.cutOff = false
+		c.transfers.unreachable = false
 	}
 	for n, id := range st.Replicas {
 		if id == c.cfg.NodeID {

@@ -227,7 +227,7 @@ func (h *harness) describe(fx Effects) string {
 	if fx.Alter != nil && fx.Alter.Fsynced {
 		b.WriteString("claims that all is fsynced\n")
 	}
-	if fx.Alter != nil && fx.Alter.HandOver {
+	if fx.Alter != nil && fx.Alter.Transfer != NoTransfer {
 		b.WriteString("asks to hand over\n")
 	}
 	fmt.Fprintf(&b, "%s hw=%d isr=%v", h.c.role, h.c.HighWatermark(), h.c.committed)

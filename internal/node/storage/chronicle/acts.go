@@ -23,7 +23,7 @@ var (
 		"the active controller has seen more of this node's metadata log",
 		"the disk of the metadata log hangs or is full",
 		"the voter with this node's id and address had another directory",
-		"the disk is lastingly slow",
+		"the disk is slow;",
 		"the reserve of disk space was freed",
 
 		// Logs.

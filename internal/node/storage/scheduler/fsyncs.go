@@ -172,10 +172,14 @@ func (s *Scheduler) runFsync() {
 	f := takeFirst(&s.starting)
 	s.mu.Unlock()
 	e := f.entry
+	stepsBegan := time.Now()
 	steps, err := s.writeInSteps(e, func() bool { return f.requests > 0 || s.hasRequests(e) })
 	began := time.Now()
 	if err == nil {
 		err = s.syncRest(e, steps, f.requests > 0)
+	}
+	if f.requests > 0 {
+		s.meter.noteWait(time.Since(stepsBegan))
 	}
 	s.observe(began, int(f.requests), err)
 	if err != nil && !vfs.MayRepeatSync(err) {

@@ -111,6 +111,7 @@ type Scheduler struct {
 	roundTailBytes               atomic.Int64 // the longest tail that waits for a round
 	gate                         gate
 	tails                        tails
+	meter                        meter
 
 	mu sync.Mutex
 	roundState

@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/tidemark-io/tidemark/internal/extension/replicahealth"
 )
 
 const (
 	// hangsAfter is how long a call may take, with no write reaching the disk, until that counts as hanging. A healthy disk
 	// needs milliseconds for a write, a busy one a second.
-	hangsAfter = 5 * time.Second
+	hangsAfter = replicahealth.HangMs * time.Millisecond
 	// freeingHangsAfter is for the calls that may free space, whose time grows with the size of the files. It is also the
 	// limit for any call while the disk serves others.
 	freeingHangsAfter = 30 * time.Second

@@ -6,15 +6,19 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/tidemark-io/tidemark/internal/extension/replicahealth"
 )
 
 const (
 	// A delay is judged by the last slowSamples looks. One that someSamples of them have shown is remembered for slowMemory
 	// more looks, so that a disk does not get its work back in a good moment.
 	slowSamples, someSamples, slowMemory = 15, 4, 20
-	// slowFsync is the least delay that other brokers are told. From reportedDelay on it is logged, and by default its
-	// replicas give way.
+	// slowFsync is the least delay that other brokers are told. From reportedDelay on it is logged, and by default
+	// better replicas take over.
 	slowFsync, reportedDelay = 100 * time.Millisecond, 500 * time.Millisecond
+	// A disk is busy if it gets so much work between two looks.
+	busyWork = checkEvery / 2
 )
 
 // writes notes the calls that have brought something to a disk. Its mu is a leaf.
@@ -54,7 +58,7 @@ func (w *writes) takeMean() (time.Duration, bool) {
 	return took / time.Duration(max(1, fsyncs)), fsyncs > 0
 }
 
-// delays finds out how long a disk lastingly takes for an fsync, from one sample for each look.
+// delays summarizes a time of which each look takes one sample.
 type delays struct {
 	samples [slowSamples]time.Duration
 	highs   [slowMemory]time.Duration
@@ -73,52 +77,73 @@ func (ds *delays) add(sample time.Duration) {
 
 func (ds *delays) newest() time.Duration { return ds.samples[ds.looks%slowSamples] }
 
-// Delay says how long a disk takes for an fsync.
-type Delay struct {
-	Mostly time.Duration // in most of the last seconds
-	Worst  time.Duration // in some seconds of the last half minute
-}
-
-// lasting returns no delay for a disk that is not slow.
-func (ds *delays) lasting() Delay {
+// sustained returns no delay for a disk that is not slow.
+func (ds *delays) sustained() replicahealth.Delay {
 	if worst := slices.Max(ds.highs[:]); worst >= slowFsync {
-		return Delay{Mostly: ds.median, Worst: worst}
+		return replicahealth.Delay{TypicalMs: ds.median.Milliseconds(), WorstMs: worst.Milliseconds()}
 	}
-	return Delay{}
+	return replicahealth.Delay{}
 }
 
-// Delay returns that of a watched directory.
-func (f *FS) Delay(dir string) Delay { return f.named[dir].Delay() }
+// LoadFunc returns what the scheduler of a disk has seen since the last call: the mean time that records have waited to
+// become durable, the backlog if that throttles writers, and how long the disk needs for the bytes that have arrived.
+// Fsync latency alone would hide a lack of bandwidth, because long writes go in short steps.
+type LoadFunc func() (waited, throttling, work time.Duration)
 
-// Delay is zero for a disk that is not slow.
-func (d *Disk) Delay() Delay {
-	if d == nil || d.delay.Load() == nil {
-		return Delay{}
+// Disk returns a watched directory by the name that New got, or nil.
+func (f *FS) Disk(dir string) *Disk { return f.named[dir] }
+
+// WatchLoad makes each look call load.
+func (d *Disk) WatchLoad(load LoadFunc) { d.load.Store(&load) }
+
+// Health is zero for a healthy disk. It leaves the id of the directory to the caller.
+func (d *Disk) Health() (h replicahealth.Disk) {
+	if sampled := d.sampled.Load(); sampled != nil {
+		h = *sampled
 	}
-	return *d.delay.Load()
+	if stuck := d.slowest().stuck(); stuck >= slowFsync {
+		h.StuckMs = stuck.Milliseconds()
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	h.Full = d.shortLocked()
+	return h
 }
 
-// Stuck returns for how long the disk has left a call waiting, and has done nothing else.
-func (d *Disk) Stuck() time.Duration { return d.slowest().stuck() }
+// SyncDelay returns how long a slow disk typically takes to make a write durable, and 0 for any other.
+func (d *Disk) SyncDelay() time.Duration {
+	return time.Duration(d.Health().Sync.TypicalMs) * time.Millisecond
+}
 
 // sampleDelay is called once for each look. A look at which no fsync has ended repeats the last sample.
 func (d *Disk) sampleDelay() {
+	var waited, throttling, work time.Duration
+	if load := d.load.Load(); load != nil {
+		waited, throttling, work = (*load)()
+	}
 	sample, measured := d.writes.takeMean()
 	if !measured {
-		sample = d.delays.newest()
+		sample = d.syncs.newest()
 	}
-	d.delays.add(sample)
-	delay := d.delays.lasting()
-	d.delay.Store(&delay)
-	switch {
-	case !d.isReportedSlow && delay.Mostly >= reportedDelay:
+	d.syncs.add(max(sample, waited))
+	d.throttles.add(throttling)
+	d.work.add(work)
+	h := replicahealth.Disk{Sync: d.syncs.sustained(), Throttle: d.throttles.sustained()}
+	h.Busy = d.work.sustained().WorstMs >= busyWork.Milliseconds()
+	d.sampled.Store(&h)
+	d.logDelay(max(h.Sync.TypicalMs, h.Throttle.TypicalMs), max(h.Sync.WorstMs, h.Throttle.WorstMs))
+	d.needsProbe.Store(!measured && sample >= slowFsync)
+}
+
+func (d *Disk) logDelay(typicalMs, worstMs int64) {
+	switch limitMs := reportedDelay.Milliseconds(); {
+	case !d.isReportedSlow && typicalMs >= limitMs:
 		d.isReportedSlow = true
-		d.log.Warn("the disk is lastingly slow; replicas on faster disks take over where there are enough of them", "fsync", delay.Mostly.Round(time.Millisecond))
-	case d.isReportedSlow && delay.Worst < reportedDelay:
+		d.log.Warn("the disk is slow; replicas on faster disks take over where there are enough of them", "wait", time.Duration(typicalMs)*time.Millisecond)
+	case d.isReportedSlow && worstMs < limitMs:
 		d.isReportedSlow = false
 		d.log.Info("the disk is no longer slow")
 	}
-	d.needsProbe.Store(!measured && sample >= slowFsync)
 }
 
 // probeDelay makes one small write durable. A disk that refuses it has another trouble than being slow.

@@ -68,7 +68,7 @@ func TestOnlyALastingDelayIsReportedAndItEndsWithoutWrites(t *testing.T) {
 			delay.Store(0)
 			for range 20 {
 				time.Sleep(time.Second)
-				if got := f.Delay("/a").Worst; got > 0 {
+				if got := f.Disk("/a").Health().Sync.WorstMs; got > 0 {
 					t.Fatalf("one slow fsync counts as a lasting delay of %v", got)
 				}
 			}
@@ -76,18 +76,40 @@ func TestOnlyALastingDelayIsReportedAndItEndsWithoutWrites(t *testing.T) {
 			delay.Store(int64(3 * time.Second))
 			writeAndSync(t, file)
 			time.Sleep(10 * time.Second)
-			if got := f.Delay("/a").Mostly.Round(time.Millisecond); got != 3*time.Second {
+			if got := f.Disk("/a").SyncDelay(); got != 3*time.Second {
 				t.Errorf("the delay of a slow disk is %v", got)
 			}
 			delay.Store(0)
 			time.Sleep(slowMemory * checkEvery)
-			if got := f.Delay("/a"); got.Worst == 0 || got.Mostly >= slowFsync {
+			if got := f.Disk("/a").Health().Sync; got.WorstMs == 0 || got.TypicalMs >= slowFsync.Milliseconds() {
 				t.Errorf("soon after its recovery, the delay is %+v", got)
 			}
 			time.Sleep((slowSamples + 2) * checkEvery)
-			if lines := strings.Join(logged(), "\n"); f.Delay("/a").Worst > 0 || !strings.Contains(lines, "no longer slow") {
-				t.Errorf("after its recovery, the delay is %v, and the log has: %s", f.Delay("/a"), lines)
+			if lines := strings.Join(logged(), "\n"); f.Disk("/a").Health().Sync.WorstMs > 0 || !strings.Contains(lines, "no longer slow") {
+				t.Errorf("after its recovery, the delay is %v, and the log has: %s", f.Disk("/a").Health(), lines)
 			}
 		})
 	}
+}
+
+func TestADiskThatLacksBandwidthIsSlowAlthoughItsFsyncsAreFast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, _, _ := watched(t, errfs.Hooks{})
+		d, file := f.Disk("/a"), create(t, f, "/a/log")
+		d.WatchLoad(func() (waited, throttling, work time.Duration) {
+			return 700 * time.Millisecond, 3 * time.Second, time.Second
+		})
+		for range slowSamples {
+			writeAndSync(t, file)
+			time.Sleep(checkEvery)
+		}
+		if h := d.Health(); h.Sync.TypicalMs != 700 || h.Throttle.TypicalMs != 3000 || !h.Busy {
+			t.Errorf("its health is %+v", h)
+		}
+		d.WatchLoad(func() (waited, throttling, work time.Duration) { return 0, 0, 0 })
+		time.Sleep((slowSamples + slowMemory + 2) * checkEvery)
+		if h := d.Health(); h.Sync.WorstMs > 0 || h.Throttle.WorstMs > 0 || h.Busy {
+			t.Errorf("after the load has ended, its health is %+v", h)
+		}
+	})
 }

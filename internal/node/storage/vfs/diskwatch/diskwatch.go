@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/extension/replicahealth"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 )
 
@@ -125,11 +126,12 @@ type Disk struct {
 	lanes [lanes]lane
 	turns atomic.Uint32 // see nextLane
 
-	writes writes
-	delay  atomic.Pointer[Delay]
-	// Only Run uses these two.
-	delays         delays
-	isReportedSlow bool
+	writes  writes
+	load    atomic.Pointer[LoadFunc]
+	sampled atomic.Pointer[replicahealth.Disk]
+	// Only Run uses these.
+	syncs, throttles, work delays
+	isReportedSlow         bool
 
 	// needsProbe is set if the disk was slow, and no fsync has shown since whether it still is.
 	needsProbe atomic.Bool

@@ -1,4 +1,4 @@
-// Package diskwatch notices disks that are full, that hang or that are lastingly slow, and keeps the space that it
+// Package diskwatch notices disks that are full, that hang or that stay slow, and keeps the space that it
 // takes to free a full one.
 //
 // Neither trouble is an error of one operation that somebody could report. On a full disk many

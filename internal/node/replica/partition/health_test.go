@@ -6,19 +6,28 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/tidemark-io/tidemark/internal/extension/replicahealth"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/brokerlease"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 )
 
 // fakePeers has its values by broker id.
 type fakePeers struct {
-	delaysMs [4]int64
-	worstMs  [4]int64 // if it is more
-	links    [4]Link
+	delaysMs    [4]int64
+	worstMs     [4]int64 // if it is more
+	throttlesMs [4]int64
+	unknown     [4]bool
+	links       [4]Link
 }
 
-func (p *fakePeers) Delay(d Disk) Delay {
-	return Delay{MostlyMs: p.delaysMs[d.Broker], WorstMs: max(p.delaysMs[d.Broker], p.worstMs[d.Broker])}
+func (p *fakePeers) Health(broker int32) replicahealth.Report {
+	if p.unknown[broker] {
+		return replicahealth.Report{}
+	}
+	return replicahealth.Report{Known: true, Disks: []replicahealth.Disk{{
+		Sync:     replicahealth.Delay{TypicalMs: p.delaysMs[broker], WorstMs: max(p.delaysMs[broker], p.worstMs[broker])},
+		Throttle: replicahealth.Delay{TypicalMs: p.throttlesMs[broker], WorstMs: p.throttlesMs[broker]},
+	}}}
 }
 
 func (p *fakePeers) Link(broker int32) Link { return p.links[broker] }
@@ -51,7 +60,7 @@ func (tr *troubled) pass(forMs int64, fetching ...int32) *AlterPartition {
 			tr.fetch(tr.Core, id)
 		}
 		fx := tr.Tick(tr.nowMs)
-		if fx.Alter != nil && fx.Alter.HandOver {
+		if fx.Alter != nil && fx.Alter.Transfer != NoTransfer {
 			return fx.Alter
 		}
 		tr.settle(tr.Core, fx)
@@ -118,7 +127,7 @@ func TestPropertyAReplicaGivesWayOnlyToEnoughBetterOnes(t *testing.T) {
 		for id := int32(1); id <= 3; id++ {
 			delayMs := tr.peers.delaysMs[id]
 			better := slices.DeleteFunc(slices.Clone(left), func(other int32) bool { return 4*tr.peers.delaysMs[other] > delayMs })
-			if givesWay := delayMs >= 500 && len(better) >= tr.minISR(); givesWay == slices.Contains(left, id) {
+			if givesWay := delayMs >= 500 && len(better) >= max(2, tr.minISR()); givesWay == slices.Contains(left, id) {
 				t.Fatalf("broker %d: the replicas %v are left, of which %v are doing better", id, left, better)
 			}
 		}
@@ -128,10 +137,10 @@ func TestPropertyAReplicaGivesWayOnlyToEnoughBetterOnes(t *testing.T) {
 func TestALeaderThatNoFollowerReachesHandsOverToAllOfThem(t *testing.T) {
 	for _, strict := range []bool{true, false} {
 		tr := newTroubled(2, strict)
-		if early := tr.pass(cutOffAfterMs - testTickMs); early != nil {
+		if early := tr.pass(unreachableAfterMs - testTickMs); early != nil {
 			t.Fatalf("it hands over early: %+v", early)
 		}
-		if handOver := tr.pass(3 * testTickMs); handOver == nil || !handOver.CutOff || len(handOver.ISR) != 3 {
+		if handOver := tr.pass(3 * testTickMs); handOver == nil || handOver.Transfer != Unreachable || len(handOver.ISR) != 3 {
 			t.Errorf("the hand-over is %+v, and the ISR %v", handOver, tr.committed)
 		}
 	}
@@ -207,7 +216,7 @@ func TestALeaderThatWasCutOffWhileItWasIdleHandsOverAtItsFirstRecord(t *testing.
 
 // A record with acks=1 comes at any moment. The engine tells the core of it before the next Tick.
 func TestALeaderThatIsCutOffNeverBothAcknowledgesAloneAndHandsOver(t *testing.T) {
-	for comesAtMs := int64(cutOffAfterMs - 3*testTickMs); comesAtMs <= cutOffAfterMs+3*testTickMs; comesAtMs += testTickMs {
+	for comesAtMs := int64(unreachableAfterMs - 3*testTickMs); comesAtMs <= unreachableAfterMs+3*testTickMs; comesAtMs += testTickMs {
 		tr := newTroubled(2, false)
 		handOver := tr.pass(comesAtMs)
 		v := tr.View()
@@ -245,5 +254,66 @@ func TestFollowersThatAllLagStayInSyncWhileTheyMakeProgress(t *testing.T) {
 	}
 	if lag(2); !slices.Equal(tr.committed, []int32{1, 2}) || tr.removals != 1 {
 		t.Errorf("when one stands still, the ISR is %v after %d removals", tr.committed, tr.removals)
+	}
+}
+
+// withTwoReplicas takes replica 3 away.
+func (tr *troubled) withTwoReplicas() {
+	both := []int32{1, 2}
+	state := State{Leader: 1, PartitionEpoch: tr.partitionEpoch + 1, Replicas: both, ISR: both, Fsynced: tr.fsynced}
+	tr.BecomeLeader(tr.nowMs, state, LogEnds{End: tr.logEnd, Durable: tr.logEnd})
+}
+
+func TestOnlyTheLagLimitLeavesASingleCopy(t *testing.T) {
+	for name, problem := range map[string]func(*troubled) (fetching []int32){
+		"a slow follower":        func(tr *troubled) []int32 { tr.peers.delaysMs[2] = 3000; return []int32{2} },
+		"a slow leader":          func(tr *troubled) []int32 { tr.peers.delaysMs[1] = 3000; return []int32{2} },
+		"a throttled follower":   func(tr *troubled) []int32 { tr.peers.throttlesMs[2] = 3000; return []int32{2} },
+		"a follower that stalls": func(tr *troubled) []int32 { tr.peers.links[2].Unreachable = true; return nil },
+	} {
+		tr := newTroubled(1, true)
+		tr.withTwoReplicas()
+		if transfer := tr.pass(testLagMs-testTickMs, problem(tr)...); transfer != nil || len(tr.committed) != 2 {
+			t.Errorf("with %s, the ISR is %v, and the transfer %+v", name, tr.committed, transfer)
+		}
+	}
+}
+
+func TestAThrottledFollowerLeavesTheISRInEveryDurabilityMode(t *testing.T) {
+	for _, strict := range []bool{true, false} {
+		tr := newTroubled(2, strict)
+		tr.peers.throttlesMs[3] = 3000
+		if tr.pass(testLagMs, 2, 3); !slices.Equal(tr.committed, []int32{1, 2}) || tr.removals != 1 {
+			t.Errorf("strict: %t. The ISR is %v after %d removals", strict, tr.committed, tr.removals)
+		}
+	}
+}
+
+func TestABrokerThatReportsNothingDoesNotCountAsFast(t *testing.T) {
+	tr := newTroubled(1, true)
+	tr.peers = fakePeers{delaysMs: [4]int64{1: 700}, unknown: [4]bool{2: true, 3: true}}
+	if transfer := tr.pass(testLagMs, 2, 3); transfer != nil {
+		t.Errorf("the leader asks for %+v", transfer)
+	}
+}
+
+func TestAnUnreachableLeaderNeedsOnlyOneFollowerForATransfer(t *testing.T) {
+	for minISR := 1; minISR <= 2; minISR++ {
+		tr := newTroubled(minISR, true)
+		tr.withTwoReplicas()
+		if transfer := tr.pass(testLagMs); transfer == nil || transfer.Transfer != Unreachable || len(transfer.ISR) != 2 {
+			t.Errorf("with min ISR %d, the transfer is %+v", minISR, transfer)
+		}
+	}
+}
+
+func TestAcksOneWaitsForTheFollowerThatWouldBeElected(t *testing.T) {
+	tr := newTroubled(2, true)
+	if tr.pass(testTickMs, 2, 3); tr.View().Heir != 2 {
+		t.Errorf("among healthy followers it waits for %d", tr.View().Heir)
+	}
+	tr.peers.links[2].Unreachable = true
+	if tr.pass(testTickMs, 2, 3); tr.View().Heir != 3 {
+		t.Errorf("it waits for %d although the first follower is unreachable", tr.View().Heir)
 	}
 }

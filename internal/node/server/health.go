@@ -1,0 +1,44 @@
+package server
+
+import (
+	"context"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/extension/replicahealth"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/lifecycle"
+)
+
+// watchLoad lets the health of each data directory include what its scheduler sees.
+func (b *brokerRole) watchLoad() {
+	for _, dir := range b.dataDirs() {
+		if disk := b.fs.Disk(dir.Path); disk != nil {
+			disk.WatchLoad(func() (waited, throttling, work time.Duration) { return b.logs.TakeLoad(dir) })
+		}
+	}
+}
+
+// reportHealth refreshes the report that goes with this broker's fetches and heartbeats.
+func (b *brokerRole) reportHealth(context.Context) {
+	report := replicahealth.Report{Unreachable: b.replicas.Unreachable()}
+	for _, disk := range b.fs.Disks() {
+		state := disk.Health()
+		if state == (replicahealth.Disk{}) {
+			continue
+		}
+		for _, dir := range b.dataDirs() {
+			if b.fs.Disk(dir.Path) == disk {
+				state.Dir = dir.ID
+			}
+		}
+		report.Disks = append(report.Disks, state)
+	}
+	b.publishHealth(report)
+}
+
+// publishHealth also asks for fencing while a disk hangs, or metadata cannot be written. Heartbeats would go on, so the
+// broker would keep partitions for which it can acknowledge nothing, or be elected and never learn it.
+func (b *brokerRole) publishHealth(report replicahealth.Report) {
+	report.Known, report.LimitMs = true, replicahealth.LimitFor(b.cfg.Replica.StallTimeMaxMs)
+	b.health.Store(&report)
+	b.lifecycle.SetHealth(lifecycle.Health{Starved: b.node.Starved(), Report: report})
+}
