@@ -47,6 +47,17 @@ func (h *Host) CutPort(other *Host, port uint16) (heal func()) {
 	}
 }
 
+type service struct {
+	host *Host
+	port uint16
+}
+
+// BlockDials drops the attempts of h to connect to a port of other. The other direction still works.
+func (h *Host) BlockDials(other *Host, port uint16) (heal func()) {
+	h.blocked[service{other, port}]++
+	return func() { h.blocked[service{other, port}]-- }
+}
+
 // reaches reports whether packets get from h to other, on a connection that was made to the port service.
 func (h *Host) reaches(other *Host, service uint16) bool {
 	cuts := h.lab.portCuts
@@ -117,7 +128,7 @@ func (l *Lab) Dial(ctx context.Context, address string) (net.Conn, error) {
 			return nil, failure(ctx.Err())
 		}
 		p.stopIfDead()
-		if !to.isOff && p.Host.reaches(to, at.Port()) && to.reaches(p.Host, at.Port()) {
+		if !to.isOff && p.Host.blocked[service{to, at.Port()}] == 0 && p.Host.reaches(to, at.Port()) && to.reaches(p.Host, at.Port()) {
 			break
 		}
 	}

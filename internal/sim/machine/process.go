@@ -18,6 +18,7 @@ type Host struct {
 	skew     time.Duration
 	isOff    bool
 	cutTo    map[*Host]int   // how many faults cut the link in that direction
+	blocked  map[service]int // how many firewall rules drop its attempts to connect
 	misled   map[*Host]*Host // where the addresses of other hosts lead from here, if not to them
 	lastPort uint16
 	orphans  []*conn // the other ends of the connections that a power cut has taken
@@ -36,7 +37,7 @@ type Process struct {
 
 // NewHost adds a host whose address ends with number.
 func (l *Lab) NewHost(number byte) *Host {
-	h := &Host{IP: netip.AddrFrom4([4]byte{127, 0, 17, number}), lab: l, cutTo: map[*Host]int{}, misled: map[*Host]*Host{}, lastPort: 20000}
+	h := &Host{IP: netip.AddrFrom4([4]byte{127, 0, 17, number}), lab: l, cutTo: map[*Host]int{}, misled: map[*Host]*Host{}, blocked: map[service]int{}, lastPort: 20000}
 	h.Disk = newDisk(l)
 	l.hosts[h.IP] = h
 	return h

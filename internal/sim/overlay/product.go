@@ -18,6 +18,10 @@ var productEdits = []edit{
 		"\nfunc (l *Log) SimIsLocked() bool { if !l.mu.TryLock() { return true }; l.mu.Unlock(); return false }\n$0"},
 	{"node/replica/partition/core.go", "\ntype Core struct {\n",
 		"\nfunc (c *Core) SimProposedISR() (isr []int32) { if c.pending != nil { for _, m := range c.pending.sent.ISR { isr = append(isr, m.ID) } }; return isr }\n$0"},
+	{"node/replica/partition/isr.go", "\tc.findStalled(nowMs)\n", "defer c.simCheckFloor(nowMs, c.pending); $0"},
+	{"node/metadata/controller/health.go", "others := without(b.isr, b.part.Leader)", "defer b.simCheckTransfer(lacksCommitted); $0"},
+	{"node/metadata/controller/heartbeat.go", "\t\t\treturn stateFenced\n", "c.simCheckFencing(b.ID, OnlyHangsTag.In(&req.UnknownTags)); $0"},
+	{"node/metadata/controller/change.go", "\tif slices.Contains(b.targetELR, leader) ||", "b.simCheckElection(leader); $0"},
 	{"node/backup/attempt.go", "a.name.TimeMs = time.Now().UnixMilli()", "$0; SimAllHold(a.name.Random, a.brokers)"},
 	{"node/backup/attempt.go", "point, shares := a.divide(im)", "SimHasMetadata(a.name.Random, im); $0"},
 	{"node/backup/attempt.go", "\ntype attempt struct {\n", "\nvar SimAllHold, SimHasMetadata = func(uint64, []int32) {}, func(uint64, *image.Image) {}; type attempt struct {\n"},
@@ -35,11 +39,13 @@ var productEdits = []edit{
 
 // productFiles are added from the folder "added".
 var productFiles = map[string]string{
-	"node/server/sim.go":      "server.go.txt",
-	"node/replica/sim.go":     "replica.go.txt",
-	"node/storage/log/sim.go": "log.go.txt",
-	"sim/hooks/sim.go":        "hooks.go.txt",
-	"sim/hooks/simbackups.go": "backups.go.txt",
+	"node/server/sim.go":              "server.go.txt",
+	"node/replica/sim.go":             "replica.go.txt",
+	"node/storage/log/sim.go":         "log.go.txt",
+	"node/replica/partition/sim.go":   "partition.go.txt",
+	"node/metadata/controller/sim.go": "controller.go.txt",
+	"sim/hooks/sim.go":                "hooks.go.txt",
+	"sim/hooks/simbackups.go":         "backups.go.txt",
 }
 
 // unusedPackage has the SQL drivers of the command line. No run needs them, and they take a minute to compile.

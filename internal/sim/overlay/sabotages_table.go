@@ -22,6 +22,16 @@ var sabotageTable = []struct {
 		edits: []edit{{"storage/log/retention.go", "return excess >= 0, nil", "return excess >= 0 || excess+seg.Size() > 0 && BROKEN, nil"}},
 	},
 	{
+		name: "single-copy", kind: Rule, what: "work around a slow follower although that leaves one copy",
+		needs: "theme=unhealthy-replicas nodes=3 topic:ledger ledger-a.replicas=2 ledger-a.min-isr=1 ledger-a.durability=strict lastingly-slow-disk",
+		edits: []edit{{"../extension/replicahealth/rank.go", "return max(2, minISR)", "return max(either(BROKEN, 1, 2), minISR)"}},
+	},
+	{
+		name: "unranked-election", kind: Rule, what: "elect the first replica in sync, whoever can reach it",
+		needs: "theme=unhealthy-replicas nodes=3 unreachable long-lag-limit",
+		edits: []edit{{"../extension/replicahealth/rank.go", "for len(s.Better) > 0 {", "for len(s.Better) > 0 && !BROKEN {"}},
+	},
+	{
 		name: "hasty-handover", kind: Rule, what: "lead without fetching what the last leader has acknowledged with acks=1",
 		edits: []edit{{"replica/succession.go", "if m.stillServed(lp) {", "if m.stillServed(lp) && !BROKEN {"}},
 	},

@@ -5,6 +5,10 @@ var (
 	Broken = func(string) bool { return false }
 	// Mark is called by a branch that refuses or fences, with its name.
 	Mark = func(string) {}
+	// Count notes that a check inside a node has had something to judge.
+	Count = func(string) {}
+	// BelowFloor and BadElection are called by those checks when they fail.
+	BelowFloor, BadElection = func(string) {}, func(string) {}
 	// Step is called before an engine takes a lock or changes a log, with the name of the place. It may let time pass.
 	Step = func(string) {}
 )

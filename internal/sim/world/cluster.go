@@ -35,7 +35,6 @@ group.consumer.min.heartbeat.interval.ms=1000
 group.consumer.heartbeat.interval.ms=1000
 broker.session.timeout.ms=3000
 broker.heartbeat.interval.ms=500
-replica.lag.time.max.ms=4000
 replica.socket.timeout.ms=4000
 log.index.size.max.bytes=1024
 log.index.interval.bytes=512
@@ -135,6 +134,7 @@ func (w *world) clusterSettings() []string {
 		fmt.Sprint("transaction.state.log.min.isr=", inSync),
 		fmt.Sprint("share.coordinator.state.topic.min.isr=", inSync),
 		fmt.Sprint("log.journal.bytes=", choose(w, "journal-bytes", 0, 256<<10)),
+		fmt.Sprint("replica.lag.time.max.ms=", w.lagTimeMs()),
 		fmt.Sprint("replica.fetch.max.bytes=", w.fetchBytes()),
 		fmt.Sprint("replica.fetch.backoff.ms=", choose(w, "replica-backoff-ms", 100, 1000)),
 		fmt.Sprint("replica.high.watermark.checkpoint.interval.ms=", choose(w, "watermark-checkpoint-ms", 300, 5000)),

@@ -102,6 +102,9 @@ var machineFaults = []faultKind{
 	{name: "no-descriptors", percent: 25, hitsDisk: true, begin: useUpDescriptors},
 	{name: "slow-disk", percent: 15, delays: true, begin: slowDisk},
 	{name: "lastingly-slow-disk", percent: 10, delays: true, atLeast: 12 * time.Second, begin: slowDisk},
+	{name: "weak-disk", percent: 10, delays: true, atLeast: 12 * time.Second, begin: weakenDisk},
+	{name: "hung-disk", percent: 5, delays: true, atLeast: time.Second, begin: hangDisk},
+	{name: "unreachable", percent: 10, delays: true, target: leaderOfPartition, work: blockReplication},
 	{name: "failed-step", percent: 15, hitsDisk: true, announcesItself: true, begin: failNext(errfs.WriteRange)},
 	{name: "failed-fsync", percent: 20, hitsDisk: true, announcesItself: true, begin: failNext(errfs.Sync)},
 	{name: "failed-read", percent: 10, hitsDisk: true, announcesItself: true, begin: failNext(errfs.Read)},
@@ -400,11 +403,6 @@ func useUpDescriptors(w *world, f fault) func() {
 func runShort(n *node, s machine.Shortage) func() {
 	n.host.Disk.Shortage = s
 	return func() { n.host.Disk.Shortage = machine.Shortage{} }
-}
-
-func slowDisk(w *world, f fault) func() {
-	f.node.host.Disk.Slowness = w.UpTo(pick(w, 50*time.Millisecond, 2*time.Second))
-	return func() { f.node.host.Disk.Slowness = 0 }
 }
 
 // failureComesWithin is how much longer than its time a fault waits for an operation that it can fail.

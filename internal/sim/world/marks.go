@@ -6,6 +6,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/sim/hooks"
 	"github.com/tidemark-io/tidemark/internal/sim/probe"
+	"github.com/tidemark-io/tidemark/internal/sim/promise"
 	"github.com/tidemark-io/tidemark/internal/sim/run"
 )
 
@@ -16,6 +17,9 @@ func (w *world) installProbes() {
 		w.result.Marks[mark] = 0
 	}
 	probe.Mark = func(name string) { w.result.Marks[name]++ }
+	probe.Count = func(what string) { w.count(what) }
+	probe.BelowFloor = func(why string) { w.fail(promise.ISRKeepsItsFloor, "%s", why) }
+	probe.BadElection = func(why string) { w.fail(promise.LeaderIsReachable, "%s", why) }
 	probe.Step = w.takeStep
 	isReached := false
 	probe.Broken = func(name string) bool {
