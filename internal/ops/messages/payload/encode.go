@@ -130,31 +130,6 @@ func (e *Encoder) Encode(text []byte) ([]byte, error) {
 	return slices.Concat(e.prefix, body), nil
 }
 
-// jsonChecker returns a function that passes JSON if it fits a JSON Schema.
-func jsonChecker(src schemas.Source) (func([]byte) ([]byte, error), error) {
-	parsed, err := schemas.Parse(src)
-	if err != nil {
-		return nil, err
-	}
-	validator, err := parsed.Validator()
-	if err != nil {
-		return nil, err
-	}
-	return func(text []byte) ([]byte, error) {
-		if _, err := parseValue(text); err != nil {
-			return nil, err
-		}
-		err := validator.Validate(text)
-		if err == nil {
-			return text, nil
-		}
-		if m := validator.Locate(text); m != nil {
-			return nil, &misfit{m.Path, m.Reason}
-		}
-		return nil, err
-	}, nil
-}
-
 // messageNamed returns a message and its indexes. Without a name, the file must have only one at its first level.
 func messageNamed(file protoreflect.FileDescriptor, name string) (protoreflect.MessageDescriptor, []int, error) {
 	if name == "" && file.Messages().Len() == 1 {
