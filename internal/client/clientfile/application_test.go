@@ -81,6 +81,14 @@ func TestOnlyTheShapeOfAReferenceIsDoubted(t *testing.T) {
 	}
 }
 
+func TestAValueOfMavenIsNotTakenForAPassword(t *testing.T) {
+	const text = "spring.kafka.jaas:\n  enabled: true\n  login-module: x.PlainLoginModule\n  options:\n    username: ann\n    password: @pw@\n"
+	logins, err := ReadLogins(testkit.WriteFile(t, "a.yml", []byte(text+"info: {name: @project.name@}")))
+	if err != nil || len(logins) != 1 || !logins[0].HasReference() {
+		t.Errorf("got %v, %v", logins, err)
+	}
+}
+
 // FuzzApplicationFiles leaves out the step that opens the files which a text names.
 func FuzzApplicationFiles(f *testing.F) {
 	f.Add(springYAML + "a: &a {<<: *a}")

@@ -29,10 +29,12 @@ func TestAFileThatNamesBrokersIsUsedOrSaysWhyNot(t *testing.T) {
 		{yml, "spring:\n  kafka:\n    bootstrap-servers:\n      - a:1\n      - b:2\n", "a:1,b:2", ""},
 		{"pipe", "spring:\n  kafka:\n    bootstrap-servers: a:1\n---\nspring.config.activate.on-profile: x\nserver.port: 1", "a:1", ""},
 		{yml, "bootstrap.servers: a:1\nacks=all", "a:1", ""},
+		{yml, "info:\r\n  version: @project.version@ # Maven\r\n  tags:\r\n  - @a@-@b@\r\nspring.kafka.bootstrap-servers: a:1", "a:1", ""},
 
 		{properties, "spring.kafka.producer.bootstrap-servers=a:1\nspring.kafka.consumer.bootstrap-servers=b:2", "", "different brokers"},
 		{properties, "kafka.bootstrap.servers=a:1\n%prod.kafka.bootstrap.servers=b:2", "", "different brokers"},
 		{properties, "spring.kafka.bootstrap-servers=${SHOP_UNSET}", "", "placeholder"},
+		{yml, "spring:\n  kafka:\n    bootstrap-servers: @shop.brokers@\n", "", "placeholder"},
 		{properties, "spring.kafka.bootstrap-servers=${SHOP_EMPTY:a:1}", "", "placeholder"},
 		{properties, "spring.kafka.bootstrap-servers=${a}\na=${a}", "", "placeholder"},
 		{properties, "spring.kafka.bootstrap-servers=${h}:1\nh=a\n#---\nspring.config.activate.on-profile=prod\nh=b", "", "profile"},

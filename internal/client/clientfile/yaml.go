@@ -21,8 +21,20 @@ const (
 
 var yamlLine = pattern.Lazy(`line \d+`)
 
+// mavenValue is a value such as @project.version@, which Maven replaces when it builds the application.
+var mavenValue = pattern.Lazy(`([:-] +)(@[\w.-]+@)([\w.@:/-]*)`)
+
 // yamlDocuments returns the settings of each document, with dots between the names of the levels, as Spring has them.
-func yamlDocuments(text []byte) (documents []settings, err error) {
+// Maven's values are not valid YAML, so they become placeholders that have no value.
+func yamlDocuments(text []byte) ([]settings, error) {
+	documents, err := decodeYAML(text)
+	if err != nil && mavenValue().Match(text) {
+		return decodeYAML(mavenValue().ReplaceAll(text, []byte("${1}'$${maven/${2}}${3}'")))
+	}
+	return documents, err
+}
+
+func decodeYAML(text []byte) (documents []settings, err error) {
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
 	var f flattener
 	for {
