@@ -161,12 +161,16 @@ const maxNamed = 10
 
 // noteNames adds a note about some names, if there are any.
 func (d *Difference) noteNames(text string, names []string) {
+	if len(names) > 0 {
+		d.Notes = append(d.Notes, text+": "+someOf(names))
+	}
+}
+
+func someOf(names []string) string {
 	if more := len(names) - maxNamed; more > 0 {
 		names = append(names[:maxNamed:maxNamed], "and "+words.Count(more)+" more")
 	}
-	if len(names) > 0 {
-		d.Notes = append(d.Notes, text+": "+strings.Join(names, ", "))
-	}
+	return strings.Join(names, ", ")
 }
 
 func (d *Difference) diffTopics() {

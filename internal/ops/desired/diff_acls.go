@@ -22,6 +22,7 @@ func (d *Difference) diffACLs() {
 		d.line(Add, "acl", access.Sentence(e), "")
 	}
 	d.Warnings = append(d.Warnings, d.acls.PublicGrants()...)
+	d.warnOfNewAdministrators()
 	d.diffOtherACLs()
 	if d.have.Rules.Observing && (d.want.enforces(aclsSection) || d.options.Prune) {
 		d.Warnings = append(d.Warnings, "ACLs are not enforced: authorizer.mode is observe")
@@ -29,6 +30,15 @@ func (d *Difference) diffACLs() {
 	}
 	if !d.acls.Empty() {
 		d.checkACLChange()
+	}
+}
+
+// warnOfNewAdministrators points out the grant by which a team escapes its scope: the right to change all ACLs and users.
+func (d *Difference) warnOfNewAdministrators() {
+	for _, e := range d.acls.Add {
+		if d.want.isScoped() && e.Type == acl.Cluster && e.Permission == acl.Allow && (e.Operation == acl.Alter || e.Operation == acl.All) {
+			d.Warnings = append(d.Warnings, "this makes "+e.Principal+" an administrator, who can change all users and ACLs: "+access.Sentence(e))
+		}
 	}
 }
 

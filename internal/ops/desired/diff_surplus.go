@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tidemark-io/tidemark/internal/security/acl"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
@@ -67,6 +68,41 @@ func (d *Difference) sumUpSurplus() {
 	if len(deleted) > 0 && !d.want.isScoped() {
 		d.Warnings = append(d.Warnings, "the file has no scope, so --prune deletes "+strings.Join(deleted, " and ")+
 			" that may belong to others; add a scope, or \"scope: all\" if it owns the whole cluster")
+	}
+	d.warnOfStrangers()
+}
+
+// warnOfStrangers names the principals that are pruned only because a file owns all of them. Such a file may be meant
+// for what other files leave over, and a run cannot see that those are missing.
+func (d *Difference) warnOfStrangers() {
+	i := slices.IndexFunc(d.want.sources, func(s source) bool {
+		return s.scope != nil && (s.scope.all || s.scope.principals.matchAllWith("User:"))
+	})
+	if i < 0 {
+		return
+	}
+	strangers := map[string]bool{}
+	for _, u := range d.deleteUsers {
+		strangers["User:"+u.Name] = true
+	}
+	for _, e := range d.acls.Remove {
+		strangers[e.Principal] = true
+	}
+	delete(strangers, acl.Everybody)
+	for _, u := range d.want.Users {
+		delete(strangers, "User:"+u.Name)
+	}
+	for _, e := range d.want.ACLs {
+		delete(strangers, e.Principal)
+	}
+	for _, s := range d.want.sources {
+		if !s.scope.principals.matchAllWith("User:") {
+			maps.DeleteFunc(strangers, func(name string, _ bool) bool { return s.scope.principals.match(name) })
+		}
+	}
+	if len(strangers) > 0 {
+		d.Warnings = append(d.Warnings, d.want.sources[i].name+" owns all principals, so --prune deletes users or ACLs that it does not name: "+
+			someOf(slices.Sorted(maps.Keys(strangers)))+"; if they are in other files, apply all files together")
 	}
 }
 

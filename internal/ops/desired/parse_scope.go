@@ -8,9 +8,12 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/ops/access"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/security/acl"
 )
 
 var scopeKeys = []string{"topics", "principals", "clientIds", "ips"}
+
+const ownersOfPublicACLs = "An ACL for everybody belongs to the file that owns its topics, or else to a file with \"scope: all\""
 
 func (t *tree) clusterID(f field) (string, error) {
 	id, err := t.text(f.value, f.key)
@@ -76,7 +79,12 @@ func (t *tree) patterns(f field) (patterns, error) {
 		all = append(all, text)
 	}
 	slices.Sort(all)
-	return slices.Compact(all), nil
+	all = slices.Compact(all)
+	// In an ACL, * is everybody. Beside other names, that is what its author has meant here too.
+	if f.key == "principals" && len(all) > 1 && slices.Contains(all, acl.Everybody) {
+		return nil, t.wrong(f.line, "in %s, * stands for all principals, also those of other teams; remove it. %s", what, ownersOfPublicACLs)
+	}
+	return all, nil
 }
 
 // checkScope finds what a file with a scope must not have. fields are its top-level keys.
@@ -88,6 +96,11 @@ func (t *tree) checkScope(file File, s *scope, fields []field) error {
 		if isNull(f.value) { // its lines may have been lost
 			none := map[string]string{topicsSection: "{}", usersSection: "{}", aclsSection: "[]", quotasSection: "[]"}[f.key]
 			return t.wrong(f.line, "%s has no value; write \"%s: %s\" for none, or leave it out", f.key, f.key, none)
+		}
+	}
+	for _, e := range file.ACLs {
+		if e.Principal == acl.Everybody && !s.all && !aclIn(e)(s) {
+			return t.wrong(file.aclLines[e], "%s is outside the file's scope. %s", access.Sentence(e), ownersOfPublicACLs)
 		}
 	}
 	for _, it := range file.items() {

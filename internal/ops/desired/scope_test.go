@@ -115,13 +115,32 @@ func TestWhatAReviewerMustNotMissGetsAWarning(t *testing.T) {
 		{"acls: [deny a --consume t]", "acls: [allow a --consume t]", "DENY User:a", false},
 		{"acls: [allow '*' --consume '*']", "scope: {topics: t}\ntopics: {t: }\nacls: []", "applies to everybody", true},
 		{oneOfEach, "users: {b: {passwordEnv: P}}", "has no scope", true},
-		{oneOfEach, "scope: all\nusers: {b: {passwordEnv: P}}", "", true},
+		{oneOfEach, "scope: all\nusers: {b: {passwordEnv: P}}", "does not name: User:a", true},
+		{oneOfEach, "scope: {principals: '*'}\nacls: []", "does not name: User:a", true},
+		{oneOfEach, "scope: all\nusers: {}\nacls: [allow a --consume a.t]", "", true},
+		{oneOfEach, "scope: {principals: a*}\nusers: {}", "", true},
+		{"{}", "scope: {principals: a}\nacls: [allow a --cluster --operation Alter]", "User:a an administrator", false},
+		{"{}", "scope: {principals: a}\nacls: [allow a --cluster --operation All]", "User:a an administrator", false},
+		{"{}", "scope: {principals: a}\nacls: [allow a --cluster --operation IdempotentWrite]", "", false},
 	} {
 		have := clusterOf(t, c.have)
 		have.Rules.SuperUsers = []string{"User:root"}
 		got := strings.Join(Diff(parsed(t, c.file), have, Options{Prune: c.prune}).Warnings, "\n")
 		if !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
+
+// In an ACL, * is everybody. A team that added it to its scope for that reason would prune all other teams.
+func TestEverybodyIsNotMistakenForAllPrincipals(t *testing.T) {
+	for text, want := range map[string]string{
+		"scope: {principals: a}\nacls: [allow '*' --group g]": "scope: all",
+		"scope: {principals: [a, '*']}":                       "all principals",
+		"scope: {principals: ['User:*', a]}":                  "all principals",
+	} {
+		if _, err := Parse("f", []byte(text)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want %q", text, err, want)
 		}
 	}
 }
