@@ -102,7 +102,7 @@ func TestTheEndOfAHoldCountsWhatItDeletesAndNamesWhatItCompacts(t *testing.T) {
 	}
 	s.says(0, "", "topic create table --config cleanup.policy=compact")
 	for _, flags := range []string{" --dry-run", ""} {
-		s.says(0, "", "config unset --cluster restore.hold"+flags, "in 1 topic (old: 2 records)", "in 1 topic (large: ", "in 1 topic (table)")
+		s.says(0, "", "config unset --cluster restore.hold"+flags, "in 1 topic (old: 2 records)", "in 1 topic (large: ", "In 1 topic (table), compaction will delete")
 	}
 }
 
