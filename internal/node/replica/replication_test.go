@@ -146,6 +146,11 @@ func TestKIP497_ISRExpandAndShrink(t *testing.T) {
 	now.Add(40_000) // the follower has sent no fetch for longer than the lag limit
 	r.m.shrinkISRs()
 	a := <-ctl.asked
+	if a.Transfer == partition.Unreachable { // unless it has taken the jump for a pause of its own
+		ctl.done(partition.AlterResult{Token: a.Token, PartitionEpoch: 4, ISR: []int32{1, 2}}) // the follower has not said so
+		r.m.shrinkISRs()
+		a = <-ctl.asked
+	}
 	if len(a.ISR) != 1 || a.PartitionEpoch != 4 {
 		t.Fatalf("%+v", a)
 	}
