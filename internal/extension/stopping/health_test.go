@@ -48,3 +48,25 @@ func TestBrokersThatAreEquallySlowMayStop(t *testing.T) {
 		t.Errorf("node 1 waits for %q, and %v are unhealthy", v.Waits, Unhealthy(nodes))
 	}
 }
+
+func TestOnlyAPresentProblemMakesABrokerUnhealthy(t *testing.T) {
+	for name, tc := range map[string]struct {
+		disk   replicahealth.Disk
+		fenced bool
+		want   string
+	}{
+		"a short pause":          {disk: replicahealth.Disk{StuckMs: 3000}},
+		"a disk that was slow":   {disk: replicahealth.Disk{Sync: replicahealth.Delay{WorstMs: 3000}}},
+		"fenced for a hung disk": {replicahealth.Disk{StuckMs: 9000}, true, "has a hung disk (no write finished for 9 s)"},
+	} {
+		nodes := reporting(nil, nil, nil)
+		nodes[0].Fenced, nodes[0].Health.Disks = tc.fenced, []replicahealth.Disk{tc.disk}
+		got := ""
+		for _, s := range Unhealthy(nodes) {
+			got += s.String()
+		}
+		if got != tc.want {
+			t.Errorf("%s: %q, want %q", name, got, tc.want)
+		}
+	}
+}

@@ -27,7 +27,7 @@ type Node struct {
 	Silent bool `json:"silent,omitempty"`
 	// Behind are the partitions whose ISR it has yet to join.
 	Behind Partitions `json:"behind,omitzero"`
-	// Health is what a running broker has last reported.
+	// Health is what a broker has last reported, while it sends heartbeats.
 	Health replicahealth.Report `json:"health,omitzero"`
 
 	Voter bool `json:"voter"`
@@ -234,18 +234,26 @@ func (v *Verdict) judgePartitions(nodes []Node, partitions iter.Seq[Partition], 
 
 func isOnTop(s replicahealth.Standing) bool { return len(s.Better) == 0 }
 
-// Unhealthy returns the running brokers that the cluster works around: those that another one outranks, and those that
-// another one cannot reach.
-func Unhealthy(nodes []Node) []replicahealth.Standing {
+// Unhealthy returns the brokers that the cluster works around: those that another one outranks, and those that another one
+// cannot reach. It leaves out a disk that has recovered, or has only just stopped for a moment.
+func Unhealthy(nodes []Node) (unhealthy []replicahealth.Standing) {
 	var brokers []replicahealth.Replica
 	for _, n := range nodes {
-		if n.Broker && !n.Fenced {
+		isHung := n.Health.WorstDisk().StuckMs >= replicahealth.HangMs
+		if n.Broker && (!n.Fenced || isHung) {
 			brokers = append(brokers, replicahealth.Replica{ID: n.ID, Report: n.Health})
 		}
 	}
-	return slices.DeleteFunc(replicahealth.Rank(brokers, replicahealth.ToLead, true), func(s replicahealth.Standing) bool {
-		return isOnTop(s) && s.Problem != replicahealth.Unreachable
-	})
+	present := replicahealth.Rank(brokers, replicahealth.ToStay, true)
+	for i, s := range replicahealth.Rank(brokers, replicahealth.ToLead, true) {
+		switch {
+		case s.Problem == replicahealth.Unreachable:
+			unhealthy = append(unhealthy, s)
+		case !isOnTop(s) && present[i].Problem != replicahealth.None:
+			unhealthy = append(unhealthy, present[i])
+		}
+	}
+	return unhealthy
 }
 
 // absence says why a node cannot be counted on.

@@ -19,8 +19,7 @@ type UnhealthyBroker struct {
 	Fix     string `json:"fix"`
 }
 
-// UnhealthyBrokers ranks the brokers by their reports to the active controller. Apache Kafka has none. A full disk is left
-// to those who read the disks.
+// UnhealthyBrokers ranks the brokers by their reports to the active controller. Apache Kafka has none.
 func (r *Reader) UnhealthyBrokers(ctx context.Context) cover.Reading[[]UnhealthyBroker] {
 	nodes, err := r.reportedNodes(ctx)
 	if err != nil {
@@ -28,13 +27,11 @@ func (r *Reader) UnhealthyBrokers(ctx context.Context) cover.Reading[[]Unhealthy
 	}
 	var all []UnhealthyBroker
 	for _, s := range stopping.Unhealthy(nodes) {
-		switch s.Problem {
-		case replicahealth.FullDisk:
-		case replicahealth.Unreachable:
-			all = append(all, UnhealthyBroker{s.ID, s.String(), "check the firewall and the advertised address of the inter-broker listener"})
-		default:
-			all = append(all, UnhealthyBroker{s.ID, s.String(), "check or replace the disk"})
+		fix := "check or replace the disk"
+		if s.Problem == replicahealth.Unreachable {
+			fix = "check the firewalls at both ends, and the advertised address of its inter-broker listener"
 		}
+		all = append(all, UnhealthyBroker{s.ID, s.String(), fix})
 	}
 	return cover.Of(all)
 }

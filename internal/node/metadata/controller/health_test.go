@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/extension/replicahealth"
+	"github.com/tidemark-io/tidemark/internal/extension/stopping"
 	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
 )
@@ -162,5 +163,20 @@ func TestATransferNeedsABetterReplicaAndKeepsTheFloor(t *testing.T) {
 		if r.must(r.core.AlterPartition(&req).Records); r.leader() != tc.wantLeader || !slices.Equal(r.isr(), tc.wantISR) {
 			t.Errorf("%s: broker %d leads, and the ISR is %v", name, r.leader(), r.isr())
 		}
+	}
+}
+
+func TestTheReportOfAFencedBrokerCountsWhileItSendsHeartbeats(t *testing.T) {
+	r := roomWithPartition(1, 1, 2, 3)
+	unhealthy := func() []replicahealth.Standing {
+		look := stopping.Question{Action: stopping.Look, Node: stopping.NoNode}
+		return stopping.Unhealthy(r.core.AskToStop(StopInput{NowMs: r.nowMs, Question: look}).Response.Nodes)
+	}
+	r.report(stuck(6000))
+	if r.pass(20_000, allBut()); r.core.isActive(1) || len(unhealthy()) != 1 {
+		t.Errorf("while its disk hangs, %+v are unhealthy", unhealthy())
+	}
+	if r.pass(20_000, allBut(1)); len(unhealthy()) > 0 {
+		t.Errorf("after it has died, %+v are unhealthy", unhealthy())
 	}
 }

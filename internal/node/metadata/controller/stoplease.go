@@ -120,7 +120,7 @@ func (c *Core) nodesToStop(in StopInput) []stopping.Node {
 		}
 		if b, ok := c.now().Cluster.Broker(id); ok {
 			n.Broker, n.Fenced, n.Behind = true, b.Fenced, behind[id]
-			if !b.Fenced {
+			if heardMs, ok := c.contacts[brokerSession{id, b.Epoch}]; ok && in.NowMs <= c.expiresMs(heardMs) {
 				n.Health = c.healthOf(id)
 			}
 			n.Silent = !b.Fenced && (b.InControlledShutdown || silent(id))
