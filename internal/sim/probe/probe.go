@@ -7,8 +7,10 @@ var (
 	Mark = func(string) {}
 	// Count notes that a check inside a node has had something to judge.
 	Count = func(string) {}
-	// BelowFloor and BadElection are called by those checks when they fail.
-	BelowFloor, BadElection = func(string) {}, func(string) {}
+	// BelowFloor is called by the check of the ISR floor when it fails.
+	BelowFloor = func(string) {}
+	// BadElection is called by the check of elections when it fails.
+	BadElection = func(string) {}
 	// Step is called before an engine takes a lock or changes a log, with the name of the place. It may let time pass.
 	Step = func(string) {}
 )
