@@ -28,7 +28,7 @@ var sabotageTable = []struct {
 	},
 	{
 		name: "unranked-election", kind: Rule, what: "elect the first replica in sync, whoever can reach it",
-		needs: "theme=unhealthy-replicas nodes=3 unreachable long-lag-limit",
+		needs: "theme=unhealthy-replicas nodes=3 unreachable long-lag-limit step-divisor=1 quiet-partitions faults-at-once=1",
 		edits: []edit{{"../extension/replicahealth/rank.go", "for len(s.Better) > 0 {", "for len(s.Better) > 0 && !BROKEN {"}},
 	},
 	{

@@ -1,6 +1,9 @@
 package world
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // This file has the faults that leave a broker running, and slower or less reachable than the others.
 
@@ -41,10 +44,27 @@ func blockReplication(w *world, f fault) {
 			defer other.host.BlockDials(f.node.host, clientPort)()
 		}
 	}
-	f.node.host.ResetConnections()
+	for range pick(w, 1, 8, 8) { // each call spares half of the connections
+		f.node.host.ResetConnections()
+	}
 	time.Sleep(12*time.Second + f.lasts)
-	if other := pick(w, w.nodes...); other != f.node && other.isUp() {
+	if other := w.leaderBefore(f.node); other != f.node && other.isUp() {
 		other.stop(w.UpTo(time.Second))
 	}
 	time.Sleep(3 * time.Second)
+}
+
+// leaderBefore returns the leader of a partition for which n is next in line and has a rival, or else any broker.
+func (w *world) leaderBefore(n *node) *node {
+	for _, p := range w.partitions {
+		s := p.state
+		if s == nil || s.Leader < 0 || len(s.ISR) < 3 {
+			continue
+		}
+		isCandidate := func(id int32) bool { return id != s.Leader && s.InISR(id) }
+		if s.Replicas[slices.IndexFunc(s.Replicas, isCandidate)] == n.id {
+			return w.node(s.Leader)
+		}
+	}
+	return pick(w, w.nodes...)
 }
