@@ -19,12 +19,15 @@ type demand struct {
 	inFlightBytes averageBytes
 	takenBytes    int64 // by the last round
 
-	// The last commit answered some requests, and so far some were replaced within maxLinger.
-	committedAt        time.Time
+	// dueSince is when the next round could have begun: at the last commit, or else at the first request after it.
+	dueSince time.Time
+	// The last commit answered some requests, and so far some were replaced within maxLinger of dueSince.
 	answered, replaced int
 	maxLinger          time.Duration
-	// usuallyReplaced leaves out the requests of occasional producers, which are not worth waiting for.
+	// usuallyReplaced leaves out the requests of occasional producers, which are not worth waiting for. It falls only
+	// at the second shortfall in a row, because one is usually a pause of the client.
 	usuallyReplaced int
+	fellShort       bool
 	// gain is the average time that lingering saves, or would save.
 	gain time.Duration
 }
@@ -33,11 +36,15 @@ type demand struct {
 func (d *demand) arrive(now time.Time, sizeBytes int64) {
 	d.pendingRequests++
 	d.pendingBytes += sizeBytes
-	took := now.Sub(d.committedAt)
+	isFirst := d.dueSince.IsZero()
+	if isFirst {
+		d.dueSince = now
+	}
+	took := now.Sub(d.dueSince)
 	if d.replaced == d.answered || took >= d.maxLinger {
 		return
 	}
-	if d.replaced++; d.replaced == d.expected() {
+	if d.replaced++; d.replaced == d.expected() && !isFirst {
 		d.noteGain(d.maxLinger*time.Duration(d.replaced)/time.Duration(d.answered) - took)
 	}
 }
@@ -60,16 +67,21 @@ func (d *demand) commit(began, now time.Time, requests int, fsyncLatency time.Du
 	if d.replaced < d.expected() {
 		d.noteGain(-max(d.maxLinger, minPause)) // no timer is shorter
 	}
-	if d.replaced < d.answered || d.replaced > d.usuallyReplaced {
+	fallsShort := d.replaced < d.expected()
+	if fallsShort && d.fellShort || d.replaced > d.usuallyReplaced {
 		d.usuallyReplaced = d.replaced
 	}
+	d.fellShort = fallsShort
 	// A request that misses a round waits for one more, so lingering that long would only break even. A stall says
 	// nothing about the next round.
-	d.committedAt, d.maxLinger = now, min(now.Sub(began), 2*fsyncLatency)*7/8
-	d.answered, d.replaced = requests, 0
+	d.maxLinger = min(now.Sub(began), 2*fsyncLatency) * 7 / 8
+	d.answered, d.replaced, d.dueSince = requests, 0, time.Time{}
+	if d.pendingRequests > 0 {
+		d.dueSince = now
+	}
 }
 
 // lingersUntil returns the time before which the next round should not begin, if there is one.
 func (d *demand) lingersUntil() (time.Time, bool) {
-	return d.committedAt.Add(d.maxLinger), d.replaced < d.expected() && d.gain > 0
+	return d.dueSince.Add(d.maxLinger), d.replaced < d.expected() && d.gain > 0
 }

@@ -129,8 +129,33 @@ func TestARoundLingersAboutAsLongAsTheLastOneTookUnlessThatStalled(t *testing.T)
 		var d demand
 		now := time.Unix(10, 0)
 		d.commit(now.Add(-took), now, 5, quickest)
+		d.arrive(now, 100)
 		if until, _ := d.lingersUntil(); until.Sub(now) != want*7/8 {
 			t.Errorf("after a round of %v, the next may linger for %v, want %v", took, until.Sub(now), want*7/8)
+		}
+	}
+}
+
+func TestOnePauseOfTheClientDoesNotSplitLaterRounds(t *testing.T) {
+	const fsync, gap = time.Millisecond, 50 * time.Microsecond
+	for pausesBefore := range 5 {
+		var d demand
+		now := time.Unix(10, 0)
+		for burst := range 20 {
+			paused := burst == 15
+			for request := range 5 {
+				if now = now.Add(gap); paused && request == pausesBefore {
+					now = now.Add(10 * fsync)
+				}
+				d.arrive(now, defaultBatchBytes)
+				until, lingers := d.lingersUntil()
+				if want := request < 4; burst > 10 && (!paused || pausesBefore == 0) && (lingers && until.After(now)) != want {
+					t.Fatalf("pause before request %d: lingering after request %d of burst %d is %t", pausesBefore, request, burst, !want)
+				}
+			}
+			requests := d.take()
+			now = now.Add(fsync)
+			d.commit(now.Add(-fsync), now, requests, fsync)
 		}
 	}
 }
@@ -152,6 +177,7 @@ func TestPropertyARoundLingersAtMostOneFsync(t *testing.T) {
 			arrive()
 			now = now.Add(latency)
 			d.commit(now.Add(-latency), now, requests, latency)
+			arrive()
 			if until, ok := d.lingersUntil(); ok && (until.Sub(now) > latency || d.expected() > requests) {
 				t.Fatalf("after %d responses, it waits %v for %d requests", requests, until.Sub(now), d.expected())
 			}
