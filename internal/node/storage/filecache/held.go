@@ -87,6 +87,9 @@ func (c *Cache) LimitHeld(limitBytes int64) {
 // HeldBytes returns the memory that the buffers of Hold take.
 func (c *Cache) HeldBytes() int64 { return c.heldBytes.Load() }
 
+// HeldFrom returns the position of the first byte that is in memory only, or math.MaxInt64.
+func (h *Handle) HeldFrom() int64 { return h.held.from.Load() }
+
 // Spill writes what is held. After an error it is still held, and Spill may be called again.
 func (h *Handle) Spill() error {
 	if h.held.from.Load() == nothingHeld {

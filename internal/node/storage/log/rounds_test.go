@@ -2,6 +2,7 @@ package log
 
 import (
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -164,6 +165,30 @@ func TestAStrictLogGoesToTheDiskWhileItGrows(t *testing.T) {
 	}
 	if durable := l.DurableEndOffset(); durable != 0 {
 		t.Errorf("%d records count as durable without an fsync", durable)
+	}
+}
+
+func TestWriteBehindEmptiesTheBufferBeforeAnAppendMust(t *testing.T) {
+	mem := vfs.NewMem()
+	r := newRoundsRig(t, mem, config.Strict)
+	r.commit(0)
+	l := r.logs[0]
+	fileBytes := func() int64 {
+		info, err := mem.Stat(filepath.Join("/data", l.tp.String(), "00000000000000000000.log"))
+		r.must(err)
+		return info.Size()
+	}
+	for round := range 20 {
+		before := fileBytes()
+		for range 5 {
+			_, err := appendValues(l, day0, strings.Repeat("x", 15<<10))
+			r.must(err)
+		}
+		if writtenBytes := fileBytes() - before; round >= 10 && writtenBytes > 0 {
+			t.Fatalf("the appends of round %d wrote %d bytes", round, writtenBytes)
+		}
+		scheduled{l}.WriteBehind()
+		r.must(r.round())
 	}
 }
 

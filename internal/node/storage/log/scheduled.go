@@ -46,8 +46,10 @@ func (l scheduled) WriteOut() {
 	}
 }
 
+func (l scheduled) IsBehind() bool { return !l.gone.Load() && l.segs.Active().IsBehind() }
+
 func (l scheduled) WriteBehind() int64 {
-	if l.gone.Load() || !l.segs.Active().IsBehind() {
+	if !l.IsBehind() {
 		return 0
 	}
 	return l.segs.NextToDisk().WriteBehind()

@@ -44,7 +44,7 @@
 //
 //	work                            pace
 //	------------------------------  -----------------------------------------------------------------------------
-//	journaled tails, to segments    after each round, about twice as many bytes as the round had (rounds.go)
+//	journaled tails, to segments    beside each round, about twice as many bytes as the round has (behind.go)
 //	checkpoints, the cleaner,       together about a quarter of the disk's time while somebody waits for the disk,
 //	moves between disks, uploads    and more if they would fall behind the appends (background.go)
 //	the scrub                       the same share at most, and a low rate of its own

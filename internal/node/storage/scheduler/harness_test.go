@@ -142,6 +142,8 @@ func (l *fakeLog) WriteStep(maxBytes int64) (int64, error) {
 	return sizeBytes, nil
 }
 
+func (l *fakeLog) IsBehind() bool { return true }
+
 func (l *fakeLog) WriteBehind() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -123,7 +123,7 @@ func (s *Scheduler) lingers() bool {
 // runRound serves a round, and tells its logs. The next round may begin while it tells them.
 func (s *Scheduler) runRound() {
 	runtime.Gosched() // appends that are ready to run join the round; a timer would be too coarse for that
-	journaled, sizeBytes, err := s.serveRound()
+	journaled, err := s.serveRound()
 	if err != nil {
 		s.fail(err)
 	}
@@ -134,7 +134,6 @@ func (s *Scheduler) runRound() {
 	for _, e := range journaled {
 		e.Log.OnDurable()
 	}
-	s.writeBehind(journaled, 2*sizeBytes)
 	clear(journaled[:cap(journaled)])
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -142,30 +141,17 @@ func (s *Scheduler) runRound() {
 	s.goroutineEnds()
 }
 
-// writeBehind hands about sizeBytes of journaled logs to the disk. Otherwise a checkpoint would write all that the
-// journal has at once, and rounds would wait behind that. The kernel may block the call, so only one runs at a time.
-func (s *Scheduler) writeBehind(logs []*Entry, sizeBytes int64) {
-	if !s.writesBehind.CompareAndSwap(false, true) {
-		return
-	}
-	defer s.writesBehind.Store(false)
-	for i := 0; i < len(logs) && sizeBytes > 0; i++ {
-		sizeBytes -= logs[i].Log.WriteBehind()
-	}
-}
-
 // RunRound serves a round in the caller's goroutine, and fsyncs no segment. It is for tests, after Close.
 func (s *Scheduler) RunRound(deferredToo bool) error {
 	s.mu.Lock()
 	s.deferredDue = deferredToo
 	s.mu.Unlock()
-	_, _, err := s.serveRound()
+	_, err := s.serveRound()
 	return err
 }
 
-// serveRound sends each log that is due on its path. It returns the logs that the journal has made durable, and the
-// size of their tails.
-func (s *Scheduler) serveRound() (journaled []*Entry, sizeBytes int64, err error) {
+// serveRound sends each log that is due on its path. It returns the logs that the journal has made durable.
+func (s *Scheduler) serveRound() (journaled []*Entry, err error) {
 	logs, awaited, requests := s.takeDue()
 	paths, fsyncLatency := s.measure()
 	logs, awaited = s.syncLongTails(logs, awaited, paths)
@@ -191,8 +177,9 @@ func (s *Scheduler) serveRound() (journaled []*Entry, sizeBytes int64, err error
 		case alreadyDurable:
 		}
 	}
+	s.startWriteBehind(journaled, 2*int64(j.round.SizeBytes()))
 	began := time.Now()
-	sizeBytes, err = j.write(requests)
+	sizeBytes, err := j.write(requests)
 	for _, e := range journaled {
 		if sizeBytes > 0 {
 			e.Log.OnJournaled()
@@ -201,10 +188,10 @@ func (s *Scheduler) serveRound() (journaled []*Entry, sizeBytes int64, err error
 		}
 	}
 	if sizeBytes == 0 {
-		return journaled[:0], 0, err
+		return journaled[:0], err
 	}
 	s.noteCommit(began, requests, fsyncLatency)
-	return journaled, sizeBytes, nil
+	return journaled, nil
 }
 
 func (s *Scheduler) noteCommit(began time.Time, requests int, fsyncLatency time.Duration) {

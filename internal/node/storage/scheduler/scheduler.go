@@ -40,6 +40,8 @@ type Log interface {
 	// disk's queue is full. So they are called without a lock.
 	WriteOut()
 	WriteBehind() int64
+	// IsBehind reports whether WriteBehind has work.
+	IsBehind() bool
 	// WriteStep writes up to maxBytes of UnwrittenBytes, waits for them, and returns how many. Its errors are those of Sync.
 	WriteStep(maxBytes int64) (int64, error)
 	// Sync makes all appended records durable in their segments. SyncJournaled does so for those that are durable
@@ -104,11 +106,11 @@ type Scheduler struct {
 	Journal *Journal
 
 	o Options
-	// These are runRound and runFsync. A goroutine that starts from them needs no closure of its own.
-	roundFunc, fsyncFunc func()
+	// These are runRound, runFsync and runWriteBehind. A goroutine that starts from them needs no closure of its own.
+	roundFunc, fsyncFunc, behindFunc func()
 	// appendedBytes counts all appends, and deferredBytes those that wait in deferred.
 	appendedBytes, deferredBytes atomic.Int64
-	writesBehind                 atomic.Bool
+	behind                       writeBehind
 	roundTailBytes               atomic.Int64 // the longest tail that waits for a round
 	gate                         gate
 	tails                        tails
@@ -144,6 +146,7 @@ func New(o Options) *Scheduler {
 	s.Journal = newJournal(s)
 	s.roundFunc = s.runRound
 	s.fsyncFunc = s.runFsync
+	s.behindFunc = s.runWriteBehind
 	s.idle = sync.NewCond(&s.mu)
 	return s
 }

@@ -11,6 +11,13 @@ import (
 // the next append needs.
 const behindStep = 256 << 10
 
+const (
+	// behindBytes are more than a segment can hold in memory plus one step.
+	behindBytes = 3 * behindStep
+	// spillBytes are half of what it can hold. WriteBehind writes them to the file, so that no append has to.
+	spillBytes = 2 * filecache.MaxHoldBytes
+)
+
 // WriteOut starts writing to disk what was appended since the last Sync. It does not
 // wait.
 func (s *Segment) WriteOut() {
@@ -27,6 +34,9 @@ func (s *Segment) WriteBehind() int64 {
 		return 0
 	}
 	defer h.Release()
+	if s.holdsMuch(h) {
+		_ = h.Spill() // the next append or Sync tries again
+	}
 	from := s.behind.Load()
 	to := h.WriteBehind(from, min(s.Size(), from+2*behindStep-1), behindStep)
 	s.behind.CompareAndSwap(from, to)
@@ -56,8 +66,17 @@ func (s *Segment) WriteStep(maxBytes int64) (int64, error) {
 // UnwrittenBytes returns about how much of the segment is not on its way to the disk yet.
 func (s *Segment) UnwrittenBytes() int64 { return s.Size() - s.behind.Load() }
 
-// IsBehind reports whether WriteBehind has work. The limit is more than a segment can hold in memory plus one step.
-func (s *Segment) IsBehind() bool { return s.UnwrittenBytes() >= 3*behindStep }
+// IsBehind reports whether WriteBehind has work.
+func (s *Segment) IsBehind() bool {
+	if unwrittenBytes := s.UnwrittenBytes(); unwrittenBytes < spillBytes || unwrittenBytes >= behindBytes {
+		return unwrittenBytes >= behindBytes
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.pin != nil && s.holdsMuch(s.pin)
+}
+
+func (s *Segment) holdsMuch(h *filecache.Handle) bool { return s.Size()-h.HeldFrom() >= spillBytes }
 
 // unsyncedFile returns a reference to the .log, or nil if it has not changed since the last Sync began.
 func (s *Segment) unsyncedFile() *filecache.Handle {
