@@ -10,7 +10,7 @@ import (
 // TestBatchesAreKafkaBatches checks that the broker's own validation accepts the batches.
 func TestBatchesAreKafkaBatches(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
-	for _, codec := range []string{"none", "gzip", "snappy", "lz4", "zstd"} {
+	for _, codec := range []record.Codec{record.None, record.Gzip, record.Snappy, record.LZ4, record.Zstd} {
 		b, err := buildBatch(rng, 100, 16384, codec)
 		if err != nil {
 			t.Fatal(err)
@@ -29,7 +29,7 @@ func TestBatchesAreKafkaBatches(t *testing.T) {
 			}
 			n++
 		}
-		if n != b.records || parsed.Codec().String() != codec {
+		if n != b.records || parsed.Codec() != codec {
 			t.Errorf("%s: %d records of %d, codec %v", codec, n, b.records, parsed.Codec())
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/protocol/record"
 )
 
 var acksOf = map[string]int16{"all": -1, "leader": 1, "none": 0}
@@ -23,7 +24,8 @@ func produce(ctx context.Context, a *app.App, o options) error {
 	if _, ok := acksOf[o.acks]; !ok {
 		return app.Usage("--acks is %q; it can be all, leader or none", o.acks)
 	}
-	if _, ok := codecs[o.compression]; !ok && o.compression != "none" {
+	codec, ok := record.ParseCodec(o.compression)
+	if !ok || !codec.Valid() {
 		return app.Usage("--compression is %q; it can be none, gzip, snappy, lz4 or zstd", o.compression)
 	}
 	if o.recordBytes < 1 || o.batchBytes < 1 || o.recordBytes > 64<<20 || o.batchBytes > 64<<20 {
@@ -32,7 +34,7 @@ func produce(ctx context.Context, a *app.App, o options) error {
 	rng := rand.New(rand.NewPCG(1, 2))
 	var batches []batch
 	for range distinct {
-		b, err := buildBatch(rng, o.recordBytes, o.batchBytes, o.compression)
+		b, err := buildBatch(rng, o.recordBytes, o.batchBytes, codec)
 		if err != nil {
 			return err
 		}
