@@ -5,6 +5,9 @@ import "time"
 // averagedRounds is the number of rounds over which demand is averaged.
 const averagedRounds = 16
 
+// longestClientPause covers a client's garbage collection. Producers that are silent for longer have stopped.
+const longestClientPause = 50 * time.Millisecond
+
 // demand measures what the producers keep in flight, and decides when the next group commit begins. It is pure.
 //
 // A producer at its in-flight limit sends more only when it gets responses. If a round began with the first of those
@@ -19,6 +22,7 @@ type demand struct {
 	inFlightBytes averageBytes
 	takenBytes    int64 // by the last round
 
+	committedAt time.Time
 	// dueSince is when the next round could have begun: at the last commit, or else at the first request after it.
 	dueSince time.Time
 	// The last commit answered some requests, and so far some were replaced within maxLinger of dueSince.
@@ -39,6 +43,9 @@ func (d *demand) arrive(now time.Time, sizeBytes int64) {
 	isFirst := d.dueSince.IsZero()
 	if isFirst {
 		d.dueSince = now
+		if now.Sub(d.committedAt) > max(longestClientPause, d.maxLinger) {
+			d.answered = 0
+		}
 	}
 	took := now.Sub(d.dueSince)
 	if d.replaced == d.answered || took >= d.maxLinger {
@@ -74,7 +81,7 @@ func (d *demand) commit(began, now time.Time, requests int, fsyncLatency time.Du
 	d.fellShort = fallsShort
 	// A request that misses a round waits for one more, so lingering that long would only break even. A stall says
 	// nothing about the next round.
-	d.maxLinger = min(now.Sub(began), 2*fsyncLatency) * 7 / 8
+	d.committedAt, d.maxLinger = now, min(now.Sub(began), 2*fsyncLatency)*7/8
 	d.answered, d.replaced, d.dueSince = requests, 0, time.Time{}
 	if d.pendingRequests > 0 {
 		d.dueSince = now

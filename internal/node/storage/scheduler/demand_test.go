@@ -160,6 +160,35 @@ func TestOnePauseOfTheClientDoesNotSplitLaterRounds(t *testing.T) {
 	}
 }
 
+func TestASingleRequestLongAfterABurstDoesNotLinger(t *testing.T) {
+	const fsync = 20 * time.Millisecond
+	var d demand
+	now := time.Unix(10, 0)
+	round := func(requests int) (lingered bool) {
+		for range requests {
+			now = now.Add(50 * time.Microsecond)
+			d.arrive(now, defaultBatchBytes)
+			until, lingers := d.lingersUntil()
+			lingered = lingered || lingers && until.After(now)
+		}
+		now = now.Add(fsync)
+		d.commit(now.Add(-fsync), now, d.take(), fsync)
+		return lingered
+	}
+	for range 10 {
+		round(5)
+	}
+	if !round(5) {
+		t.Fatal("the rounds of the burst do not linger")
+	}
+	now = now.Add(300 * time.Millisecond)
+	for i := range 3 {
+		if round(1) {
+			t.Errorf("single request %d waits for a producer that has stopped", i)
+		}
+	}
+}
+
 func TestPropertyARoundLingersAtMostOneFsync(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var d demand
