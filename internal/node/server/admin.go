@@ -139,15 +139,18 @@ func (s *Server) banner() {
 	if s.cfg.Memory.LimitBytes > 0 {
 		row("memory", memoryInWords(s.cfg.Memory))
 	}
+	flags, canTry := s.clientFlags()
 	if s.cfg.IsBroker {
 		d := s.cfg.With(s.loader.Image().Configs.Broker(s.cfg.Node)).TopicDefaults.Durability
 		row("durability", s.durability(d))
 		if took := s.fsyncTime(); d == config.Strict && took >= noticeableFsync {
 			row("fsync", fmt.Sprintf("took at least %d ms during startup, and each acknowledgement waits for one", took.Milliseconds()))
-			row("", "Kafka does not wait for the disk. For its behavior, set durability=replicated")
+			row("", fmt.Sprintf("That limits a Java producer at its defaults to %.2g MiB/s per partition.", javaInFlightMiB/took.Seconds()))
+			row("", "Kafka acknowledges before the fsync, so a power cut can lose records. To do the same:")
+			row("", cmp.Or(s.opts.Program, "tidemark")+" config set --cluster durability=replicated"+flags)
 		}
 	}
-	if flags, ok := s.clientFlags(); ok {
+	if canTry {
 		fmt.Fprintf(&b, "\nTry it:\n  echo hello | %[1]s produce first%[2]s\n  %[1]s consume first --count 1%[2]s\n",
 			cmp.Or(s.opts.Program, "tidemark"), flags)
 	}
@@ -231,6 +234,9 @@ func (s *Server) ephemeralNote(dir string) string {
 // noticeableFsync is twice the end-to-end latency of Kafka on loopback. Consumer SSDs and hard disks often exceed it.
 const noticeableFsync = 3 * time.Millisecond
 
+// javaInFlightMiB is five requests with one default batch each.
+const javaInFlightMiB = 5 * 16.0 / 1024
+
 // fsyncTime returns the fastest fsync so far of the slowest data directory.
 func (s *Server) fsyncTime() (took time.Duration) {
 	for _, dir := range s.cfg.DataDirs {
@@ -250,7 +256,7 @@ func (s *Server) durability(d config.Durability) string {
 	case "strict":
 		return "strict: acknowledged means fsynced; a power cut loses nothing acknowledged with acks=all"
 	case "replicated":
-		return "replicated: acks=all means in the memory of every in-sync replica; a power cut of all of them loses the last second or more"
+		return "replicated: acks=all means in the page cache of every in-sync replica; a power cut of all of them loses the last second or more"
 	}
 	return d.String() + ": acknowledged means written to memory; a power cut loses the last five seconds or more"
 }

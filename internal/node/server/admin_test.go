@@ -42,8 +42,10 @@ func TestStartScreenNamesTheSettingOnlyIfStrictWaitsForASlowDisk(t *testing.T) {
 			return nil
 		}}), "/a", "durability="+c.durability)
 		banner := n.out.find(t, `(?s)(.*Try it)`)
-		if n.out.has("durability=replicated") != c.want {
-			t.Errorf("%s: want the hint: %v\n%s", c.name, c.want, banner)
+		for _, part := range []string{"MiB/s per partition", "can lose records", "config set --cluster durability=replicated"} {
+			if n.out.has(part) != c.want {
+				t.Errorf("%s: want %q: %v\n%s", c.name, part, c.want, banner)
+			}
 		}
 		n.end(t)
 	}
