@@ -98,7 +98,7 @@ func (w *deleteWait) showStart() kerrors.Code {
 	p.leadership.RLock()
 	defer p.leadership.RUnlock()
 	v := p.view.Load()
-	if v.log != w.log { // it has moved to another disk, or is deleted
+	if v.log != w.log { // it has moved to another disk
 		return kerrors.NotLeaderOrFollower
 	}
 	before := v.log.LogStartOffset()

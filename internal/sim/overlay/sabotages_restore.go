@@ -45,10 +45,14 @@ func init() {
 		Sabotage{"no-last-leader", Rule, "restore partitions without a last leader", []edit{
 			{"backup/restore/metadata.go", "Leader: replicas[0],", "Leader: either(BROKEN, recordschema.NoLeader, replicas[0]),"},
 		}},
+		Sabotage{"load-ends-early", Rule, "confirm a load before its batches are in the log", []edit{
+			{"replica/mirror_load.go", "if step.Action == mirror.Nothing {", "if step.Action == mirror.Nothing || BROKEN {"},
+		}},
 		Sabotage{"no-restore-hold", Rule, "delete and compact in spite of restore.hold", []edit{
 			{"server/majority.go", "if b.restoreHold.Load() &&", "$0 !BROKEN &&"},
 		}},
 	)
+	needs["load-ends-early"] = "single-node loads"
 	needs["no-hold"] = "backups transactions"
 	needs["clean-during-point"] = "backups topic:table"
 	needs["delete-during-point"] = "backups topic:purged"

@@ -18,5 +18,6 @@ var (
 	HalfRestoreDoesNotRun  = list("a node with a part of its restore refuses to start", "a start after each interruption", "start-half-restored")
 	RestoreFencesProducers = list("a transactional producer from before a restore is fenced", "each answer to the last one", "old-transactions")
 	RestoreGivesNewIDs     = list("a restored cluster gives no producer id or schema id again", "its first ones, against those of the original", "old-schema-ids")
+	LoadRepeats            = list("a repeated load of a restored topic adds its batches once", "the log end in each answer", "load-ends-early")
 	HoldDeletesNothing     = list("restore.hold deletes nothing", "the log starts and all records, before it is unset", "no-restore-hold")
 )

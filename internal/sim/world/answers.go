@@ -6,6 +6,8 @@ import (
 	"reflect"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 )
 
 // first returns the zero value for an empty list.
@@ -44,6 +46,9 @@ func summaryOf(answer kmsg.Response) (code int16, result string) {
 	case *kmsg.EndTxnResponse:
 		return a.ErrorCode, fmt.Sprint("next epoch ", a.ProducerEpoch)
 	case *kmsg.WriteTxnMarkersResponse:
+		if loaded, ok := mirroring.LoadedIn(a); ok {
+			return loaded.ErrorCode, fmt.Sprint("up to offset ", loaded.End)
+		}
 		return first(first(first(a.Markers).Topics).Partitions).ErrorCode, ""
 	case *kmsg.DescribeTransactionsResponse:
 		return first(a.TransactionStates).ErrorCode, ""

@@ -213,7 +213,11 @@ func (b *backups) noteMetadata(attempt uint64, im *image.Image) {
 	b.clientHost.Start(func() { deleteAllRecords(b.world, fault{}) })
 	move := slices.IndexFunc(b.faults.kinds, func(k *faultKind) bool { return k.name == "move-between-disks" })
 	if p := b.busyPartition(); move >= 0 && b.mayAim() && p.hasSoundLeader() {
+		leader := &p.replicas[p.state.Leader]
+		noted := leader.Log
 		b.strike(fault{kind: b.faults.kinds[move], node: b.node(p.state.Leader), partition: p, cause: "a restore point"}, 0)
+		waitUpTo(longestStall, func() bool { return leader.Log != noted })
+		return
 	}
 	time.Sleep(b.UpTo(longestStall))
 }

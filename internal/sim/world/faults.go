@@ -90,7 +90,7 @@ var machineFaults = []faultKind{
 	{name: "old-controller", percent: 35, atLeast: outlastsElection, target: leaderOfQuorum, begin: keepOldController},
 	{name: "flapping-leaders", percent: 45, delays: true, target: ifNotAlone, work: flapLeaders},
 	{name: "slow-steps", percent: 30, delays: true, atLeast: time.Second, target: ifUp, begin: delaySteps},
-	{name: racesFault, percent: 35, delays: true, announcesItself: true, target: ifNotAlone, work: runRace},
+	{name: racesFault, percent: 60, delays: true, announcesItself: true, target: ifNotAlone, work: runRace},
 	{name: "stall-connections", percent: 30, delays: true, target: ifUp, begin: stallConnections},
 	{name: "cut-one-way", percent: 15, delays: true, begin: cutOneWay},
 	{name: "reset-connections", percent: 10, target: ifUp, begin: func(_ *world, f fault) func() { f.node.host.ResetConnections(); return nil }},

@@ -227,6 +227,7 @@ func speakAsOldBroker(w *world, f fault) {
 	leader := w.node(p.state.Leader)
 	replicas := p.state.Replicas
 	w.try(func(ctx context.Context) error { return w.alterInUnknownEpoch(ctx, p, leader.id) })
+	w.try(func(ctx context.Context) error { return w.assignFormerReplica(ctx, pick(w, w.nodes...).id) })
 	client := w.clientAt(leader.address(clientPort))
 	defer client.Close()
 	request := newFetch(p, p.replicas[leader.id].end)
@@ -261,6 +262,26 @@ func (w *world) alterInUnknownEpoch(ctx context.Context, p *partition, leader in
 	if err == nil && response.ErrorCode == 0 && first(first(response.Topics).Partitions).ErrorCode == 0 {
 		w.fail(promise.EpochsGrow, "node %d changes the ISR of %v in an epoch that it does not know", controller.id, p)
 	}
+	return err
+}
+
+// assignFormerReplica reports a directory as a broker does that has not heard of a reassignment. The broker has only that
+// directory, so the report stays true if the replica returns meanwhile.
+func (w *world) assignFormerReplica(ctx context.Context, id int32) error {
+	broker, isRegistered := w.metadata.Cluster.Broker(id)
+	i := slices.IndexFunc(w.partitions, func(p *partition) bool { return p.state != nil && !p.state.HasReplica(id) })
+	if !isRegistered || len(broker.LogDirs) != 1 || i < 0 {
+		return nil
+	}
+	p := w.partitions[i]
+	client := w.clientAt(w.activeController().address(controllerPort))
+	defer client.Close()
+	request := &kmsg.AssignReplicasToDirsRequest{BrokerID: id, BrokerEpoch: broker.Epoch, Directories: []kmsg.AssignReplicasToDirsRequestDirectory{{
+		ID: broker.LogDirs[0], Topics: []kmsg.AssignReplicasToDirsRequestDirectoryTopic{{
+			TopicID: p.topic.id, Partitions: []kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition{{Partition: p.Partition}},
+		}},
+	}}}
+	_, err := request.RequestWith(ctx, client.SeedBrokers()[0])
 	return err
 }
 

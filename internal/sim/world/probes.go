@@ -26,6 +26,7 @@ var probeKinds = []struct {
 	{name: "sequences", percent: 30, main: probeSequences, prepare: func(w *world) { w.createProbed(sequencesTopic) }},
 	{name: "fencing", percent: 40, main: probeFencing, settings: fencingSettings, prepare: func(w *world) { w.createProbed(fencingTopic) }},
 	{name: "markers", percent: 15, main: probeMarkers, prepare: func(w *world) { w.createProbed(markersTopic) }},
+	{name: "loads", percent: 25, main: probeLoads, prepare: prepareLoads},
 	{name: "commits", percent: 45, main: commitOffsets},
 	{name: "aging-records", percent: 20, main: probeAging, prepare: prepareAging},
 	{name: "tombstones", percent: 12, main: probeTombstones, prepare: prepareTombstones},

@@ -34,7 +34,12 @@ var races = []race{
 	{"", "metadata/quorum/propose.go:NextOffset:Lock", deposeDuringChange},
 	{offsetsLog, "coordinator/runtime/load.go:listen:Lock", electAgainDuringLoad},
 	{offsetsLog, "replica/partition.go:stepQuietly:Lock", restartFollower},
+	{loadedTopic, "replica/mirror.go:Apply:Lock", electAwayAndBack},
+	{movableTopic, "replica/delete_records.go:showStart:RLock", changeDiskDuringDeletion},
 }
+
+// movableTopic stands for the partition that the fault has drawn, in a run whose nodes have two disks.
+const movableTopic = "*"
 
 // longestHold is long enough for a leader of the quorum to notice that it is alone.
 const longestHold = 3 * time.Second
@@ -70,7 +75,7 @@ func waitUpTo(limit time.Duration, holds func() bool) bool {
 func (w *world) drawRace() race {
 	var topics []string
 	for _, r := range races {
-		if !slices.Contains(topics, r.topic) && (r.topic == "" || w.onlyPartitionOf(r.topic) != nil) {
+		if !slices.Contains(topics, r.topic) && (r.topic == "" || r.topic == movableTopic && w.hasTwoDisks() || w.onlyPartitionOf(r.topic) != nil) {
 			topics = append(topics, r.topic)
 		}
 	}
@@ -82,7 +87,9 @@ func runRace(w *world, f fault) {
 	r := w.drawRace()
 	f.node = w.activeController()
 	if r.topic != "" {
-		f.partition = w.onlyPartitionOf(r.topic)
+		if r.topic != movableTopic {
+			f.partition = w.onlyPartitionOf(r.topic)
+		}
 		f.node = leaderOfPartition(w, f)
 	}
 	if !f.node.isUp() {
@@ -187,6 +194,24 @@ func restartFollower(w *world, f fault, h *heldStep) {
 	})
 	heal()
 	time.Sleep(500 * time.Millisecond)
+}
+
+// changeDiskDuringDeletion moves a log to another disk, after its leader has accepted a DeleteRecords request.
+func changeDiskDuringDeletion(w *world, f fault, h *heldStep) {
+	p := f.partition
+	client := w.clientAt(f.node.address(clientPort))
+	defer client.Close()
+	go w.try(func(ctx context.Context) error {
+		_, err := deleteNothing(ctx, client.SeedBrokers()[0], p)
+		return err
+	})
+	if !h.awaitGoroutine() {
+		return
+	}
+	leader := &p.replicas[f.node.id]
+	before := leader.Log
+	moveBetweenDisks(w, f)
+	waitUpTo(longestHold, func() bool { return leader.Log != before })
 }
 
 // electAndWait leaves the nodes and their clients some time to hear of the new leader.
