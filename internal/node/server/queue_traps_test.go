@@ -9,10 +9,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/runtime"
 	"github.com/tidemark-io/tidemark/internal/node/share/sharepartition"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
+	"github.com/tidemark-io/tidemark/internal/protocol/record"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
@@ -125,14 +127,17 @@ func TestQueueTrap06_HeldRecordsAreDeletedAndAcknowledged(t *testing.T) {
 
 func TestQueueTrap07_StartWithinABatch(t *testing.T) {
 	q := newQueueNode(t)
-	cl := q.client(kgo.ManualFlushing())
-	for _, v := range []string{"a", "b", "c"} {
-		cl.Produce(q.ctx, kgo.StringRecord(v), nil)
-	}
-	q.must(cl.Flush(q.ctx))
+	produce := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 60_000, Topics: []kmsg.ProduceRequestTopic{{
+		Topic: "t", TopicID: q.topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batchOf(record.BuilderOptions{}, 3, "a")}},
+	}}}
+	testkit.Until(t, "the batch to be written", func() bool {
+		resp, err := produce.RequestWith(q.ctx, q.cl.SeedBrokers()[0])
+		q.must(err)
+		return resp.Topics[0].Partitions[0].ErrorCode == 0
+	})
 	q.initialize(2, 1)
 	w := q.worker("w")
-	w.wantFetch("0:a/0", "1:b/1", "2:c/1") // the whole batch is sent
+	w.wantFetch("0:a/0", "1:a/1", "2:a/1") // the whole batch is sent
 	w.acknowledge(1, sharepartition.Accept, sharepartition.Accept)
 	if r := q.report(); r.Start != 3 || r.Waiting != 0 {
 		t.Errorf("%+v", r)

@@ -390,7 +390,7 @@ func TestAClusterThatBeginsEmptyUnderTheSameIDLeavesTheOldPointsAlone(t *testing
 func TestNoTransactionHangsInAPartitionThatAPartialPointHasFromEarlier(t *testing.T) {
 	t.Parallel()
 	bucket := t.TempDir()
-	old := startTiered(t, bucket, 2, append([]string{"broker.session.timeout.ms=2000"}, pointsOnDemand...)...)
+	old := startTiered(t, bucket, 2, pointsOnDemand...)
 	old.create(types.TransactionStateTopic, []int32{0}, map[string]string{"cleanup.policy": "compact"})
 	old.create("payments", []int32{1}, nil)
 	producer := old.transactional("payer", "payments")
