@@ -146,7 +146,7 @@ func (s *Server) banner() {
 		if took := s.fsyncTime(); d == config.Strict && took >= noticeableFsync {
 			row("fsync", fmt.Sprintf("took at least %d ms during startup, and each acknowledgement waits for one", took.Milliseconds()))
 			row("", fmt.Sprintf("That limits a Java producer at its defaults to %.2g MiB/s per partition.", javaInFlightMiB/took.Seconds()))
-			row("", "Kafka acknowledges before the fsync, so a power cut can lose records. To do the same:")
+			row("", "To acknowledge before the fsync, as Kafka does (a power cut can lose records):")
 			row("", cmp.Or(s.opts.Program, "tidemark")+" config set --cluster durability=replicated"+flags)
 		}
 	}
