@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -127,8 +128,14 @@ func TestQueueTrap06_HeldRecordsAreDeletedAndAcknowledged(t *testing.T) {
 
 func TestQueueTrap07_StartWithinABatch(t *testing.T) {
 	q := newQueueNode(t)
+	b := record.NewBuilder(record.BuilderOptions{})
+	for _, v := range []string{"a", "b", "c"} {
+		b.Append(time.Now().UnixMilli(), nil, []byte(v))
+	}
+	batch, err := b.Build()
+	q.must(err)
 	produce := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 60_000, Topics: []kmsg.ProduceRequestTopic{{
-		Topic: "t", TopicID: q.topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batchOf(record.BuilderOptions{}, 3, "a")}},
+		Topic: "t", TopicID: q.topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}},
 	}}}
 	testkit.Until(t, "the batch to be written", func() bool {
 		resp, err := produce.RequestWith(q.ctx, q.cl.SeedBrokers()[0])
@@ -137,7 +144,7 @@ func TestQueueTrap07_StartWithinABatch(t *testing.T) {
 	})
 	q.initialize(2, 1)
 	w := q.worker("w")
-	w.wantFetch("0:a/0", "1:a/1", "2:a/1") // the whole batch is sent
+	w.wantFetch("0:a/0", "1:b/1", "2:c/1") // the whole batch is sent
 	w.acknowledge(1, sharepartition.Accept, sharepartition.Accept)
 	if r := q.report(); r.Start != 3 || r.Waiting != 0 {
 		t.Errorf("%+v", r)
