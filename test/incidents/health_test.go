@@ -65,10 +65,14 @@ func TestADeadBrokerIsOneFindingAndTwoAreALostQuorum(t *testing.T) {
 		s.awaitFindings(cl)
 
 		c.Nodes[0].Kill()
-		down := s.awaitFindings(cl, "broker_down broker 1").Cluster
-		if b := down.Broker(1); b == nil || b.State != cluster.BrokerDown || b.Address == "" || down.BrokersUp != 2 || down.UnderReplicated < 3 {
-			t.Errorf("the snapshot has %+v", down)
-		}
+		// A snapshot takes several requests, so the first with the finding may have read the partitions before the fencing.
+		testkit.Await(t, "a snapshot with under-replicated partitions", func(context.Context) error {
+			down := s.awaitFindings(cl, "broker_down broker 1").Cluster
+			if b := down.Broker(1); b == nil || b.State != cluster.BrokerDown || b.Address == "" || down.BrokersUp != 2 || down.UnderReplicated < 3 {
+				return fmt.Errorf("the snapshot has %+v", down)
+			}
+			return nil
+		})
 
 		c.Nodes[1].Kill()
 		s.awaitFindings(cl, "quorum_lost cluster")
