@@ -21,6 +21,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 GO=${GO:-go} checks=${SOAK_CHECKS:-20000} rounds=${SOAK_ROUNDS:-5} seeds=${SOAK_SEEDS:-3} limit=${SOAK_LIMIT:-300}
 unset RAPID_SEED TESTKIT_SEED # new cases
+export TESTKIT_NEED_ALL=1     # a part that this machine cannot run fails, and is not reported as "ok"
 read -ra flags <<<"${SOAK_FLAGS:-}"
 read -ra build <<<"${SOAK_BUILD:-}"
 [[ ${SOAK_BUILD:-} != *-race* ]] || export CGO_ENABLED=1
@@ -162,6 +163,11 @@ part_used() {
     $GO test -count=1 -v -timeout 0 ./test/cluster -used -run '^TestRandomOperator$' -operator.for="${SOAK_OPERATOR:-1h}"
 }
 
+part_leaks() {
+  step "the random operator on a used cluster, without restarts" $GO test -count=1 -v -timeout 0 ./test/cluster -used \
+    -run '^TestRandomOperator$' -operator.restarts=false -operator.for="${SOAK_OPERATOR:-1h}"
+}
+
 part_slips() {
   step "the whole table of slips" $GO test -count=1 -v -timeout 0 ./test/slips -cells .
 }
@@ -219,7 +225,7 @@ part_clients() {
     slow -p 1 -timeout 60m ./internal/testkit ./test/{conformance,logins,access,console,cases,groups,schemas}
 }
 
-all="simulator sabotages releases race arm64 apache-kafka properties logs fuzz faults cluster operator used slips late"
+all="simulator sabotages releases race arm64 apache-kafka properties logs fuzz faults cluster operator used leaks slips late"
 all+=" frameworks fleet long containers tools mirrors tiered clients"
 if [ "${1:-}" = --parts ]; then
   echo "$all"

@@ -29,6 +29,8 @@ var (
 	operateFor   = flag.Duration("operator.for", 30*time.Second, "how long the random operator begins new steps")
 	operateSeed  = flag.Uint64("operator.seed", 0, "the seed of the random operator, instead of TESTKIT_SEED")
 	operateSteps = flag.String("operator.steps", "", "a regular expression for the names of the steps that the random operator takes")
+	// A restart hides a leak, because it frees all that the process held.
+	operateRestarts = flag.Bool("operator.restarts", true, "let the random operator kill and restart nodes; without that, it checks for leaks")
 )
 
 // clock is the format of times that are to be found again in the nodes' logs.
@@ -53,6 +55,7 @@ type operator struct {
 	placement map[string][][]int32 // the replicas that were asked for, by topic and partition
 	copies    map[*node]string     // where old copies of their disks are
 	story     []string
+	samples   map[nodeResource][]float64
 	// votersShort is set while a voter may not count yet. The others are both needed.
 	votersShort bool
 	// votersChange is set once the voters are no longer static. voterDirectories are those after the last step.
@@ -88,6 +91,7 @@ func TestRandomOperator(t *testing.T) {
 		o.awaitVoters()
 		o.removeStrays()
 		o.linger()
+		o.sampleResources()
 	}
 	for _, n := range o.nodes {
 		o.tell("STEP node %d leads all its replicas", n.id)
@@ -95,6 +99,7 @@ func TestRandomOperator(t *testing.T) {
 		o.check()
 	}
 	o.checkAbandoned()
+	o.reportResources()
 	t.Logf("checked: %s, seed %d, %d checks, %d kills and power cuts, %d records, %d transactions, %d commits, %d schemas",
 		t.Name(), seed, o.checks, o.strikes, o.model.writes, o.transactions.Load(), o.commits.Load(), len(o.registry.schemas))
 }
@@ -127,6 +132,7 @@ func newOperator(t *testing.T, seed uint64) *operator {
 		bucket:  bucket, bucketIDs: map[string]bool{}, tiers: true,
 		random: rand.New(rand.NewPCG(seed, 0)),
 		model:  model{topics: map[string]*topicModel{}}, placement: map[string][][]int32{}, copies: map[*node]string{},
+		samples: map[nodeResource][]float64{},
 	}
 	for _, n := range o.machines() {
 		n.LogLines = 300
@@ -210,7 +216,7 @@ func (o *operator) shuffledSteps() (deck []step) {
 		all = slices.Concat(steps, securitySteps)
 	}
 	for _, s := range all {
-		if wanted.MatchString(s.name) {
+		if wanted.MatchString(s.name) && (*operateRestarts || slices.Contains(stepsWithoutRestarts, s.name)) {
 			deck = append(deck, slices.Repeat([]step{s}, s.weight)...)
 		}
 	}
@@ -223,6 +229,9 @@ func (o *operator) shuffledSteps() (deck []step) {
 
 // strike kills nodes or cuts their power, and starts them again. It hits first and perhaps others.
 func (o *operator) strike(first *node) {
+	if !*operateRestarts {
+		return
+	}
 	o.strikes++
 	rest := o.peers(first)
 	o.random.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
@@ -327,8 +336,8 @@ func (o *operator) tell(format string, args ...any) {
 // report prints the seed and the steps; the ends of the nodes' logs follow. With -artifacts, the
 // whole logs, the disks and the bucket are kept.
 func (o *operator) report(seed uint64) {
-	o.t.Logf("go test ./test/cluster -run TestRandomOperator -artifacts -used=%v -operator.seed=%d -operator.for=%v -operator.steps=%q takes the same steps:\n%s",
-		*used, seed, *operateFor, *operateSteps, strings.Join(o.story, "\n"))
+	o.t.Logf("go test ./test/cluster -run TestRandomOperator -artifacts -used=%v -operator.seed=%d -operator.for=%v -operator.restarts=%v -operator.steps=%q takes the same steps:\n%s",
+		*used, seed, *operateFor, *operateRestarts, *operateSteps, strings.Join(o.story, "\n"))
 	if out, err := exec.Command("cp", "-a", filepath.Dir(o.bucket.dir), filepath.Join(o.t.ArtifactDir(), "bucket")).CombinedOutput(); err != nil {
 		o.t.Logf("the bucket is not kept: %v: %s", err, out)
 	}

@@ -51,7 +51,8 @@ func (n *node) describeController(t *testing.T, l layout) rig.NodeSpec {
 	}
 	spec := n.describe(t, own, fmt.Sprint("controller-", n.id))
 	spec.Roles = rig.Controller
-	spec.Settings = []string{memoryLimit(128), "admin.ssl.listener="} // it lacks the listeners of brokers
+	// It lacks the listeners of brokers, so its admin listener has no TLS, and cannot take a password.
+	spec.Settings = []string{memoryLimit(128), "admin.ssl.listener=", "admin.metrics.login=false"}
 	return spec
 }
 
