@@ -6,6 +6,7 @@ import (
 	"os/exec"
 
 	"github.com/tidemark-io/tidemark/internal/testkit"
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
 // rollCluster changes tidemark.version and restarts all nodes, some by a kill. It accepts the outages of
@@ -36,6 +37,9 @@ func rollCluster(o *operator) *node {
 // changeLevel runs "cluster upgrade" or "cluster downgrade".
 func (o *operator) changeLevel(command string) {
 	config := o.kit.ConfigOf(testkit.Superuser)
+	if len(o.separate) > 0 && !*open { // a downgrade asks each controller, whose listener takes only certificates
+		config = testkit.WriteProperties(o.t, o.kit.LoginAt(rig.InternalListener, testkit.Superuser).Properties()...)
+	}
 	o.await("cluster "+command, func(ctx context.Context) error {
 		if out, err := exec.CommandContext(ctx, testkit.Binary(o.t), "cluster", command, "--command-config", config).CombinedOutput(); err != nil {
 			return fmt.Errorf("%w: %s", err, out)
