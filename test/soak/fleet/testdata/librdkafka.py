@@ -85,7 +85,10 @@ def main() -> None:
         message = consumer.poll(0.3)
         if message is None and count and "job" in ARGS:
             break
-        if message is None or message.error():
+        if message is None:
+            continue
+        if message.error():  # the test shows it if this group is misjudged
+            print(message.error(), file=sys.stderr, flush=True)
             continue
         count += 1
         if failing("poison") and message.partition() == 0:
