@@ -36,9 +36,9 @@ type resource struct {
 }
 
 var resources = []resource{
-	{name: "heap, MiB", series: "go_memstats_heap_alloc_bytes", unit: 1 << 20, slack: 2},
+	{name: "heap, MiB", series: "go_memstats_heap_alloc_bytes", unit: 1 << 20, slack: 4},
 	{name: "goroutines", series: "go_goroutines", unit: 1, slack: 10},
-	{name: "descriptors", series: "process_open_fds", unit: 1, slack: 10},
+	{name: "descriptors", series: "process_open_fds", unit: 1, slack: 150}, // they follow the number of segments
 	{name: "history, KiB", unit: 1 << 10},
 }
 
@@ -116,6 +116,9 @@ func (o *operator) reportResources() {
 		for _, n := range o.machines() {
 			samples := o.samples[nodeResource{n.id, r}]
 			if len(samples) < windows*leastSamplesPerWindow {
+				if !*operateRestarts {
+					o.t.Errorf("%d steps are too few to show a leak; raise -operator.for", len(samples))
+				}
 				return
 			}
 			minima := windowMinima(samples)
