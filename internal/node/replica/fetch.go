@@ -228,7 +228,7 @@ func (p *Partition) read(in *FetchInput, fp *FetchPartition, res *FetchResult, m
 	case v.Role == partition.RoleFollower:
 		p.noteConsumer(l)
 	default:
-		if p.mayRedirect(in) { // this leader cannot know what a follower sends
+		if p.mayReadFromFollower(in, fp) { // this leader cannot know what a follower sends
 			p.readers.noteSent(v.LeaderEpoch, &in.Client, 0, math.MaxInt64)
 		}
 		if res.PreferredReadReplica = p.nearReplica(in, fp.FetchOffset); res.PreferredReadReplica != noReplica {
@@ -252,6 +252,9 @@ func (p *Partition) readForFollower(l *log.Log, in *FetchInput, fp *FetchPartiti
 		if c := p.noteFollower(in, fp, res, l.LogStartOffset(), end); c != kerrors.None {
 			return c
 		}
+	}
+	if fp.AwaitsHighWatermark {
+		p.followerConsumed.Store(true)
 	}
 	res.LeaderCompacts = l.IsCompacted()
 	var a allowance

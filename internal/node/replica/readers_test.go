@@ -149,6 +149,41 @@ func TestWhatThePreviousLeaderHadCountsAsSent(t *testing.T) {
 	})
 }
 
+// After a leader change, aiokafka reads from the former leader until it refreshes its metadata, which is not a skip.
+func TestWhatAFollowerMayHaveServedCountsAsSent(t *testing.T) {
+	for _, c := range []struct {
+		name                             string
+		followerHasConsumers, sendsEpoch bool
+		wantFrom                         int64
+	}{
+		{"no follower has consumers", false, false, 2},
+		{"a follower would fence this client", true, true, 2},
+		{"a follower would serve this client", true, false, 0},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := newLeaderRig(t, func(*rig) {})
+			r.apply(sharedPartition(0, self, true, false))
+			r.write(3)
+			replicated := fetchPart(first, 3)
+			replicated.AwaitsHighWatermark = c.followerHasConsumers
+			r.m.Fetch(followerFetch(0, replicated), release)
+			in := consumerFetch(0, fetchPart(first, 2))
+			if c.sendsEpoch {
+				in.Partitions[0].CurrentLeaderEpoch = r.m.table.Load().get(first.Topic, first.Partition).view.Load().LeaderEpoch
+			}
+			app, _ := client("app", "h", 1)
+			in.Client = *app
+			r.m.Fetch(in, release)
+			got := r.m.ListOffsets(&ListOffsetsInput{ReplicaID: -1, Version: 8, Readers: true, Delivery: true, Partitions: []ListOffsetsPartition{
+				{TP: first.TopicPartition(), CurrentLeaderEpoch: -1, Timestamp: TimestampEarliest},
+			}})
+			if d := got[0].Delivery; d == nil || len(d.Spans) != 1 || d.Spans[0].From != c.wantFrom {
+				t.Errorf("got %+v, want one span from %d", d, c.wantFrom)
+			}
+		})
+	}
+}
+
 func TestAReaderKeepsItsBeginningOnlyIfItGoesOnWhereItWas(t *testing.T) {
 	var r readers
 	for i, c := range []struct{ from, position, began int64 }{{10, 20, 10}, {20, 30, 10}, {50, 50, 50}, {0, 50, 0}} {
