@@ -67,6 +67,18 @@ func TestAVolumeOfAnotherUserIsExplained(t *testing.T) {
 	}
 }
 
+// A user who may not read a node's directory cannot know whether that node is the process that has its ports.
+func TestACheckAsTheWrongUserDoesNotBlameThePort(t *testing.T) {
+	t.Parallel()
+	c := startContainer(t, buildImage(t, "compat"), runOptions{})
+	c.until("a health check that passes", c.healthy)
+	must(t, os.Mkdir(c.path("/data/of-root"), 0o700))
+	out, err := c.exec("tidemark", "server", "--data-dir", "/data/of-root", "--check")
+	if err == nil || !strings.Contains(out, "run the check as the server's user") {
+		t.Errorf("%v, want the advice to change the user in\n%s", err, out)
+	}
+}
+
 // checkRecords writes a record in a transaction and reads it in a group, from outside the container.
 func checkRecords(t *testing.T, bootstrap string, dial dialFunc) {
 	t.Helper()

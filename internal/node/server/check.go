@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"net"
 	"slices"
@@ -51,7 +52,7 @@ func Check(ctx context.Context, cfg config.ServerConfig) (config.Checked, error)
 	if len(inUse) > 0 {
 		checked.Untried = append(checked.Untried, "a running process has "+strings.Join(inUse, " and ")+
 			" open, so the logs there and the ports in use were not checked; stop that process before you start this node")
-	} else if len(dry.portsInUse) > 0 {
+	} else if len(dry.portsInUse) > 0 && !errors.Is(err, fs.ErrPermission) { // another user cannot see this node's lock
 		err = fmt.Errorf("open the listeners: %w", dry.portsInUse[0])
 	}
 	return checked, err
