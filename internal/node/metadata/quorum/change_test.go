@@ -165,7 +165,7 @@ func TestOneVoterGrowsToThreeAndIsRetired(t *testing.T) {
 	withPool(t, 1, false, func(t *testing.T, c *pool) {
 		c.grow(2, 3)
 		c.converge(1, 2, 3)
-		refused(t, c.ask(c.adding(2)), kerrors.DuplicateVoter, "is a voter already")
+		refused(t, c.ask(c.adding(2)), kerrors.DuplicateVoter, "is already a voter")
 		c.must(c.removing(1)) // it leads
 		c.converge(2, 3)      // and goes on following
 		if observers := c.awaitLeader().Status().ObserverStates; len(observers) != 1 || observers[0].NodeID != 1 {

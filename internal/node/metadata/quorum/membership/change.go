@@ -55,9 +55,9 @@ func (q Quorum) Add(c Member) *Refusal {
 	case c.NodeID < 0 || c.DirectoryID.Reserved():
 		return refuse(kerrors.InvalidRequest, "node %d with directory id %s names no controller", c.NodeID, c.DirectoryID)
 	case i >= 0 && q.Voters[i].DirectoryID == c.DirectoryID:
-		return refuse(kerrors.DuplicateVoter, "node %d is a voter already", c.NodeID)
+		return refuse(kerrors.DuplicateVoter, "node %d is already a voter", c.NodeID)
 	case i >= 0:
-		return refuse(kerrors.DuplicateVoter, "node %d is a voter already, with the directory id %s; remove that one first", c.NodeID, q.Voters[i].DirectoryID)
+		return refuse(kerrors.DuplicateVoter, "node %d is already a voter, with the directory id %s; remove that one first", c.NodeID, q.Voters[i].DirectoryID)
 	case len(q.Voters) >= MaxVoters:
 		return refuse(kerrors.InvalidRequest, "the quorum has %d voters, and cannot have more", len(q.Voters))
 	case !c.Ready:
