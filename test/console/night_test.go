@@ -228,8 +228,13 @@ func (n *night) lookAtTheCharts(tab *tab) {
 	})`)
 	tab.everywhere()
 	// After a stall, a refresh has no charts until the nodes have answered.
-	tab.awaitsScript(`document.querySelector(".marks .bad").dispatchEvent(new MouseEvent("click"));
-		document.querySelector(":target").innerText.includes("Node 3 crashed")`)
+	// Events that are close in time share a mark, which leads to the one that its title names.
+	tab.awaitsScript(`{
+		const mark = document.querySelector(".marks .bad");
+		mark.dispatchEvent(new MouseEvent("click"));
+		const told = mark.textContent.replace(/^\S+ | \(and \d+ more\)$/g, "");
+		told !== "" && document.querySelector(":target").innerText.includes(told);
+	}`)
 	tab.click(".filters summary")
 	tab.fill("#group", "shipping")
 	tab.fill("#since", n.played[0].from.UTC().Format(time.RFC3339))

@@ -41,11 +41,19 @@ func (s *scene) queue() {
 	}
 	write(7000)
 	worker := testkit.ClientOf(s.t, s.bootstrap, kgo.ShareGroup("invoices"), kgo.ConsumeTopics("jobs"), kgo.ClientID("invoicer"), kgo.ShareMaxRecordsStrict())
+	flush := func() {
+		if err := worker.FlushAcks(s.t.Context()); err != nil {
+			s.t.Fatal(err)
+		}
+	}
 	for seen := 0; seen < 30; {
 		for r := range worker.PollFetches(s.t.Context()).RecordsAll() {
 			answer, special := map[int64]kgo.AckStatus{3: kgo.AckReject, 28: kgo.AckRenew, 29: kgo.AckRelease}[r.Offset]
 			if seen++; !special {
 				answer = kgo.AckAccept
+			}
+			if answer == kgo.AckRelease { // Apache Kafka reports the start offset from before its last write
+				flush()
 			}
 			if r.Ack(answer); answer == kgo.AckRenew {
 				go func() {
@@ -57,9 +65,7 @@ func (s *scene) queue() {
 			}
 		}
 	}
-	if err := worker.FlushAcks(s.t.Context()); err != nil {
-		s.t.Fatal(err)
-	}
+	flush()
 	write(7030)
 }
 
