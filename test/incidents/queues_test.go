@@ -2,6 +2,7 @@ package incidents
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -160,6 +161,39 @@ func seeIntoQueue(s *site, reported bool) {
 	s.tm("group offsets %s --delete %s --yes", group, topic).wants(1, "tidemark queue delete")
 	s.tm("group delete %s --yes", group).wants(0)
 	s.both("lines --once").wants(0)
+}
+
+// Apache Kafka keeps reporting the start offset of the old records until the new one is acknowledged.
+func TestANewRecordInAQuietQueueOnKafkaIsNotLate(t *testing.T) {
+	onlyInSoak(t)
+	t.Parallel()
+	s := newSite(t, testkit.StartKafkaNodes(t, 1, settingsOf(1)...).Bootstrap())
+	s.awaitCluster(1)
+	topic := s.topic("jobs", 1)
+	s.send(topic, ids("a", 10), anHourOld)
+	group := s.queue("workers", topic)
+	s.work(group, topic, 10, nil).Close()
+	s.send(topic, ids("b", 1))
+	s.until(topic+` +0 +0 +11 +1 `, "queue describe %s", group)
+	s.both("lag %s", group).wants(3, "1 unfinished").lacks("60 min")
+
+	// A record that is held while newer ones finish takes more than one reading.
+	s.work(group, topic, 1, map[string]kgo.AckStatus{"b0": kgo.AckRenew})
+	other := s.client(kgo.ShareGroup(group), kgo.ConsumeTopics(topic))
+	go func() {
+		for other.Context().Err() == nil {
+			other.PollFetches(other.Context()) // each poll accepts the records of the last
+		}
+	}()
+	exporter := s.serve("exporter --stalled-after 10s")
+	testkit.Await(t, "the held record", func(context.Context) error {
+		s.send(topic, ids("c", 1))
+		if page := exporter.get("/metrics"); !page.matches(`verdict="STALLED".*\} 1$`) {
+			return errors.New(page.out)
+		}
+		return nil
+	})
+	s.tm("queue describe %s", group).wants(0, topic+` +0 +10 `)
 }
 
 func TestTheExampleOfAQueueRedrivesItsPoisonousRecord(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 )
 
 // moments are the places of a line whose records have an age to show. Each may be nil.
-type moments struct{ committed, unread, unstable, replaced, began *Place }
+type moments struct{ committed, unread, unstable, replaced, began, latestStart *Place }
 
 // date sets the timestamps. Which records are needed depends on the line, so the line is
 // first judged without them.
@@ -20,7 +20,7 @@ func (s *Surveyor) date(ctx context.Context, readings []line.Reading, o line.Opt
 		all[i] = momentsOf(&l, &readings[i])
 		gone, _ := l.Expired.Get()
 		expired[i] = gone > 0
-		for _, p := range []*Place{all[i].committed, all[i].unstable, all[i].replaced, all[i].began, all[i].unread} {
+		for _, p := range []*Place{all[i].committed, all[i].unstable, all[i].replaced, all[i].began, all[i].latestStart, all[i].unread} {
 			switch {
 			case p == nil:
 			case p == all[i].unread && l.Queue == nil, p == all[i].committed && l.Pace != nil && l.Pace.Cleared:
@@ -53,6 +53,10 @@ func (s *Surveyor) date(ctx context.Context, readings []line.Reading, o line.Opt
 		r.AgeAtLeast = d.notAfter
 		r.AgeFailed = d.failed()
 		r.Undated = d.undated
+		if at.latestStart != nil {
+			r.LatestStartMs = found[*at.latestStart].ms
+			r.AgeFailed = r.AgeFailed || found[*at.latestStart].failed()
+		}
 		if at.unread != nil && r.Queue != nil {
 			r.AgeFailed = r.AgeFailed || found[*at.unread].failed()
 			r.Undated = found[*at.unread].undated
@@ -82,6 +86,7 @@ func momentsOf(l *line.Line, r *line.Reading) moments {
 		if m.unread = nil; l.Queue.Begun() && !l.Queue.Rests() {
 			m.unread = place(l.Position, boundary.At(ahead))
 		}
+		m.latestStart = place(l.LatestStart(), l.Waiting())
 	}
 	if l.NoCommit {
 		m.committed = place(l.LogStart, l.Waiting())

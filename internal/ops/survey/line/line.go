@@ -78,6 +78,8 @@ type Reading struct {
 	// position, at the committed offset and at the last stable offset, in Unix
 	// milliseconds. They are absent if there is no such record or it was not read.
 	UnreadMs, UncommittedMs, UnstableMs Offset
+	// LatestStartMs is the timestamp of the record at Line.LatestStart.
+	LatestStartMs Offset
 	// AgeAtLeast is true if UncommittedMs comes from the index of a bucket, and the record may be older.
 	AgeAtLeast bool
 	// AgeFailed is true if records wait, and UncommittedMs could not be read.

@@ -63,6 +63,19 @@ func (q *Queue) Rests() bool {
 	return q.Unfinished == boundary.At(0) || q.Begun() && q.next() == q.Report.End
 }
 
+// LatestStart returns the highest offset at which the first unfinished record of a queue can be, if the cluster reports
+// a lower one. Apache Kafka's start offset trails until the next acknowledgement, so only this record proves a delay.
+func (l *Line) LatestStart() Offset {
+	if l.Queue == nil || l.Queue.Begun() || l.Queue.Rests() {
+		return Offset{}
+	}
+	latest, known := l.HighWatermark.Minus(l.Waiting())
+	if start, ok := l.Committed.Get(); !known || !ok || latest <= start {
+		return Offset{}
+	}
+	return boundary.At(latest)
+}
+
 // judgeQueue is the rest of Judge for a share group.
 func (l *Line) judgeQueue(r Reading, o Options) {
 	l.Queue = new(*r.Queue)
@@ -207,6 +220,8 @@ func (l *Line) judgeWaiting(r Reading, o Options) Verdict {
 		if q.Report.Loaded {
 			r.CommittedSinceMs = boundary.At(o.NowMs - q.Report.IdleMs)
 		}
+	} else if l.LatestStart().Present() {
+		r.UncommittedMs = r.LatestStartMs
 	}
 	r.Queue, r.Gaps, r.Effect = nil, nil, Offset{}
 	like := Judge(r, o)

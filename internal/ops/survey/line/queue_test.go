@@ -98,6 +98,10 @@ var queueCases = func() []queueCase {
 		{"on Apache Kafka, with a start that trails", "COMMITTED", "nothing is unfinished", false, func(r R, q Q) {
 			q.Start, r.LogStart, r.UncommittedMs, r.State, r.Queue.Report = min(q.Start, 3), boundary.At(4), ago(900), "Empty", nil
 		}},
+		{"on Apache Kafka, with a new record after a pause", "UNCOMMITTED 1", "1 unfinished", false, func(r R, q Q) {
+			hold(q, 8, 0)
+			r.UncommittedMs, r.LatestStartMs, r.State, r.Queue.Report = ago(900), ago(1), "Empty", nil
+		}},
 		{"on Apache Kafka, passed by retention", "EXPIRED 1, UNCOMMITTED 1", "1 unfinished", true, func(r R, q Q) {
 			hold(q, 8, 0)
 			r.LogStart, r.Queue.Report = boundary.At(100), nil

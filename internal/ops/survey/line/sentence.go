@@ -224,6 +224,9 @@ func (t *total) add(l *Line) {
 		t.unowned++
 	}
 	age, _ := l.CommitAgeMs.Get()
+	if l.LatestStart().Present() { // the record at the start may be finished
+		age, _ = l.DelayMs.Get()
+	}
 	t.oldestMs = max(t.oldestMs, age)
 	t.olderMaybe = t.olderMaybe || l.AgeAtLeast
 	left, ok := l.LeftMs.Get()
