@@ -34,7 +34,7 @@ func TestAWrongSettingAtTheInstallation(t *testing.T) {
 	t.Log("without the hooks, all pods fail")
 	must(t, r.tryUpgrade(wrongSetting, "hooks: false"))
 	r.awaitLog(pod(1), "join", "7d")
-	must(t, r.tryUpgrade())
+	must(t, r.tryUpgrade("settings: {log.retention.hours: 168}")) // the chart refuses to drop a retention that it cannot parse
 	notes, err := r.helm("get", "notes", "tidemark")
 	must(t, err)
 	advice := regexp.MustCompile(`kubectl delete pod .*`).FindString(notes)
