@@ -128,7 +128,7 @@ func (n *node) spawn(program string, settings ...string) error {
 
 // isUp reports whether the node serves clients. If it is still starting, isUp waits for a limited time.
 func (n *node) isUp(within time.Duration) bool {
-	if !n.answered {
+	if !n.answered && n.process.Running() {
 		n.answered = n.process.AwaitAnswer(within, n.Answers) == nil
 	}
 	return n.answered && n.process.Running()
