@@ -71,7 +71,7 @@ func (d *Dialer) Dial(ctx context.Context, to Target, clientID string) (*Conn, e
 		c, err = d.fallBack(ctx, to, clientID)
 	}
 	if ctx.Err() == nil {
-		d.note(to.Address, err)
+		err = d.note(to.Address, err)
 	}
 	return c, err
 }

@@ -109,6 +109,18 @@ func withLogin(t *testing.T, lifetime time.Duration) (*peertest.Node, *atomic.In
 	return node, logins
 }
 
+// A node that is stopping accepts a connection and closes it, like one with another protocol.
+func TestOneHangUpGivesNoAdvice(t *testing.T) {
+	addr := listen(t, peertest.New(t), func() *tls.Config { return nil })
+	d := &Dialer{TLS: always(&tls.Config{})}
+	for attempt := 1; attempt <= doubtfulTimes; attempt++ {
+		_, err := d.Dial(t.Context(), Target{Address: addr}, "test")
+		if err == nil || strings.Contains(err.Error(), sameProtocol) != (attempt == doubtfulTimes) {
+			t.Errorf("attempt %d: %v", attempt, err)
+		}
+	}
+}
+
 // TestRefusalsSayWhatToChange also shows that only a node without TLS or login is fallen back to.
 func TestRefusalsSayWhatToChange(t *testing.T) {
 	trusted, cert := issue(t, rig.Leaf{})

@@ -39,6 +39,11 @@ type refusal struct {
 func (r *refusal) Error() string { return r.what + "; " + r.fix }
 func (r *refusal) Unwrap() error { return r.cause }
 
+// unconfirmed is a refusal that is still in doubt, so it gives no advice.
+type unconfirmed struct{ *refusal }
+
+func (u unconfirmed) Error() string { return u.what }
+
 const (
 	sameProtocol = "give this listener the same protocol on all nodes (listener.security.protocol.map)"
 	orTransition = ", or set security.transition=true while they are being changed"
@@ -101,14 +106,14 @@ type trouble struct {
 
 func (t *trouble) counts() bool { return !t.doubtful || t.times >= doubtfulTimes }
 
-// note takes the result of an attempt to connect.
-func (d *Dialer) note(addr string, err error) {
+// note takes the result of an attempt to connect, and returns what to tell the caller.
+func (d *Dialer) note(addr string, err error) error {
 	d.troubles.mu.Lock()
 	defer d.troubles.mu.Unlock()
 	var r *refusal
 	if !errors.As(err, &r) {
 		delete(d.troubles.at, addr)
-		return
+		return err
 	}
 	t := d.troubles.at[addr]
 	if t == nil || t.fix != r.fix {
@@ -119,10 +124,14 @@ func (d *Dialer) note(addr string, err error) {
 		d.troubles.at[addr] = t
 	}
 	t.refusal = r
-	if t.times++; t.counts() && time.Since(t.logged) >= remindEvery && d.Logger != nil {
+	if t.times++; !t.counts() {
+		return unconfirmed{r}
+	}
+	if time.Since(t.logged) >= remindEvery && d.Logger != nil {
 		t.logged = time.Now()
 		d.Logger.Error("cannot talk to another node", "listener", d.Listener, "address", addr, "because", r.what, "fix", r.fix)
 	}
+	return err
 }
 
 // noteAnswer takes an answer. It looks at those of the requests that a node makes first and in its own name.
@@ -141,9 +150,9 @@ func (d *Dialer) noteAnswer(addr string, resp kmsg.Response) {
 		return
 	}
 	if kerrors.Code(code) == kerrors.ClusterAuthorizationFailed {
-		d.note(addr, errDenied)
+		_ = d.note(addr, errDenied)
 	} else if !d.hasMetOtherNodeAt(addr) { // an old connection says nothing about where the address leads now
-		d.note(addr, nil)
+		_ = d.note(addr, nil)
 	}
 }
 
