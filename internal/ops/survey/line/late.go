@@ -245,6 +245,8 @@ func (l *Line) KnowsBlocking() bool {
 	switch _, what := l.Blocking(); what {
 	case "", "position", "committed":
 		return false
+	case "unfinished":
+		return !l.LatestStart().Present()
 	case "effect": // an old report says nothing of what was fetched after it, nor an old reporter's of what was finished
 		return l.EffectSource == "effects" || l.PositionSource == "beacon" || l.Verdict.Has(CommitAhead) && l.Report == nil
 	}

@@ -134,6 +134,20 @@ func TestVerdictsOfAQueue(t *testing.T) {
 	}
 }
 
+func TestATrailingStartIsNotTheBlockingRecord(t *testing.T) {
+	for _, tc := range []struct {
+		unfinished, want int64
+		certain          bool
+	}{{unfinished: 1, want: 199}, {unfinished: 10, want: 190, certain: true}} {
+		l := judgeQueueCases(queueCase{edit: func(r *Reading, q *sharereport.Report) {
+			q.Start, q.Waiting, r.Queue.Report = 190, tc.unfinished, nil
+		}})
+		if at, _ := l.Blocking(); at != boundary.At(tc.want) || l.KnowsBlocking() != tc.certain {
+			t.Errorf("%+v: got %v, certain %v", tc, at, l.KnowsBlocking())
+		}
+	}
+}
+
 func TestAQueueIsGoodOnlyIfItsLossesWereSeen(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l := judgeQueueCases(rapid.SliceOfN(rapid.SampledFrom(queueCases), 1, 4).Draw(t, "cases")...)

@@ -156,7 +156,7 @@ func (l *Line) blockingInQueue() (at Offset, what string) {
 		}
 	}
 	if unfinished > 0 {
-		return l.Committed, "unfinished"
+		return l.LatestStart().Or(l.Committed), "unfinished"
 	}
 	return Offset{}, ""
 }
