@@ -59,7 +59,7 @@ func demoTest(t *testing.T, addr string) {
 		{"4 records, 0 handled", "refuses the card of order-0095"},
 		{"redriven", done},
 		{"billing +OK +0 +40 "},
-		{"40 records committed but not done", "tidemark why"},
+		{"orders/0: 20 records committed but not done", "2 more partitions", "tidemark why"},
 		{done, "460 effects, each once"},
 	} {
 		for _, w := range words {

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"database/sql"
 	"fmt"
@@ -17,6 +16,7 @@ import (
 	"github.com/tidemark-io/tidemark/consumer"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 	"github.com/tidemark-io/tidemark/internal/testkit/platform"
+	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
 // kills is how often the consumer is killed in one run. Every fifth time the shop is
@@ -75,8 +75,10 @@ func killTest(t *testing.T, addr string, s settings) {
 	if productive < kills/4 {
 		t.Errorf("only %d of %d kills came while effects were written: the test proves little", productive, kills)
 	}
-	if !waitFor(t, 3*time.Minute, func() bool { return effects(t, db) >= want }) {
-		t.Fatalf("%d of %d effects\nshop: %s\nbilling: %s", effects(t, db), want, shop.out.String(), billing.out.String())
+	for done := effects(t, db); done < want; done = effects(t, db) {
+		if !waitFor(t, 3*time.Minute, func() bool { return effects(t, db) > done }) {
+			t.Fatalf("stuck at %d of %d effects\nshop: %s\nbilling: %s", done, want, shop.out.String(), billing.out.String())
+		}
 	}
 	billing.stop(t)
 	shop.stop(t)
@@ -130,13 +132,13 @@ func wait(t *testing.T, d time.Duration) {
 
 type process struct {
 	cmd  *exec.Cmd
-	out  *bytes.Buffer
+	out  *rig.Output
 	done chan error
 }
 
 func start(t *testing.T, args []string) *process {
 	t.Helper()
-	p := &process{cmd: example(args...), out: &bytes.Buffer{}, done: make(chan error, 1)}
+	p := &process{cmd: example(args...), out: &rig.Output{}, done: make(chan error, 1)}
 	p.cmd.Stdout, p.cmd.Stderr = p.out, p.out
 	p.cmd.SysProcAttr = platform.EndWithParent(syscall.SIGKILL)
 	if err := p.cmd.Start(); err != nil {
