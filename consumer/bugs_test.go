@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
+	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
 // The tests in this file and in bugs2_test.go reproduce bugs by which other consumer
@@ -215,17 +216,20 @@ func TestBug06_TooManyCompletedAhead(t *testing.T) {
 			coin[i] = i == 0 || rng.IntN(2) == 0
 		}
 		var freed atomic.Bool
-		var later atomic.Int64
-		var got seen
+		var tried seen
 		c, _ := start(t, cfg, func(_ context.Context, r Record) Outcome {
+			tried.add(r.Value)
 			if !freed.Load() && coin[r.Offset] {
-				later.Add(1)
 				return Retry(time.Hour / 8)
 			}
-			got.add(r.Value)
 			return Done
 		})
-		eventually(t, "everything was tried once", func() bool { return int(later.Load())+got.distinct() == n })
+		testkit.Await(t, "everything was tried", func(context.Context) error {
+			if count := tried.distinct(); count < n {
+				return fmt.Errorf("%d of %d records", count, n)
+			}
+			return nil
+		})
 		var b beacon.Beacon
 		eventually(t, "a beacon that left the highest out is committed", func() bool {
 			at, text := cl.committed(t, group, topic, 0)
