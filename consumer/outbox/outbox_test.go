@@ -2,6 +2,7 @@ package outbox
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"database/sql"
@@ -36,6 +37,8 @@ type bench struct {
 	addr string
 	// dial has the options without which a client cannot reach the cluster.
 	dial []kgo.Opt
+	// lease replaces the publishers' usual 5 s.
+	lease time.Duration
 }
 
 var tests = []struct {
@@ -164,8 +167,8 @@ func order(key string, n int) Message {
 func (b *bench) publisher() *Publisher {
 	b.t.Helper()
 	p, err := NewPublisher(b.Outbox, PublisherOptions{
-		Brokers: []string{b.addr}, Options: b.dial, Lease: 5 * time.Second, Poll: 5 * time.Millisecond, RoundRows: 40, MaxAttempts: 1,
-		Logger: slog.New(slog.NewTextHandler(io.Discard, nil)),
+		Brokers: []string{b.addr}, Options: b.dial, Lease: cmp.Or(b.lease, 5*time.Second), Poll: 5 * time.Millisecond,
+		RoundRows: 40, MaxAttempts: 1, Logger: slog.New(slog.NewTextHandler(io.Discard, nil)),
 	})
 	if err != nil {
 		b.t.Fatal(err)
@@ -312,6 +315,7 @@ func testCrash(b *bench) {
 // testPoison checks that a message which no broker accepts stops only its own key.
 func testPoison(b *bench) {
 	ctx := context.Background()
+	b.lease = time.Minute // the large message must be sent and refused within half of it
 	large := order("a", 2)
 	large.Value = make([]byte, 3<<20)
 	rand.Read(large.Value) // the broker judges the size after compression
