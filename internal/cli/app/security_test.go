@@ -83,7 +83,7 @@ func TestTLSReasons(t *testing.T) {
 		{"other host", trust(ca), "doesn't contain any IP SANs", "use a host name from the certificate", &tls.Config{Certificates: []tls.Certificate{elsewhere}}},
 		{"client certificate", trust(ca), "certificate required", "ssl.keystore.location", &tls.Config{Certificates: []tls.Certificate{own}, ClientAuth: tls.RequireAnyClientCert}},
 	} {
-		a, err := load(t, c.text)
+		a, err := load(t, "request.timeout.ms=60000\n"+c.text)
 		if err != nil {
 			t.Fatal(err)
 		}
