@@ -127,6 +127,7 @@ func (c *Cluster) configOf(n *node) (config.ServerConfig, error) {
 	}
 	settings["node.id"] = fmt.Sprint(n.id)
 	settings["log.dirs"] = "/data"
+	settings["node.settings.shared"] = "true" // the brokers and the controller get the same ones
 	settings["listener.security.protocol.map"] = "CLIENT:" + protocol + ",CONTROLLER:" + protocol
 	settings["inter.broker.listener.name"] = "CLIENT"
 	settings["controller.listener.names"] = "CONTROLLER"
