@@ -404,7 +404,12 @@ func (r *Reader) LogDirs(ctx context.Context, brokers []int32) cover.Reading[[]D
 			continue
 		}
 		for _, d := range got.value.(*kmsg.DescribeLogDirsResponse).Dirs {
-			dirs = append(dirs, dirOf(brokers[i], d))
+			// Only a storage error says that a directory is offline. With any other, the broker failed to describe it.
+			if dir := dirOf(brokers[i], d); dir.Err == nil || errors.Is(dir.Err, kerr.KafkaStorageError) {
+				dirs = append(dirs, dir)
+			} else {
+				gaps = append(gaps, GapOf(fmt.Sprintf("the data directory %s of broker %d", dir.Path, dir.Broker), dir.Err))
+			}
 		}
 	}
 	slices.SortFunc(dirs, func(a, b Dir) int { return cmp.Or(cmp.Compare(a.Broker, b.Broker), cmp.Compare(a.Path, b.Path)) })
