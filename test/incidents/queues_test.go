@@ -201,7 +201,7 @@ func TestTheExampleOfAQueueRedrivesItsPoisonousRecord(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), filepath.Join(testkit.Root(), "examples/queue/run.sh"))
 	cmd.Env = append(os.Environ(), "TIDEMARK="+testkit.Binary(t), fmt.Sprint("PORT=", testkit.FreePort(t)))
 	out, err := cmd.CombinedOutput()
-	story := regexp.MustCompile(`(?s)398 images were resized by \d\d workers.*offset 7 is held by resize-.*GIVEN UP +1\n +image-100.*redriven.*400 +done`)
+	story := regexp.MustCompile(`(?s)398 images were resized by \d\d workers.*Offset 7 is held by resize-.*GIVEN UP +1\n +image-100.*redriven.*400 +done`)
 	if t.Logf("%s", out); err != nil || !story.Match(out) {
 		t.Error(err)
 	}
