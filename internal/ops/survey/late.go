@@ -8,7 +8,6 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/extension/grouphealth"
 	"github.com/tidemark-io/tidemark/internal/extension/series"
-	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/historyclient"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/expect"
@@ -156,7 +155,7 @@ func (f *follower) sample(g *Group, readings []line.Reading, lines []line.Line, 
 		r, l := &readings[i], &lines[i]
 		waiting, _ := l.Waiting().Get()
 		if n := f.node; n != nil && !n.Unbounded && !r.NoCommit && waiting > 1 { // a node takes a single offset for a marker
-			r.DelayAtMostMs = boundary.At(n.DelayMs + n.AgeMs + nodeIntervalMs + o.NowMs - f.askedMs)
+			r.NodeStep = &grouphealth.Step{DelayMs: n.DelayMs, AtMostMs: n.DelayMs + n.AgeMs + nodeIntervalMs + o.NowMs - f.askedMs}
 			*l = line.Judge(*r, o)
 		}
 		var step grouphealth.Step

@@ -5,6 +5,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/internal/extension/grouphealth"
+	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
@@ -33,5 +34,21 @@ func TestARecoveryFromCommitAheadRaisesNoNewAlert(t *testing.T) {
 	}
 	if !outlasted {
 		t.Error("no incident outlasted the recovery")
+	}
+}
+
+// A node samples every few seconds, so its upper bound on a delay is never less than that.
+func TestAGroupThatKeepsUpWithOldRecordsIsNotLateAtAShortLimit(t *testing.T) {
+	w := newWorld()
+	w.eventAge = hour
+	for w.join(); w.now < 2*minute; w.now += tick {
+		w.work(5)
+		w.write(5)
+		w.record()
+	}
+	script := newViewer(false)
+	script.behindMs = 3000
+	if v := script.survey(w); v.Verdict().Outcome() != "PASS" || v.Lines[0].DelayMs != boundary.At(0) {
+		t.Errorf("%s, with a delay of %v ms", v.Lines[0].Verdict, v.Lines[0].DelayMs)
 	}
 }

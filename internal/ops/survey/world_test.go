@@ -1,6 +1,7 @@
 package survey
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -138,6 +139,7 @@ func (w *world) timestamp(l *simulatedLog, offset, below int64) line.Offset {
 // viewer does what a Surveyor does, without requests.
 type viewer struct {
 	onKafka  bool
+	behindMs int64 // --behind-after, or 0
 	history  history
 	follower follower
 	start    start
@@ -195,7 +197,7 @@ func (w *world) reading(l *simulatedLog) line.Reading {
 }
 
 func (v *viewer) survey(w *world) View {
-	o := line.Options{NowMs: msOf(w.now), BehindMs: line.DefaultBehindMs, AutoStalled: true, AutoBehind: true}
+	o := line.Options{NowMs: msOf(w.now), BehindMs: cmp.Or(v.behindMs, line.DefaultBehindMs), AutoStalled: true, AutoBehind: v.behindMs == 0}
 	g := v.read(w)
 	v.history.observe(g, o)
 	var lines []line.Line

@@ -17,9 +17,8 @@ type Past struct {
 	// Trend is that of the group's lag in all its partitions, and Rates are those in this topic, or nil.
 	Trend grouphealth.Trend
 	Rates *grouphealth.Rates
-	// Step is what the partition's clock shows, nil if there is none. DelayAtMostMs is a bound from the coordinator's clock.
-	Step          *grouphealth.Step
-	DelayAtMostMs Offset
+	// Step is what the partition's clock shows, and NodeStep what the coordinator's show for the whole group. Either may be nil.
+	Step, NodeStep *grouphealth.Step
 	// NeverCommitted is true if the group has a commit in no partition of the topic.
 	NeverCommitted bool
 	// PollIntervalMs is the max.poll.interval.ms of such a group's member, or 0 if that is not known.
@@ -72,8 +71,8 @@ func (l *Line) readPast(r Reading, o Options) {
 func (r *Reading) waitedMs(o Options) Offset {
 	waited := o.since(r.writtenMs(o))
 	ms, dated := waited.Get()
-	if atMostMs, ok := r.DelayAtMostMs.Get(); ok {
-		ms = min(ms, atMostMs)
+	if s := r.NodeStep; s != nil && ms > s.AtMostMs {
+		ms = s.DelayMs
 	}
 	switch s := r.Step; {
 	case s != nil && s.Lag > 0 && !s.Unbounded:
