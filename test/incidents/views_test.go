@@ -164,7 +164,7 @@ func TestAScriptSeesThatAConsumerIsTooSlow(t *testing.T) {
 		s.member(slow, topic, 1)
 		s.member(quick, topic, 1000)
 		s.until("too slow", "lines %s --once --behind-after 3s", slow).wants(2)
-		s.until("TOO-SLOW", "why %s --behind-after 3s", slow).wants(0, "add members")
+		s.until("TOO-SLOW", "why %s --behind-after 3s", slow).wants(0, `Speed up the handler\.`, `more members help\? no`)
 		s.both("lines %s --once --behind-after 3s", quick).wants(0) // although its records look old
 	})
 }

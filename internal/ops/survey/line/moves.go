@@ -152,7 +152,7 @@ func (l *Line) move(f Finding) string {
 		if l.NoCommit {
 			return l.unread()
 		}
-		return "producers are faster than the group. Speed up the handler, or add members"
+		return "producers are faster than the group. Speed up the handler"
 	case Unstable:
 		return l.unstable()
 	case Stalled:
