@@ -161,6 +161,14 @@ func (s *site) tidy() {
 	s.must(err)
 	defer cl.Close()
 	s.adm = kadm.NewClient(cl)
+	described, _ := s.adm.DescribeGroups(ctx)
+	for name, group := range described {
+		for _, m := range group.Members {
+			if m.InstanceID != nil { // a static member would keep its group until its session expires
+				_, _ = s.adm.LeaveGroup(ctx, kadm.LeaveGroup(name).InstanceIDs(*m.InstanceID))
+			}
+		}
+	}
 	// What stays has a name that no other incident uses.
 	if groups, _ := s.adm.ListGroups(ctx); len(groups) > 0 {
 		_, _ = s.adm.DeleteGroups(ctx, groups.Groups()...)
