@@ -167,7 +167,7 @@ func (v *View) status() (Status, finding.Severity) {
 		return v.earlyStatus(), finding.Info
 	case v.pace.trend == grouphealth.Falling && delayMs >= line.DefaultStalledMs:
 		return StatusCatchingUp, ""
-	case lag.Or(boundary.At(0)) == boundary.At(0) && v.idle():
+	case lag.Or(boundary.At(0)) == boundary.At(0) && delayMs == 0 && v.idle():
 		return StatusIdle, ""
 	}
 	return StatusOK, ""

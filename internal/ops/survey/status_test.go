@@ -49,6 +49,16 @@ func TestAGroupIsNotIdleIfItsLagMayNotBeRead(t *testing.T) {
 	}
 }
 
+func TestAGroupIsNotIdleWhileARecordIsInFlight(t *testing.T) {
+	for delayMs, want := range map[int64]Status{0: StatusIdle, 30_000: StatusOK} {
+		l := line.Line{State: "Stable", Committed: boundary.At(8), Uncommitted: boundary.At(0), DelayMs: boundary.At(delayMs)}
+		v := View{Lines: []line.Line{l}, pace: pace{rates: &grouphealth.Rates{}}}
+		if got, _ := v.status(); got != want {
+			t.Errorf("with a delay of %d ms the status is %q", delayMs, got)
+		}
+	}
+}
+
 func TestASlowConsumerIsNotStalledOnThePartitionsThatItHasYetToReach(t *testing.T) {
 	l := line.Line{
 		State: "Stable", Committed: boundary.At(0), Uncommitted: boundary.At(9),
