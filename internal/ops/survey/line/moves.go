@@ -331,7 +331,7 @@ func (l *Line) unread() string {
 		return fmt.Sprintf("the static member %s may have exited. The group waits for it until session.timeout.ms expires", words.Name(l.Owner))
 	}
 	if still, _ := l.StillMs.Get(); still >= noticedMs {
-		return fmt.Sprintf("no commit for %s. The consumer commits rarely, is slow at offset %v, or has stopped. Check its log if this continues", ageText(still), l.Committed)
+		return fmt.Sprintf("the consumer commits rarely, is slow at offset %v, or has stopped. Check its log if this continues", l.Committed)
 	}
 	if delayMs, _ := l.DelayMs.Get(); delayMs >= DefaultStalledMs && l.Rates != nil && l.Rates.Loses() {
 		return fmt.Sprintf("produced %s/s, committed %s/s. If this continues, speed up processing or add consumers",

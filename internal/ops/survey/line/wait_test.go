@@ -112,8 +112,8 @@ func TestAdviceFitsWhatIsKnown(t *testing.T) {
 		name, want, never string
 		change            func(*Reading)
 	}{
-		{"a commit a moment ago", "no action is needed", "no commit for", func(r *Reading) { still(r, 5) }},
-		{"no commit for a while", "no commit for 50s", "no action is needed", func(r *Reading) { still(r, 50) }},
+		{"a commit a moment ago", "no action is needed", "commits rarely", func(r *Reading) { still(r, 5) }},
+		{"no commit for a while", "commits rarely", "no action is needed", func(r *Reading) { still(r, 50) }},
 		{"an evicted member", "max.poll.interval.ms", "assign()", func(r *Reading) { still(r, 90); r.State = "Empty" }},
 		{"a consumer that assigns", "as with assign()", "no consumers", func(r *Reading) { still(r, 90); r.State, r.Owner = "", "" }},
 		{"a topic that was left", "no consumer subscribes to the topic (no member subscribes", "group delete", func(r *Reading) { still(r, 90); r.Left = true }},
