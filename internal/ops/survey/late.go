@@ -154,8 +154,9 @@ func (f *follower) sample(g *Group, readings []line.Reading, lines []line.Line, 
 	for i := range readings {
 		r, l := &readings[i], &lines[i]
 		waiting, _ := l.Waiting().Get()
-		if n := f.node; n != nil && !n.Unbounded && !r.NoCommit && waiting > 1 { // a node takes a single offset for a marker
-			r.NodeStep = &grouphealth.Step{DelayMs: n.DelayMs, AtMostMs: n.DelayMs + n.AgeMs + nodeIntervalMs + o.NowMs - f.askedMs}
+		if n := f.node; n != nil && !r.NoCommit && waiting > 1 { // a node takes a single offset for a marker
+			atMostMs := n.DelayMs + n.AgeMs + nodeIntervalMs + o.NowMs - f.askedMs
+			r.NodeStep = &grouphealth.Step{DelayMs: n.DelayMs, AtMostMs: atMostMs, Unbounded: n.Unbounded}
 			*l = line.Judge(*r, o)
 		}
 		var step grouphealth.Step

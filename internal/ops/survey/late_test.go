@@ -1,6 +1,7 @@
 package survey
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
@@ -37,18 +38,30 @@ func TestARecoveryFromCommitAheadRaisesNoNewAlert(t *testing.T) {
 	}
 }
 
-// A node samples every few seconds, so its upper bound on a delay is never less than that.
-func TestAGroupThatKeepsUpWithOldRecordsIsNotLateAtAShortLimit(t *testing.T) {
-	w := newWorld()
-	w.eventAge = hour
-	for w.join(); w.now < 2*minute; w.now += tick {
-		w.work(5)
-		w.write(5)
-		w.record()
-	}
-	script := newViewer(false)
-	script.behindMs = 3000
-	if v := script.survey(w); v.Verdict().Outcome() != "PASS" || v.Lines[0].DelayMs != boundary.At(0) {
-		t.Errorf("%s, with a delay of %v ms", v.Lines[0].Verdict, v.Lines[0].DelayMs)
+func TestOldTimestampsChangeNeitherTheStatusNorTheDelay(t *testing.T) {
+	keepsUp := func(lag int64) behaviour { return func(w *world) { w.work(lag); w.write(lag) } }
+	for name, c := range map[string]struct {
+		does     behaviour
+		behindMs int64
+		want     Status
+		delayMs  int64
+	}{
+		"keeps up":                          {does: keepsUp(5), want: StatusOK},
+		"with a limit below a node's ticks": {does: keepsUp(5), behindMs: 3000, want: StatusOK},
+		"with a lag of 1":                   {does: keepsUp(1), want: StatusOK},
+		"hangs":                             {does: until(minute, keepsUp(5), hangs), want: StatusStalled, delayMs: 185_000},
+		"hangs before the first sample":     {does: until(tick, finishes(5), hangs), want: StatusStalled, delayMs: (hour + 4*minute) * 1000},
+	} {
+		w, script := newWorld(), newViewer(false)
+		w.eventAge, script.behindMs = hour, c.behindMs
+		for w.join(); w.now <= 4*minute; w.now += tick {
+			c.does(w)
+			w.record()
+		}
+		w.now -= tick
+		v := script.survey(w)
+		if v.Row.Status != c.want || v.Row.DelayMs != boundary.At(c.delayMs) || c.delayMs < hour*1000 && strings.Contains(v.Summary().String(), "oldest 6") {
+			t.Errorf("%s: %s, with a delay of %v ms: %s", name, v.Row.Status, v.Row.DelayMs, v.Summary())
+		}
 	}
 }

@@ -71,7 +71,7 @@ func (l *Line) readPast(r Reading, o Options) {
 func (r *Reading) waitedMs(o Options) Offset {
 	waited := o.since(r.writtenMs(o))
 	ms, dated := waited.Get()
-	if s := r.NodeStep; s != nil && ms > s.AtMostMs {
+	if s := r.NodeStep; s != nil && !s.Unbounded && ms > s.AtMostMs {
 		ms = s.DelayMs
 	}
 	switch s := r.Step; {
@@ -88,6 +88,16 @@ func (r *Reading) waitedMs(o Options) Offset {
 	return Offset{}
 }
 
+// measuredMs returns the part of the delay that samples prove.
+func (r *Reading) measuredMs() (ms int64) {
+	for _, s := range []*grouphealth.Step{r.Step, r.NodeStep} {
+		if s != nil {
+			ms = max(ms, s.DelayMs)
+		}
+	}
+	return ms
+}
+
 func (l *Line) measureDelay(r Reading, o Options) {
 	waiting, known := l.Waiting().Get()
 	switch {
@@ -95,6 +105,8 @@ func (l *Line) measureDelay(r Reading, o Options) {
 	case waiting == 0, l.WithoutCommits, l.awaitsFirstRecord() && !l.Stopped():
 		l.DelayMs = boundary.At(0)
 	case l.NoCommit: // older records may not be its own
+		l.DelayMs = l.StillMs
+	case waiting == 1 && r.CommittedSinceMs.Present(): // no node times a last record, which may be a marker
 		l.DelayMs = l.StillMs
 	default:
 		l.DelayMs = r.waitedMs(o).Or(l.StillMs)

@@ -223,10 +223,7 @@ func (t *total) add(l *Line) {
 	if l.Unowned {
 		t.unowned++
 	}
-	age, _ := l.CommitAgeMs.Get()
-	if l.LatestStart().Present() { // the record at the start may be finished
-		age, _ = l.DelayMs.Get()
-	}
+	age, _ := l.DelayMs.Get()
 	t.oldestMs = max(t.oldestMs, age)
 	t.olderMaybe = t.olderMaybe || l.AgeAtLeast
 	left, ok := l.LeftMs.Get()

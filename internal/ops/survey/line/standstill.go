@@ -39,8 +39,8 @@ func (l *Line) judgeStandstill(r Reading, o Options) {
 func (l *Line) lateByStandstill(r Reading, o Options) bool {
 	stillMs, _ := l.StillMs.Get()
 	delayMs, _ := l.DelayMs.Get()
-	// Where the coordinator does not report the last commit, stillMs is only the time for which the view has watched.
-	stands := grouphealth.Stands(stillMs, delayMs) || !r.MovedMs().Present() && stillMs >= o.StalledMs
+	// A timestamp may date the delay from long before anybody watched the commit.
+	stands := grouphealth.Stands(stillMs, delayMs) || stillMs >= o.StalledMs && grouphealth.Stands(stillMs, r.measuredMs())
 	if r.Limits.StalledMs <= r.Limits.BehindMs && l.behind(r, o) && stands {
 		return true
 	}
