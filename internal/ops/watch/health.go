@@ -27,22 +27,35 @@ type Health struct {
 // while a node does not answer. flags are health.Input.Flags. If no broker answers, it returns the error together with
 // a Health that says so.
 func ReadHealth(ctx context.Context, from *cluster.Reader, before incident.Losses, flags string) (Health, error) {
-	h := Health{Losses: before}
-	h.Losses.Nodes = nil
 	reading, err := from.Status(ctx)
 	if err != nil {
-		reading = cover.Of(cluster.Unanswered(err), cluster.GapOf("the cluster, which does not answer", err))
-	} else if losses, err := incident.ReadLosses(ctx, historyclient.Nodes(from), before); err == nil {
+		return unanswered(err, before, flags), err
+	}
+	h := Health{Losses: before}
+	h.Losses.Nodes = nil
+	if losses, err := incident.ReadLosses(ctx, historyclient.Nodes(from), before); err == nil {
 		// It adds no gap: a silent node shows in the status, and a cluster without a history is not unhealthy.
 		h.Losses, _ = cover.Seen(losses)
 	}
+	h.judge(reading, flags)
+	return h, nil
+}
+
+// unanswered returns the Health of a cluster in which no broker answers.
+func unanswered(err error, before incident.Losses, flags string) Health {
+	h := Health{Losses: before}
+	h.Losses.Nodes = nil
+	h.judge(cover.Of(cluster.Unanswered(err), cluster.GapOf("the cluster, which does not answer", err)), flags)
+	return h
+}
+
+func (h *Health) judge(reading cover.Reading[*cluster.Status], flags string) {
 	h.Status, h.Gaps = cover.Seen(reading)
 	in := health.Input{Status: h.Status, Flags: flags}
 	for _, e := range h.Losses.Open {
 		in.Losses = append(in.Losses, health.Loss{At: e.At, Text: e.Text})
 	}
 	h.Findings = health.Judge(in)
-	return h, err
 }
 
 // Findings returns what is wrong with the cluster and with its consumer groups, the largest impact first. Groups of one

@@ -31,6 +31,11 @@ func (w *Watcher) read(ctx context.Context, prev *Snapshot) *Snapshot {
 	unlisted := survey.Unlisted(groups)
 	s.Gaps, s.Unlisted, s.groups = append(s.Gaps, unlisted...), len(unlisted) > 0, survey.Judge(groups)
 	s.ListFailed = len(unlisted.Failures()) > 0
+	if len(s.Gaps.Failures()) > 0 { // if the cluster went down meanwhile, this partial reading would be shown throughout the outage
+		if _, err := w.from.Nodes(ctx); err != nil {
+			return prev.stale(unanswered(err, prev.Losses, ""))
+		}
+	}
 	s.Took = time.Since(began)
 	s.compare(prev)
 	return s

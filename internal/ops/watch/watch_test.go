@@ -2,6 +2,7 @@ package watch
 
 import (
 	"context"
+	"net"
 	"slices"
 	"testing"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/extension/finding"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
@@ -22,6 +24,12 @@ import (
 // client.
 func fake(t *testing.T) *kgo.Client {
 	t.Helper()
+	_, cl := fakeCluster(t)
+	return cl
+}
+
+func fakeCluster(t *testing.T) (*kfake.Cluster, *kgo.Client) {
+	t.Helper()
 	c, err := kfake.NewCluster(kfake.NumBrokers(3), kfake.SeedTopics(4, "orders"), kfake.SeedTopics(1, "empty"))
 	if err != nil {
 		t.Fatal(err)
@@ -33,7 +41,7 @@ func fake(t *testing.T) *kgo.Client {
 	}
 	t.Cleanup(cl.Close)
 	produce(t, cl, 10)
-	return cl
+	return c, cl
 }
 
 func produce(t *testing.T, cl *kgo.Client, each int) {
@@ -120,9 +128,9 @@ func TestRunPublishesAndKeepsTheLastSnapshotWhenTheClusterIsGone(t *testing.T) {
 	go func() { defer close(done); w.Run(ctx) }()
 	wait := func(what string, ok func(*Snapshot) bool) {
 		t.Helper()
-		for !ok(w.Latest()) {
+		for deadline := time.After(3 * time.Minute); !ok(w.Latest()); {
 			select {
-			case <-t.Context().Done():
+			case <-deadline:
 				t.Fatal("never: " + what)
 			case <-time.After(time.Millisecond):
 			}
@@ -133,6 +141,30 @@ func TestRunPublishesAndKeepsTheLastSnapshotWhenTheClusterIsGone(t *testing.T) {
 	wait("a problem", func(s *Snapshot) bool { return len(s.Gaps) > 0 && s.Topic("orders") != nil })
 	stop()
 	<-done
+}
+
+func TestTheLastSnapshotStaysWhenTheClusterGoesDuringAReading(t *testing.T) {
+	for name, last := range map[string]func(kmsg.Request) bool{
+		"before the topics": func(r kmsg.Request) bool { m, ok := r.(*kmsg.MetadataRequest); return ok && m.Topics == nil },
+		"before the groups": func(r kmsg.Request) bool { return r.Key() == kmsg.ListGroups.Int16() },
+	} {
+		c, cl := fakeCluster(t)
+		commit(t, cl, "billing", map[int32]int64{0: 4})
+		w := New(cl, Options{})
+		whole := w.read(t.Context(), &Snapshot{})
+		c.Control(func(r kmsg.Request) (kmsg.Response, error, bool) {
+			c.KeepControl()
+			if !last(r) {
+				return nil, nil, false
+			}
+			cl.Close()
+			return nil, net.ErrClosed, true
+		})
+		s := w.read(t.Context(), whole)
+		if s.Topic("orders") == nil || s.Group("billing") == nil || len(s.Gaps) == 0 || s.Cluster.BrokersUp != 0 {
+			t.Errorf("%s: %d topics, %d groups, %d brokers up, gaps %q", name, len(s.Topics), len(s.Groups), s.Cluster.BrokersUp, s.Gaps)
+		}
+	}
 }
 
 // TestALossIsNoSmallerForAGroupWithoutMembers: the runbook has people stop their consumers at
