@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
 )
 
@@ -115,19 +116,23 @@ func (h *fullLog) draw(rng *rand.Rand, nowMs int64) ([]byte, func(first int64)) 
 
 // read returns some whole batches of r, as for a fetch.
 func (s *replicaSet) read(r *testReplica, in ReadInput) (data []byte, result ReadResult) {
+	data, result, err := s.tryRead(r, in)
+	if err != nil {
+		s.fail(r, "read from %d: %v", in.StartOffset, err)
+	}
+	return data, result
+}
+
+func (s *replicaSet) tryRead(r *testReplica, in ReadInput) (data []byte, result ReadResult, err error) {
 	in.MaxBytes, in.MinOneBatch = 1+s.rng.IntN(900), true
 	r.disk.calm(func() {
-		var err error
 		if result, err = r.l.Read(in); err == nil && result.SizeBytes > 0 {
 			defer result.Release()
 			data = make([]byte, result.SizeBytes)
 			_, err = result.Records.File.ReadAt(data, result.Records.Pos)
 		}
-		if err != nil {
-			s.fail(r, "read from %d: %v", in.StartOffset, err)
-		}
 	})
-	return data, result
+	return data, result, err
 }
 
 // leaderLacksRecords reports whether compaction has taken a record of the leader at or above offset.
@@ -143,11 +148,17 @@ func (s *replicaSet) leaderLacksRecords(offset int64) bool {
 	return false
 }
 
-// consume returns the records of r in [from, upper) that a read_committed consumer gets, by offset.
+// consume returns the records of r in [from, upper) that a read_committed consumer gets, by offset. It returns nil if
+// r tells the consumer to retry, because it cannot verify a transaction index until it has finished a truncation.
 func (s *replicaSet) consume(r *testReplica, from, upper int64) map[int64]entry {
 	got := map[int64]entry{}
 	for from < upper {
-		data, result := s.read(r, ReadInput{StartOffset: from, UpperBound: upper, IncludeAborted: true})
+		data, result, err := s.tryRead(r, ReadInput{StartOffset: from, UpperBound: upper, IncludeAborted: true})
+		if r.l.cutting != nil && kerrors.CodeOf(err) == kerrors.KafkaStorageError {
+			return nil
+		} else if err != nil {
+			s.fail(r, "read from %d: %v", from, err)
+		}
 		if len(data) == 0 {
 			break
 		}
@@ -183,6 +194,9 @@ func (s *replicaSet) check(r *testReplica) {
 		return
 	}
 	got, markers := s.consume(r, start, stable), h.markers()
+	if got == nil {
+		return
+	}
 	// A newer record replaces an older one once it is committed, also if r does not have it yet.
 	newest, served := map[string]int64{}, map[string]int64{}
 	visible := func(e entry) bool {
