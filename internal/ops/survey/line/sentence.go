@@ -224,6 +224,9 @@ func (t *total) add(l *Line) {
 		t.unowned++
 	}
 	age, _ := l.DelayMs.Get()
+	if l.NoCommit && !l.LatestStart().Present() { // its delay says nothing about the records
+		age, _ = l.CommitAgeMs.Get()
+	}
 	t.oldestMs = max(t.oldestMs, age)
 	t.olderMaybe = t.olderMaybe || l.AgeAtLeast
 	left, ok := l.LeftMs.Get()
