@@ -21,6 +21,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 GO=${GO:-go} checks=${SOAK_CHECKS:-20000} rounds=${SOAK_ROUNDS:-5} seeds=${SOAK_SEEDS:-3} limit=${SOAK_LIMIT:-300}
 unset RAPID_SEED TESTKIT_SEED # new cases
+unset SOAK_CHECKS             # two tests of storage would play that many seeds in every part
 export TESTKIT_NEED_ALL=1     # a part that this machine cannot run fails, and is not reported as "ok"
 read -ra flags <<<"${SOAK_FLAGS:-}"
 read -ra build <<<"${SOAK_BUILD:-}"
