@@ -105,6 +105,19 @@ func (b bucket) meta(ctx context.Context, s tier.Slice) (*tier.Meta, error) {
 	return m, nil
 }
 
+// endOf returns the end of a slice that no manifest names. It returns 0 without a valid meta, as after a failed upload.
+func (b bucket) endOf(ctx context.Context, id tier.SliceID) (int64, error) {
+	data, err := objstore.ReadAll(ctx, b.store, b.metaKey(id), tier.MaxObjectBytes)
+	var row tier.Slice
+	if err == nil {
+		_, row, err = tier.DecodeMetaAlone(data, id, 0)
+	}
+	if errors.Is(err, objstore.ErrNotFound) || errors.Is(err, tier.ErrDamaged) {
+		return 0, nil
+	}
+	return row.End, err
+}
+
 // lastMeta returns that of the last slice. Without slices it has only the last batch.
 func (b bucket) lastMeta(ctx context.Context, m *tier.Manifest) (*tier.Meta, error) {
 	if len(m.Slices) == 0 {

@@ -105,7 +105,9 @@ func (w *writer) keepGrace(ctx context.Context) error {
 	if lengthMs == 0 {
 		g.overBelow = max(g.overBelow, g.logStart)
 	}
-	w.discardExpired() // before any write, which a full store refuses
+	if err := w.discardExpired(ctx); err != nil { // before any write, which a full store refuses
+		return err
+	}
 	if deleted > g.deletedBelow {
 		if err := w.putMark(ctx, tier.DropMark{Offset: deleted, Deleted: true}); err != nil {
 			return err
@@ -131,14 +133,25 @@ func (w *writer) keepGrace(ctx context.Context) error {
 }
 
 // discardExpired moves as many slices to the trash as that has room for.
-func (w *writer) discardExpired() {
+func (w *writer) discardExpired(ctx context.Context) error {
 	g := &w.grace
-	for len(g.slices) > 0 && g.slices[0].End <= min(g.overBelow, g.neededFrom) && w.trash.hasRoom() {
-		id := g.slices[0].SliceID
-		w.trash.add(w.p.bucket.logKey(id), w.p.bucket.metaKey(id))
+	below := min(g.overBelow, g.neededFrom)
+	for reads := 0; len(g.slices) > 0 && g.slices[0].End <= below && w.trash.hasRoom() && reads < deletionsAtOnce; {
+		first, lastEnd := &g.slices[0], g.slices[len(g.slices)-1].End
+		if first.MayEndLater && lastEnd > below {
+			end, err := w.p.bucket.endOf(ctx, first.SliceID)
+			if err != nil {
+				return err
+			}
+			first.End, first.MayEndLater = max(first.End, min(end, lastEnd)), false // only a failed upload ends above lastEnd
+			reads++
+			continue
+		}
+		w.trash.add(w.p.bucket.logKey(first.SliceID), w.p.bucket.metaKey(first.SliceID))
 		g.slices = g.slices[1:]
 		g.mustRead = g.mustRead || g.markedBelow > 0 // a mark may have no more slices
 	}
+	return nil
 }
 
 func (w *writer) putMark(ctx context.Context, m tier.DropMark) error {
@@ -174,7 +187,9 @@ func (w *writer) readMarks(ctx context.Context, lengthMs int64) error {
 		g.noteMark(m.DropMark)
 	}
 	g.overBelow = max(g.overBelow, g.deletedBelow)
-	w.discardExpired()
+	if err := w.discardExpired(ctx); err != nil {
+		return err
+	}
 	nowMs := time.Now().UnixMilli()
 	over, waitMs := tier.GraceOver(marks, nowMs, lengthMs)
 	if len(g.slices) > 0 && over >= g.slices[0].End && over > g.overBelow {
@@ -184,7 +199,9 @@ func (w *writer) readMarks(ctx context.Context, lengthMs int64) error {
 		}
 		over, waitMs = tier.GraceOver(marks, min(nowMs, storeNow.UnixMilli()), lengthMs)
 		g.overBelow = max(g.overBelow, over)
-		w.discardExpired()
+		if err := w.discardExpired(ctx); err != nil {
+			return err
+		}
 	}
 	for _, m := range marks {
 		if w.isSpent(m.DropMark) {

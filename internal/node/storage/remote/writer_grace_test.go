@@ -181,6 +181,21 @@ func TestAShorterGraceAppliesAtOnceAndNoneNeedsNoWrite(t *testing.T) {
 	}
 }
 
+func TestAFailedUploadWithinADroppedSliceDoesNotCostItItsGrace(t *testing.T) {
+	c := newGraceCluster(t)
+	c.dropByRetention()
+	c.leader.deleteRecords(7)
+	c.wantSlicesAfter(0, 3)
+	b, failed := c.leader.p.bucket, tier.SliceID{Base: 7}
+	c.bucket.objects[b.logKey(failed)], c.bucket.objects[b.metaKey(failed)] = nil, nil
+	c.elect(c.nodes[1])
+	c.leader.refuse("GET", tier.MetaSuffix)
+	_ = c.leader.rest()
+	c.leader.refuse("", "")
+	c.wantSlicesAfter(time.Hour, 4)
+	c.wantSlicesAfter(simGrace, 2)
+}
+
 func TestDeleteRecordsFreesSlicesAtOnce(t *testing.T) {
 	c := newGraceCluster(t)
 	c.dropByRetention()

@@ -67,6 +67,8 @@ func DroppedBelow(names []string) (offset int64) {
 type DroppedSlice struct {
 	SliceID
 	End int64
+	// MayEndLater is true if End comes from a listing. The slice that begins there may be a failed upload.
+	MayEndLater bool
 }
 
 // FirstOffset returns where the first slice begins, or the log start if there is no slice.
@@ -78,7 +80,7 @@ func (m *Manifest) FirstOffset() int64 {
 }
 
 // SplitOrphans divides the result of Orphans into the slices that a manifest may have dropped, the oldest first, and the
-// remains of failed uploads. A name does not tell where a slice ends, so it counts as ending where the next one begins.
+// remains of failed uploads. A name does not tell where a slice ends, so End is where the next one begins.
 func (m *Manifest) SplitOrphans(orphans []string) (dropped []DroppedSlice, remains []string) {
 	end := m.FirstOffset()
 	seen := map[SliceID]bool{}
@@ -90,7 +92,7 @@ func (m *Manifest) SplitOrphans(orphans []string) (dropped []DroppedSlice, remai
 			remains = append(remains, name)
 		case !seen[id]:
 			seen[id] = true
-			dropped = append(dropped, DroppedSlice{SliceID: id})
+			dropped = append(dropped, DroppedSlice{SliceID: id, MayEndLater: true})
 		}
 	}
 	slices.SortStableFunc(dropped, func(a, b DroppedSlice) int { return cmp.Compare(a.Base, b.Base) })

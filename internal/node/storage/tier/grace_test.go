@@ -39,7 +39,7 @@ func TestOnlyOrphansBelowTheFirstSliceCountAsDropped(t *testing.T) {
 	dropped, remains := m.SplitOrphans(append([]string{
 		second.String() + LogSuffix, second.String() + MetaSuffix, first.String() + MetaSuffix, twin.String() + LogSuffix,
 	}, wantRemains...))
-	if want := []DroppedSlice{{first, 10}, {second, 20}, {twin, 20}}; !slices.Equal(dropped, want) || !slices.Equal(remains, wantRemains) {
+	if want := []DroppedSlice{{first, 10, true}, {second, 20, true}, {twin, 20, true}}; !slices.Equal(dropped, want) || !slices.Equal(remains, wantRemains) {
 		t.Errorf("dropped are %v, and remains %v", dropped, remains)
 	}
 }
