@@ -175,10 +175,7 @@ func (g *grace) noteMark(m tier.DropMark) {
 func (w *writer) readMarks(ctx context.Context, lengthMs int64) error {
 	g := &w.grace
 	b := w.p.bucket
-	marks, err := b.marks(ctx)
-	if err == nil {
-		marks, err = w.removeStaleMarks(ctx, marks)
-	}
+	marks, err := w.removeStaleMarks(ctx, g.logStart)
 	if err != nil {
 		return err
 	}
@@ -217,11 +214,12 @@ func (w *writer) readMarks(ctx context.Context, lengthMs int64) error {
 // removeStaleMarks returns the marks at or below the log start. A higher one is that of a later leader, or else it is stale:
 // a log start above the manifest's last batch can fall again, as after an unclean election. Then new records get those
 // offsets, and the mark would cost them their grace, or keep them out of a restore.
-func (w *writer) removeStaleMarks(ctx context.Context, marks []tier.TimedMark) ([]tier.TimedMark, error) {
+func (w *writer) removeStaleMarks(ctx context.Context, logStart int64) ([]tier.TimedMark, error) {
 	b := w.p.bucket
-	isAbove := func(m tier.TimedMark) bool { return m.Offset > w.grace.logStart }
-	if !slices.ContainsFunc(marks, isAbove) {
-		return marks, nil
+	marks, err := b.marks(ctx)
+	isAbove := func(m tier.TimedMark) bool { return m.Offset > logStart }
+	if err != nil || !slices.ContainsFunc(marks, isAbove) {
+		return marks, err
 	}
 	listing, err := b.list(ctx)
 	if err != nil {

@@ -364,6 +364,11 @@ func (w *writer) addSlices(ctx context.Context, r Replica, next *draft) error {
 		if len(next.Slices) >= maxSlices {
 			return errTooManySlices
 		}
+		if len(next.Slices) == 0 { // once the log start has passed a stale mark, it looks like any other
+			if _, err := w.removeStaleMarks(ctx, next.LogStart); err != nil {
+				return err
+			}
+		}
 		sent, err := w.upload(ctx, r.Log, next)
 		if err != nil || sent == nil {
 			return err

@@ -152,6 +152,16 @@ func TestAMarkAboveTheLogStartCostsNoLaterSliceItsGrace(t *testing.T) {
 	c.wantSlicesAfter(time.Hour, 4)
 }
 
+func TestAMarkAboveTheLogStartGoesBeforeItsOffsetsAreUsedAgain(t *testing.T) {
+	c := newGraceCluster(t)
+	c.leader.deleteRecords(20)
+	c.wantSlicesAfter(0, 0)
+	c.bucket.objects[c.leader.p.bucket.markKey(tier.DropMark{Offset: 35, Deleted: true})] = nil // no leader has read it
+	c.tierAll(20)
+	c.must(c.leader.log.IncrementLogStartOffset(40))
+	c.wantSlicesAfter(0, 4)
+}
+
 func TestALeaderWhoseClockIsAheadEndsNoGrace(t *testing.T) {
 	c := newGraceCluster(t)
 	c.bucket.clockLag = 1000 * time.Hour
