@@ -32,6 +32,11 @@ func (w *writer) recover(ctx context.Context, r Replica) error {
 		}
 		w.p.logger.Log(ctx, level, "the bucket has records that this leader lacks; restarting its log after them",
 			"logEnd", state.End, "offset", w.base.Next(), "action", action)
+	} else if !state.HasLast && w.base.End() > r.Log.SavedLogStartOffset() {
+		// The log agrees only because it starts above the bucket's records, which a power cut must not undo.
+		if err := r.Log.SaveLogStart(); err != nil {
+			return local(err)
+		}
 	}
 	if err := w.p.host.Recovered(w.epoch, from); err != nil {
 		return local(err)

@@ -129,6 +129,24 @@ func TestALogStartFromAfterABackupDeletesNoNewRecords(t *testing.T) {
 }
 
 // A crash while a log begins again at the manifest's log start leaves the new segment, and the old log start.
+func TestAnUncleanLeaderSavesTheLogStartThatHidesTheBucketsRecords(t *testing.T) {
+	c := newSimCluster(t, 2, simTopic)
+	c.tierAll(10)
+	c.write(7)
+	next := c.nodes[1]
+	next.inSync = false
+	c.must(next.log.IncrementLogStartOffset(16))
+	c.elect(next)
+	for range 10 {
+		if next.awaitsBucket {
+			next.p.round()
+		}
+	}
+	if saved := next.log.SavedLogStartOffset(); !next.serves() || saved != 16 {
+		t.Errorf("it serves: %t, and a power cut would take the log start back to %d", next.serves(), saved)
+	}
+}
+
 func TestAnEmptyLeaderDoesNotMissWhatTheManifestHasDeleted(t *testing.T) {
 	for _, emptyAt := range []int64{15, 20} {
 		c := newSimCluster(t, 1, simTopic)
