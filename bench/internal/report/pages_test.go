@@ -136,6 +136,17 @@ func TestPagesMarkAFigureOfTooFewRounds(t *testing.T) {
 	wantLines(t, texts[1], "| 2.00 |  | **4.00** (2 of 3 rounds) |")
 }
 
+func TestPagesSayThatAMeasureFailed(t *testing.T) {
+	r := &Results{}
+	put(r, fastLatency, peer.Kafka, 2, 2, 2)
+	const notice = "Some measurements failed"
+	if text := fillAll(t, r)[1]; strings.Contains(text, notice) {
+		t.Errorf("nothing failed, but the page says so:\n%s", text)
+	}
+	r.Failed = []string{"production is void"}
+	wantLines(t, fillAll(t, r)[1], notice)
+}
+
 func TestPageWithoutItsMarksIsRefused(t *testing.T) {
 	page := Pages[1]
 	for _, text := range []string{"no marks", strings.Replace(readFile(t, page.Path), endMark+"\n\n<!-- bench:production-p99", "<!-- bench:production-p99", 1)} {

@@ -179,7 +179,11 @@ var rabbitTable = table{
 
 // source says where the figures of a page come from.
 func (r *Results) source(link string) string {
-	return r.sourceBeside(link, "a warm "+r.release(peer.Kafka)) + " Bold figures are worse than Kafka's.\n"
+	text := r.sourceBeside(link, "a warm "+r.release(peer.Kafka)) + " Bold figures are worse than Kafka's.\n"
+	if len(r.Failed) > 0 {
+		text += "Some measurements failed, and are missing from the tables. The run's page says which, and why.\n"
+	}
+	return text
 }
 
 func (r *Results) belowRabbit(link string) string {
