@@ -17,8 +17,13 @@ func TestConsumerThatMovedAndThenStuckFailsRecovery(t *testing.T) {
 		s.consume(group, topic, 10)
 		member := s.client(kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit())
 		s.must(member.PollRecords(s.t.Context(), 1).Err())
-		s.tm("evidence take stuck --topic %s --group %s --stalled-after 2h --behind-after 1s %s", topic, group, effects(group)).wants(0)
-		s.both("evidence diff before stuck").wants(2, "TOO-SLOW 80")
+		takes := 0
+		s.await("a delay of 1 s, which the node measures whatever the timestamps say", func() bool {
+			takes++
+			s.tm("evidence take stuck%d --topic %s --group %s --stalled-after 2h --behind-after 1s %s", takes, topic, group, effects(group)).wants(0)
+			return s.tm("evidence diff before stuck%d", takes).code != 0
+		})
+		s.both("evidence diff before stuck%d", takes).wants(2, "TOO-SLOW 80")
 
 		member.Close()
 		s.consume(group, topic, 80)
