@@ -99,7 +99,7 @@ func (r *Results) markdownRow(b *strings.Builder, row string) {
 			}
 			n = max(n, len(s.Values))
 			if s.varies() {
-				b.WriteString(" varies |")
+				fmt.Fprintf(b, " %s |", s.extremes(Figure))
 				continue
 			}
 			fmt.Fprintf(b, " %s |", Figure(Median(s.Values)))

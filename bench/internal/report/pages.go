@@ -117,7 +117,7 @@ func (t *table) cell(r *Results, q quote, system string) string {
 		return ""
 	}
 	if s.varies() {
-		return "varies"
+		return s.extremes(grouped)
 	}
 	kafka := r.series(q.key, peer.Kafka)
 	figure := q.value(s)

@@ -136,15 +136,15 @@ func TestPagesMarkAFigureOfTooFewRounds(t *testing.T) {
 	wantLines(t, texts[1], "| 2.00 |  | **4.00** (2 of 3 rounds) |")
 }
 
-func TestPagesSayThatAMeasureFailed(t *testing.T) {
+func TestPagesSayWhichMeasureFailed(t *testing.T) {
 	r := &Results{}
 	put(r, fastLatency, peer.Kafka, 2, 2, 2)
-	const notice = "Some measurements failed"
+	const notice = "| failed, and missing from the tables |"
 	if text := fillAll(t, r)[1]; strings.Contains(text, notice) {
 		t.Errorf("nothing failed, but the page says so:\n%s", text)
 	}
-	r.Failed = []string{"production is void"}
-	wantLines(t, fillAll(t, r)[1], notice)
+	r.Failed = []string{"production is void: Tidemark strict: a | b\nthe node's log"}
+	wantLines(t, fillAll(t, r)[1], notice, `| production is void: Tidemark strict: a \| b |`)
 }
 
 func TestPageWithoutItsMarksIsRefused(t *testing.T) {
@@ -214,16 +214,16 @@ func TestProductionIsComparedWithKafkaAndTheFloor(t *testing.T) {
 	)
 }
 
-func TestATailThatVariesSeveralfoldHasNoFigure(t *testing.T) {
+func TestATailThatVariesSeveralfoldShowsItsRangeAndHasNoRatio(t *testing.T) {
 	r := &Results{}
 	put(r, fastLatency, peer.Kafka, 10, 20, 29)
 	put(r, fastLatency, peer.Replicated, 4, 5, 6)
 	put(r, fastLatency, peer.Strict, 7, 8, 21)
-	wantLines(t, r.Markdown(), "| 5.00 | varies | 20.0 | 0.25 (0.21–0.40) |  |")
+	wantLines(t, r.Markdown(), "| 5.00 | 7.00–21.0 | 20.0 | 0.25 (0.21–0.40) |  |")
 	texts := fillAll(t, r)
-	wantLines(t, texts[1], "| 20.0 | 5.00 | varies |")
+	wantLines(t, texts[1], "| 20.0 | 5.00 | 7.00–21.0 |")
 
 	r.series(fastLatency, peer.Kafka).Values[2] = 30
-	wantLines(t, r.Markdown(), "| 5.00 | varies | varies |  |  |", "second, `replicated`, times Kafka | at most 1 |  | not measured |")
-	wantLines(t, fillAll(t, r)[1], "| varies | 5.00 | varies |")
+	wantLines(t, r.Markdown(), "| 5.00 | 7.00–21.0 | 10.0–30.0 |  |  |", "second, `replicated`, times Kafka | at most 1 |  | not measured |")
+	wantLines(t, fillAll(t, r)[1], "| 10.0–30.0 | 5.00 | 7.00–21.0 |")
 }

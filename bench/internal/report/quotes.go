@@ -177,11 +177,15 @@ var rabbitTable = table{
 	},
 }
 
-// source says where the figures of a page come from.
+// source says where the figures of a page come from, and which measurements failed.
 func (r *Results) source(link string) string {
 	text := r.sourceBeside(link, "a warm "+r.release(peer.Kafka)) + " Bold figures are worse than Kafka's.\n"
 	if len(r.Failed) > 0 {
-		text += "Some measurements failed, and are missing from the tables. The run's page says which, and why.\n"
+		text += "\n| failed, and missing from the tables |\n|---|\n"
+	}
+	for _, failure := range r.Failed {
+		reason, _, _ := strings.Cut(failure, "\n")
+		text += "| " + strings.ReplaceAll(reason, "|", `\|`) + " |\n"
 	}
 	return text
 }

@@ -40,11 +40,17 @@ type Series struct {
 }
 
 // varies reports whether s is a tail that was three times as long in one round as in another. Its median is chance
-// then, so no page, ratio or goal has it.
+// then, so pages show its range, and no ratio or goal has it.
 func (s *Series) varies() bool {
 	spread := SpreadOf(s.Values)
 	isTail := strings.Contains(s.Metric, "p99") || s.Metric == LongestWait
 	return isTail && spread.Max >= 3*spread.Min
+}
+
+// extremes formats the range of the rounds.
+func (s *Series) extremes(format func(float64) string) string {
+	spread := SpreadOf(s.Values)
+	return format(spread.Min) + "–" + format(spread.Max)
 }
 
 // Add adds a value to a series, and creates the series if necessary.
