@@ -129,6 +129,7 @@ var incidents = []struct {
 	}, "disk_slow/broker 2", "53 partitions|57 records|2 of 3 voters"},
 	{"a slow disk that nothing outranks", func(s *site) { s.report(2, replicahealth.SlowDisk, false) }, "disk_slow/broker 2?", ""},
 	{"a hung disk that got its broker fenced", func(s *site) { s.kill(1); s.report(1, replicahealth.HungDisk, true) }, "disk_hung/broker 1", "is down|2 of 3 brokers"},
+	{"a full disk that got its broker fenced", func(s *site) { s.kill(1); s.report(1, replicahealth.FullDisk, false) }, "disk_full/broker 1", "has a full disk|2 of 3 brokers"},
 	{"a firewall", func(s *site) { s.report(1, replicahealth.Unreachable, true) }, "broker_unreachable/broker 1", "from broker 3"},
 	{"replicas that do not fit", func(s *site) { s.unserve(1, 50, false); s.leaveISR(1) }, "replicas_offline/broker 1", "50 replicas|49 more|53 partitions"},
 	{"a full disk with its replicas", func(s *site) {

@@ -76,9 +76,9 @@ func (j *judge) brokersDown() {
 		}
 		var f *Finding
 		if i := slices.IndexFunc(j.Unhealthy, func(u cluster.UnhealthyBroker) bool {
-			return u.Broker == m.ID && u.Kind == replicahealth.HungDisk
+			return u.Broker == m.ID && (u.Kind == replicahealth.HungDisk || u.Kind == replicahealth.FullDisk)
 		}); i >= 0 {
-			f = j.problem(finding.DiskHung, Broker(m.ID), "Broker %d is down because it %s. %s", m.ID, j.Unhealthy[i].Problem, j.brokersUp())
+			f = j.problem(kindOf(j.Unhealthy[i].Kind), Broker(m.ID), "Broker %d is down because it %s. %s", m.ID, j.Unhealthy[i].Problem, j.brokersUp())
 			f.Action = sentence(j.Unhealthy[i].Fix)
 		} else {
 			f = j.problem(finding.BrokerDown, Broker(m.ID), "Broker %d is down%s. %s", m.ID, j.silentFor(m.ID), j.brokersUp())
@@ -151,18 +151,22 @@ func (j *judge) reportsFullDisk(broker int32) bool {
 	return slices.ContainsFunc(j.Unhealthy, func(u cluster.UnhealthyBroker) bool { return u.Broker == broker && u.Kind == replicahealth.FullDisk })
 }
 
+func kindOf(p replicahealth.Problem) finding.Kind {
+	switch p {
+	case replicahealth.HungDisk:
+		return finding.DiskHung
+	case replicahealth.FullDisk:
+		return finding.DiskFull
+	case replicahealth.Unreachable:
+		return finding.BrokerUnreachable
+	}
+	return finding.DiskSlow
+}
+
 // unhealthyBrokers reports what the brokers tell the controller about their disks and about each other.
 func (j *judge) unhealthyBrokers() {
 	for _, u := range j.Unhealthy {
-		kind := finding.DiskSlow
-		switch u.Kind {
-		case replicahealth.HungDisk:
-			kind = finding.DiskHung
-		case replicahealth.FullDisk:
-			kind = finding.DiskFull
-		case replicahealth.Unreachable:
-			kind = finding.BrokerUnreachable
-		}
+		kind := kindOf(u.Kind)
 		if j.find(kind, Broker(u.Broker)) != nil || slices.Contains(j.BrokersIn(cluster.BrokerDown), u.Broker) {
 			continue
 		}
