@@ -83,8 +83,12 @@ func (m *meter) read(s *Sample, leastMs, windowMs, patienceMs int64) (*Rates, Tr
 		rates.LosingMs = s.AtMs - m.steadyMs
 	}
 	gainsLately := m.moved.ms-m.end.ms >= max(leastMs, windowMs/2) && m.moved.since(m.end).Gains() // after a burst
+	trend := NotFalling
 	if (rates.Gains() || gainsLately) && m.now.ms-m.workedMs < patienceMs {
-		return rates, Falling
+		trend = Falling
 	}
-	return rates, NotFalling
+	if m.now.ms-m.moved.ms > 2*rates.OverMs { // the measurement is out of date
+		rates = m.now.since(m.moved)
+	}
+	return rates, trend
 }

@@ -37,6 +37,8 @@ func hangs(w *world)             { w.write(usual) }
 func onlyFetches(w *world)       { w.write(usual); w.fetch() }
 func gone(w *world)              { w.write(usual); w.leave() }
 
+func compacting(b behaviour) behaviour { return func(w *world) { w.compacted = true; b(w) } }
+
 func assigning(b behaviour) behaviour { return func(w *world) { w.assigns = true; w.leave(); b(w) } }
 
 func restartsEvery(seconds int64, b behaviour) behaviour {
@@ -139,6 +141,7 @@ var healthyConsumers = map[string]behaviour{
 	"behind transactions of three minutes": behindTransactions,
 	"leaves markers and aborted records":   leavesMarkers,
 	"old timestamps":                       func(w *world) { w.eventAge = 24 * hour; w.work(everything); w.write(usual) },
+	"keeps up in a compacted topic":        compacting(commitsEvery(minute)),
 	"restarts often":                       restartsEvery(2*minute, prompt),
 	"works off a backlog":                  until(tick, func(w *world) { w.write(1000 * usual) }, finishes(2*usual)),
 	"job with a stated schedule":           scheduledJob,
@@ -172,6 +175,8 @@ type failingConsumer struct {
 
 var failingConsumers = map[string]failingConsumer{
 	"abandoned":                        {before: prompt, after: gone, within: 4 * minute},
+	"abandoned in a compacted topic":   {before: prompt, after: compacting(gone), within: 4 * minute},
+	"hangs in a compacted topic":       {before: prompt, after: compacting(hangs), within: 4 * minute},
 	"assigns, and dies":                {before: assigning(prompt), after: hangs, within: 4 * minute},
 	"hangs":                            {before: prompt, after: hangs, within: 4 * minute},
 	"hangs, and its client reads on":   {before: prompt, after: onlyFetches, within: 4 * minute},

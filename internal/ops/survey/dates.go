@@ -61,8 +61,19 @@ type date struct {
 	blank bool
 	// undated is true if its record has no timestamp.
 	undated bool
-	// notAfter is true if ms is only a time that the timestamp does not exceed.
+	// notAfter is true if ms is only a time that the timestamp does not exceed: it comes from the index of a bucket, or
+	// from the first record that compaction has left.
 	notAfter bool
+}
+
+// dateOf dates an offset by the first record at or after it. Offsets that were passed over have been compacted away,
+// unless they are few enough to be markers, or there are aborted records.
+func dateOf(offset int64, first *kgo.Record, aborted bool) date {
+	ms := first.Timestamp.UnixMilli()
+	if !moment.Dated(ms) {
+		return date{undated: true}
+	}
+	return date{ms: boundary.At(ms), notAfter: first.Offset-offset > fewOffsets && !aborted}
 }
 
 // failed reports whether the place could not be read.
@@ -76,7 +87,7 @@ type dates struct {
 	timeout time.Duration
 
 	mu    sync.Mutex
-	known map[place]int64 // Unix ms
+	known map[place]date
 	blank map[place]int64 // the offset up to which a place has no record
 	// notAfter has the bounds for places in the bucket, in Unix ms.
 	notAfter map[place]int64
@@ -85,7 +96,7 @@ type dates struct {
 func newDates(from *cluster.Reader, most int, timeout time.Duration) *dates {
 	return &dates{
 		from: from, most: most, timeout: timeout,
-		known: map[place]int64{}, blank: map[place]int64{}, notAfter: map[place]int64{},
+		known: map[place]date{}, blank: map[place]int64{}, notAfter: map[place]int64{},
 	}
 }
 
@@ -121,11 +132,9 @@ func (d *dates) read(ctx context.Context, want []Place) map[Place]date {
 	for _, at := range want {
 		p, end := placeOf(at)
 		notAfterMs, bounded := d.notAfter[p]
-		switch ms, ok := d.known[p]; {
-		case ok && moment.Dated(ms):
-			found[at] = date{ms: boundary.At(ms)}
+		switch known, ok := d.known[p]; {
 		case ok:
-			found[at] = date{undated: true}
+			found[at] = known
 		case d.blank[p] == end:
 			found[at] = date{blank: true}
 		case bounded:
@@ -219,13 +228,14 @@ func (d *dates) fetch(ctx context.Context, r *round) {
 	}
 	log := logread.New(d.from, r.spans, isolation)
 	log.Bytes = dateBytes
-	found := map[place]int64{}
+	found, aborted := map[place]date{}, map[cluster.TopicPartition]bool{}
+	log.Aborted = func(r *kgo.Record) { aborted[cluster.TopicPartition{Topic: r.Topic, Partition: r.Partition}] = true }
 	for len(log.Left) > 0 {
 		records, err := log.Next(ctx)
 		for _, record := range records {
 			at := cluster.TopicPartition{Topic: record.Topic, Partition: record.Partition}
-			if _, ok := open[at]; ok {
-				found[r.places[at]] = record.Timestamp.UnixMilli()
+			if span, ok := open[at]; ok {
+				found[r.places[at]] = dateOf(span.First, record, aborted[at])
 				delete(open, at)
 				log.Left.Drop(at.Topic, at.Partition)
 			}

@@ -221,6 +221,11 @@ type pace struct {
 	stated     grouphealth.Expectation
 }
 
+// catchesUp reports whether the lag is falling now. The trend alone outlasts the commits, so that a pause raises no alert.
+func (p *pace) catchesUp() bool {
+	return p.trend == grouphealth.Falling && (p.rates == nil || p.rates.CommittedPerSec > 0)
+}
+
 // conclude lets the watch learn from a finished view, and gives the view its incident, its finding and its row.
 func (f *follower) conclude(v *View) {
 	cause := v.lateCause()

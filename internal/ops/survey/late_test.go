@@ -7,6 +7,7 @@ import (
 	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/internal/extension/grouphealth"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
@@ -62,6 +63,44 @@ func TestOldTimestampsChangeNeitherTheStatusNorTheDelay(t *testing.T) {
 		v := script.survey(w)
 		if v.Row.Status != c.want || v.Row.DelayMs != boundary.At(c.delayMs) || c.delayMs < hour*1000 && strings.Contains(v.Summary().String(), "oldest 6") {
 			t.Errorf("%s: %s, with a delay of %v ms: %s", name, v.Row.Status, v.Row.DelayMs, v.Summary())
+		}
+	}
+}
+
+// backlog returns a world with a backlog, no producer and one member.
+func backlog() *world {
+	w := newWorld()
+	w.write(1000 * usual)
+	w.join()
+	return w
+}
+
+func TestAGroupThatHasStoppedCommittingIsNotShownAsWorking(t *testing.T) {
+	for want, stops := range map[Status]behaviour{StatusStalled: func(*world) {}, StatusNoConsumers: (*world).leave} {
+		w := backlog()
+		for ; w.now < 2*minute; w.now += tick {
+			until(25, func(w *world) { w.work(usual) }, stops)(w)
+			w.record()
+		}
+		v := newViewer(false).survey(w)
+		if v.Row.Status != want || *v.Row.CommittedPerSec != 0 || v.Lines[0].Elsewhere {
+			t.Errorf("%s, not %s, with %v commits per second: %s", v.Row.Status, want, *v.Row.CommittedPerSec, v.Lines[0].Summary())
+		}
+	}
+}
+
+func TestANewGroupOnAnOldBacklogDoesNotFailBetweenItsCommits(t *testing.T) {
+	w, exporter := backlog(), newViewer(false)
+	w.eventAge = 48 * hour
+	for ; w.now < 5*minute; w.now += tick {
+		if w.fetch(); w.now > 0 && w.every(30) {
+			w.work(usual)
+		}
+		w.record()
+		for _, v := range []View{exporter.survey(w), newViewer(false).survey(w)} {
+			if v.Verdict().Outcome() == cover.Fail || w.now > 90 && v.Row.Status != StatusCatchingUp {
+				t.Fatalf("after %d s, %s: %s", w.now, v.Row.Status, v.Summary())
+			}
 		}
 	}
 }

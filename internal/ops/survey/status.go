@@ -165,7 +165,7 @@ func (v *View) status() (Status, finding.Severity) {
 		return StatusUnknown, finding.Info
 	case v.earlyStatus() != "":
 		return v.earlyStatus(), finding.Info
-	case v.pace.trend == grouphealth.Falling && delayMs >= line.DefaultStalledMs:
+	case v.pace.catchesUp() && delayMs >= line.DefaultStalledMs:
 		return StatusCatchingUp, ""
 	case lag.Or(boundary.At(0)) == boundary.At(0) && delayMs == 0 && v.idle():
 		return StatusIdle, ""
@@ -184,7 +184,7 @@ func (v *View) earlyStatus() (status Status) {
 		case delayMs < unusualMs:
 		case l.Stopped():
 			return StatusNoConsumers
-		case v.pace.trend == grouphealth.Falling:
+		case v.pace.catchesUp():
 		case stillMs >= unusualMs && (!l.OwnerCommits || l.PassedOver || l.KnowsBlocking()):
 			return StatusStalled
 		case v.pace.rates != nil && v.pace.rates.Loses():

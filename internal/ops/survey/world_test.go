@@ -42,9 +42,11 @@ type world struct {
 	eventAge int64
 	// assigns is true for a consumer that joins no group, and markers if each log ends with one.
 	assigns, markers bool
-	members          []cluster.Member
-	joinedAt         int64
-	stated           grouphealth.Expectation
+	// compacted is true if only the records of the last tick are left.
+	compacted bool
+	members   []cluster.Member
+	joinedAt  int64
+	stated    grouphealth.Expectation
 
 	rebalances groupreport.History
 	// node is the watch of the coordinator.
@@ -192,6 +194,9 @@ func (w *world) reading(l *simulatedLog) line.Reading {
 		r.BeganMs = w.timestamp(l, l.began, l.stable)
 	} else {
 		r.Committed, r.CommittedSinceMs = boundary.At(l.committed), boundary.At(msOf(l.committedAt))
+	}
+	if first := l.stable - usual; w.compacted && l.committed < first {
+		r.UncommittedMs, r.AgeAtLeast = w.timestamp(l, first, l.stable), true
 	}
 	return r
 }

@@ -71,7 +71,7 @@ func (l *Line) readPast(r Reading, o Options) {
 func (r *Reading) waitedMs(o Options) Offset {
 	waited := o.since(r.writtenMs(o))
 	ms, dated := waited.Get()
-	if s := r.NodeStep; s != nil && !s.Unbounded && ms > s.AtMostMs {
+	if s := r.NodeStep; s != nil && (!s.Unbounded && ms > s.AtMostMs || r.AgeAtLeast && ms < s.DelayMs) {
 		ms = s.DelayMs
 	}
 	switch s := r.Step; {
@@ -234,7 +234,7 @@ func (l *Line) InDoubt() bool {
 	ageMs, _ := l.CommitAgeMs.Get()
 	v := l.Verdict
 	alerts := v.NeedsAttention() || v.Has(Unknown) || v.Has(Quarantined) || v.Has(GivenUp) || v.Has(Full)
-	return alerts || stillMs >= noticedMs || ageMs >= DefaultStalledMs
+	return alerts || stillMs >= noticedMs || ageMs >= DefaultStalledMs || l.AgeAtLeast
 }
 
 // RatesText tells people both rates. It is "" if they are not known, or nothing has moved.

@@ -80,7 +80,7 @@ type Reading struct {
 	UnreadMs, UncommittedMs, UnstableMs Offset
 	// LatestStartMs is the timestamp of the record at Line.LatestStart.
 	LatestStartMs Offset
-	// AgeAtLeast is true if UncommittedMs comes from the index of a bucket, and the record may be older.
+	// AgeAtLeast is true if the record may be older than UncommittedMs: it is in a bucket, or was compacted away.
 	AgeAtLeast bool
 	// AgeFailed is true if records wait, and UncommittedMs could not be read.
 	AgeFailed bool
@@ -641,7 +641,9 @@ func (l *Line) measureStandstill(r Reading, o Options) {
 	movedMs, moved := o.since(r.OwnerMovedMs).Get()
 	l.OwnerCommits = moved && stillMs >= noticedMs && movedMs < min(stillMs/2, DefaultStalledMs)
 	l.PassedOver = l.OwnerCommits && r.OwnerKeepsUp
-	l.Elsewhere = r.catchesUp(o) && stillMs >= min(noticedMs, o.StalledMs)
+	groupMovedMs, groupMoved := o.since(r.GroupMovedMs).Get()
+	othersMove := groupMoved && groupMovedMs < stillMs/2 && !l.Stopped()
+	l.Elsewhere = r.catchesUp(o) && stillMs >= min(noticedMs, o.StalledMs) && othersMove
 }
 
 // since returns the age of a time. It is absent if the time is, and negative if a producer's clock is ahead.

@@ -38,7 +38,7 @@ func (l *Line) judgePace(r Reading, o Options) {
 	case r.Undated && !measured:
 		l.judgeUndated(r, o)
 	case !l.behind(r, o), l.Stopped():
-	case r.Trend == grouphealth.TrendUnknown:
+	case r.Trend == grouphealth.TrendUnknown, l.State != "" && r.betweenCommits(o):
 		l.Unrated = true
 		l.lacks("the pace", "old records wait, and it takes some seconds to see whether the group catches up")
 	case l.State == "" && (r.Pace == nil || r.Pace.CommittedPerSec == 0) && (r.Rates == nil || r.Rates.CommittedPerSec == 0):
@@ -46,6 +46,13 @@ func (l *Line) judgePace(r Reading, o Options) {
 	default:
 		l.Verdict = append(l.Verdict, Finding{Word: TooSlow, N: l.Waiting(), AgeMs: l.DelayMs})
 	}
+}
+
+// betweenCommits reports whether the rates were measured in the pause after a recent commit, while only timestamps
+// make the group late. Such rates say nothing about its throughput.
+func (r *Reading) betweenCommits(o Options) bool {
+	movedMs, moved := o.since(r.GroupMovedMs).Get()
+	return moved && movedMs < o.StalledMs && r.Rates != nil && r.Rates.CommittedPerSec == 0 && r.measuredMs() < r.Limits.BehindMs
 }
 
 // judgeUndated stands in for the age of a waiting record that has no timestamp. It may be new or
