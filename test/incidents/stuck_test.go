@@ -376,7 +376,9 @@ func readAlertRules(t *testing.T) *alertRules {
 	}
 	a := &alertRules{}
 	simple := regexp.MustCompile(`- alert: (\w+)\n +expr: (?:max without \(.*?\) \()?(tidemark_\w+)(?:\{verdict=~?"(.+?)"\})? (?:== 1|> 0).*\n(?: +for: (\d+)m\n)?`)
-	for _, m := range simple.FindAllStringSubmatch(string(text), -1) {
+	// This rule waits with "offset" instead of "for".
+	commitAhead := regexp.MustCompile(`(?s)- alert: (ConsumerSkipsRecords)\n.*?(tidemark_line_verdict)\{verdict="(COMMIT-AHEAD)"\} offset (\d+)m\n +unless`)
+	for _, m := range append(simple.FindAllStringSubmatch(string(text), -1), commitAhead.FindAllStringSubmatch(string(text), -1)...) {
 		verdict, minutes := "", 0
 		if m[3] != "" {
 			verdict = `verdict="(?:` + m[3] + `)"`
