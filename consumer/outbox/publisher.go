@@ -223,7 +223,7 @@ func (p *Publisher) send(ctx context.Context, cl *sender, round []Row) []sent {
 		})
 	}
 	awaitPlacing(&placing, time.Until(limit)/2)
-	_ = cl.Flush(ctx) // rows that are not flushed in time have no answer
+	cl.flush(ctx) // rows that are not flushed in time have no answer
 	missing := len(round)
 	for more := true; more; {
 		select {

@@ -100,6 +100,16 @@ func (c *senderConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
+// flush waits until all records are answered, or ctx ends. It calls Flush repeatedly, because franz-go can miss a call
+// that comes while it is still loading a topic's partitions. Those records would wait for the next metadata refresh.
+func (s *sender) flush(ctx context.Context) {
+	for flushed := false; !flushed && ctx.Err() == nil; {
+		try, cancel := context.WithTimeout(ctx, 100*time.Millisecond)
+		flushed = s.Flush(try) == nil
+		cancel()
+	}
+}
+
 // placedKey is the key, in a record's context, of the function to call when the record is in a batch.
 type placedKey struct{}
 
