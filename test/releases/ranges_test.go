@@ -23,6 +23,12 @@ func TestALogGoesToTheLastReleaseAndBackAfterKillsAndStops(t *testing.T) {
 	releases[len(releases)-1].takeTurnsOnALog(t)
 }
 
+func TestALogGoesToTheSeventhReleaseAndBackAfterKillsAndStops(t *testing.T) {
+	testkit.NeedSoak(t)
+	t.Parallel()
+	releases[6].takeTurnsOnALog(t)
+}
+
 func TestALogGoesToTheSixthReleaseAndBackAfterKillsAndStops(t *testing.T) {
 	testkit.NeedSoak(t)
 	t.Parallel()

@@ -33,6 +33,7 @@ var releases = []release{
 	{"0.5.0", "372a94481f378e587d59357d14b8420eca966d22"},
 	{"0.6.0", "268f7d0e0e01f846fd76f5732788de7e21dd1b24"},
 	{"0.7.0", "f4710e4c191e771bb3fca8131b4d04d91e08892a"},
+	{"0.8.0", "8f2d1ac3bfc36a2b23fab23a48319b48acd90343"},
 }
 
 func (r release) isLast() bool { return r == releases[len(releases)-1] }

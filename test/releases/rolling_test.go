@@ -70,6 +70,12 @@ func TestRollingUpgradeFromTheLastReleaseAndBack(t *testing.T) {
 	}
 }
 
+func TestRollingUpgradeFromTheSeventhReleaseAndBack(t *testing.T) {
+	testkit.NeedSoak(t)
+	t.Parallel()
+	releases[6].rollForwardAndBack(t)
+}
+
 func TestRollingUpgradeFromTheSixthReleaseAndBack(t *testing.T) {
 	testkit.NeedSoak(t)
 	t.Parallel()

@@ -8,12 +8,21 @@ import (
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
-// The last release may drop a line of the node's record that it does not know, but must start with it.
 func TestASecuredNodeGoesToTheLastReleaseAndBack(t *testing.T) {
 	t.Parallel()
-	last := releases[len(releases)-1]
-	dir, today := unpack(t, last.usersAndQueues()), testkit.Binary(t)
-	for _, program := range []string{last.binary(t), today, last.binary(t), today} {
+	releases[len(releases)-1].takeTurnsOnASecuredNode(t)
+}
+
+// The seventh release drops a line of the node's record that it does not know, but must start with it.
+func TestASecuredNodeGoesToTheSeventhReleaseAndBack(t *testing.T) {
+	testkit.NeedSoak(t)
+	t.Parallel()
+	releases[6].takeTurnsOnASecuredNode(t)
+}
+
+func (r release) takeTurnsOnASecuredNode(t *testing.T) {
+	dir, today, older := unpack(t, r.usersAndQueues()), testkit.Binary(t), r.binary(t)
+	for _, program := range []string{older, today, older, today} {
 		s := openSite(t, program, dir, slices.Concat(withAuthorizer, withLogins)...)
 		s.checkUser()
 		s.server.Stop()

@@ -17,8 +17,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
-// lastRelease is the commit of 0.7.0.
-const lastRelease = "f4710e4c"
+// lastRelease is the commit of 0.8.0.
+const lastRelease = "8f2d1ac3"
 
 func TestChoresAndFaults(t *testing.T) {
 	r := newRelease(t)
