@@ -35,6 +35,7 @@ needs=(
   "busybox:busybox:the programs of the image with a shell"
   "nc.openbsd:netcat-openbsd:the nc of that image"
   "mount:mount:file systems that lose power"
+  "pgbouncer:pgbouncer:the outbox and the inbox behind a pooler"
   "mariadbd:mariadb-server-core:ledgers in MySQL; this package has the server without a service"
   "my_print_defaults:mariadb-client-core:makes the data directory of that server"
 )

@@ -24,7 +24,8 @@ const (
 // database yourself, if you retry transactions that fail with a Retryable error.
 func OpenSQLite(path string) (*sql.DB, error) { return sqlstore.OpenSQLite(path) }
 
-// OpenPostgres opens a PostgreSQL database by URL or keyword string.
+// OpenPostgres opens a PostgreSQL database by URL or keyword string. It uses no named prepared statements, and so
+// works behind PgBouncer, unless dsn sets pgx's default_query_exec_mode.
 func OpenPostgres(dsn string) (*sql.DB, error) { return sqlstore.OpenPostgres(dsn) }
 
 // Retryable reports whether a transaction that failed with err may succeed when it is
@@ -151,14 +152,14 @@ type Event struct {
 
 // Store applies events. It may be used concurrently.
 type Store struct {
-	db *sql.DB
+	db sqlstore.Database
 	o  Options
 	// copies are offsets of duplicates that still have to be written to the database.
 	// The pointer keeps Store comparable.
 	copies *copies
 }
 
-// Open migrates the schema and returns the store.
+// Open migrates the schema if it is out of date, and returns the store.
 func Open(ctx context.Context, db *sql.DB, d Dialect, o Options) (*Store, error) {
 	if _, err := Migrate(ctx, db, d); err != nil {
 		return nil, err
@@ -166,7 +167,7 @@ func Open(ctx context.Context, db *sql.DB, d Dialect, o Options) (*Store, error)
 	if o.FirstSequence == 0 {
 		o.FirstSequence = 1
 	}
-	return &Store{db: db, o: o, copies: &copies{}}, nil
+	return &Store{db: sqlstore.Database{DB: db, Dialect: d}, o: o, copies: &copies{}}, nil
 }
 
 // Apply applies an event within the user's transaction. See ApplyEvent.
@@ -233,7 +234,7 @@ func (s *Store) known(ctx context.Context, tx *sql.Tx, e Event) (Result, error) 
 // false if the entity is at another sequence.
 func (s *Store) advance(ctx context.Context, tx *sql.Tx, e Event) (bool, error) {
 	n, err := affected(tx.ExecContext(ctx, `UPDATE tidemark_entity SET sequence = $1, event_id = $2
-		WHERE scope = $3 AND entity = $4 AND sequence = $1 - 1`, e.Sequence, e.ID, s.o.Scope, e.Entity))
+		WHERE scope = $3 AND entity = $4 AND sequence = CAST($1 AS bigint) - 1`, e.Sequence, e.ID, s.o.Scope, e.Entity))
 	if err != nil || n == 1 {
 		return n == 1, err
 	}
@@ -269,7 +270,11 @@ func (s *Store) refuse(ctx context.Context, tx *sql.Tx, e Event) (Result, error)
 // Version returns the last sequence that was applied to an entity. ok is false if there
 // is none.
 func (s *Store) Version(ctx context.Context, entity string) (sequence int64, ok bool, err error) {
-	return version(ctx, s.db, s.o, entity)
+	err = s.db.Read(ctx, func(q sqlstore.Querier) (err error) {
+		sequence, ok, err = version(ctx, q, s.o, entity)
+		return err
+	})
+	return sequence, ok, err
 }
 
 func version(ctx context.Context, q sqlstore.Querier, o Options, entity string) (int64, bool, error) {
@@ -297,9 +302,9 @@ func (s *Store) ReachOf(
 	ctx context.Context, topic, topicID string, partition int32,
 ) (lowest, highest int64, ok bool, err error) {
 	var low, high sql.NullInt64
-	err = s.db.QueryRowContext(ctx, `SELECT min(off), max(off) FROM tidemark_inbox
+	err = s.db.Scan(ctx, `SELECT min(off), max(off) FROM tidemark_inbox
 		WHERE scope = $1 AND topic = $2 AND part = $3 AND off >= 0 AND (topic_id IN ('', $4) OR $4 = '')`,
-		s.o.Scope, topic, partition, topicID).Scan(&low, &high)
+		[]any{s.o.Scope, topic, partition, topicID}, &low, &high)
 	return low.Int64, high.Int64, low.Valid && high.Valid, err
 }
 

@@ -30,6 +30,7 @@ var tests = []struct {
 	{"Duplicates", testDuplicates},
 	{"Reach", testReach},
 	{"Migrate", testMigrate},
+	{"LargeSequences", testLargeSequences},
 	{"SourcesShareAnID", testSourcesShareAnID},
 	{"SourcesRaceForAnID", testSourcesRaceForAnID},
 	{"UpgradeAppliesNothingTwice", testUpgradeAppliesNothingTwice},
@@ -60,6 +61,45 @@ func TestPostgres(t *testing.T) {
 			t.Cleanup(func() { db.Close() })
 			c.run(t, effect.Postgres, db)
 		})
+	}
+	t.Run("Restricted", func(t *testing.T) {
+		url := pg.Database(t)
+		// Concurrent migrations must see each other's work whatever the default isolation level is.
+		owner := openPostgres(t, url+"&default_transaction_isolation=serializable")
+		testMigrate(t, effect.Postgres, owner)
+		if _, err := owner.Exec("DELETE FROM tidemark_effect_schema WHERE version = 4"); err != nil {
+			t.Fatal(err)
+		}
+		url = pg.Restricted(t, url)
+		testLargeSequences(t, effect.Postgres, openPostgres(t, url))
+		s := open(t, openPostgres(t, url), effect.Postgres, effect.Options{}) // another client of the same session
+		if n, err := s.Prune(t.Context(), time.Now().Add(time.Hour), 10); n != 2 || err != nil {
+			t.Errorf("pruned %d, %v", n, err)
+		}
+	})
+}
+
+func openPostgres(t *testing.T, url string) *sql.DB {
+	t.Helper()
+	db, err := effect.OpenPostgres(url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { db.Close() })
+	return db
+}
+
+func testLargeSequences(t *testing.T, d effect.Dialect, db *sql.DB) {
+	s := open(t, db, d, effect.Options{AdoptFirst: true})
+	for _, sequence := range []int64{1 << 40, 1<<40 + 1} {
+		tx, err := db.BeginTx(t.Context(), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		res, err := s.Apply(t.Context(), tx, fmt.Sprint(sequence), "order", sequence)
+		if err := errors.Join(err, tx.Commit()); err != nil || res.Outcome != effect.Applied {
+			t.Errorf("sequence %d: %v, %v", sequence, res, err)
+		}
 	}
 }
 

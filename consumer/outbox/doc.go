@@ -18,6 +18,7 @@
 // Invariants:
 //   - A row leaves "sending" only when it is known whether it is in the log.
 //   - A publisher changes rows only in a transaction that also renews its lease.
+//   - A publisher waits at most one lease for the database, and PostgreSQL waits at most one for it.
 //   - Rows with the same key are published in the order of their positions. If the
 //     cluster refuses one (poison), the later ones of that key wait. Other keys continue.
 //   - The publisher finds new rows by their status. "position > last position" would miss
@@ -32,7 +33,8 @@
 //
 // An event can still be in the log twice if a broker or a proxy has received the whole request and appends it after
 // the lease, or if the machine stops while it writes the request. Kafka's transactions would not help: aborted
-// records stay in the log, and consumers with read_uncommitted, the default, see them.
+// records stay in the log, and consumers with read_uncommitted, the default, see them. Rows are also sent again if the
+// database loses the transaction that marked them, in a restore or in a failover to an asynchronous replica.
 //
 // # Rows that wait
 //

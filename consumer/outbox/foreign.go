@@ -67,8 +67,10 @@ func (p *Publisher) setAside(ctx context.Context, round []Row) (void bool, err e
 		if r.flaw == nil {
 			continue
 		}
-		if _, err := p.box.db.ExecContext(ctx, `UPDATE tidemark_outbox SET status = 3, error = $1 WHERE position = $2 AND status = 0`,
-			r.flaw.Error(), r.Position); err != nil {
+		if err := p.call(ctx, "mark a row as poison", func(ctx context.Context) error {
+			_, err := p.box.db.Exec(ctx, `UPDATE tidemark_outbox SET status = 3, error = $1 WHERE position = $2 AND status = 0`, r.flaw.Error(), r.Position)
+			return err
+		}); err != nil {
 			return false, err
 		}
 		p.o.Logger.Error("outbox row is no message and holds its key", "scope", p.box.scope, "id", r.Message.ID, "error", r.flaw)

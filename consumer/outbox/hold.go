@@ -7,6 +7,8 @@ import (
 	"math"
 	"strconv"
 	"strings"
+
+	"github.com/tidemark-io/tidemark/consumer/internal/sqlstore"
 )
 
 // heldBy starts the owner of a lease that is held. The time at which the previous lease
@@ -21,10 +23,9 @@ const heldBy = "held/"
 // its next transaction. A request that it has sent before may still arrive until its lease
 // would have run out, so a log stands still only after that.
 func Hold(ctx context.Context, db *sql.DB, scope, by string) error {
-	_, err := db.ExecContext(ctx, `INSERT INTO tidemark_outbox_publisher (scope, owner, expires_ms, boundary) VALUES ($1, $2, $3, '{}')
+	return sqlstore.ExecAnywhere(ctx, db, `INSERT INTO tidemark_outbox_publisher (scope, owner, expires_ms, boundary) VALUES ($1, $2, $3, '{}')
 		ON CONFLICT (scope) DO UPDATE SET owner = $4 || CAST(tidemark_outbox_publisher.expires_ms AS text) || '/' || $5, expires_ms = $3
 		WHERE substr(tidemark_outbox_publisher.owner, 1, 5) <> $4`, scope, heldBy+"0/"+by, int64(math.MaxInt64/2), heldBy, by)
-	return err
 }
 
 // Release lets the next publisher begin. It returns false if nobody holds the scope.
@@ -40,6 +41,6 @@ func Release(ctx context.Context, db *sql.DB, scope string) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("owner %q of the outbox: %w", owner, err)
 	}
-	_, err = db.ExecContext(ctx, `UPDATE tidemark_outbox_publisher SET owner = '', expires_ms = $1 WHERE scope = $2 AND owner = $3`, expires, scope, owner)
+	err = sqlstore.ExecAnywhere(ctx, db, `UPDATE tidemark_outbox_publisher SET owner = '', expires_ms = $1 WHERE scope = $2 AND owner = $3`, expires, scope, owner)
 	return err == nil, err
 }

@@ -17,18 +17,18 @@ func testHold(b *bench) {
 		b.t.Fatal(held, err)
 	}
 	for range 2 { // the second call changes nothing
-		if err := Hold(ctx, b.db, "shop", "a test"); err != nil {
+		if err := Hold(ctx, b.db.DB, "shop", "a test"); err != nil {
 			b.t.Fatal(err)
 		}
 	}
-	if err := p.renew(ctx, b.db, ends{}); err == nil {
+	if err := p.renew(ctx, b.db.DB, ends{}); err == nil {
 		b.t.Error("the publisher still has its lease")
 	}
 	if held, err := b.publisher().acquire(ctx); err != nil || held {
 		b.t.Errorf("another publisher has the lease: %v %v", held, err)
 	}
 	for _, want := range []bool{true, false} {
-		if released, err := Release(ctx, b.db, "shop"); err != nil || released != want {
+		if released, err := Release(ctx, b.db.DB, "shop"); err != nil || released != want {
 			b.t.Errorf("released %v %v, want %v", released, err, want)
 		}
 	}
@@ -42,7 +42,7 @@ func testHold(b *bench) {
 
 func TestReleaseOfNothing(t *testing.T) {
 	b, _ := onFake(t)
-	if released, err := Release(t.Context(), b.db, "shop"); err != nil || released {
+	if released, err := Release(t.Context(), b.db.DB, "shop"); err != nil || released {
 		t.Errorf("%v %v", released, err)
 	}
 }

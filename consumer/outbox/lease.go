@@ -10,18 +10,16 @@ import (
 	"fmt"
 	"os"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tidemark-io/tidemark/consumer/internal/sqlstore"
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 )
-
-type execer interface {
-	ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error)
-}
 
 func newOwner() string {
 	b := make([]byte, 8)
@@ -33,10 +31,39 @@ func newOwner() string {
 // now returns an SQL expression for the database's clock in Unix milliseconds. The clocks
 // of the publishers' machines may differ, so leases do not use them.
 func (o *Outbox) now() string {
-	if o.d == Postgres {
+	if o.db.Dialect == Postgres {
 		return "cast(extract(epoch from clock_timestamp()) * 1000 AS bigint)"
 	}
 	return "cast((julianday('now') - 2440587.5) * 86400000 AS integer)"
+}
+
+// call gives do one lease to finish its work on the database. All of the publisher's statements run in it. The lease
+// has run out by then, so waiting any longer is useless.
+func (p *Publisher) call(ctx context.Context, purpose string, do func(context.Context) error) error {
+	deadline := time.Now().Add(p.o.Lease)
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	switch err := do(ctx); {
+	case err == nil:
+		return nil
+	case time.Now().Before(deadline):
+		return fmt.Errorf("%s: %w", purpose, err)
+	default:
+		return fmt.Errorf("%s: the database did not respond within %v; it may be unreachable, or a row may be locked: %w", purpose, p.o.Lease, err)
+	}
+}
+
+// change runs do in a transaction that also renews the lease and stores the ends. do may be nil.
+func (p *Publisher) change(ctx context.Context, purpose string, b ends, do func(context.Context, sqlstore.Querier) error) error {
+	return p.call(ctx, purpose, func(ctx context.Context) error {
+		return p.box.db.Write(ctx, func(q sqlstore.Querier) error {
+			// The lease comes first, so that a publisher without it locks no row.
+			if err := p.renew(ctx, q, b); err != nil || do == nil {
+				return err
+			}
+			return do(ctx, q)
+		})
+	})
 }
 
 // acquire takes the lease if it is free, and returns whether it did.
@@ -47,42 +74,50 @@ func (o *Outbox) now() string {
 // longer reach a broker with an old request; see sender.
 func (p *Publisher) acquire(ctx context.Context) (bool, error) {
 	now := p.box.now()
-	r, err := p.box.db.ExecContext(ctx, `INSERT INTO tidemark_outbox_publisher (scope, owner, expires_ms, boundary)
-		VALUES ($1, $2, `+now+` + $3, '{}')
-		ON CONFLICT (scope) DO UPDATE SET owner = $2, expires_ms = `+now+` + $3 WHERE tidemark_outbox_publisher.expires_ms < `+now,
-		p.box.scope, p.owner, p.o.Lease.Milliseconds())
-	if err != nil {
-		return false, err
+	// ON CONFLICT locks the row even if it changes nothing. NOT EXISTS keeps a standby out of the active publisher's way.
+	statement := `INSERT INTO tidemark_outbox_publisher (scope, owner, expires_ms, boundary) SELECT $1, $2, ` + now + ` + $3, '{}'
+		WHERE NOT EXISTS (SELECT 1 FROM tidemark_outbox_publisher WHERE scope = $1 AND expires_ms >= ` + now + `)
+		ON CONFLICT (scope) DO UPDATE SET owner = $2, expires_ms = ` + now + ` + $3 WHERE tidemark_outbox_publisher.expires_ms < ` + now + `
+		RETURNING expires_ms`
+	err := p.call(ctx, "acquire the lease", func(ctx context.Context) error {
+		return p.box.db.Write(ctx, func(q sqlstore.Querier) error {
+			return q.QueryRowContext(ctx, statement, p.box.scope, p.owner, p.o.Lease.Milliseconds()).Scan(&p.expiresMs)
+		})
+	})
+	if errors.Is(err, sql.ErrNoRows) {
+		return false, nil
 	}
-	n, err := r.RowsAffected()
-	return n == 1, err
+	return err == nil, err
 }
 
 // renew extends the lease and stores the ends. It fails if another publisher has taken
 // the lease.
-func (p *Publisher) renew(ctx context.Context, q execer, b ends) error {
+//
+// It also fails if the database has lost the last renewal, as in a failover to an asynchronous replica. Published rows
+// may then be Sending again, and only recover settles those.
+func (p *Publisher) renew(ctx context.Context, q sqlstore.Querier, b ends) error {
 	text, err := json.Marshal(b)
 	if err != nil {
 		return err
 	}
 	now, before := p.box.now(), time.Now()
-	r, err := q.ExecContext(ctx, `UPDATE tidemark_outbox_publisher SET expires_ms = `+now+` + $1, boundary = $2
-		WHERE scope = $3 AND owner = $4 AND expires_ms >= `+now, p.o.Lease.Milliseconds(), string(text), p.box.scope, p.owner)
-	if err != nil {
-		return err
+	err = q.QueryRowContext(ctx, `UPDATE tidemark_outbox_publisher SET expires_ms = `+now+` + $1, boundary = $2
+		WHERE scope = $3 AND owner = $4 AND expires_ms = $5 AND expires_ms >= `+now+` RETURNING expires_ms`,
+		p.o.Lease.Milliseconds(), string(text), p.box.scope, p.owner, p.expiresMs).Scan(&p.expiresMs)
+	if errors.Is(err, sql.ErrNoRows) {
+		return errors.New("the lease is lost")
 	}
-	if n, err := r.RowsAffected(); err != nil || n == 0 {
-		return errors.Join(errors.New("the lease is lost"), err)
+	if err == nil {
+		p.renewed = before
 	}
-	p.renewed = before
-	return nil
+	return err
 }
 
 // resign frees the lease. It is called when no row is in status Sending.
 func (p *Publisher) resign(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, p.o.Lease/2)
 	defer cancel()
-	_, err := p.box.db.ExecContext(ctx, `UPDATE tidemark_outbox_publisher SET expires_ms = 0 WHERE scope = $1 AND owner = $2`, p.box.scope, p.owner)
+	_, err := p.box.db.Exec(ctx, `UPDATE tidemark_outbox_publisher SET expires_ms = 0 WHERE scope = $1 AND owner = $2`, p.box.scope, p.owner)
 	return err
 }
 
@@ -147,8 +182,11 @@ func each(listed kadm.ListedOffsets, f func(kadm.ListedOffset) error) error {
 // from which the rows can be found again, and marks the rows as Sending. Nothing is sent
 // before that transaction is committed.
 func (p *Publisher) claim(ctx context.Context, cl *sender, b ends) ([]Row, error) {
-	round, err := p.next(ctx)
-	if err != nil {
+	var round []Row
+	if err := p.call(ctx, "read the pending rows", func(ctx context.Context) (err error) {
+		round, err = p.next(ctx)
+		return err
+	}); err != nil {
 		return nil, err
 	}
 	if void, err := p.setAside(ctx, round); err != nil {
@@ -174,18 +212,9 @@ func (p *Publisher) claim(ctx context.Context, cl *sender, b ends) ([]Row, error
 		return nil, err
 	}
 	b.advance(claimed, 0, time.Now().UnixMilli())
-	tx, err := p.box.db.BeginTx(ctx, nil)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = tx.Rollback() }()
-	if err := p.renew(ctx, tx, b); err != nil {
-		return nil, err
-	}
-	if err := setStatus(ctx, tx, round, Pending, Sending); err != nil {
-		return nil, err
-	}
-	return round, tx.Commit()
+	return round, p.change(ctx, "claim a round", b, func(ctx context.Context, q sqlstore.Querier) error {
+		return p.box.setStatus(ctx, q, round, Pending, Sending)
+	})
 }
 
 // maxPaused bounds the arguments of a query.
@@ -204,43 +233,61 @@ func (p *Publisher) next(ctx context.Context) ([]Row, error) {
 			paused += fmt.Sprintf(" AND topic <> $%d", len(args))
 		}
 	}
-	rows, err := p.box.db.QueryContext(ctx, `SELECT position, attempts, coalesce(length(record_key), 0) + coalesce(length(record_value), 0) + length(headers) + 100
+	query := `SELECT position, attempts, coalesce(length(record_key), 0) + coalesce(length(record_value), 0) + length(headers) + 100
 		FROM tidemark_outbox o WHERE scope = $1 AND status = 0 AND (lane = '' OR NOT EXISTS
-		(SELECT 1 FROM tidemark_outbox h WHERE h.scope = o.scope AND h.lane = o.lane AND h.status = 3))`+paused+`
-		ORDER BY position LIMIT `+strconv.Itoa(p.o.RoundRows), args...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
+		(SELECT 1 FROM tidemark_outbox h WHERE h.scope = o.scope AND h.lane = o.lane AND h.status = 3))` + paused + `
+		ORDER BY position LIMIT ` + strconv.Itoa(p.o.RoundRows)
 	var round []int64
-	size := 0
-	for rows.Next() {
+	size, closed := 0, false
+	err := p.box.db.Each(ctx, query, args, func(rows *sql.Rows) error {
 		var position int64
 		var attempts, n int
-		if err := rows.Scan(&position, &attempts, &n); err != nil {
-			return nil, err
+		if err := rows.Scan(&position, &attempts, &n); err != nil || closed {
+			return err
 		}
 		size += n
 		// A row that was refused before is sent alone, and so is one that is too large
 		// for a round.
-		if full := attempts > 0 || size > p.o.RoundBytes; full && len(round) > 0 {
-			break
+		if closed = attempts > 0 || size > p.o.RoundBytes; !closed || len(round) == 0 {
+			round = append(round, position)
 		}
-		if round = append(round, position); attempts > 0 {
-			break
-		}
-	}
-	if err := errors.Join(rows.Err(), rows.Close()); err != nil || len(round) == 0 {
+		return nil
+	})
+	if err != nil || len(round) == 0 {
 		return nil, err
 	}
-	return p.box.query(ctx, p.box.db, "position IN ("+list(round)+") ORDER BY position")
+	table, args := p.box.table(nil, round)
+	return p.box.query(ctx, "position IN (SELECT column1 FROM "+table+") ORDER BY position", args...)
 }
 
-// list formats positions for an IN (...). One statement for hundreds of rows is much
-// faster than one for each, because the database may be on another machine.
-func list(positions []int64) string {
-	out := make([]byte, 0, 12*len(positions))
-	for i, n := range positions {
+// table returns the SQL for a table v of numbers, with column1, column2 and so on, and appends its arguments. One
+// statement for hundreds of rows is much faster than one for each, because the database may be on another machine.
+//
+// For PostgreSQL the text is the same in every round. A driver may prepare each text, and the server keeps them all.
+func (o *Outbox) table(args []any, columns ...[]int64) (string, []any) {
+	var parts, names []string
+	if o.db.Dialect == Postgres {
+		for i, column := range columns {
+			args = append(args, "{"+list(column)+"}")
+			parts = append(parts, fmt.Sprintf("CAST($%d AS bigint[])", len(args)))
+			names = append(names, fmt.Sprint("column", i+1))
+		}
+		return "unnest(" + strings.Join(parts, ", ") + ") AS v (" + strings.Join(names, ", ") + ")", args
+	}
+	row := make([]int64, len(columns))
+	for i := range columns[0] {
+		for j, column := range columns {
+			row[j] = column[i]
+		}
+		parts = append(parts, list(row))
+	}
+	return "(VALUES (" + strings.Join(parts, "),(") + ")) AS v", args
+}
+
+// list joins numbers with commas.
+func list(numbers []int64) string {
+	out := make([]byte, 0, 12*len(numbers))
+	for i, n := range numbers {
 		if i > 0 {
 			out = append(out, ',')
 		}
@@ -250,7 +297,7 @@ func list(positions []int64) string {
 }
 
 // setStatus changes the status of those rows that have the status from.
-func setStatus(ctx context.Context, q execer, rows []Row, from, to Status) error {
+func (o *Outbox) setStatus(ctx context.Context, q sqlstore.Querier, rows []Row, from, to Status) error {
 	if len(rows) == 0 {
 		return nil
 	}
@@ -258,7 +305,8 @@ func setStatus(ctx context.Context, q execer, rows []Row, from, to Status) error
 	for i, r := range rows {
 		positions[i] = r.Position
 	}
-	_, err := q.ExecContext(ctx, `UPDATE tidemark_outbox SET status = $1 WHERE status = $2 AND position IN (`+list(positions)+`)`, int8(to), int8(from))
+	table, args := o.table([]any{int8(to), int8(from)}, positions)
+	_, err := q.ExecContext(ctx, `UPDATE tidemark_outbox SET status = $1 WHERE status = $2 AND position IN (SELECT column1 FROM `+table+`)`, args...)
 	return err
 }
 
@@ -269,18 +317,18 @@ type place struct {
 }
 
 // published marks rows as published and stores their offsets, in one statement.
-func published(ctx context.Context, q execer, places []place) error {
+func (o *Outbox) published(ctx context.Context, q sqlstore.Querier, places []place) error {
 	if len(places) == 0 {
 		return nil
 	}
-	list := make([]byte, 0, 24*len(places))
-	for i, p := range places {
-		if i > 0 {
-			list = append(list, ',')
-		}
-		list = fmt.Appendf(list, "(%d,%d,%d)", p.row.Position, p.record.Partition, p.record.Offset)
+	var positions, partitions, offsets []int64
+	for _, p := range places {
+		positions = append(positions, p.row.Position)
+		partitions = append(partitions, int64(p.record.Partition))
+		offsets = append(offsets, p.record.Offset)
 	}
+	table, args := o.table([]any{time.Now().UnixMilli()}, positions, partitions, offsets)
 	_, err := q.ExecContext(ctx, `UPDATE tidemark_outbox SET status = 2, part = v.column2, off = v.column3, error = '', closed_ms = $1
-		FROM (VALUES `+string(list)+`) AS v WHERE position = v.column1 AND status = 1`, time.Now().UnixMilli())
+		FROM `+table+` WHERE position = v.column1 AND status = 1`, args...)
 	return err
 }

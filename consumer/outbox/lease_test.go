@@ -77,7 +77,7 @@ func (b *bench) leaseOver(p *Publisher) {
 // expireLease ends the lease in the database, whoever has it.
 func (b *bench) expireLease() {
 	b.t.Helper()
-	if _, err := b.db.Exec("UPDATE tidemark_outbox_publisher SET expires_ms = 0"); err != nil {
+	if _, err := b.db.DB.Exec("UPDATE tidemark_outbox_publisher SET expires_ms = 0"); err != nil {
 		b.t.Fatal(err)
 	}
 }
@@ -267,10 +267,11 @@ func TestSearchKeepsLease(t *testing.T) {
 		cluster.KeepControl()
 		fetches++
 		var expires int64
-		if err := b.db.QueryRow("SELECT expires_ms FROM tidemark_outbox_publisher").Scan(&expires); err != nil || time.Until(time.UnixMilli(expires)) < next.o.Lease/2 {
+		if err := b.db.DB.QueryRow("SELECT expires_ms FROM tidemark_outbox_publisher").Scan(&expires); err != nil || time.Until(time.UnixMilli(expires)) < next.o.Lease/2 {
 			t.Errorf("fetch %d: the lease ends in %v, %v", fetches, time.Until(time.UnixMilli(expires)), err)
 		}
-		if _, err := b.db.Exec("UPDATE tidemark_outbox_publisher SET expires_ms = $1", time.Now().Add(next.o.Lease/4).UnixMilli()); err != nil {
+		next.expiresMs = time.Now().Add(next.o.Lease / 4).UnixMilli()
+		if _, err := b.db.DB.Exec("UPDATE tidemark_outbox_publisher SET expires_ms = $1", next.expiresMs); err != nil {
 			t.Error(err)
 		}
 		next.renewed = next.renewed.Add(-next.o.Lease * 3 / 4)
@@ -349,14 +350,14 @@ func TestRoundReadsWhatItSends(t *testing.T) {
 	readable := 0
 	for _, want := range []int{2, 2, 1} {
 		readable += want
-		if _, err := b.db.ExecContext(t.Context(), `UPDATE tidemark_outbox SET headers = CASE WHEN position <= $1 THEN 'null' ELSE 'no JSON' END`, readable); err != nil {
+		if _, err := b.db.DB.ExecContext(t.Context(), `UPDATE tidemark_outbox SET headers = CASE WHEN position <= $1 THEN 'null' ELSE 'no JSON' END`, readable); err != nil {
 			t.Fatal(err)
 		}
 		round, err := p.next(t.Context())
 		if err != nil || len(round) != want {
 			t.Fatalf("%d rows, %v, want %d", len(round), err, want)
 		}
-		if err := setStatus(t.Context(), b.db, round, Pending, Published); err != nil {
+		if err := b.setStatus(t.Context(), b.db.DB, round, Pending, Published); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -71,18 +71,17 @@ type Message struct {
 
 // Outbox is the table of one scope. It may be used concurrently.
 type Outbox struct {
-	db    *sql.DB
-	d     Dialect
+	db    sqlstore.Database
 	scope string
 }
 
-// Open migrates the schema and returns the outbox of a scope. Every scope has its own
+// Open migrates the schema if it is out of date, and returns the outbox of a scope. Every scope has its own
 // publisher and its own order.
 func Open(ctx context.Context, db *sql.DB, d Dialect, scope string) (*Outbox, error) {
 	if _, err := Migrate(ctx, db, d); err != nil {
 		return nil, err
 	}
-	return &Outbox{db: db, d: d, scope: scope}, nil
+	return &Outbox{db: sqlstore.Database{DB: db, Dialect: d}, scope: scope}, nil
 }
 
 // ErrDuplicate means that the outbox already contains a message with this id.
@@ -145,20 +144,15 @@ type Row struct {
 
 const rowColumns = `position, event_id, topic, lane, record_key, record_value, value_null, headers, status, attempts, error, part, off`
 
-func (o *Outbox) query(ctx context.Context, q sqlstore.Querier, where string, args ...any) ([]Row, error) {
-	rows, err := q.QueryContext(ctx, "SELECT "+rowColumns+" FROM tidemark_outbox o WHERE "+where, args...)
-	if err != nil {
-		return nil, err
-	}
-	defer rows.Close()
+func (o *Outbox) query(ctx context.Context, where string, args ...any) ([]Row, error) {
 	var out []Row
-	for rows.Next() {
+	err := o.db.Each(ctx, "SELECT "+rowColumns+" FROM tidemark_outbox o WHERE "+where, args, func(rows *sql.Rows) error {
 		var r Row
 		var headers string
 		var valueNull int
 		m := &r.Message
 		if err := rows.Scan(&r.Position, &m.ID, &m.Topic, &r.lane, &m.Key, &m.Value, &valueNull, &headers, &r.Status, &r.Attempts, &r.Error, &r.Partition, &r.Offset); err != nil {
-			return nil, err
+			return err
 		}
 		if m.Headers, r.flaw = parseHeaders(headers); r.flaw == nil {
 			r.flaw = m.check()
@@ -170,18 +164,22 @@ func (o *Outbox) query(ctx context.Context, q sqlstore.Querier, where string, ar
 			m.Value = []byte{}
 		}
 		out = append(out, r)
+		return nil
+	})
+	if err != nil {
+		return nil, err
 	}
-	return out, rows.Err()
+	return out, nil
 }
 
 // Poisoned returns at most limit rows that the cluster has refused, the oldest first.
 func (o *Outbox) Poisoned(ctx context.Context, limit int) ([]Row, error) {
-	return o.query(ctx, o.db, "scope = $1 AND status = 3 ORDER BY position LIMIT $2", o.scope, limit)
+	return o.query(ctx, "scope = $1 AND status = 3 ORDER BY position LIMIT $2", o.scope, limit)
 }
 
 // Find returns the row of an event.
 func (o *Outbox) Find(ctx context.Context, id string) (Row, error) {
-	rows, err := o.query(ctx, o.db, "scope = $1 AND event_id = $2", o.scope, id)
+	rows, err := o.query(ctx, "scope = $1 AND event_id = $2", o.scope, id)
 	if err == nil && len(rows) == 0 {
 		err = sql.ErrNoRows
 	}
@@ -204,43 +202,39 @@ func (o *Outbox) Skip(ctx context.Context, id, reason string) error {
 }
 
 func (o *Outbox) release(ctx context.Context, id, statement string, args ...any) error {
-	r, err := o.db.ExecContext(ctx, statement, args...)
-	if err != nil {
-		return err
+	n, err := o.db.Exec(ctx, statement, args...)
+	if err == nil && n == 0 {
+		return fmt.Errorf("outbox message %s is not poison", id)
 	}
-	if n, err := r.RowsAffected(); err != nil || n == 0 {
-		return errors.Join(fmt.Errorf("outbox message %s is not poison", id), err)
-	}
-	return nil
+	return err
 }
 
 // Counts returns the number of rows by status.
 func (o *Outbox) Counts(ctx context.Context) (map[Status]int64, error) {
-	rows, err := o.db.QueryContext(ctx, `SELECT status, count(*) FROM tidemark_outbox WHERE scope = $1 GROUP BY status`, o.scope)
+	counts := map[Status]int64{}
+	err := o.db.Each(ctx, `SELECT status, count(*) FROM tidemark_outbox WHERE scope = $1 GROUP BY status`, []any{o.scope}, func(rows *sql.Rows) error {
+		var s Status
+		var n int64
+		err := rows.Scan(&s, &n)
+		counts[s] = n
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
-	defer rows.Close()
-	counts := map[Status]int64{}
-	for rows.Next() {
-		var s Status
-		var n int64
-		if err := rows.Scan(&s, &n); err != nil {
-			return nil, err
-		}
-		counts[s] = n
-	}
-	return counts, rows.Err()
+	return counts, nil
 }
 
-// Prune deletes at most limit rows that were published or skipped before a time. Their
+// pruneStatement walks the primary key from the oldest row. Rows that were both created and closed since $2 count toward
+// the limit too, which ends the walk: the rows after them are newer still. So it needs no index on closed_ms.
+const pruneStatement = `DELETE FROM tidemark_outbox WHERE position IN (SELECT position FROM
+	(SELECT position, closed_ms FROM tidemark_outbox
+		WHERE scope = $1 AND status IN (2, 4) AND closed_ms < $2 OR created_ms >= $2 AND closed_ms >= $2
+		ORDER BY position LIMIT $3) AS oldest
+	WHERE closed_ms < $2)`
+
+// Prune deletes at most limit rows that were published or skipped before a time, the oldest first. Their
 // ids may then be used again.
 func (o *Outbox) Prune(ctx context.Context, before time.Time, limit int) (int64, error) {
-	r, err := o.db.ExecContext(ctx, `DELETE FROM tidemark_outbox WHERE position IN
-		(SELECT position FROM tidemark_outbox WHERE scope = $1 AND status IN (2, 4) AND closed_ms < $2 ORDER BY position LIMIT $3)`,
-		o.scope, before.UnixMilli(), limit)
-	if err != nil {
-		return 0, err
-	}
-	return r.RowsAffected()
+	return o.db.Exec(ctx, pruneStatement, o.scope, before.UnixMilli(), limit)
 }

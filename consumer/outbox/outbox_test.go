@@ -54,6 +54,7 @@ var tests = []struct {
 	{"Values", testValues},
 	{"Prune", testPrune},
 	{"Hold", testHold},
+	{"LostCommit", testLostCommit},
 }
 
 func runAll(t *testing.T, d Dialect, open func(t *testing.T) (*sql.DB, error), cluster func(t *testing.T) string) {
@@ -132,6 +133,12 @@ func TestSQLite(t *testing.T) { runAll(t, SQLite, sqliteFile, fake) }
 func TestPostgres(t *testing.T) {
 	pg := testkit.StartPostgres(t)
 	runAll(t, Postgres, func(t *testing.T) (*sql.DB, error) { return sqlstore.OpenPostgres(pg.Database(t)) }, fake)
+	for _, c := range postgresTests {
+		t.Run(c.name, func(t *testing.T) {
+			url := pg.Database(t)
+			c.run((&bench{t: t, addr: fake(t)}).through(sqlstore.OpenPostgres(url)), pg, url)
+		})
+	}
 }
 
 func TestTidemark(t *testing.T) {
@@ -145,7 +152,7 @@ func TestKafka(t *testing.T) {
 
 func (b *bench) add(messages ...Message) {
 	b.t.Helper()
-	tx, err := b.db.Begin()
+	tx, err := b.db.DB.Begin()
 	if err != nil {
 		b.t.Fatal(err)
 	}
@@ -262,9 +269,9 @@ func testOnceAndInOrder(b *bench) {
 		go func() {
 			defer wg.Done()
 			for i := range n {
-				tx, err := b.db.Begin()
+				tx, err := b.db.DB.Begin()
 				for tries := 0; tries < 20 && err != nil && strings.Contains(err.Error(), "SQLITE_BUSY"); tries++ {
-					tx, err = b.db.Begin() // SQLite's lock is not fair, so a writer may wait for all the others
+					tx, err = b.db.DB.Begin() // SQLite's lock is not fair, so a writer may wait for all the others
 				}
 				if err == nil {
 					if err = b.Add(context.Background(), tx, order(key, i+1)); err == nil {
@@ -310,6 +317,26 @@ func testCrash(b *bench) {
 	}
 	b.run(2, 0)
 	b.check(keys, n)
+}
+
+// testLostCommit sets the database back by one transaction, as a quick failover to an asynchronous replica does. The
+// publisher must not carry on past the row that is Sending again.
+func testLostCommit(b *bench) {
+	b.add(order("a", 1))
+	p := b.publisher()
+	cl, from, round := b.claimed(p)
+	if err := p.settle(b.t.Context(), from, p.send(b.t.Context(), cl, round)); err != nil {
+		b.t.Fatal(err)
+	}
+	b.exec("UPDATE tidemark_outbox SET status = 1")
+	b.exec("UPDATE tidemark_outbox_publisher SET expires_ms = expires_ms - 1, boundary = '{}'")
+	b.add(order("a", 2))
+	if _, err := p.claim(b.t.Context(), cl, from); err == nil {
+		b.t.Error("the publisher did not notice that the database went back")
+	}
+	b.leaseOver(p)
+	b.run(1, 0)
+	b.check([]string{"a"}, 2)
 }
 
 // testPoison checks that a message which no broker accepts stops only its own key.
@@ -477,7 +504,7 @@ func TestTopicCreatedAgain(t *testing.T) {
 func testAdd(b *bench) {
 	ctx := context.Background()
 	b.add(order("a", 1))
-	tx, err := b.db.Begin()
+	tx, err := b.db.DB.Begin()
 	if err != nil {
 		b.t.Fatal(err)
 	}
@@ -493,7 +520,7 @@ func testAdd(b *bench) {
 	b.run(1, 0)
 	b.check([]string{"a"}, 1) // what was rolled back is not published
 	for _, m := range []Message{{ID: "x"}, {Topic: "orders"}} {
-		tx, err := b.db.Begin()
+		tx, err := b.db.DB.Begin()
 		if err != nil {
 			b.t.Fatal(err)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/consumer"
+	"github.com/tidemark-io/tidemark/consumer/internal/sqlstore"
 	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
@@ -29,7 +30,8 @@ type PublisherOptions struct {
 	RoundRows  int
 	RoundBytes int
 	// Lease is how long other publishers wait after this one has died (10 s). A round
-	// that is not acknowledged after half of it is given up.
+	// that is not acknowledged after half of it is given up, and so is a call to the
+	// database after all of it.
 	Lease time.Duration
 	// Poll is how often an empty table is read (200 ms).
 	Poll time.Duration
@@ -74,6 +76,8 @@ type Publisher struct {
 	// renewed is a time shortly before the lease was last extended. listed is when the
 	// ends of the logs were last read. Both are by this process's clock.
 	renewed, listed time.Time
+	// expiresMs is the end of the lease as this publisher last stored it, by the database's clock.
+	expiresMs int64
 	// paused says until when the rows of a topic wait that refused one.
 	paused map[string]time.Time
 }
@@ -289,38 +293,31 @@ func permanent(err error) bool {
 // settle stores the results of a round. If the lease was lost, it changes nothing, and
 // the next publisher searches the log for the rows.
 func (p *Publisher) settle(ctx context.Context, b ends, results []sent) error {
-	ctx, cancel := context.WithTimeout(ctx, p.o.Lease)
-	defer cancel()
-	tx, err := p.box.db.BeginTx(ctx, nil)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = tx.Rollback() }()
 	unknown, topic := 0, ""
 	var there []place
+	var refusals []sent
 	for _, s := range results {
 		switch {
 		case s.record == nil:
 			unknown++
 			topic = s.row.Message.Topic
-			continue
 		case s.err == nil:
 			there = append(there, place{s.row, s.record})
-			b.advance(s.record.Topic, s.record.Partition, s.record.Offset+1)
 		default:
-			err = p.refuse(ctx, tx, s, len(results) == 1)
-		}
-		if err != nil {
-			return err
+			refusals = append(refusals, s)
 		}
 	}
-	if err := published(ctx, tx, there); err != nil {
-		return err
+	for _, at := range there {
+		b.advance(at.record.Topic, at.record.Partition, at.record.Offset+1)
 	}
-	if err := p.renew(ctx, tx, b); err != nil {
-		return err
-	}
-	if err := tx.Commit(); err != nil {
+	if err := p.change(ctx, "store the results of a round", b, func(ctx context.Context, q sqlstore.Querier) error {
+		for _, s := range refusals {
+			if err := p.refuse(ctx, q, s, len(results) == 1); err != nil {
+				return err
+			}
+		}
+		return p.box.published(ctx, q, there)
+	}); err != nil {
 		return err
 	}
 	if unknown > 0 {
@@ -332,7 +329,7 @@ func (p *Publisher) settle(ctx context.Context, b ends, results []sent) error {
 // refuse puts a refused row back, or marks it as poison. If it was sent together with
 // others, one of them may have caused the refusal of the whole batch, so each is first
 // tried alone.
-func (p *Publisher) refuse(ctx context.Context, q execer, s sent, alone bool) error {
+func (p *Publisher) refuse(ctx context.Context, q sqlstore.Querier, s sent, alone bool) error {
 	status, attempts := Pending, s.row.Attempts+1
 	if alone && (permanent(s.err) || attempts > p.o.MaxAttempts) {
 		status = Poison

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/consumer"
+	"github.com/tidemark-io/tidemark/consumer/internal/sqlstore"
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/client/logread"
 )
@@ -31,13 +32,16 @@ import (
 // If recover itself is interrupted, it has changed nothing, and the next publisher
 // repeats it.
 func (p *Publisher) recover(ctx context.Context, cl *sender) (ends, error) {
-	rows, err := p.box.query(ctx, p.box.db, "scope = $1 AND status = 1 ORDER BY position", p.box.scope)
+	var rows []Row
+	var text string
+	err := p.call(ctx, "read the rows in flight", func(ctx context.Context) (err error) {
+		if rows, err = p.box.query(ctx, "scope = $1 AND status = 1 ORDER BY position", p.box.scope); err != nil || len(rows) == 0 {
+			return err
+		}
+		return p.box.db.Scan(ctx, `SELECT boundary FROM tidemark_outbox_publisher WHERE scope = $1`, []any{p.box.scope}, &text)
+	})
 	if err != nil || len(rows) == 0 {
 		return ends{}, err
-	}
-	var text string
-	if err := p.box.db.QueryRowContext(ctx, `SELECT boundary FROM tidemark_outbox_publisher WHERE scope = $1`, p.box.scope).Scan(&text); err != nil {
-		return nil, err
 	}
 	from := ends{}
 	if err := json.Unmarshal([]byte(text), &from); err != nil {
@@ -47,11 +51,6 @@ func (p *Publisher) recover(ctx context.Context, cl *sender) (ends, error) {
 	if err != nil {
 		return nil, fmt.Errorf("look for %d rows in the log: %w", len(rows), err)
 	}
-	tx, err := p.box.db.BeginTx(ctx, nil)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = tx.Rollback() }()
 	var there []place
 	var again []Row
 	for _, r := range rows {
@@ -61,17 +60,16 @@ func (p *Publisher) recover(ctx context.Context, cl *sender) (ends, error) {
 			again = append(again, r)
 		}
 	}
-	if err := published(ctx, tx, there); err != nil {
-		return nil, err
-	}
-	if err := setStatus(ctx, tx, again, Sending, Pending); err != nil {
-		return nil, err
-	}
-	if err := p.renew(ctx, tx, from); err != nil { // fails if the lease was lost meanwhile
+	if err := p.change(ctx, "settle the rows in flight", from, func(ctx context.Context, q sqlstore.Querier) error {
+		if err := p.box.published(ctx, q, there); err != nil {
+			return err
+		}
+		return p.box.setStatus(ctx, q, again, Sending, Pending)
+	}); err != nil {
 		return nil, err
 	}
 	p.o.Logger.Info("outbox rows of a publisher that ended are settled", "scope", p.box.scope, "rows", len(rows), "in the log", len(found))
-	return ends{}, tx.Commit()
+	return ends{}, nil
 }
 
 // find searches the log for rows and returns their records by event id. It stops as soon
@@ -91,7 +89,7 @@ func (p *Publisher) find(ctx context.Context, cl *sender, from ends, rows []Row)
 	found := map[string]*kgo.Record{}
 	for log := logread.New(cl.Client, spans, kgo.ReadUncommitted()); len(log.Left) > 0 && len(found) < len(rows); {
 		if time.Since(p.renewed) > p.o.Lease/4 {
-			if err := p.renew(ctx, p.box.db, from); err != nil {
+			if err := p.change(ctx, "renew the lease", from, nil); err != nil {
 				return nil, err
 			}
 		}

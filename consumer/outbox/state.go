@@ -21,7 +21,7 @@ type Lease struct {
 // Lease returns who may publish now.
 func (o *Outbox) Lease(ctx context.Context) (Lease, error) {
 	var owner string
-	err := o.db.QueryRowContext(ctx, `SELECT owner FROM tidemark_outbox_publisher WHERE scope = $1 AND expires_ms >= `+o.now(), o.scope).Scan(&owner)
+	err := o.db.Scan(ctx, `SELECT owner FROM tidemark_outbox_publisher WHERE scope = $1 AND expires_ms >= `+o.now(), []any{o.scope}, &owner)
 	if errors.Is(err, sql.ErrNoRows) {
 		return Lease{}, nil
 	}
@@ -37,8 +37,8 @@ func (o *Outbox) Lease(ctx context.Context) (Lease, error) {
 func (o *Outbox) OldestWait(ctx context.Context) (time.Duration, error) {
 	var nowMs int64
 	var createdMs sql.NullInt64
-	err := o.db.QueryRowContext(ctx, `SELECT `+o.now()+`, min(created_ms) FROM tidemark_outbox
-		WHERE scope = $1 AND status IN (0, 1)`, o.scope).Scan(&nowMs, &createdMs)
+	err := o.db.Scan(ctx, `SELECT `+o.now()+`, min(created_ms) FROM tidemark_outbox
+		WHERE scope = $1 AND status IN (0, 1)`, []any{o.scope}, &nowMs, &createdMs)
 	if err != nil || !createdMs.Valid {
 		return 0, err
 	}
@@ -47,17 +47,13 @@ func (o *Outbox) OldestWait(ctx context.Context) (time.Duration, error) {
 
 // OtherScopes returns at most limit other scopes of the table that have pending rows.
 func (o *Outbox) OtherScopes(ctx context.Context, limit int) (scopes []string, err error) {
-	rows, err := o.db.QueryContext(ctx, `SELECT DISTINCT scope FROM tidemark_outbox WHERE status = 0 AND scope <> $1 ORDER BY scope LIMIT $2`, o.scope, limit)
+	const query = `SELECT DISTINCT scope FROM tidemark_outbox WHERE status = 0 AND scope <> $1 ORDER BY scope LIMIT $2`
+	err = o.db.Each(ctx, query, []any{o.scope, limit}, func(rows *sql.Rows) error {
+		scopes = append(scopes, "")
+		return rows.Scan(&scopes[len(scopes)-1])
+	})
 	if err != nil {
 		return nil, err
 	}
-	defer rows.Close()
-	for rows.Next() {
-		var scope string
-		if err := rows.Scan(&scope); err != nil {
-			return nil, err
-		}
-		scopes = append(scopes, scope)
-	}
-	return scopes, rows.Err()
+	return scopes, nil
 }

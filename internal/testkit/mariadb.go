@@ -16,7 +16,7 @@ import (
 )
 
 // MariaDB is a MySQL server on loopback. It has the empty database "shop", on which the user
-// "shop" may do everything.
+// "shop" may do everything. That user may also change the server's settings.
 type MariaDB struct {
 	Addr, Password string
 }
@@ -55,7 +55,8 @@ func StartMariaDB(t testing.TB) *MariaDB {
 	if out, err := exec.Command(install, append(flags, "--skip-test-db")...).CombinedOutput(); err != nil {
 		t.Fatalf("mariadb-install-db: %v\n%s", err, out)
 	}
-	setup := WriteFile(t, "setup.sql", fmt.Appendf(nil, "CREATE DATABASE shop;\nGRANT ALL ON shop.* TO shop@'127.0.0.1' IDENTIFIED BY '%s';\n", m.Password))
+	setup := WriteFile(t, "setup.sql", fmt.Appendf(nil, "CREATE DATABASE shop;\nGRANT ALL ON shop.* TO shop@'127.0.0.1' IDENTIFIED BY '%s';\n"+
+		"GRANT SUPER ON *.* TO shop@'127.0.0.1';\n", m.Password))
 	log := &rig.Output{}
 	cmd := exec.Command(server, append(flags, "--bind-address=127.0.0.1", fmt.Sprint("--port=", port), "--socket="+filepath.Join(base, "socket"), "--init-file="+setup)...)
 	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = log, log, platform.EndWithParent(syscall.SIGKILL)

@@ -26,6 +26,7 @@ type Postgres struct {
 	// "postgres" and a superuser.
 	URL, SocketURL string
 
+	base string // the directory
 	log  *rig.Output
 	made atomic.Int32
 }
@@ -47,7 +48,7 @@ func postgresTool(name string) string {
 func NeedPostgres(t testing.TB) {
 	t.Helper()
 	NeedMoreThanGo(t)
-	for _, tool := range []string{"initdb", "postgres", "createdb"} {
+	for _, tool := range []string{"initdb", "postgres", "createdb", "psql"} {
 		if postgresTool(tool) == "" {
 			Missing(t, "PostgreSQL", "apt-get install postgresql")
 		}
@@ -75,7 +76,7 @@ func StartPostgres(t testing.TB) *Postgres {
 			t.Fatal(err)
 		}
 	}
-	p := &Postgres{Port: FreePort(t), log: &rig.Output{}}
+	p := &Postgres{Port: FreePort(t), base: base, log: &rig.Output{}}
 	p.URL = fmt.Sprintf("postgres://postgres@127.0.0.1:%d/postgres?sslmode=disable", p.Port)
 	p.SocketURL = fmt.Sprintf("postgres:///postgres?host=%s&port=%d&user=postgres&sslmode=disable", base, p.Port)
 	data := filepath.Join(base, "data")

@@ -13,11 +13,12 @@ var sqlDrivers = []string{"modernc.org/sqlite", "github.com/jackc/pgx", "github.
 
 // needDrivers are the packages below internal that may depend on a driver, and why.
 var needDrivers = map[string]string{
-	driversDir:               "it has them",
-	"internal/cli":           "the root gives them to the commands that read ledgers",
-	"internal/cli/outbox":    "it writes to an outbox and an inbox",
-	"internal/cli/reference": "it lists the commands of the root",
-	"internal/cli/change":    "it holds an outbox",
+	driversDir:                 "it has them",
+	"internal/client/postgres": "it opens PostgreSQL",
+	"internal/cli":             "the root gives them to the commands that read ledgers",
+	"internal/cli/outbox":      "it writes to an outbox and an inbox",
+	"internal/cli/reference":   "it lists the commands of the root",
+	"internal/cli/change":      "it holds an outbox",
 }
 
 // wayToDriver returns the imports by which the package in dir depends on a driver, or nothing.

@@ -62,6 +62,7 @@ func TestTheDocumentedInboxKnowsRepeatsAndGaps(t *testing.T) {
 			changes(want, "INSERT INTO tidemark_inbox", "billing", "/app", "a1", "orders", "t1", 0, 1, 1, 1)
 			changes(want, "INSERT INTO tidemark_entity", "billing", "a")
 			changes(0, "UPDATE tidemark_entity", "billing", "a", 3, "a3")
+			changes(0, "UPDATE tidemark_entity", "billing", "a", int64(1<<40), "a4")
 			changes(want, "UPDATE tidemark_entity", "billing", "a", 1, "a1")
 		}
 		changes(1, "INSERT INTO tidemark_inbox", "billing", "/shop", "a2", "orders", "t1", 0, 2, 1, time.Now().UnixMilli())

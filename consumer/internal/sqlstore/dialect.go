@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
-	_ "github.com/jackc/pgx/v5/stdlib" // the driver "pgx"
 	"modernc.org/sqlite"
 	sqlite3 "modernc.org/sqlite/lib"
+
+	"github.com/tidemark-io/tidemark/internal/client/postgres"
 )
 
 // Dialect is the kind of database. Both accept the parameters $1, $2 and so on. For
@@ -55,13 +57,18 @@ func OpenSQLite(path string) (*sql.DB, error) {
 	return db, nil
 }
 
+// openTimeout leaves a serverless database time to wake up.
+const openTimeout = time.Minute
+
 // OpenPostgres opens a PostgreSQL database by URL or keyword string.
 func OpenPostgres(dsn string) (*sql.DB, error) {
-	db, err := sql.Open("pgx", dsn)
+	db, err := postgres.Open(dsn)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("open PostgreSQL database: %w", err)
 	}
-	if err := db.Ping(); err != nil {
+	ctx, cancel := context.WithTimeout(context.Background(), openTimeout)
+	defer cancel()
+	if err := db.PingContext(ctx); err != nil {
 		db.Close()
 		return nil, fmt.Errorf("open PostgreSQL database: %w", err)
 	}

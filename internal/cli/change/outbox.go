@@ -6,17 +6,24 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/tidemark-io/tidemark/consumer/outbox"
+	"github.com/tidemark-io/tidemark/internal/client/postgres"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
 )
 
 // planOutbox is the outbox that a plan names. It is opened only for the moment of a call, because a step may wait for
 // hours.
-type planOutbox struct{ spec, scope string }
+type planOutbox struct {
+	spec, scope string
+	timeout     time.Duration
+}
 
 // Hold implements change.Outbox.
 func (o planOutbox) Hold(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, o.timeout)
+	defer cancel()
 	db, err := o.open()
 	if err != nil {
 		return err
@@ -26,6 +33,8 @@ func (o planOutbox) Hold(ctx context.Context) error {
 
 // Release implements change.Outbox.
 func (o planOutbox) Release(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, o.timeout)
+	defer cancel()
 	db, err := o.open()
 	if err != nil {
 		return err
@@ -44,7 +53,7 @@ func (o planOutbox) open() (*sql.DB, error) {
 		file, _, _ := strings.Cut(at.Name, "?")
 		return sql.Open(at.Driver, file+"?mode=rw&_pragma=busy_timeout(10000)")
 	case at.Driver == source.Postgres:
-		return sql.Open(at.Driver, at.Name)
+		return postgres.Open(at.Name)
 	}
 	return nil, fmt.Errorf("%v cannot hold an outbox; use SQLite or PostgreSQL", at)
 }

@@ -105,7 +105,7 @@ func toolsOfCluster(ctx context.Context, a *app.App, p *staged.Plan) (change.Too
 	}
 	t := change.NewTools(r, a.Timeout, effects)
 	t.ID = id
-	t.Outbox = planOutbox{p.Outbox, p.OutboxScope}
+	t.Outbox = planOutbox{p.Outbox, p.OutboxScope, a.Timeout}
 	return t, r.Close, nil
 }
 

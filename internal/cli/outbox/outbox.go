@@ -12,6 +12,7 @@ import (
 	"github.com/tidemark-io/tidemark/consumer/outbox"
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/cli/preview"
+	"github.com/tidemark-io/tidemark/internal/client/postgres"
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/text/words"
@@ -56,10 +57,10 @@ func (t *tool) connect(ctx context.Context, spec string, create bool) (*sql.DB, 
 		db, err := effect.OpenSQLite(path)
 		return db, outbox.SQLite, err
 	}
-	if at.Driver != "pgx" {
+	if at.Driver != source.Postgres {
 		return nil, "", app.Usage("the database is %v; it can be sqlite:PATH or postgres://USER@HOST/DATABASE", at)
 	}
-	db, err := sql.Open(at.Driver, at.Name)
+	db, err := postgres.Open(at.Name)
 	if err != nil {
 		return nil, "", err
 	}

@@ -63,7 +63,7 @@ func (t *tool) run(ctx context.Context, spec string, o outbox.PublisherOptions, 
 	defer beside.Wait()
 	beside.Go(func() { watch(ctx, box, o) })
 	if keep > 0 {
-		beside.Go(func() { prune(ctx, box, keep, o.Logger) })
+		beside.Go(func() { t.pruneOutbox(ctx, box, keep, o.Logger) })
 	}
 	return p.Run(ctx)
 }
@@ -77,6 +77,8 @@ func watch(ctx context.Context, box *outbox.Outbox, o outbox.PublisherOptions) {
 	var last outbox.Lease
 	var named []string
 	every(ctx, o.Lease/2, func() {
+		ctx, cancel := context.WithTimeout(ctx, o.Lease)
+		defer cancel()
 		if lease, err := box.Lease(ctx); err == nil && lease != last {
 			if last = lease; lease.Held {
 				o.Logger.Warn("the outbox is held", "by", lease.HeldBy)
@@ -97,11 +99,14 @@ func watch(ctx context.Context, box *outbox.Outbox, o outbox.PublisherOptions) {
 // pruneRows bounds one transaction, for which the application may have to wait.
 const pruneRows = 1000
 
-func prune(ctx context.Context, box *outbox.Outbox, keep time.Duration, log *slog.Logger) {
+func (t *tool) pruneOutbox(ctx context.Context, box *outbox.Outbox, keep time.Duration, log *slog.Logger) {
 	every(ctx, min(max(keep, time.Second), time.Minute), func() {
 		for n := int64(pruneRows); n == pruneRows; {
 			var err error
-			if n, err = box.Prune(ctx, time.Now().Add(-keep), pruneRows); err != nil && ctx.Err() == nil {
+			step, cancel := t.Request(ctx)
+			n, err = box.Prune(step, time.Now().Add(-keep), pruneRows)
+			cancel()
+			if err != nil && ctx.Err() == nil {
 				log.Warn("old rows of the outbox are not deleted", "error", err)
 			}
 		}

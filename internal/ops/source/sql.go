@@ -95,7 +95,9 @@ func (d database) run(ctx context.Context, query string, args []any, send func(b
 			return err
 		}
 	}
-	tx, err := conn.BeginTx(ctx, &sql.TxOptions{ReadOnly: true})
+	// The server's default may be SERIALIZABLE. MySQL would then lock every row that is read, and PostgreSQL might abort
+	// the query or the application's transactions.
+	tx, err := conn.BeginTx(ctx, &sql.TxOptions{ReadOnly: true, Isolation: sql.LevelRepeatableRead})
 	if err != nil {
 		return err
 	}

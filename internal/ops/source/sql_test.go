@@ -60,18 +60,34 @@ func TestForeignDatabases(t *testing.T) {
 		s.checkTimes("DATETIME", "'2025-12-17 19:33:20Z'")
 	})
 	t.Run("postgres", func(t *testing.T) {
-		s := &shop{t: t, spec: testkit.StartPostgres(t).URL, lock: []string{"BEGIN", "LOCK TABLE sent"}, unlock: "COMMIT"}
+		pg := testkit.StartPostgres(t)
+		s := &shop{t: t, spec: pg.URL, lock: []string{"BEGIN", "LOCK TABLE sent"}, unlock: "COMMIT"}
 		s.connect("pgx", s.spec).check()
 		s.checkTimes("TIMESTAMPTZ", "'2025-12-17 14:33:20-05'")
 		got := scan(t, s.spec, LedgerOptions{Query: "SELECT 1 AS id, extract(epoch FROM timestamptz '2025-12-17 19:33:20.0005Z')*1000 AS at_ms"})
 		if want := `{"id":"1","at_ms":1766000000000}`; got != want {
 			t.Errorf("%s, want %s", got, want)
 		}
+		restricted := pg.Restricted(t, pg.URL) + "&keepalives=1"
+		for range 2 { // the second reading meets what the first has left in the pooler's session
+			got := scan(t, restricted, LedgerOptions{Query: "SELECT current_setting('transaction_isolation') AS id FROM times"})
+			if want := `{"id":"repeatable read"}`; got != want {
+				t.Errorf("%s, want %s", got, want)
+			}
+		}
+		if got := scan(t, pg.URL+"&sslcrl=revoked.pem", LedgerOptions{}); !strings.Contains(got, "sslcrl is not supported") {
+			t.Errorf("a parameter without effect: %s", got)
+		}
 	})
 	t.Run("mysql", func(t *testing.T) {
 		m := testkit.StartMariaDB(t)
 		s := &shop{t: t, spec: fmt.Sprintf("mysql://%s@%s/shop", url.UserPassword("shop", m.Password), m.Addr), lock: []string{"LOCK TABLES sent WRITE"}, unlock: "UNLOCK TABLES"}
 		s.connect("mysql", fmt.Sprintf("shop:%s@tcp(%s)/shop", m.Password, m.Addr)).check()
+		// With SERIALIZABLE as the default, a plain query would wait for the writer, and lock the rows that it reads.
+		s.do("SET GLOBAL TRANSACTION ISOLATION LEVEL SERIALIZABLE", "BEGIN", "UPDATE sent SET part = 1")
+		if got := scan(t, s.spec, LedgerOptions{Query: "SELECT id FROM sent WHERE id = 44"}); got != `{"id":"44"}` {
+			t.Errorf("beside a writer: %s", got)
+		}
 		got := scan(t, "mysql://shop:wrongword@"+m.Addr+"/shop", LedgerOptions{Query: "SELECT 1 AS id"})
 		if !strings.Contains(got, "Access denied") || strings.Contains(got, "wrongword") {
 			t.Errorf("a wrong password: %s", got)

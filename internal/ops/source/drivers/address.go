@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/go-sql-driver/mysql"
-	"github.com/jackc/pgx/v5"
 
+	"github.com/tidemark-io/tidemark/internal/client/postgres"
 	"github.com/tidemark-io/tidemark/internal/text/pattern"
 )
 
@@ -29,7 +29,11 @@ func splitLogin(spec string) bool {
 
 // postgresName checks a URL, which is also the data source name of the driver.
 func postgresName(spec string) (string, error) {
-	if _, err := pgx.ParseConfig(spec); err != nil || splitLogin(spec) {
+	_, err := postgres.Parse(spec)
+	if _, ok := errors.AsType[*postgres.ParameterError](err); ok {
+		return "", err
+	}
+	if err != nil || splitLogin(spec) {
 		return "", errAddress
 	}
 	return spec, nil

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/go-sql-driver/mysql"
-	_ "github.com/jackc/pgx/v5/stdlib" // the driver "pgx"
-	_ "modernc.org/sqlite"             // the driver "sqlite"
+	_ "modernc.org/sqlite" // the driver "sqlite"
 
+	"github.com/tidemark-io/tidemark/internal/client/postgres"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
 )
 
@@ -26,7 +26,7 @@ func openSQLite(name string, timeout time.Duration) (*sql.DB, error) {
 }
 
 func openPostgres(name string, _ time.Duration) (*sql.DB, error) {
-	return sql.Open(source.Postgres, name)
+	return postgres.Open(name)
 }
 
 func openMySQL(name string, _ time.Duration) (*sql.DB, error) {
