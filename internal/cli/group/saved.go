@@ -168,6 +168,8 @@ func (o restoreOptions) read(a *app.App, path, group string) (s groups.Saved, er
 		return s, app.Refused("%w", err).Fix("to take those of another group, name it with --from-group")
 	case err != nil:
 		return s, app.Failed("%w", err)
+	case s.Ignored != "":
+		a.Note("note: %s: %s", path, s.Ignored)
 	}
 	return s, nil
 }

@@ -28,6 +28,8 @@ type Saved struct {
 	ClusterID string        `json:"cluster_id,omitempty"`
 	At        time.Time     `json:"saved_at,omitzero"`
 	Offsets   []SavedOffset `json:"offsets"`
+	// Ignored is a note about the columns of a table that were not read, or "".
+	Ignored string `json:"-"`
 
 	others []string // the groups whose rows in a file were passed over
 }

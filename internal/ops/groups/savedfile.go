@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -56,6 +57,7 @@ type savedFile struct {
 	want   string
 	passed map[string]bool // other groups
 	at     map[cluster.TopicPartition]int64
+	rivals [][2]int // of the last header
 }
 
 var topicName = pattern.Lazy(`^[a-zA-Z0-9._-]{1,249}$`)
@@ -117,6 +119,55 @@ type columns struct {
 	group, topic, partition, offset int
 	count                           int
 	delimiter                       rune
+	titles                          []string // nil without a header
+}
+
+// The titles of each column, in lower case and without separators.
+var (
+	groupTitle     = pattern.Lazy(`^group(id)?$`)
+	topicTitle     = pattern.Lazy(`^topic$`)
+	partitionTitle = pattern.Lazy(`^partition$`)
+	offsetTitle    = pattern.Lazy(`^((current|new)?offset|committed)$`)
+	// rivalTitle matches the titles of columns that a reader could take for the offset to restore.
+	rivalTitle = pattern.Lazy(`^(current)?offset$|^committed(offset)?$|^(offset)?(new|target|desired|wanted|proposed|reset|restore|after)(to)?(offset)?$`)
+)
+
+var notInTitle = pattern.Lazy(`[-_ ()]`)
+
+// titled returns the columns whose titles match.
+func (c columns) titled(re *regexp.Regexp) (found []int) {
+	for i, title := range c.titles {
+		if re.MatchString(notInTitle().ReplaceAllString(strings.ToLower(title), "")) {
+			found = append(found, i)
+		}
+	}
+	return found
+}
+
+// rivals returns the pairs of a column that is read and another one that could be meant instead.
+func (c columns) rivals() (pairs [][2]int) {
+	add := func(used int, re *regexp.Regexp) {
+		for _, other := range c.titled(re) {
+			if other != used {
+				pairs = append(pairs, [2]int{used, other})
+			}
+		}
+	}
+	add(c.group, groupTitle())
+	add(c.topic, topicTitle())
+	add(c.partition, partitionTitle())
+	add(c.offset, rivalTitle())
+	return pairs
+}
+
+// ignored returns the titles of the columns that are not read.
+func (c columns) ignored() (titles []string) {
+	for i, title := range c.titles {
+		if title != "" && !slices.Contains([]int{c.group, c.topic, c.partition, c.offset}, i) {
+			titles = append(titles, title)
+		}
+	}
+	return titles
 }
 
 // delimiters are tried in this order. A space stands for any number of them.
@@ -143,14 +194,14 @@ func cells(line string, delimiter rune) []string {
 
 // header returns the columns that a line names.
 func header(line string) (columns, bool) {
+	if !strings.Contains(strings.ToLower(line), "partition") { // spares the rows of a large file
+		return columns{}, false
+	}
 	for _, delimiter := range delimiters {
-		titles := cells(strings.ToLower(line), delimiter)
-		find := func(names ...string) int {
-			return slices.IndexFunc(titles, func(title string) bool {
-				return slices.Contains(names, strings.NewReplacer("-", "", "_", "", " ", "").Replace(title))
-			})
-		}
-		c := columns{find("group", "groupid"), find("topic"), find("partition"), find("offset", "currentoffset", "newoffset", "committed"), len(titles), delimiter}
+		titles := cells(line, delimiter)
+		c := columns{count: len(titles), delimiter: delimiter, titles: titles}
+		find := func(re *regexp.Regexp) int { return append(c.titled(re), -1)[0] }
+		c.group, c.topic, c.partition, c.offset = find(groupTitle()), find(topicTitle()), find(partitionTitle()), find(offsetTitle())
 		if min(c.topic, c.partition, c.offset) >= 0 {
 			return c, true
 		}
@@ -162,7 +213,7 @@ func header(line string) (columns, bool) {
 func bare(line string) (columns, bool) {
 	for _, delimiter := range delimiters {
 		if n := len(cells(line, delimiter)); n == 3 || n == 4 {
-			return columns{n - 4, n - 3, n - 2, n - 1, n, delimiter}, true
+			return columns{n - 4, n - 3, n - 2, n - 1, n, delimiter, nil}, true
 		}
 	}
 	return columns{}, false
@@ -184,7 +235,10 @@ func (f *savedFile) readTable(name, text string) error {
 	for i, line := range lines {
 		line = strings.TrimPrefix(line, "\ufeff") // where files were joined
 		if named, ok := header(line); ok {
-			c = named
+			c, f.rivals = named, named.rivals()
+			if ignored := c.ignored(); len(ignored) > 0 {
+				f.Ignored = fmt.Sprintf("the offsets are from the column %.40q; ignored: %.200s", c.titles[c.offset], strings.Join(ignored, ", "))
+			}
 			continue
 		}
 		if remark().MatchString(line) {
@@ -213,6 +267,11 @@ func (f *savedFile) readRow(c columns, row []string) error {
 	}
 	if c.delimiter == ' ' && len(row) != c.count {
 		return fmt.Errorf("the rows have %d columns, and this one has %d: it is cut off, or a name has a space", c.count, len(row))
+	}
+	for _, pair := range f.rivals {
+		if used, other := pair[0], pair[1]; other >= len(row) || row[other] != row[used] {
+			return fmt.Errorf("the columns %.40q and %.40q differ, and either could be meant; delete one of them", c.titles[used], c.titles[other])
+		}
 	}
 	if row[c.offset] == "-" { // as Kafka writes that there is no commit
 		return nil

@@ -25,6 +25,7 @@ var sameCommits = []string{
 	"Offsets of Monday\nOffset\tTopic\tPartition\tNote\n1200\torders\t0\n7\torders\t1\tchecked\n",
 	"topic,partition,offset\norders,0.0,1200.0\norders,1,7.0\n",
 	described,
+	"topic,partition,offset,committed,old offset\norders,0,1200,1200,1\norders,1,7,7,2\n",
 	`{"saved_at": "27.12.2026 05:00", "offsets": [{"topic": "orders", "partition": 0, "committed": 1200}, {"topic": "orders", "partition": 1, "committed": 7}]}`,
 	`{"saved_at": 1798235000, "offsets": [{"topic": "orders", "partition": 0, "committed": 1200}, {"topic": "orders", "partition": 1, "committed": 7}]}`,
 	`{"group": "billing", "offsets": [{"topic": "orders", "partition": 0, "committed": 1200}, {"topic": "orders", "partition": 1, "committed": 7}]}`,
@@ -35,6 +36,30 @@ func TestEveryFormOfAFileGivesTheSameCommits(t *testing.T) {
 		if s, err := ParseSaved("f", []byte(text), "billing"); err != nil || string(s.CSV()) != sameCommits[0] {
 			t.Errorf("%q gives %q, %v", text, s.CSV(), err)
 		}
+	}
+}
+
+func TestColumnsThatCouldBothBeMeantMustAgree(t *testing.T) {
+	lastTwo := []string{"offset,Topic", "offset,PARTITION", "offset,group_id"}
+	for _, offset := range []string{"Offset", "Current Offset", "NEW-OFFSET", "committed"} {
+		for _, other := range []string{"offset", "CURRENT-OFFSET", "New Offset", "target_offset", "Offset (new)", "Reset to", "After"} {
+			lastTwo = append(lastTwo, offset+","+other, other+","+offset)
+		}
+	}
+	for _, titles := range lastTwo {
+		titles = "group,topic,partition," + titles
+		for _, row := range []string{"billing,orders,0,54,10", "billing,orders,0,54,"} {
+			if s, err := ParseSaved("f", []byte(titles+"\n"+row), "billing"); err == nil {
+				t.Errorf("%s\n%s\ngives %q", titles, row, s.CSV())
+			}
+		}
+	}
+}
+
+func TestIgnoredColumnsAreNamed(t *testing.T) {
+	s, err := ParseSaved("f", []byte("Topic,Partition,Offset,Soll\norders,0,54,10\n"), "billing")
+	if err != nil || !strings.Contains(s.Ignored, `"Offset"; ignored: Soll`) {
+		t.Errorf("the note is %q, %v", s.Ignored, err)
 	}
 }
 
