@@ -197,6 +197,9 @@ func Explain(err error, message string, format string, args ...any) *Error {
 		return Failed("%s: a broker is unreachable: %v", what, failed).
 			Fix(checkHealth + ". If it is up, check its advertised.listeners")
 	}
+	if throttled, ok := errors.AsType[*cluster.ThrottledError](err); ok {
+		return Failed("%s: %w", what, throttled).Fix("retry with a longer --timeout; \"tidemark quota list\" shows the quota")
+	}
 	var auth *kadm.AuthError
 	if errors.As(err, &auth) {
 		err = auth.Err

@@ -3,6 +3,8 @@ package app
 import (
 	"context"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/tidemark-io/tidemark/internal/cli/app/dial"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/wait"
@@ -14,7 +16,13 @@ func (a *App) Reader(ctx context.Context) (*cluster.Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	return cluster.New(cl, a.Timeout), nil
+	return a.readerOn(cl), nil
+}
+
+func (a *App) readerOn(cl *kgo.Client) *cluster.Reader {
+	r := cluster.New(cl, a.Timeout)
+	r.Note = func(sentence string) { a.Note("%s", sentence) }
+	return r
 }
 
 // ReaderEvenIfDown is Reader for a command that must also start during an outage. If nobody answers, it says so in
@@ -27,7 +35,7 @@ func (a *App) ReaderEvenIfDown(ctx context.Context) (from *cluster.Reader, outag
 	}
 	err = a.dialer().FirstContact(ctx, cl)
 	if err == nil {
-		return cluster.New(cl, a.Timeout), "", nil
+		return a.readerOn(cl), "", nil
 	}
 	if !dial.NobodyAnswers(err) {
 		cl.Close()
@@ -41,7 +49,7 @@ func (a *App) ReaderEvenIfDown(ctx context.Context) (from *cluster.Reader, outag
 			}
 		}
 	}()
-	return cluster.New(cl, a.Timeout), a.unreachable(err).Error(), nil
+	return a.readerOn(cl), a.unreachable(err).Error(), nil
 }
 
 // WithReader connects to the cluster and calls do, whose context ends after --timeout.

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
@@ -115,10 +117,7 @@ func adminClient(ctx context.Context, a *app.App) (*kadm.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	adm := kadm.NewClient(cl)
-	// Let the cluster give up first, since its answer says more than none.
-	adm.SetTimeoutMillis(int32(min(max(1, a.Timeout.Milliseconds()*3/4), 1<<30)))
-	return adm, nil
+	return kadm.NewClient(cl), nil
 }
 
 func targets(ctx context.Context, a *app.App, adm *kadm.Client, o options) ([]target, error) {
@@ -133,7 +132,7 @@ func targets(ctx context.Context, a *app.App, adm *kadm.Client, o options) ([]ta
 	}
 	d, err := ask()
 	if err != nil && o.create {
-		if err := create(ctx, a, adm, o); err != nil {
+		if err := create(ctx, a, o); err != nil {
 			return nil, err
 		}
 		d, err = awaitLeaders(ctx, a, ask)
@@ -155,14 +154,13 @@ func targets(ctx context.Context, a *app.App, adm *kadm.Client, o options) ([]ta
 	return out, nil
 }
 
-func create(ctx context.Context, a *app.App, adm *kadm.Client, o options) error {
-	reqCtx, cancel := a.Request(ctx)
-	defer cancel()
-	r, err := adm.CreateTopic(reqCtx, o.partitions, o.replication, nil, o.topic)
-	if err != nil {
-		return app.Explain(err, r.ErrMessage, "create topic %s", o.topic)
-	}
-	return nil
+func create(ctx context.Context, a *app.App, o options) error {
+	return a.WithReader(ctx, func(ctx context.Context, r *cluster.Reader) error {
+		if _, _, err := admin.Create(ctx, r, admin.NewTopic{Name: o.topic, Partitions: o.partitions, Replicas: o.replication}, false); err != nil {
+			return app.From(err)
+		}
+		return nil
+	})
 }
 
 // awaitLeaders waits until every partition of a new topic has a leader, at most for

@@ -12,6 +12,9 @@ import (
 // The plan is Blocked unless the topic is known to be empty, and no application is known to depend on its partition
 // count. The cluster has not validated it.
 func PlanGrowEmpty(ctx context.Context, r *cluster.Reader, topic string, partitions int32) (*Plan, error) {
+	if err := r.AwaitQuota(ctx); err != nil { // first, so that the topic has no time to get records after the check
+		return nil, cluster.Failed(err, "grow topic %s", topic)
+	}
 	t, _, err := describe(ctx, r, "grow topic "+topic, topic)
 	if err != nil {
 		return nil, err

@@ -40,8 +40,8 @@ func Create(ctx context.Context, r *cluster.Reader, t NewTopic, dry bool) (NewTo
 		asked.ReplicaAssignment = append(asked.ReplicaAssignment, placed)
 	}
 	req := kmsg.NewPtrCreateTopicsRequest()
-	req.Topics, req.ValidateOnly, req.TimeoutMillis = append(req.Topics, asked), dry, patienceMs(ctx)
-	resp, err := req.RequestWith(ctx, r.Client())
+	req.Topics, req.ValidateOnly = append(req.Topics, asked), dry
+	resp, err := req.RequestWith(ctx, r.Mutations())
 	if err == nil && len(resp.Topics) != 1 {
 		err = logbounds.ErrNoAnswer
 	}
@@ -55,7 +55,7 @@ func Create(ctx context.Context, r *cluster.Reader, t NewTopic, dry bool) (NewTo
 			t.Settings[c.Name] = *c.Value
 		}
 	}
-	return t, got.TopicID, withPause(cluster.Refused(got.ErrorCode, got.ErrorMessage, "create topic %s", t.Name), resp.ThrottleMillis)
+	return t, got.TopicID, cluster.Refused(got.ErrorCode, got.ErrorMessage, "create topic %s", t.Name)
 }
 
 // PlanCreate plans a new topic.
@@ -104,15 +104,15 @@ func PlanCreate(ctx context.Context, r *cluster.Reader, t NewTopic) (*Plan, erro
 func Grow(ctx context.Context, r *cluster.Reader, topic string, partitions int32, dry bool) error {
 	req := kmsg.NewPtrCreatePartitionsRequest()
 	req.Topics = append(req.Topics, kmsg.CreatePartitionsRequestTopic{Topic: topic, Count: partitions})
-	req.ValidateOnly, req.TimeoutMillis = dry, patienceMs(ctx)
-	resp, err := req.RequestWith(ctx, r.Client())
+	req.ValidateOnly = dry
+	resp, err := req.RequestWith(ctx, r.Mutations())
 	if err == nil && len(resp.Topics) != 1 {
 		err = logbounds.ErrNoAnswer
 	}
 	if err != nil {
 		return cluster.Failed(err, "grow topic %s", topic)
 	}
-	return withPause(cluster.Refused(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage, "grow topic %s", topic), resp.ThrottleMillis)
+	return cluster.Refused(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage, "grow topic %s", topic)
 }
 
 // PlanGrow plans more partitions.
@@ -181,8 +181,8 @@ func Delete(ctx context.Context, r *cluster.Reader, topic string, id types.UUID)
 		asked.Topic = &topic
 	}
 	req := kmsg.NewPtrDeleteTopicsRequest()
-	req.TopicNames, req.Topics, req.TimeoutMillis = []string{topic}, append(req.Topics, asked), patienceMs(ctx)
-	resp, err := req.RequestWith(ctx, r.Client())
+	req.TopicNames, req.Topics = []string{topic}, append(req.Topics, asked)
+	resp, err := req.RequestWith(ctx, r.Mutations())
 	if err == nil && len(resp.Topics) != 1 {
 		err = logbounds.ErrNoAnswer
 	}

@@ -1,7 +1,6 @@
 package change
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/change/loop"
 	"github.com/tidemark-io/tidemark/internal/ops/change/moves"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
@@ -116,9 +116,8 @@ func (c *Change) replaced(ctx context.Context, t Tools) (bool, error) {
 // grow adds the partitions, and commits their start.
 func (c *Change) grow(ctx context.Context, t Tools, now *evidence.Evidence) error {
 	if len(now.PartitionsOf(c.Plan.Topic)) < int(c.Plan.To) {
-		answers, err := kadm.NewClient(t.Cluster.Client()).UpdatePartitions(ctx, int(c.Plan.To), c.Plan.Topic)
-		if err := cmp.Or(err, answers.Error()); err != nil {
-			return fmt.Errorf("add partitions: %w", err)
+		if err := admin.Grow(ctx, t.Cluster, c.Plan.Topic, int32(c.Plan.To), false); err != nil {
+			return err
 		}
 	}
 	return c.commitStarts(ctx, t, now)

@@ -46,6 +46,8 @@ type Reader struct {
 	// Pace is called before each request, unless it is nil. It may wait, to bound their rate.
 	// It must be set before the first request.
 	Pace func(context.Context)
+	// Note, unless it is nil, tells the user why the reader waits. It must be set before the first request too.
+	Note func(sentence string)
 
 	mu      sync.Mutex
 	brokers []int32                    // of the last metadata
@@ -56,6 +58,8 @@ type Reader struct {
 
 	comparison comparison // the last one
 	standstill time.Time  // when Unconfirmed last waited in vain
+
+	throttledUntil time.Time // the end of the throttle time of the last mutation
 }
 
 // New returns a reader that uses cl. timeout is the time that a whole reading may take. One

@@ -37,13 +37,10 @@ type planner struct {
 func (c Cluster) Prepare(ctx context.Context, d *Difference, passwords map[string]string) (*Prepared, error) {
 	p, prepared := &planner{Cluster: c, Difference: d}, &Prepared{Difference: d}
 	for _, makeStep := range p.stepMakers(passwords) {
-		var step Step
-		if err := c.patiently(ctx, func() (err error) {
-			limited, cancel := c.step(ctx)
-			defer cancel()
-			step, err = makeStep(limited)
-			return err
-		}); err != nil {
+		limited, cancel := c.step(ctx)
+		step, err := makeStep(limited)
+		cancel()
+		if err != nil {
 			return nil, err
 		}
 		prepared.Steps = append(prepared.Steps, step)

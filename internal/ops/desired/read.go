@@ -29,8 +29,10 @@ type Cluster struct {
 
 // step returns the context of one reading or plan, which take several requests. A file may need any number of steps.
 func (c Cluster) step(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(ctx, 3*c.Timeout)
+	return context.WithTimeout(ctx, c.stepTimeout())
 }
+
+func (c Cluster) stepTimeout() time.Duration { return 3 * c.Timeout }
 
 // reading collects the state of a cluster.
 type reading struct {

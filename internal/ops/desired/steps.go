@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
-	"github.com/tidemark-io/tidemark/internal/text/words"
 	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
@@ -39,23 +37,7 @@ func (e *ConflictError) Error() string { return "someone else changed " + e.What
 // Apply checks a step against the cluster as it is now, and applies it. It returns a sentence about what it has done,
 // or "" if nothing was left to do.
 func (c Cluster) Apply(ctx context.Context, s Step) (done string, err error) {
-	err = c.patiently(ctx, func() (err error) {
-		plan := s.shown
-		if s.recheck != nil {
-			limited, cancel := c.step(ctx)
-			defer cancel()
-			if plan, err = s.recheck(limited); err != nil {
-				return err
-			}
-		}
-		if plan.Needless != "" {
-			return errDone
-		}
-		limited, cancel := context.WithTimeout(ctx, cmp.Or(plan.Timeout, c.Timeout))
-		defer cancel()
-		done = plan.Done
-		return plan.Apply(limited)
-	})
+	done, err = c.apply(ctx, s)
 	switch {
 	case errors.Is(err, errDone):
 		return "", nil
@@ -67,27 +49,21 @@ func (c Cluster) Apply(ctx context.Context, s Step) (done string, err error) {
 	return done, nil
 }
 
-const (
-	// minPause is for a cluster that throttles without saying for how long.
-	minPause = time.Second
-	// maxPauses bounds the waits of one request, since other clients may use up the same quota for ever.
-	maxPauses = 100
-)
-
-// patiently repeats try while controller_mutation_rate refuses it. Validating a topic counts against that quota too.
-func (c Cluster) patiently(ctx context.Context, try func() error) error {
-	for pauses := 0; ; pauses++ {
-		err := try()
-		throttled, ok := errors.AsType[*admin.ThrottledError](err)
-		if !ok || pauses == maxPauses {
-			return err
-		}
-		pause := max(throttled.Pause, minPause)
-		c.Note(fmt.Sprintf("throttled by the quota controller_mutation_rate; waiting %s", words.Time(pause)))
-		if err := wait.Sleep(ctx, pause); err != nil {
-			return err
+func (c Cluster) apply(ctx context.Context, s Step) (done string, err error) {
+	plan := s.shown
+	if s.recheck != nil {
+		limited, cancel := c.step(ctx)
+		defer cancel()
+		if plan, err = s.recheck(limited); err != nil {
+			return "", err
 		}
 	}
+	if plan.Needless != "" {
+		return "", errDone
+	}
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(plan.Timeout, c.stepTimeout()))
+	defer cancel()
+	return plan.Done, plan.Apply(ctx)
 }
 
 // How long and how often the brokers are asked whether they show a file.

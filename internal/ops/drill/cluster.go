@@ -58,7 +58,9 @@ func connect(ctx context.Context, o Options) (*connection, error) {
 		cl.Close()
 		return nil, fmt.Errorf("no broker answers: %w", err)
 	}
-	return newConnection(cl), nil
+	c := newConnection(cl)
+	c.reader.Note = o.Warn
+	return c, nil
 }
 
 func (c *connection) close() { c.cl.Close() }

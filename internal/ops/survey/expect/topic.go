@@ -1,14 +1,15 @@
 package expect
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/client/logread"
@@ -64,8 +65,16 @@ func CreateTopic(ctx context.Context, in *cluster.Reader) error {
 	if err != nil {
 		return err
 	}
-	settings := map[string]*string{"cleanup.policy": new("compact")}
-	_, err = kadm.NewClient(in.Client()).CreateTopic(ctx, 1, int16(min(replicas, len(nodes.IDs()))), settings, Topic)
+	topic := kmsg.NewCreateTopicsRequestTopic()
+	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = Topic, 1, int16(min(replicas, len(nodes.IDs())))
+	topic.Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "cleanup.policy", Value: new("compact")}}
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.Topics = append(req.Topics, topic)
+	resp, err := req.RequestWith(ctx, in.Mutations())
+	if err != nil || len(resp.Topics) != 1 {
+		return cmp.Or(err, logbounds.ErrNoAnswer)
+	}
+	err = kerr.ErrorForCode(resp.Topics[0].ErrorCode)
 	if errors.Is(err, kerr.TopicAlreadyExists) {
 		return nil
 	}
