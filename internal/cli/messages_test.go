@@ -73,15 +73,15 @@ func anExportIsWrittenBackUnchanged(s shell, registry string) {
 func anExportLeavesOutWhatIsNotCommitted(s shell) {
 	s.run(0, nil, "topic create undecided")
 	cl := testkit.ClientOf(s.t, s.bootstrap, kgo.TransactionalID("undecided"), kgo.DefaultProduceTopic("undecided"))
-	for _, value := range []string{"aborted", "committed", "pending"} {
+	for _, value := range []string{"aborted", "committed"} {
 		if err := cl.BeginTransaction(); err != nil || cl.ProduceSync(s.t.Context(), kgo.StringRecord(value)).FirstErr() != nil {
 			s.t.Fatal(value, err)
 		}
-		if value != "pending" && cl.EndTransaction(s.t.Context(), value == "committed") != nil {
+		if cl.EndTransaction(s.t.Context(), value == "committed") != nil {
 			s.t.Fatal(value)
 		}
 	}
-	if got := s.says(0, "", "consume undecided --export", `"committed"`, "behind an open transaction"); strings.Count(got, `"value"`) != 1 {
+	if got := s.says(0, "", "consume undecided --export", `"committed"`); strings.Count(got, `"value"`) != 1 {
 		s.t.Error(got)
 	}
 	s.says(1, "", "produce undecided --again 0:0", "no committed record")

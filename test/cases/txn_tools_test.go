@@ -29,7 +29,7 @@ func init() {
 // pattern, NAME stands for the name of p.
 func (p *txnProducer) tidemark(command string, exit int, pattern string) {
 	p.t.Helper()
-	args := append(strings.Fields(strings.ReplaceAll(command, "NAME", p.topic)), "-b", p.c.C.RemoteAddr().String(), "--timeout", "2m")
+	args := append([]string{"-b", p.c.C.RemoteAddr().String(), "--timeout", "2m"}, strings.Fields(strings.ReplaceAll(command, "NAME", p.topic))...)
 	cmd := exec.Command(testkit.Binary(p.t), args...)
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState.ExitCode() != exit || !p.matches(pattern, string(out)) {
@@ -89,7 +89,7 @@ func caseToolsOnOpenTransaction(t *testing.T, b broker) {
 
 	p.write("open")
 	p.why("1ms", `1 record hidden by an open transaction of "NAME".*tidemark txn abort NAME`)
-	p.tidemark("consume NAME -e --isolation read_committed", 0, "^committed\n$")
+	p.tidemark("consume NAME -e --isolation read_committed --timeout 5s", 3, "^committed\n[^\n]*open transaction")
 	p.tidemark("txn list --topic NAME", 0, `NAME/0 +2 +NAME .* OPEN`)
 	p.tidemark("txn list --ids", 0, `NAME +Ongoing`)
 	p.tidemark("txn describe NAME --format json", 0, `"state": "Ongoing".*"NAME/0"`)

@@ -20,13 +20,14 @@ type offsets = map[string]map[int32]kgo.Offset
 func (r *reader) alone() []kgo.Opt {
 	all, starts := assignment{}, offsets{}
 	for p, s := range r.spans {
+		all[p] = s.start
 		if r.o.exitAtEnd && s.start >= s.end {
 			continue
 		}
 		if starts[p.topic] == nil {
 			starts[p.topic] = map[int32]kgo.Offset{}
 		}
-		all[p], starts[p.topic][p.id] = s.start, kgo.NewOffset().At(s.start)
+		starts[p.topic][p.id] = kgo.NewOffset().At(s.start)
 	}
 	r.assigned.Store(&all)
 	return []kgo.Opt{kgo.ConsumePartitions(starts)}

@@ -14,6 +14,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/text/moment"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // where is the parsed value of --from. A shift counts back from the end.
@@ -39,6 +40,10 @@ type span struct {
 type partition struct {
 	topic string
 	id    int32
+}
+
+func (p partition) compare(other partition) int {
+	return cmp.Or(cmp.Compare(p.topic, other.topic), cmp.Compare(p.id, other.id))
 }
 
 // matching returns the topics whose whole names match one of the patterns. As in Kafka's
@@ -75,8 +80,11 @@ func noMatch(re *regexp.Regexp, topics []string) error {
 	return e.Fix("see \"tidemark topic list\"")
 }
 
-// spans finds the offsets to start at and the present log ends. It waits for an election as long as ctx allows.
-func spans(ctx context.Context, brokers *cluster.Reader, topics []string, o options, from where) (out map[partition]span, err error) {
+// spans finds the offsets to start at and the present log ends. It waits up to --timeout for an election, and as
+// long again for open transactions that hide records from --exit-at-end.
+func spans(parent context.Context, a *app.App, brokers *cluster.Reader, topics []string, o options, from where) (out map[partition]span, err error) {
+	ctx, cancel := a.Request(parent)
+	defer cancel()
 	if o.regex {
 		if topics, err = matching(ctx, brokers, topics); err != nil {
 			return nil, err
@@ -87,13 +95,19 @@ func spans(ctx context.Context, brokers *cluster.Reader, topics []string, o opti
 	if err != nil {
 		return nil, app.Explain(err, "", "read %s", strings.Join(topics, ", "))
 	}
-	ends := logs.HighWatermark
-	if o.isolation == "read_committed" {
-		ends = logs.LastStable
-	}
 	var times kadm.ListedOffsets
 	if from.Kind == moment.Time {
 		times = logs.At(ctx, brokers, from.N)
+	}
+	ends := logs.HighWatermark
+	if o.isolation == "read_committed" {
+		if o.readsToEnd(from) && !logs.IsStable(o.partitions...) {
+			if a.Watched {
+				a.Note("waiting up to %s for an open transaction", words.Time(a.Timeout))
+			}
+			logs.AwaitStable(parent, brokers, a.Timeout, o.partitions...)
+		}
+		ends = logs.LastStable
 	}
 	out = map[partition]span{}
 	for _, topic := range topics {
@@ -122,6 +136,11 @@ func spans(ctx context.Context, brokers *cluster.Reader, topics []string, o opti
 		}
 	}
 	return out, nil
+}
+
+// readsToEnd reports whether the command is to print records up to the log end, and then exit.
+func (o *options) readsToEnd(from where) bool {
+	return o.exitAtEnd && o.share == "" && (from.Kind != moment.End || o.group != "")
 }
 
 // resolve returns the offset to start at. at is the offset for the given time, -1 if

@@ -59,13 +59,13 @@ func run(ctx context.Context, a *app.App, topics []string, o options) error {
 	if err != nil {
 		return err
 	}
-	asking, cancel := a.Request(ctx)
-	todo, err := spans(asking, brokers, topics, o, from)
-	var unconfirmed cover.Gaps
+	todo, err := spans(ctx, a, brokers, topics, o, from)
+	var gaps cover.Gaps
 	if err == nil && o.export {
-		unconfirmed = brokers.Unconfirmed(asking)
+		asking, cancel := a.Request(ctx)
+		gaps = brokers.Unconfirmed(asking)
+		cancel()
 	}
-	cancel()
 	if err == nil && from.Kind == moment.Shift {
 		err = keepLast(ctx, a, brokers.Client(), todo, -from.N, o.isolationLevel())
 	}
@@ -81,18 +81,48 @@ func run(ctx context.Context, a *app.App, topics []string, o options) error {
 	if registry == nil && len(o.registry) == 0 && (out.isForPeople() || asksForSchema(o.keyAs) || asksForSchema(o.valueAs)) {
 		r.ownDecoder = a.OwnDecoder(ctx)
 	}
-	if err := cmp.Or(r.read(ctx), out.flush()); err != nil || !o.export {
+	if err := cmp.Or(r.read(ctx), out.flush()); err != nil {
 		return err
 	}
-	if r.doubted > 0 {
-		unconfirmed = append(unconfirmed, cover.Gap{
+	if o.export {
+		if err := r.endExport(ctx); err != nil {
+			return err
+		}
+	}
+	if o.export && r.doubted > 0 {
+		gaps = append(gaps, cover.Gap{
 			Cause: cover.NotRead, What: words.Of(r.doubted, "record") + " that the export leaves out", Why: "a condition could not be compared",
 		})
 	}
-	if err := r.endExport(ctx); err != nil || len(unconfirmed) == 0 {
-		return err
+	if o.readsToEnd(from) && !r.enough() {
+		if err := cmp.Or(ctx.Err(), r.blocked()); err != nil {
+			return err
+		}
 	}
-	return app.Undecided(unconfirmed)
+	if len(gaps) > 0 {
+		return app.Undecided(gaps)
+	}
+	return nil
+}
+
+// blocked returns an error if open transactions have hidden records that the command was to read.
+func (r *reader) blocked() error {
+	var hidden []partition
+	for p, start := range r.finished {
+		if s := r.spans[p]; s.held > 0 && start < s.end+s.held {
+			hidden = append(hidden, p)
+		}
+	}
+	if len(hidden) == 0 {
+		return nil
+	}
+	p := slices.MinFunc(hidden, partition.compare)
+	s, others := r.spans[p], ""
+	if len(hidden) > 1 {
+		others = ", and records in " + words.Of(len(hidden)-1, "other partition")
+	}
+	return app.Inconclusive("incomplete: %v of %s/%d%s", &logbounds.BlockedError{First: s.end, End: s.end + s.held}, p.topic, p.id, others).
+		Fix("retry with a longer --timeout, or see \"tidemark txn list --topic %s\"", p.topic)
 }
 
 // notePastEnd explains why --exit-at-end skips partitions. Without that flag, the fetch fails instead.
@@ -106,7 +136,7 @@ func (r *reader) notePastEnd() {
 	if len(past) == 0 || !r.o.exitAtEnd || r.o.group != "" {
 		return
 	}
-	p := slices.MinFunc(past, func(a, b partition) int { return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.id, b.id)) })
+	p := slices.MinFunc(past, partition.compare)
 	s, others := r.spans[p], ""
 	if len(past) > 1 {
 		others = " and of " + words.Of(len(past)-1, "other partition")
@@ -120,13 +150,6 @@ func asksForSchema(f payload.Format) bool { return f != "" && f.UsesSchema() }
 func (r *reader) endExport(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return app.Failed("the export was interrupted after %s, and is incomplete", words.Of(r.printed, "record"))
-	}
-	var held int64
-	for _, s := range r.spans {
-		held += s.held
-	}
-	if held > 0 {
-		r.a.Note("note: up to %s are behind an open transaction, and were not exported; see \"tidemark txn list\"", words.Of(held, "record"))
 	}
 	if r.masked > 0 {
 		r.a.Note("note: masks apply to %s, so this export cannot be imported", words.Of(r.masked, "record"))
@@ -149,6 +172,7 @@ type reader struct {
 	spans      map[partition]span // never changed
 	// assigned is nil while the group rebalances. The client's goroutines replace it.
 	assigned atomic.Pointer[assignment]
+	finished assignment          // what --exit-at-end has read to its end
 	next     map[partition]int64 // the offset after the last record that arrived
 	progress *app.Progress
 	printed  int64
@@ -189,12 +213,18 @@ func (r *reader) loop(ctx context.Context, cl *kgo.Client) error {
 	total, _ := r.left(r.assigned.Load())
 	r.progress = r.a.Progress("offsets searched", total)
 	defer r.progress.End()
+	lastLeft := total
 	for active := time.Now(); ctx.Err() == nil && !r.enough(); {
 		if assigned := r.assigned.Load(); assigned == nil {
 			active = time.Now()
 		} else if r.o.exitAtEnd {
-			switch left, p := r.left(assigned); {
+			left, p := r.left(assigned)
+			if left != lastLeft { // newer records in other partitions are no progress
+				lastLeft, active = left, time.Now()
+			}
+			switch {
 			case left == 0:
+				r.finished = *assigned
 				return nil
 			case time.Since(active) > max(idleLimit, r.a.Timeout):
 				return r.stuck(ctx, cl, p, max((*assigned)[p], r.next[p]))
@@ -210,9 +240,6 @@ func (r *reader) loop(ctx context.Context, cl *kgo.Client) error {
 			return err
 		}
 		cl.AllowRebalance()
-		if len(records) > 0 {
-			active = time.Now()
-		}
 	}
 	return nil
 }

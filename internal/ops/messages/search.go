@@ -89,6 +89,9 @@ type search struct {
 	q    Query
 	todo map[int32]logread.Span // what is left of each partition
 	out  Result
+	// patience is how long locate waits for open transactions. blocked is an error if one still hides a part of the query.
+	patience time.Duration
+	blocked  error
 }
 
 // locate finds the bounds of the search in each partition.
@@ -101,6 +104,7 @@ func (s *search) locate(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	s.awaitStable(ctx, brokers, logs)
 	var times kadm.ListedOffsets
 	if s.q.FromMs > 0 {
 		times = logs.At(ctx, brokers, s.q.FromMs)
@@ -132,6 +136,9 @@ func (s *search) locate(ctx context.Context) error {
 			}
 			span.First = max(span.First, at.Offset)
 		}
+		if err := logs.Blocked(s.q.Topic, p); err != nil && max(span.First, span.End) < s.upperBound(logs, p) {
+			s.blocked = fmt.Errorf("%s/%d: %w", s.q.Topic, p, err)
+		}
 		if span.First < span.End {
 			s.todo[p] = span
 		}
@@ -140,6 +147,23 @@ func (s *search) locate(ctx context.Context) error {
 		return noPartitionError{s.q.Topic, s.q.Partition, len(logs.Topics[s.q.Topic].Partitions)}
 	}
 	return nil
+}
+
+func (s *search) awaitStable(ctx context.Context, brokers *cluster.Reader, logs *logbounds.Bounds) {
+	if s.q.Partition >= 0 {
+		logs.AwaitStable(ctx, brokers, s.patience, s.q.Partition)
+	} else {
+		logs.AwaitStable(ctx, brokers, s.patience)
+	}
+}
+
+// upperBound returns where the query would end in a partition without open transactions.
+func (s *search) upperBound(logs *logbounds.Bounds, partition int32) int64 {
+	high, _ := logs.Find(logs.HighWatermark, s.q.Topic, partition)
+	if to, ok := s.q.To[partition]; ok {
+		return min(to, high.Offset)
+	}
+	return high.Offset
 }
 
 // noPartitionError is about a topic that exists. It counts as UNKNOWN_TOPIC_OR_PARTITION, but does not wrap that

@@ -9,15 +9,19 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/client/logread"
 )
 
 // Walk calls each for every record within the bounds of q, in the order of each partition. It returns
-// nil only if it has seen them all. A partition may be without a leader for as long as patience.
+// nil only if it has seen them all. It waits up to patience for a leader, and for an open transaction.
 func Walk(ctx context.Context, cl *kgo.Client, q Query, patience time.Duration, each func(*kgo.Record) error) error {
-	s := &search{cl: cl, q: q, todo: map[int32]logread.Span{}}
+	s := &search{cl: cl, q: q, todo: map[int32]logread.Span{}, patience: patience}
 	if err := s.locate(ctx); err != nil {
 		return err
+	}
+	if s.blocked != nil {
+		return s.blocked
 	}
 	if len(s.out.Problems) > 0 {
 		return errors.New(strings.Join(s.out.Problems, "; "))
@@ -55,6 +59,9 @@ func Get(ctx context.Context, cl *kgo.Client, topic string, partition int32, off
 		found = r
 		return nil
 	})
+	if blocked, ok := errors.AsType[*logbounds.BlockedError](err); ok {
+		err = fmt.Errorf("%w yet: %w", ErrNoRecord, blocked)
+	}
 	if err == nil && found == nil {
 		err = ErrNoRecord
 	}

@@ -43,15 +43,16 @@ type log struct {
 }
 
 // open determines which part of the log to search. That part ends at the last stable
-// offset, because the records of an open transaction may still be aborted.
+// offset, because the records of an open transaction may still be aborted. If one does not end in time, that is a gap.
 func (c *comparison) open(ctx context.Context, topic string, from start) (*log, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*c.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, 3*c.Timeout)
 	defer cancel()
 	bounds, gaps := cover.Seen(c.cluster.Bounds(ctx, topic))
 	if err := bounds.Topics[topic].Err; err != nil { // not even its partitions are known
 		return nil, fmt.Errorf("topic %s: %w", topic, err)
 	}
 	c.lacks(gaps...)
+	bounds.AwaitStable(ctx, c.cluster, c.Timeout)
 	var times kadm.ListedOffsets
 	if from.sinceMs > 0 {
 		times = bounds.At(ctx, c.cluster, from.sinceMs)
@@ -67,6 +68,9 @@ func (c *comparison) open(ctx context.Context, topic string, from start) (*log, 
 		if cmp.Or(err, endErr, highErr) != nil {
 			l.spans[partition] = match.Span{Unread: true}
 			continue
+		}
+		if err := bounds.Blocked(topic, partition); err != nil {
+			c.lacks(cluster.GapOf(fmt.Sprintf("the end of %s/%d", topic, partition), err))
 		}
 		span := match.Span{First: first.Offset, End: end.Offset, High: high.Offset, Expired: first.Offset > 0, Removed: first.Offset}
 		switch {

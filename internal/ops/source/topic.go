@@ -35,13 +35,14 @@ func (r TopicReading) Err() error {
 }
 
 // ReadTopic calls each for every record of a topic, up to the log end at the time of the
-// call. It waits for a broker no longer than timeout, and reads the other partitions all the same.
+// call. It waits for a broker or an open transaction no longer than timeout, and reads the other partitions all the same.
 func ReadTopic(ctx context.Context, cl logread.Client, timeout time.Duration, topic string, each func(*kgo.Record) error) (TopicReading, error) {
 	var out TopicReading
 	logs, err := readBounds(ctx, cl, timeout, topic)
 	if err = cmp.Or(err, logs.Topics[topic].Err); err != nil {
 		return out, fmt.Errorf("topic %s: %w", topic, err)
 	}
+	logs.AwaitStable(ctx, cl, timeout)
 	spans, cut := logread.Spans{}, map[int32]bool{}
 	for _, partition := range slices.Sorted(slices.Values(logs.Topics[topic].Partitions)) {
 		start, err := logs.Find(logs.LogStart, topic, partition)
@@ -49,6 +50,9 @@ func ReadTopic(ctx context.Context, cl logread.Client, timeout time.Duration, to
 		if err := cmp.Or(err, endErr); err != nil {
 			out.Unread = append(out.Unread, &logread.PartitionError{Topic: topic, Partition: partition, Err: err})
 			continue
+		}
+		if err := logs.Blocked(topic, partition); err != nil {
+			out.Unread = append(out.Unread, &logread.PartitionError{Topic: topic, Partition: partition, Err: err})
 		}
 		if out.Removed += start.Offset; start.Offset > 0 {
 			cut[partition] = true

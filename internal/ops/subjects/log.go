@@ -52,9 +52,10 @@ func (l *Log) ReadOn(ctx context.Context, from *cluster.Reader, patience time.Du
 		*l = Log{}
 		return nil
 	}
+	bounds.AwaitStable(ctx, from, patience)
 	start, noStart := bounds.Find(bounds.LogStart, LogTopic, 0)
 	end, noEnd := bounds.Find(bounds.LastStable, LogTopic, 0)
-	if err := cmp.Or(topic.Err, noStart, noEnd); err != nil {
+	if err := cmp.Or(topic.Err, noStart, noEnd, bounds.Blocked(LogTopic, 0)); err != nil {
 		return err
 	}
 	if !l.Exists || topic.ID != l.TopicID || end.Offset < l.Next || start.Offset > l.Next {

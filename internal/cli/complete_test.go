@@ -1,0 +1,170 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/consumer/quarantine"
+	"github.com/tidemark-io/tidemark/internal/testkit"
+)
+
+// watcher is an output that calls seen when it first gets a text.
+type watcher struct {
+	mu   sync.Mutex
+	all  bytes.Buffer
+	text string
+	seen func()
+}
+
+func (w *watcher) Write(p []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.all.Write(p)
+	if w.seen != nil && strings.Contains(w.all.String(), w.text) {
+		w.seen()
+		w.seen = nil
+	}
+	return len(p), nil
+}
+
+// blockedTopic creates a topic with the records before, pending and after. The transaction of the second is open.
+func blockedTopic(s shell, topic string) *kgo.Client {
+	s.t.Helper()
+	s.run(0, nil, "topic create "+topic)
+	plain := testkit.ClientOf(s.t, s.bootstrap)
+	open := testkit.ClientOf(s.t, s.bootstrap, kgo.TransactionalID(topic), kgo.TransactionTimeout(10*time.Minute))
+	if err := open.BeginTransaction(); err != nil {
+		s.t.Fatal(err)
+	}
+	for i, cl := range []*kgo.Client{plain, open, plain} {
+		id := []byte([]string{"before", "pending", "after"}[i])
+		r := &kgo.Record{Topic: topic, Key: id, Value: id, Headers: quarantine.Append(nil, quarantine.Origin{Topic: "orders", Group: "billing", Offset: int64(i)})}
+		if err := cl.ProduceSync(s.t.Context(), r).FirstErr(); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+	return open
+}
+
+func TestAnOpenTransactionMakesAReadToTheEndIncomplete(t *testing.T) {
+	t.Parallel()
+	testkit.OnBoth(t, func(t *testing.T, bootstrap string) {
+		s := shell{t, bootstrap}
+		blockedTopic(s, "blocked")
+		s.run(0, nil, "topic create other")
+		s.says(0, "before", "produce other --key before")
+		sent := testkit.WriteFile(t, "sent", []byte("before\n"))
+		var commands sync.WaitGroup
+		for command, want := range map[string]int{
+			"consume blocked --export":                                3,
+			"consume blocked --export --from -1":                      3,
+			"consume blocked --export --from 2":                       3,
+			"consume blocked -e --isolation read_committed":           3,
+			"consume blocked -e --isolation read_committed --group g": 3,
+			"dlq list blocked":                                        3,
+			"reconcile blocked --id key --sent " + sent:               3,
+			"reconcile other --id key --pair blocked":                 3,
+			"consume blocked --export --count 1":                      0,
+			"consume blocked --export --from end":                     0,
+			"consume blocked -e":                                      0,
+		} {
+			commands.Go(func() {
+				var out bytes.Buffer
+				code := Main(t.Context(), strings.Fields(command+" --timeout 5s -b "+bootstrap), Streams{Out: &out, Err: &out}, nil)
+				if code != want || strings.Contains(out.String(), "an open transaction blocks offsets 1 to 2") != (want == 3) {
+					t.Errorf("%s: exit code %d, want %d:\n%s", command, code, want, &out)
+				}
+			})
+		}
+		commands.Wait()
+		s.says(1, "", "produce blocked --again 0:2", "open transaction")
+	})
+}
+
+func TestAnExportWaitsForAnOpenTransaction(t *testing.T) {
+	t.Parallel()
+	testkit.OnBoth(t, func(t *testing.T, bootstrap string) {
+		for end, want := range map[kgo.TransactionEndTry]int{kgo.TryCommit: 3, kgo.TryAbort: 2} {
+			topic := fmt.Sprint("commits-", end)
+			open := blockedTopic(shell{t, bootstrap}, topic)
+			var out bytes.Buffer
+			a := newApp(Streams{Out: &out, Err: &watcher{text: "waiting", seen: func() {
+				if err := open.EndTransaction(t.Context(), end); err != nil {
+					t.Error(err)
+				}
+			}}})
+			a.Watched = true
+			_, err := execute(t.Context(), a, nil, []string{"consume", topic, "--export", "--timeout", "1m", "-b", bootstrap})
+			if err != nil || strings.Count(out.String(), "\n") != want {
+				t.Errorf("%s: %v, want %d records:\n%s", topic, err, want, &out)
+			}
+		}
+	})
+}
+
+func TestAnInterruptedReadToTheEndFails(t *testing.T) {
+	t.Parallel()
+	testkit.OnBoth(t, func(t *testing.T, bootstrap string) {
+		shell{t, bootstrap}.says(0, strings.Repeat(strings.Repeat("x", 999)+"\n", 200), "produce long")
+		ctx, interrupt := context.WithCancel(t.Context())
+		defer interrupt()
+		out := &watcher{text: "x", seen: interrupt}
+		if code := Main(ctx, []string{"consume", "long", "-e", "--timeout", "1m", "-b", bootstrap}, Streams{Out: out, Err: out}, nil); code == 0 {
+			t.Errorf("exit code 0 after %d of 200 records", strings.Count(out.all.String(), "\n"))
+		}
+	})
+}
+
+// rejectOnce makes the cluster reject the next request of a kind because of controller_mutation_rate.
+func rejectOnce(c *kfake.Cluster, key kmsg.Key, pause time.Duration) {
+	code := kerr.ThrottlingQuotaExceeded.Code
+	c.ControlKey(key.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		resp := req.ResponseKind()
+		resp.(kmsg.SetThrottleResponse).SetThrottle(int32(pause.Milliseconds()))
+		switch resp := resp.(type) {
+		case *kmsg.CreateTopicsResponse:
+			resp.Topics = []kmsg.CreateTopicsResponseTopic{{ErrorCode: code}}
+		case *kmsg.CreatePartitionsResponse:
+			resp.Topics = []kmsg.CreatePartitionsResponseTopic{{ErrorCode: code}}
+		case *kmsg.DeleteTopicsResponse:
+			resp.Topics = []kmsg.DeleteTopicsResponseTopic{{ErrorCode: code}}
+		}
+		return resp, nil, true
+	})
+}
+
+func TestCommandsWaitOutAQuotaWithinTheirTimeout(t *testing.T) {
+	t.Parallel()
+	var commands sync.WaitGroup
+	for command, key := range map[string]kmsg.Key{
+		"topic create new":                               kmsg.CreateTopics,
+		"topic create new --dry-run":                     kmsg.CreateTopics,
+		"topic grow old --partitions 2 --yes":            kmsg.CreatePartitions,
+		"topic delete old --yes":                         kmsg.DeleteTopics,
+		"apply - --yes":                                  kmsg.CreateTopics,
+		"bench produce --topic new --create --records 1": kmsg.CreateTopics,
+		"group expect billing --max-delay 1m":            kmsg.CreateTopics,
+	} {
+		for pause, want := range map[time.Duration]string{time.Millisecond: "throttled by a quota; waiting", time.Hour: "controller_mutation_rate"} {
+			c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "old"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(c.Close)
+			rejectOnce(c, key, pause)
+			code := map[time.Duration]int{time.Hour: 1}[pause]
+			commands.Go(func() { shell{t, c.ListenAddrs()[0]}.says(code, "topics: {new: {}}", command, want) })
+		}
+	}
+	commands.Wait()
+}
