@@ -222,6 +222,10 @@ bench-tools: build ## Kafka's own tools on the local disk and on a volume, as ro
 	$(GO) run ./bench/cmd/bench -only kafka-tools,kafka-tools-volume -pairs 3 -name kafka-tools $(BENCH_FLAGS)
 	$(GO) run ./bench/cmd/bench readme bench/results/kafka-tools.json
 
+.PHONY: bench-recovery
+bench-recovery: build ## how long clients stall when a broker fails, beside Apache Kafka, as root, in about 25 minutes (BENCH_FLAGS=)
+	$(GO) run ./bench/cmd/recovery $(BENCH_FLAGS)
+
 .PHONY: bench-quick
 bench-quick: build ## the same in eight minutes, fewer cases and rounds
 	$(GO) run ./bench/cmd/bench -quick $(BENCH_FLAGS)

@@ -21,16 +21,16 @@ const (
 	Librdkafka = "librdkafka"
 )
 
-// ClientCommand installs a library, and returns the command of its program in bench/clients, and its version. If that
-// cannot run on this machine, it returns the reason.
-func ClientCommand(root, library string) (argv []string, version string, err error) {
+// ClientCommand installs a library, and returns its version and the command of a program in bench/clients, such as
+// "Events". If that cannot run on this machine, it returns the reason.
+func ClientCommand(root, library, program string) (argv []string, version string, err error) {
 	dir := filepath.Join(root, "bench", "clients")
 	if library == Java {
 		if _, err := exec.LookPath("javac"); err != nil {
 			return nil, "", errors.New("javac is missing (apt-get install -y openjdk-17-jdk-headless maven)")
 		}
 		_, err := output("bash", Script(root), "install")
-		return []string{"bash", Script(root), "run", filepath.Join(dir, "Events.java")}, rig.KafkaVersion(), err
+		return []string{"bash", Script(root), "run", filepath.Join(dir, program+".java")}, rig.KafkaVersion(), err
 	}
 	environment, err := output("bash", filepath.Join(root, "scripts", "clients.sh"), "python")
 	if err != nil {
@@ -38,7 +38,7 @@ func ClientCommand(root, library string) (argv []string, version string, err err
 	}
 	python := filepath.Join(environment, "bin", "python")
 	version, err = output(python, "-c", "import confluent_kafka; print(confluent_kafka.libversion()[0])")
-	return []string{python, filepath.Join(dir, "events.py")}, version, err
+	return []string{python, filepath.Join(dir, strings.ToLower(program)+".py")}, version, err
 }
 
 func output(argv ...string) (string, error) {
@@ -60,7 +60,7 @@ type Job struct {
 	Settings                        []string // of the library, as KEY=VALUE
 }
 
-// Client is a program of bench/clients, as a producer or as a consumer. It does one job after the other, so that a
+// Client is the program Events, as a producer or as a consumer. It does one job after the other, so that a
 // virtual machine stays warm. A job is a line of its input. It answers each three times, with a line that is a JSON
 // array of times on CLOCK_MONOTONIC, in nanoseconds:
 //

@@ -161,7 +161,7 @@ func (p *productionRow) void(c cell, why error) {
 func (p *productionRow) measureCell(c cell) error {
 	var jvmTime time.Duration
 	if p.library != c.library {
-		argv, version, err := peer.ClientCommand(p.o.Root, c.library)
+		argv, version, err := peer.ClientCommand(p.o.Root, c.library, "Events")
 		if err != nil {
 			p.Out.Absent[report.Production+" with "+c.library] = err.Error()
 			return nil
