@@ -28,7 +28,9 @@ def delivered(error: KafkaError | None, record: Message) -> None:
 def produce(name: str, topic: str, idempotent: bool) -> None:
     producer = Producer({"bootstrap.servers": BOOTSTRAP, "client.id": name, "enable.idempotence": idempotent})
     for number in itertools.count():
-        producer.produce(topic, VALUE, f"{name} {number}", on_delivery=delivered)
+        # An idempotent producer with five requests in flight spins on the next record, and would take a whole core.
+        if not idempotent or len(producer) < 4:
+            producer.produce(topic, VALUE, f"{name} {number}", on_delivery=delivered)
         due = time.monotonic() + INTERVAL_SECONDS
         while (left := due - time.monotonic()) > 0:
             producer.poll(max(left, 0.001))
