@@ -40,8 +40,7 @@ type attempt struct {
 	brokers []int32
 	marker  string
 	owner   string
-	// parent has the rows that the point continues. It is empty for the first point.
-	parent *tier.Point
+	draft   points.Draft
 	// seenOffset is that of the newest metadata that any of the brokers has reported.
 	seenOffset int64
 	// settings are those of the brokers that have told theirs.
@@ -82,7 +81,10 @@ func (a *attempt) run(ctx context.Context) error {
 		return causeOr(ctx, err)
 	}
 	ctx = objstore.Patiently(ctx, func(err error) { s.noteTrouble(s.opts.NodeID, err.Error()) })
-	if err := s.opts.Bucket.WriteObject(ctx, s.opts.Bucket.Key(point.Name), point.Encode()); err != nil {
+	if err := s.opts.Bucket.Commit(ctx, a.draft, point); err != nil {
+		if errors.Is(err, points.ErrOvertaken) {
+			s.orderSweep(a.draft.Parent.Uploads, a.name.Attempt)
+		}
 		return fmt.Errorf("write the point: %w", err)
 	}
 	s.sweepIn--
@@ -136,30 +138,19 @@ func (a *attempt) newestImage(ctx context.Context) (*image.Image, error) {
 	return im, err
 }
 
-// readParent reads the newest point that is not damaged.
-func (a *attempt) readParent(ctx context.Context, im *image.Image) error {
-	s, bucket := a.s, a.s.opts.Bucket
-	listed, err := bucket.List(ctx)
-	if err != nil {
-		return err
-	}
-	a.parent, _, err = bucket.Choose(ctx, listed, points.Choice{AllowPartial: true})
-	if errors.Is(err, points.ErrNoPoint) {
-		a.parent, err = &tier.Point{}, nil
-	}
-	if err != nil {
+// readParent chooses the point that this one continues.
+func (a *attempt) readParent(ctx context.Context, im *image.Image) (err error) {
+	if a.draft, err = a.s.opts.Bucket.Begin(ctx); err != nil {
 		return err
 	}
 	if err := a.findOwner(ctx, im); err != nil {
 		return err
 	}
-	a.name.Sequence = 1
-	for _, p := range listed {
-		a.name.Sequence = p.Sequence + 1
-		s.noteWhole(p.PointName)
+	for _, p := range a.draft.Listed {
+		a.s.noteWhole(p.PointName)
 	}
-	a.name.Parent = a.parent.Name.Random
-	a.bases = decodeBases(points.NotesOf(a.parent).Bases)
+	a.name.Sequence, a.name.Parent = a.draft.Sequence, a.draft.Parent.Name.Random
+	a.bases = decodeBases(points.NotesOf(a.draft.Parent).Bases)
 	return nil
 }
 
@@ -168,13 +159,13 @@ func (a *attempt) checkPacks(ctx context.Context) error {
 	s := a.s
 	if s.sweepIn <= 0 {
 		s.sweepIn = pointsPerSweep
-		s.orderSweep(a.parent.Uploads)
+		s.orderSweep(a.draft.Parent.Uploads)
 	}
 	if s.trustsPacks.Swap(true) {
 		return nil
 	}
 	packs, err := s.opts.Bucket.ListPacks(ctx)
-	if err != nil || a.dropRowsOf(packs.Incomplete(a.parent.Uploads)) {
+	if err != nil || a.dropRowsOf(packs.Incomplete(a.draft.Parent.Uploads)) {
 		s.trustsPacks.Store(false) // this attempt may fail, and the next must know of the loss too
 	}
 	return err
@@ -186,15 +177,15 @@ func (a *attempt) checkPacks(ctx context.Context) error {
 func (a *attempt) findOwner(ctx context.Context, im *image.Image) error {
 	stored, _ := im.Configs.Value(image.ResourceBroker, "", backupreport.OwnerSetting) // a file would outlast the disks
 	own := strings.Fields(strings.ReplaceAll(stored, ",", " "))
-	a.owner = a.parent.Owner
+	a.owner = a.draft.Parent.Owner
 	switch {
 	case slices.Contains(own, a.owner):
 		return nil
-	case a.parent.Name.Sequence > 0:
+	case a.draft.Parent.Name.Sequence > 0:
 		return fmt.Errorf(`the bucket has restore points of an earlier cluster with the id %s, the newest from %s, and they stay as they are. `+
 			`"tidemark backup restore" brings that cluster back. To let this cluster continue them, and delete them after backup.keep.ms, `+
 			`run "tidemark config set --cluster %s=%s"`,
-			a.parent.ClusterID, points.FormatTime(a.parent.Name.TimeMs), backupreport.OwnerSetting, a.owner)
+			a.draft.Parent.ClusterID, points.FormatTime(a.draft.Parent.Name.TimeMs), backupreport.OwnerSetting, a.owner)
 	case len(own) > 0:
 		a.owner = own[0]
 		return nil
@@ -213,7 +204,7 @@ func (a *attempt) dropRowsOf(lost []tier.Upload) bool {
 	isLost := func(row tier.Row) bool {
 		return slices.ContainsFunc(lost, func(u tier.Upload) bool { return row.Needs(u.Sequence) })
 	}
-	a.parent.Rows = slices.DeleteFunc(a.parent.Rows, isLost)
+	a.draft.Parent.Rows = slices.DeleteFunc(a.draft.Parent.Rows, isLost)
 	a.bases = slices.DeleteFunc(a.bases, isLost)
 	return true
 }
@@ -228,7 +219,7 @@ func (a *attempt) collect(ctx context.Context) (*tier.Point, error) {
 	point, shares := a.divide(im)
 	if err := a.upload(ctx, shares); err != nil {
 		a.end()
-		a.s.orderSweep(a.parent.Uploads, a.name.Attempt) // or attempts that fail again and again would fill the bucket
+		a.s.orderSweep(a.draft.Parent.Uploads, a.name.Attempt) // or attempts that fail again and again would fill the bucket
 		return nil, err
 	}
 	a.merge(point, shares)
@@ -327,7 +318,7 @@ func (a *attempt) divide(im *image.Image) (*tier.Point, []*tier.Share) {
 	for i, broker := range a.brokers {
 		shares[i] = &tier.Share{Marker: a.marker, Upload: tier.Upload{Sequence: a.name.Sequence, Attempt: a.name.Attempt, Broker: broker}}
 	}
-	before := rowsByKey(a.parent.Rows)
+	before := tier.RowsByKey(a.draft.Parent.Rows)
 	for topic := range im.Topics.All() {
 		for n, partition := range topic.Partitions {
 			row := tier.Row{Key: types.PartitionKey{TopicID: topic.ID, Partition: int32(n)}}
@@ -354,14 +345,6 @@ func isSecretOfOldNodes(r recordschema.MetadataRecord) bool {
 	}
 	_, isToken := r.(*recordschema.DelegationTokenRecord)
 	return isToken
-}
-
-func rowsByKey(rows []tier.Row) map[types.PartitionKey]*tier.Row {
-	byKey := make(map[types.PartitionKey]*tier.Row, len(rows))
-	for i := range rows {
-		byKey[rows[i].Key] = &rows[i]
-	}
-	return byKey
 }
 
 // upload replaces each share by its broker's answer.
@@ -410,8 +393,8 @@ func (a *attempt) awaitShare(ctx context.Context, share *tier.Share) (*wire.Back
 
 // merge puts the brokers' answers into the point, and names it.
 func (a *attempt) merge(point *tier.Point, shares []*tier.Share) {
-	rows := rowsByKey(point.Rows)
-	uploads := slices.Clone(a.parent.Uploads)
+	rows := tier.RowsByKey(point.Rows)
+	uploads := slices.Clone(a.draft.Parent.Uploads)
 	for _, share := range shares {
 		uploads = append(uploads, share.Upload)
 		for _, row := range share.Rows {

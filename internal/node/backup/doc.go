@@ -6,7 +6,7 @@
 //  1. All brokers hold their appends, and go on when all have answered. Each notes its logs as they were then (replica.Cut).
 //  2. The leading broker reads the newest metadata, and gives each broker the partitions that it leads in that.
 //  3. Each broker waits until the noted ends are committed, and uploads what the point before lacks (upload.go).
-//  4. The leading broker writes the point.
+//  4. The leading broker writes the point, unless another has appeared meanwhile.
 //
 // Beside the attempts, that broker deletes what has expired (sweep.go).
 //
@@ -19,7 +19,8 @@
 //   - While backup.enable has never been on, there is no goroutine and no request.
 //
 // Why it is so:
-//   - Two brokers that both take points need no fencing. Each point names its own parent and its own packs.
+//   - Two brokers that both take points need no fencing. Each point names its own parent and its own packs, and
+//     points/draft.go keeps the newest from going back in time.
 //   - A log gets a new base as soon as its new batches have a hole. The cleaner has been there, and may have removed a
 //     tombstone or a marker whose records the older pieces have. No clock is needed to tell.
 //   - A base may take many points, and grows beside the old chain meanwhile. It may have holes only as long as the cleaner

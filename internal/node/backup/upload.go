@@ -111,7 +111,7 @@ func (u *uploader) run(ctx context.Context, limitBytes int) error {
 // checkLeaders requires that the metadata, which was read after the cut, still has all that this broker has led at the cut.
 // So no topic was deleted in between.
 func (u *uploader) checkLeaders() error {
-	rows := rowsByKey(u.share.Rows)
+	rows := tier.RowsByKey(u.share.Rows)
 	for key, log := range u.logs {
 		if row := rows[key]; row == nil || row.LeaderEpoch != log.Noted().LeaderEpoch {
 			return errors.New("a partition has got another leader, or was deleted, during the attempt")
@@ -122,7 +122,7 @@ func (u *uploader) checkLeaders() error {
 
 // survey divides the partitions into those whose chains go on, and those that need a base.
 func (u *uploader) survey(ctx context.Context) (chains, bases []*task) {
-	begun := rowsByKey(u.begun)
+	begun := tier.RowsByKey(u.begun)
 	for i := range u.share.Rows {
 		row := &u.share.Rows[i]
 		log := u.logs[row.Key]

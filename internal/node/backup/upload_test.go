@@ -151,7 +151,7 @@ func (s *site) must(err error) {
 
 // take makes a point, and requires that its fresh rows have the values of their logs.
 func (s *site) take() *uploader {
-	a := &attempt{parent: s.point}
+	a := &attempt{draft: points.Draft{Parent: s.point}}
 	a.name = tier.PointName{Sequence: s.point.Name.Sequence + 1, Attempt: tier.Attempt{TimeMs: time.Now().UnixMilli(), Random: s.point.Name.Random + 1}}
 	s.point = &tier.Point{ClusterID: "c", Rows: slices.Clone(s.point.Rows)}
 	for i := range s.point.Rows {

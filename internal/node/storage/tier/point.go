@@ -77,6 +77,15 @@ func (r *Row) HasSlices() bool { return r.Tiered.End > r.Start }
 // Needs reports whether the packs of the point with that sequence may have pieces of the row.
 func (r *Row) Needs(sequence int64) bool { return r.Base <= sequence && sequence <= r.Newest }
 
+// RowsByKey returns pointers into rows.
+func RowsByKey(rows []Row) map[types.PartitionKey]*Row {
+	byKey := make(map[types.PartitionKey]*Row, len(rows))
+	for i := range rows {
+		byKey[rows[i].Key] = &rows[i]
+	}
+	return byKey
+}
+
 // NeededUploads returns those uploads that any of the rows needs.
 func NeededUploads(uploads []Upload, rows []Row) []Upload {
 	// Chains are many, and their bases few.

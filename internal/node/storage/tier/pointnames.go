@@ -62,7 +62,7 @@ type PointName struct {
 	Partial bool
 }
 
-// String returns the name of the object. It sorts like Compare.
+// String returns the name of the object.
 func (n PointName) String() string {
 	suffix := wholeSuffix
 	if n.Partial {
@@ -71,8 +71,15 @@ func (n PointName) String() string {
 	return fmt.Sprintf("%012d-%s-%016x%s", n.Sequence, n.Attempt, n.Parent, suffix)
 }
 
-// Compare orders points from the oldest to the newest.
+// Compare orders points from the oldest to the newest. Points with one sequence have not seen each other, and a partial
+// one may have older rows than a whole one, whatever its instant. So the whole one counts as the newer.
 func (n PointName) Compare(other PointName) int {
+	if n.Sequence == other.Sequence && n.Partial != other.Partial {
+		if n.Partial {
+			return -1
+		}
+		return 1
+	}
 	return cmp.Or(cmp.Compare(n.Sequence, other.Sequence), cmp.Compare(n.TimeMs, other.TimeMs), cmp.Compare(n.Random, other.Random))
 }
 
