@@ -1,6 +1,10 @@
 package cli
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/tidemark-io/tidemark/internal/testkit"
+)
 
 func TestTheHistoryTellsAChangeOfSettings(t *testing.T) {
 	t.Parallel()
@@ -22,4 +26,15 @@ func TestAClusterWithoutAHistoryIsNotCalledQuiet(t *testing.T) {
 	t.Parallel()
 	s, _ := shellOnFake(t)
 	s.says(1, "", "history", "keep no history", "--history-dir")
+}
+
+func TestTheHistoryTellsThatANodeFroze(t *testing.T) {
+	t.Parallel()
+	node := testkit.StartServer(t, "")
+	s := shell{t, node.Bootstrap()}
+	s.says(0, "", "topic create orders")
+	node.Freeze()
+	s.says(1, "", "history --timeout 6s") // this lasts for longer than the shortest pause that is recorded
+	node.Thaw()
+	s.comesTo(0, "history", `Node 1 froze for \d+ s`)
 }

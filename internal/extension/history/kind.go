@@ -11,7 +11,9 @@ const (
 	Stopped Kind = "stopped"
 	// Crashed is noted by the next start. AtMs is when the node was last known alive, and TookMs the time from then to
 	// that start.
-	Crashed  Kind = "crashed"
+	Crashed Kind = "crashed"
+	// Paused is noted when a process that did not run for TookMs resumes.
+	Paused   Kind = "paused"
 	Fenced   Kind = "fenced"
 	Unfenced Kind = "unfenced"
 	// Unasked is something that a node has done or refused by itself. Action says what, and it may name a topic or a group.

@@ -150,8 +150,10 @@ func interruption(start history.Event, atMs int64) history.Event {
 	return end
 }
 
-// Watch records the findings of some conditions until ctx ends. It wakes at the same times as the Sampler.
+// Watch records the findings of some conditions, and the pauses of the process, until ctx ends. It checks the conditions at
+// the same times as the Sampler.
 func (c *Log) Watch(ctx context.Context, conditions []Condition) {
+	go c.watchPauses(ctx)
 	for round := 0; wait.Sleep(ctx, untilNext(checkInterval.Milliseconds())) == nil; round++ {
 		atMs := wholeSecondMs()
 		for i := range conditions {

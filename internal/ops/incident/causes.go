@@ -64,7 +64,7 @@ func fileUnderCauses(all bundle, nodes []history.Answer) bundle {
 }
 
 func (h *happening) isOutage() bool {
-	return h.Kind == history.Crashed || h.Kind == history.Stopped || h.Kind == history.Fenced
+	return h.Kind == history.Crashed || h.Kind == history.Stopped || h.Kind == history.Paused || h.Kind == history.Fenced
 }
 
 func (h *happening) isDiskTrouble() bool {
@@ -106,7 +106,11 @@ func causeOfEvent(h *happening, causes bundle) *happening {
 		return onNode(recoveryMs, h.node())
 	case action == emit.FenceBroker && h.Peer != nil:
 		return causes.latest(h, marginMs, func(c *happening) bool { return c.isOutage() && c.node() == *h.Peer })
-	case h.Kind == history.Fenced, action == emit.DiskFailing, action == emit.DiskSlow, action == emit.DiskRecovered,
+	case h.Kind == history.Fenced:
+		return causes.latest(h, marginMs, func(c *happening) bool {
+			return (c.isDiskTrouble() || c.Kind == history.Paused) && c.node() == h.node()
+		})
+	case action == emit.DiskFailing, action == emit.DiskSlow, action == emit.DiskRecovered,
 		action == emit.ReleaseDiskReserve, action == emit.TransferQuorumLeadership:
 		return causes.latest(h, marginMs, func(c *happening) bool { return c.isDiskTrouble() && c.node() == h.node() })
 	case action == emit.ConfigDiffers, action == emit.ConfigAgrees:
@@ -149,8 +153,17 @@ func (h *happening) moves() (left, returned []int32) {
 	return left, returned
 }
 
-// fileQuorumLoss makes a lost quorum the root of the outages that led up to it. If a majority of the voters was up and saw no
-// such thing, only the observers were cut off.
+// adopt makes an outage a part of h. One that began well before is an incident of its own, which h only mentions.
+func (h *happening) adopt(outage *happening) {
+	if outage.AtMs < h.AtMs-marginMs {
+		h.alreadyDown = append(h.alreadyDown, outage.node())
+	} else {
+		outage.cause = h
+	}
+}
+
+// fileQuorumLoss makes a lost quorum the root of the outages that led up to it. If a majority of the voters was running and saw
+// no such thing, only the observers were cut off.
 func fileQuorumLoss(h *happening, outages bundle, nodes []history.Answer) {
 	during := outages.only(h.overlaps)
 	voters, unaffected := votersOf(nodes), 0
@@ -166,10 +179,10 @@ func fileQuorumLoss(h *happening, outages bundle, nodes []history.Answer) {
 		return
 	}
 	for _, o := range during {
-		if root := o.root(); root.Kind == "" && h.cause == nil {
+		if root := o.root(); root.Kind == "" && h.cause == nil && root.AtMs-marginMs <= h.AtMs {
 			h.cause = root
-		} else if root.isOutage() && slices.Contains(voters, o.node()) && root.AtMs >= h.AtMs-recoveryMs {
-			root.cause = h
+		} else if root.isOutage() && slices.Contains(voters, o.node()) {
+			h.adopt(root)
 		}
 	}
 }
@@ -202,11 +215,11 @@ func wholeClusterOutages(outages bundle, nodes []history.Answer) (headings bundl
 		for _, id := range ids {
 			o := down[id]
 			heading.TookMs = min(heading.TookMs, o.endMs()-last.AtMs)
-			if o.Kind == history.Crashed {
+			if o.Kind != history.Stopped {
 				heading.Text = clusterCrash
 			}
 			if o.cause == nil {
-				o.cause = heading
+				heading.adopt(o)
 			}
 		}
 		headings = append(headings, heading)
@@ -243,11 +256,12 @@ func rollingRestarts(outages bundle) (headings bundle) {
 }
 
 // costs returns the consequences that the line of an incident must name. If the whole cluster was down, those are
-// only its crashes, and a quorum loss that lasted longer.
+// only its crashes and pauses, and a quorum loss that lasted longer.
 func (b bundle) costs(wholeCluster bool) (costs []bundle) {
 	if wholeCluster {
 		b = b.only(func(h *happening) bool {
-			return h.Kind == history.Crashed || h.findingKind() == finding.QuorumLost && h.TookMs > h.root().TookMs+marginMs
+			return h.Kind == history.Crashed || h.Kind == history.Paused ||
+				h.findingKind() == finding.QuorumLost && h.TookMs > h.root().TookMs+marginMs
 		})
 	}
 	is := func(kind finding.Kind) func(*happening) bool {
@@ -259,6 +273,7 @@ func (b bundle) costs(wholeCluster bool) (costs []bundle) {
 	}
 	costs = []bundle{
 		b.only(func(h *happening) bool { return h.Kind == history.Crashed }),
+		b.only(func(h *happening) bool { return h.Kind == history.Paused }),
 		b.only(func(h *happening) bool { return h.Kind == history.Stopped && h.root().Finding != nil }),
 		b.only(func(h *happening) bool { return h.Kind == history.Fenced }),
 		b.only(is(finding.QuorumLost)), offline, b.only(is(finding.UnderMinISR)), b.only(is(finding.UnderReplicated)),

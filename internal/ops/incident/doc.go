@@ -6,8 +6,9 @@
 // from package historyclient.
 //
 // Invariants:
-//   - Entries are ordered by their start, which is when they took effect.
+//   - Entries are ordered by their start, which is when they, or the first outage among their details, took effect.
 //   - An event becomes a detail only of a cause that involves the same node, topic or group at that time.
+//   - Only a node that was running is a witness.
 //   - A loss is never a detail, and open losses are never folded with acknowledged ones.
 //   - A cost that the events do not prove is called unknown, and a range of offsets is an upper bound of its records.
 package incident

@@ -36,6 +36,8 @@ func (b bundle) clause() (string, line.Level) {
 		return b.nodes() + " stopped" + b.often() + after(", down", b.lasted()) + why, warnIf(why != "" || h.TookMs > recoveryMs)
 	case history.Crashed:
 		return b.nodes() + " crashed" + b.often() + after(", down", b.lasted()), line.Bad
+	case history.Paused:
+		return b.nodes() + " froze" + b.lasted() + b.often(), line.Warning
 	case history.Fenced:
 		return b.fencing()
 	case history.Unfenced:

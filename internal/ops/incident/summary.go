@@ -67,23 +67,28 @@ func (s Story) uptimes() string {
 	return "Uptime: " + strings.Join(each, ", ") + "."
 }
 
+// together is how soon after the first node another one must have started for their histories to count as one.
+const together = time.Minute
+
+// beginning says where the oldest history starts, and names the nodes whose histories start later.
 func (s Story) beginning(zone *time.Location) string {
-	var late []string
-	var latest time.Time
-	for _, n := range s.Nodes {
-		if n.Remembers.After(s.Since) {
-			late = append(late, fmt.Sprint(n.ID))
-		}
-		if n.Remembers.After(latest) {
-			latest = n.Remembers
-		}
-	}
-	if len(late) == 0 {
+	if len(s.Nodes) == 0 {
 		return ""
 	}
-	whose := ""
-	if len(late) < len(s.Nodes) {
-		whose = " of " + named("node", late)
+	var sentences, late []string
+	first := slices.MinFunc(s.Nodes, func(a, b Node) int { return a.Remembers.Compare(b.Remembers) }).Remembers
+	if first.After(s.Since) {
+		sentences = append(sentences, "History starts at "+first.In(zone).Format(time.DateTime)+".")
 	}
-	return "History" + whose + " starts at " + latest.In(zone).Format(time.DateTime) + "."
+	var latest time.Time
+	for _, n := range s.Nodes {
+		if n.Remembers.After(s.Since) && (!first.After(s.Since) || n.Remembers.Sub(first) > together) {
+			late = append(late, fmt.Sprint(n.ID))
+			latest = slices.MaxFunc([]time.Time{latest, n.Remembers}, time.Time.Compare)
+		}
+	}
+	if len(late) > 0 {
+		sentences = append(sentences, "The history of "+named("node", late)+" is complete only from "+latest.In(zone).Format(time.DateTime)+".")
+	}
+	return strings.Join(sentences, " ")
 }

@@ -44,6 +44,8 @@ type happening struct {
 	noticed bool
 	// observers are the nodes that recorded a finding.
 	observers []int32
+	// alreadyDown are the nodes whose outages contributed to it, but are earlier incidents.
+	alreadyDown []int32
 	// cut has what replicas truncated after an unclean election.
 	cut []history.Topic
 	// open is true for a loss that nobody has acknowledged.
@@ -73,6 +75,7 @@ func Tell(events []history.Event, nodes []history.Answer) []Entry {
 		sortByTime(parts)
 		entries = append(entries, b.incident(parts, len(nodes) == 1))
 	}
+	slices.SortStableFunc(entries, func(a, b Entry) int { return a.At.Compare(b.At) })
 	return entries
 }
 
@@ -97,7 +100,7 @@ func OpenLosses(events []history.Event, acknowledged []string) []Entry {
 func happenings(events []history.Event, acknowledged []string) []*happening {
 	all := make([]*happening, len(events))
 	for i, e := range events {
-		all[i] = &happening{Event: e, proposedMs: e.AtMs, open: e.IsOpenLoss(acknowledged)}
+		all[i] = &happening{Event: e, proposedMs: e.AtMs, open: e.IsOpenLoss(acknowledged), ended: e.Kind == history.Paused}
 		all[i].AtMs = e.EffectiveMs()
 	}
 	sortByTime(all)
@@ -153,6 +156,9 @@ func (b bundle) incident(parts bundle, singleNode bool) Entry {
 	if b[0].Kind == "" { // a heading takes the kind of its first outage
 		e.Kind = parts.only((*happening).isOutage)[0].Kind
 	}
+	if outages := parts.only((*happening).isOutage); len(outages) > 0 && outages[0].AtMs < b[0].AtMs {
+		e.At = time.UnixMilli(outages[0].AtMs).UTC()
+	}
 	for _, part := range foldRepeats(parts) {
 		e.Details = append(e.Details, part.entry())
 	}
@@ -161,6 +167,13 @@ func (b bundle) incident(parts bundle, singleNode bool) Entry {
 		text, level := cost.sentence()
 		e.Text += " " + text
 		e.Level = max(e.Level, level)
+	}
+	var alreadyDown []int32
+	for _, h := range b {
+		alreadyDown = append(alreadyDown, h.alreadyDown...)
+	}
+	if len(alreadyDown) > 0 {
+		e.Text += " Already down: " + nodeList(alreadyDown) + "."
 	}
 	if moved := parts.failovers(); moved != "" && e.Level >= line.Warning && !wholeCluster {
 		e.Text += " " + moved + "."

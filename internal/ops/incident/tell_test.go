@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
@@ -130,8 +131,8 @@ func TestARollingRestartIsOneCalmLine(t *testing.T) {
 
 func TestAWholeClusterOutageHasItsLength(t *testing.T) {
 	tells(t, slices.Concat(crash(8, 62, 1), crash(9, 60, 2), crash(10, 61, 3)),
-		"10 bad: Whole cluster down for up to 50 s. Nodes 1, 2 and 3 crashed, down for up to 54 s.")
-	tells(t, slices.Concat(restart(8, 62, 1), restart(9, 60, 2), restart(10, 61, 3)), "10 warning: Whole cluster stopped, down for 50 s.")
+		"8 bad: Whole cluster down for up to 50 s. Nodes 1, 2 and 3 crashed, down for up to 54 s.")
+	tells(t, slices.Concat(restart(8, 62, 1), restart(9, 60, 2), restart(10, 61, 3)), "8 warning: Whole cluster stopped, down for 50 s.")
 }
 
 func TestAWholeClusterOutageDoesNotHideALongerQuorumLoss(t *testing.T) {
@@ -139,9 +140,10 @@ func TestAWholeClusterOutageDoesNotHideALongerQuorumLoss(t *testing.T) {
 		return lasting(from, to, ofNode(0, "", 3), history.Finding{Kind: finding.QuorumLost})
 	}
 	tells(t, slices.Concat(crash(10, 602, 1), crash(11, 700, 2), crash(600, 610, 3), lost(15, 610)),
-		"600 bad: Whole cluster down for up to 2 s. Nodes 1, 2 and 3 crashed, down for up to 11 min. Controller quorum lost for 9 min.")
+		"10 bad: Controller quorum lost for 9 min. Nodes 1 and 2 crashed, down for up to 11 min.",
+		"600 bad: Whole cluster down for up to 2 s. Node 3 crashed, down for 10 s. Already down: nodes 1 and 2.")
 	tells(t, slices.Concat(crash(8, 62, 1), crash(9, 61, 2), crash(10, 50, 3), lost(55, 65)),
-		"10 bad: Whole cluster down for up to 40 s. Nodes 1, 2 and 3 crashed, down for up to 54 s.")
+		"8 bad: Whole cluster down for up to 40 s. Nodes 1, 2 and 3 crashed, down for up to 54 s.")
 }
 
 func TestTheRestartOfASingleNodeIsCalm(t *testing.T) {
@@ -157,7 +159,7 @@ func TestALostQuorumIsTheIncidentAndDelaysElections(t *testing.T) {
 	second, moved := crash(14, 44, 2), failover(14, 50, 2)
 	second[1].AppliedMs, moved[0].AppliedMs = 45_000, 45_000
 	e := tells(t, slices.Concat(crash(10, 44, 1), second, moved, lasting(15, 45, ofNode(0, "", 3), history.Finding{Kind: finding.QuorumLost})),
-		"15 bad: Controller quorum lost for 30 s. Nodes 1 and 2 crashed, down for up to 34 s. 1 partition changed leader.")[0]
+		"10 bad: Controller quorum lost for 30 s. Nodes 1 and 2 crashed, down for up to 34 s. 1 partition changed leader.")[0]
 	if i := slices.IndexFunc(e.Details, func(d Entry) bool { return d.Kind == history.LeadersChanged }); e.Details[i].At.Unix() != 45 {
 		t.Errorf("the election is dated %v", e.Details[i].At)
 	}
@@ -167,6 +169,46 @@ func TestAnIsolatedNodeIsNoLostQuorum(t *testing.T) {
 	tells(t, slices.Concat([]history.Event{ofNode(10, history.Fenced, 3), ofNode(46, history.Unfenced, 3)},
 		lasting(15, 45, ofNode(0, "", 3), history.Finding{Kind: finding.QuorumLost})),
 		"10 warning: Node 3 fenced for 36 s. Node 3 cut off from the controller quorum for 30 s.")
+}
+
+func TestACrashLongBeforeTheQuorumIsLostKeepsItsTime(t *testing.T) {
+	tells(t, slices.Concat(crash(10, 90, 3), crash(63, 85, 2), lasting(65, 85, ofNode(0, "", 1), history.Finding{Kind: finding.QuorumLost})),
+		"10 bad: Node 3 crashed, down for 80 s.",
+		"63 bad: Controller quorum lost for 20 s. Node 2 crashed, down for 22 s. Already down: node 3.")
+}
+
+func frozen(from, to int64, nodes ...int32) (events []history.Event) {
+	for _, node := range nodes {
+		e := ofNode(from, history.Paused, node)
+		e.TookMs = (to - from) * 1000
+		events = append(events, e)
+	}
+	return events
+}
+
+func TestAFrozenNodeIsNoWitness(t *testing.T) {
+	tells(t, slices.Concat(frozen(10, 45, 2, 3), lasting(15, 45, ofNode(0, "", 1), history.Finding{Kind: finding.QuorumLost})),
+		"10 bad: Controller quorum lost for 30 s. Nodes 2 and 3 froze for up to 35 s.")
+	tells(t, frozen(10, 60, 1, 2, 3), "10 bad: Whole cluster down for up to 50 s. Nodes 1, 2 and 3 froze for up to 50 s.")
+}
+
+func TestAPauseIsTheCauseOfItsFencing(t *testing.T) {
+	tells(t, slices.Concat(frozen(10, 40, 2), []history.Event{ofNode(12, history.Fenced, 2), ofNode(42, history.Unfenced, 2)}, failover(12, 45, 2)),
+		"10 warning: Node 2 froze for 30 s. Node 2 fenced for 30 s. 1 partition changed leader.")
+}
+
+func TestTheHistoryStartsWithItsOldestNode(t *testing.T) {
+	at := func(minute int64) time.Time { return time.Unix(60*minute, 0) }
+	for since, want := range map[int64]string{
+		0:  "History starts at 1970-01-01 00:02:00. The history of node 3 is complete only from 1970-01-01 00:16:00.",
+		5:  "The history of node 3 is complete only from 1970-01-01 00:16:00.",
+		20: "",
+	} {
+		s := Story{Question: Question{Since: at(since)}, Nodes: []Node{{ID: 1, Remembers: at(2)}, {ID: 2, Remembers: at(3)}, {ID: 3, Remembers: at(16)}}}
+		if got := s.beginning(time.UTC); got != want {
+			t.Errorf("since minute %d: %q", since, got)
+		}
+	}
 }
 
 func TestAFencingGetsItsReasonFromTheAction(t *testing.T) {
@@ -183,7 +225,7 @@ func TestAFencingGetsItsReasonFromTheAction(t *testing.T) {
 func TestAHungDiskIsTheCauseOfItsFencing(t *testing.T) {
 	tells(t, slices.Concat([]history.Event{ofNode(12, history.Fenced, 2), ofNode(42, history.Unfenced, 2)}, failover(12, 45, 2),
 		lasting(15, 40, ofNode(0, "", 2), history.Finding{Kind: finding.DiskHung, Subject: "/data"})),
-		"15 bad: Disk hung on node 2 (/data) for 25 s. Node 2 fenced for 30 s. 1 partition changed leader.")
+		"12 bad: Disk hung on node 2 (/data) for 25 s. Node 2 fenced for 30 s. 1 partition changed leader.")
 }
 
 func TestEveryFindingIsOneMarkedLine(t *testing.T) {
@@ -254,7 +296,7 @@ func TestAPoisonRecordIsOneSentence(t *testing.T) {
 
 func TestAnyEventsAreToldInOrderWithEveryOpenLoss(t *testing.T) {
 	kinds := []history.Kind{
-		history.Started, history.Stopped, history.Crashed, history.Fenced, history.Unfenced, history.Unasked, history.LeadersChanged,
+		history.Started, history.Stopped, history.Crashed, history.Paused, history.Fenced, history.Unfenced, history.Unasked, history.LeadersChanged,
 		history.ISRShrank, history.UncleanElection, history.Truncated, history.Lost, history.TopicGrown, history.SettingsChanged,
 		history.Rebalanced, history.OffsetsReset, history.Held, history.Released, "of a later release",
 		history.FindingStarted, history.FindingEnded, history.StaticSettingsChanged,

@@ -18,7 +18,7 @@ type eventShelf struct {
 // eventShelves keeps what comes in storms apart from what is rare. Among events of one millisecond, an answer has them
 // in this order. The last shelf also takes the kinds that none names.
 var eventShelves = []eventShelf{
-	{Shelf{Name: "nodes", MaxBytes: 1 << 20}, []history.Kind{history.Started, history.Stopped, history.Crashed, history.Fenced, history.Unfenced}},
+	{Shelf{Name: "nodes", MaxBytes: 1 << 20}, []history.Kind{history.Started, history.Stopped, history.Crashed, history.Paused, history.Fenced, history.Unfenced}},
 	{Shelf{Name: "changes", MaxBytes: 4 << 20}, []history.Kind{
 		history.TopicCreated, history.TopicGrown, history.TopicDeleted, history.SettingsChanged,
 		history.StaticSettingsChanged, history.QuotaChanged, history.AlertLimitChanged,
