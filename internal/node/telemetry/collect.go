@@ -237,7 +237,7 @@ func emitPartition(s PartitionSample, emit func(*metric, float64, ...string)) {
 	emit(replicas, float64(len(s.Replicas)), s.Topic, partition)
 	emit(inSync, float64(s.InSync), s.Topic, partition)
 	emit(preferred, oneIf(len(s.Replicas) > 0 && s.Replicas[0] == s.Leader), s.Topic, partition)
-	emit(underReplicated, oneIf(s.InSync < len(s.Replicas)), s.Topic, partition)
+	emit(underReplicated, oneIf(s.InSync < len(s.Replicas)-s.Adding), s.Topic, partition)
 	if len(s.Replicas) > 1 {
 		emit(leaderEpoch, float64(s.LeaderEpoch), s.Topic, partition)
 		emit(eligible, float64(s.Eligible), s.Topic, partition)

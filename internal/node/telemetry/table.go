@@ -148,13 +148,14 @@ var (
 	replicas        = define("kafka_topic_partition_replicas", gauge, "Replicas assigned.", "topic", "partition")
 	inSync          = define("kafka_topic_partition_in_sync_replica", gauge, "Size of the ISR.", "topic", "partition")
 	preferred       = define("kafka_topic_partition_leader_is_preferred", gauge, "1 if the preferred replica is the leader.", "topic", "partition")
-	underReplicated = define("kafka_topic_partition_under_replicated_partition", gauge, "1 if the ISR is smaller than the list of assigned replicas.", "topic", "partition")
-	leaderEpoch     = define("tidemark_partition_leader_epoch", gauge, "Leader epoch of a partition with several replicas. It rises with each election.", "topic", "partition")
-	eligible        = define("tidemark_partition_eligible_leader_replicas", gauge, "Eligible leader replicas (ELR): replicas outside the ISR that have all committed records. Reported for partitions with several replicas.", "topic", "partition")
-	keptOffsets     = define("tidemark_partition_kept_offsets", gauge, "Committed offsets that this follower keeps although its leader lacks them. Reported only while there are any.", "topic", "partition")
-	underMinISR     = define("tidemark_partition_under_min_isr", gauge, "1 if the ISR is below min.insync.replicas, so that acks=all is refused. Reported by a leader that has followers.", "topic", "partition")
-	atMinISR        = define("tidemark_partition_at_min_isr", gauge, "1 if the ISR has exactly min.insync.replicas members. Reported by a leader that has followers.", "topic", "partition")
-	followerLag     = define("tidemark_partition_follower_missing_offsets", gauge,
+	underReplicated = define("kafka_topic_partition_under_replicated_partition", gauge,
+		"1 if the ISR is smaller than the replication factor. Replicas that a reassignment adds do not raise that factor.", "topic", "partition")
+	leaderEpoch = define("tidemark_partition_leader_epoch", gauge, "Leader epoch of a partition with several replicas. It rises with each election.", "topic", "partition")
+	eligible    = define("tidemark_partition_eligible_leader_replicas", gauge, "Eligible leader replicas (ELR): replicas outside the ISR that have all committed records. Reported for partitions with several replicas.", "topic", "partition")
+	keptOffsets = define("tidemark_partition_kept_offsets", gauge, "Committed offsets that this follower keeps although its leader lacks them. Reported only while there are any.", "topic", "partition")
+	underMinISR = define("tidemark_partition_under_min_isr", gauge, "1 if the ISR is below min.insync.replicas, so that acks=all is refused. Reported by a leader that has followers.", "topic", "partition")
+	atMinISR    = define("tidemark_partition_at_min_isr", gauge, "1 if the ISR has exactly min.insync.replicas members. Reported by a leader that has followers.", "topic", "partition")
+	followerLag = define("tidemark_partition_follower_missing_offsets", gauge,
 		"Follower lag: offsets that a follower lacks, or with durability=strict has not fsynced. Until its first fetch, the whole log counts. Reported by the leader.", "topic", "partition", "follower")
 	scrubBytes    = define("tidemark_scrub_bytes_total", counter, "Bytes of closed segments that the scrub has found intact.")
 	scrubFaults   = define("tidemark_scrub_faults_total", counter, "Segments that the scrub could not verify, by cause: damaged or unreadable.", "cause")

@@ -160,7 +160,7 @@ kafka_topic_partitions{topic="payments"} 1
 # HELP kafka_topic_partition_current_offset High watermark: the first offset that consumers cannot read yet.
 # TYPE kafka_topic_partition_current_offset gauge
 kafka_topic_partition_current_offset{partition="0",topic="orders"} 10
-# HELP kafka_topic_partition_under_replicated_partition 1 if the ISR is smaller than the list of assigned replicas.
+# HELP kafka_topic_partition_under_replicated_partition 1 if the ISR is smaller than the replication factor. Replicas that a reassignment adds do not raise that factor.
 # TYPE kafka_topic_partition_under_replicated_partition gauge
 kafka_topic_partition_under_replicated_partition{partition="0",topic="orders"} 1
 kafka_topic_partition_under_replicated_partition{partition="0",topic="payments"} 0

@@ -32,3 +32,17 @@ func TestABrokerCountsPartitionsAsKafkaDoes(t *testing.T) {
 		}
 	}
 }
+
+func TestAReplicaThatIsBeingAddedDoesNotMakeItsPartitionUnderReplicated(t *testing.T) {
+	for inSync, want := range map[int]float64{2: 0, 1: 1} {
+		got := -1.0
+		emitPartition(PartitionSample{Replicas: []int32{1, 2, 3}, Adding: 1, InSync: inSync}, func(m *metric, value float64, _ ...string) {
+			if m == underReplicated {
+				got = value
+			}
+		})
+		if got != want {
+			t.Errorf("with %d replicas in sync, the series is %v", inSync, got)
+		}
+	}
+}
