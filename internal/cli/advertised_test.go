@@ -46,3 +46,12 @@ func TestHealthIsJSONWhenNoBrokerAnswers(t *testing.T) {
 		t.Errorf("exit code %d, %v:\n%s%s", code, err, &out, &errs)
 	}
 }
+
+func TestAnAddressThatLeadsToAnotherClusterIsNamed(t *testing.T) {
+	t.Parallel()
+	other := testkit.StartServer(t, "").Bootstrap()
+	s := shell{t, testkit.StartServer(t, "", "--set", "advertised.listeners=PLAINTEXT://"+other).Bootstrap()}
+	for command, code := range map[string]int{"cluster health": 2, "disk list": 3, "config describe --cluster": 1} {
+		s.says(code, "", command, "nother broker or cluster answers at "+other)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
 )
@@ -52,13 +53,13 @@ func (v *viewer) cluster(r *http.Request) (page, error) {
 func weaknessOf(t *watch.Topic) weakTopic {
 	w := weakTopic{Topic: t}
 	for _, p := range t.Partitions {
-		if p.Leader < 0 {
+		if p.State == cluster.Offline {
 			w.Offline++
-		} else if !p.Healthy() {
+		} else if p.State == cluster.UnderMinISR || len(p.OutOfSync) > 0 {
 			w.UnderReplicated++
 		}
-		for _, id := range p.Replicas {
-			if !slices.Contains(p.ISR, id) && !slices.Contains(w.OutOfSync, id) {
+		for _, id := range p.OutOfSync {
+			if !slices.Contains(w.OutOfSync, id) {
 				w.OutOfSync = append(w.OutOfSync, id)
 			}
 		}

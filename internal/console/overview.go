@@ -103,10 +103,10 @@ func totalsOf(s *watch.Snapshot) totals {
 // outageKinds are the findings that explain odd or missing data on any page.
 var outageKinds = []finding.Kind{finding.ClusterUnreachable, finding.QuorumLost, finding.PartitionsOffline, finding.UnderMinISR, finding.BrokerDown}
 
-// Outage returns the worst of outageKinds, or nil on a page that lists the findings itself.
+// Outage returns the worst finding that is an outage or blocks writes, or nil on a page that lists the findings itself.
 func (f frame) Outage() *health.Finding {
 	findings := f.Snapshot.Cluster.Findings
-	i := slices.IndexFunc(findings, func(one health.Finding) bool { return slices.Contains(outageKinds, one.Kind) })
+	i := slices.IndexFunc(findings, func(one health.Finding) bool { return one.BlocksWrites || slices.Contains(outageKinds, one.Kind) })
 	if i < 0 || f.Template == "overview" || f.Template == "cluster" {
 		return nil
 	}

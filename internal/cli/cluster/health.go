@@ -37,6 +37,8 @@ type healthReport struct {
 	UnderReplicated int                   `json:"under_replicated_partitions"`
 	UnderMinISR     int                   `json:"under_min_isr_partitions"`
 	Offline         int                   `json:"offline_partitions"`
+	// Blocked counts the partitions whose writes wait for a failed replica in their ISR.
+	Blocked int `json:"blocked_partitions"`
 	app.Judged
 }
 
@@ -67,7 +69,8 @@ func healthCommand(a *app.App) *cobra.Command {
 			report := healthReport{
 				ClusterID: r.ID, Findings: r.Findings, Brokers: append([]cluster.KnownBroker{}, r.AllBrokers...), BrokersUp: len(r.BrokersIn(cluster.BrokerUp)),
 				Partitions: p.Total, UnderReplicated: p.UnderReplicated(), UnderMinISR: p.UnderMinISR, Offline: p.Offline,
-				Judged: app.JudgedBy(cover.Judge(cover.Of(r.Findings, r.Gaps...), health.Fails)),
+				Blocked: len(r.Blocked()),
+				Judged:  app.JudgedBy(cover.Judge(cover.Of(r.Findings, r.Gaps...), health.Fails)),
 			}
 			return end(a, r, r.Findings, app.Ending{JSON: report, Text: func() { showFindings(a, r) }})
 		},

@@ -27,7 +27,7 @@ var (
 	compatPreferred  = desc("kafka_topic_partition_leader_is_preferred", "Compatible with kafka_exporter: 1 when the first replica leads.", "topic", "partition")
 	compatReplicas   = desc("kafka_topic_partition_replicas", "Compatible with kafka_exporter: assigned replicas.", "topic", "partition")
 	compatISR        = desc("kafka_topic_partition_in_sync_replica", "Compatible with kafka_exporter: replicas in sync.", "topic", "partition")
-	compatUnder      = desc("kafka_topic_partition_under_replicated_partition", "Compatible with kafka_exporter: 1 when fewer replicas are in sync than assigned.", "topic", "partition")
+	compatUnder      = desc("kafka_topic_partition_under_replicated_partition", "Compatible with kafka_exporter: 1 when a replica is out of sync, unless a reassignment is still adding it.", "topic", "partition")
 )
 
 func (e *emitter) compat(l *line.Line, partition string) {
@@ -68,7 +68,8 @@ func (e *emitter) compatGroup(v *survey.View) {
 // topics is what kafka_exporter tells about all topics, also those that no group reads.
 type topics struct {
 	cluster.Layout
-	logs *logbounds.Bounds // nil if there is no layout
+	logs   *logbounds.Bounds // nil if there is no layout
+	adding cluster.Adding
 }
 
 func readTopics(ctx context.Context, r *cluster.Reader) cover.Reading[topics] {
@@ -84,7 +85,7 @@ func readTopics(ctx context.Context, r *cluster.Reader) cover.Reading[topics] {
 		}
 	}
 	logs, unread := cover.Seen(r.Bounds(ctx, names...))
-	return cover.Of(topics{layout, logs}, append(gaps, unread...)...)
+	return cover.Of(topics{layout, logs, cluster.AddingIn(r.MovesIn(ctx, &layout))}, append(gaps, unread...)...)
 }
 
 // compatTopics sends the brokers, leaders, replicas and offsets, which the nodes of Apache Kafka do
@@ -107,7 +108,7 @@ func (e *emitter) compatTopics(l topics) {
 			e.gauge(compatPreferred, one(len(p.Replicas) > 0 && p.Replicas[0] == p.Leader), at...)
 			e.gauge(compatReplicas, float64(len(p.Replicas)), at...)
 			e.gauge(compatISR, float64(len(p.ISR)), at...)
-			e.gauge(compatUnder, one(len(p.ISR) < len(p.Replicas)), at...)
+			e.gauge(compatUnder, one(len(l.adding.OutOfSync(t.Name, p)) > 0), at...)
 			if end, err := l.logs.Find(l.logs.HighWatermark, t.Name, p.ID); err == nil {
 				e.gauge(compatEnd, float64(end.Offset), at...)
 			}

@@ -17,7 +17,9 @@ import (
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/internal/cli/lines"
+	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/testkit"
@@ -313,4 +315,19 @@ func TestOneBrokerLoadsGroups(t *testing.T) {
 		return resp, nil, cluster.CurrentNode() == loading
 	})
 	await(false)
+}
+
+func TestAReplicaThatIsBeingAddedIsNotMissing(t *testing.T) {
+	moving := cluster.Partition{Leader: 1, Replicas: []int32{1, 2}, ISR: []int32{1}}
+	lagging := moving
+	lagging.ID = 1
+	layout := cluster.Layout{Topics: []cluster.Topic{{Name: "orders", Partitions: []cluster.Partition{moving, lagging}}}}
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(prometheus.CollectorFunc(func(out chan<- prometheus.Metric) {
+		(&emitter{out: out}).compatTopics(topics{layout, &logbounds.Bounds{}, cluster.Adding{{Topic: "orders"}: {2}}})
+	}))
+	const name = "kafka_topic_partition_under_replicated_partition"
+	if series := gather(t, registry); series[name+"{partition=0,topic=orders}"] != 0 || series[name+"{partition=1,topic=orders}"] != 1 {
+		t.Error(series)
+	}
 }

@@ -177,6 +177,8 @@ type partition struct {
 	ISR         []int32 `json:"isr"`
 	Offline     []int32 `json:"offline"`
 	Error       string  `json:"error,omitempty"`
+	// Adding are those of the replicas that a reassignment adds.
+	Adding []int32 `json:"adding,omitempty"`
 	// Tier is nil unless the topic is tiered, and the leader has told where its records are.
 	Tier *tiering.Report `json:"tiered,omitempty"`
 	// State is absent if the log is whole, or its leader has not answered.
@@ -197,6 +199,7 @@ func describe(cmd *cobra.Command, a *app.App, names []string) error {
 	}
 	layout, _ := cover.Seen(reading) // its gaps are the errors of its topics
 	out := []description{}
+	adding := cluster.AddingIn(from.MovesIn(cmd.Context(), &layout))
 	var forbidden cover.Gaps
 	for _, name := range names {
 		d := layout.Topic(name)
@@ -207,7 +210,7 @@ func describe(cmd *cobra.Command, a *app.App, names []string) error {
 			return app.SuggestTopic(ctx, from, name, app.Explain(d.Err, "", "describe topic %s", name))
 		}
 		entries, err := configs.Fetch(ctx, from, cluster.OfTopic(name))
-		described := summarize(d, entries)
+		described := summarize(d, entries, adding)
 		if errors.Is(err, kerr.TopicAuthorizationFailed) { // settings need a right of their own
 			described.Settings = nil
 			forbidden = append(forbidden, cluster.GapOf("the settings of "+name, err))
@@ -266,7 +269,7 @@ func askLeaders(ctx context.Context, a *app.App, from *cluster.Reader, names []s
 	return gaps
 }
 
-func summarize(d *cluster.Topic, entries []cluster.Setting) description {
+func summarize(d *cluster.Topic, entries []cluster.Setting, adding cluster.Adding) description {
 	out := description{
 		Topic: d.Name, TopicID: d.ID.String(), Internal: d.Internal,
 		Settings: map[string]string{}, Partitions: []partition{},
@@ -284,12 +287,13 @@ func summarize(d *cluster.Topic, entries []cluster.Setting) description {
 		out.Notes = append(out.Notes, "it continues the earlier topic with ID "+earlier.ID.String()+", at the same offsets")
 	}
 	if len(d.Partitions) > 0 {
-		out.Replication = len(d.Partitions[0].Replicas)
+		out.Replication = adding.Factor(d.Name, d.Partitions[0])
 	}
 	for _, p := range d.Partitions {
 		row := partition{
 			Partition: p.ID, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch,
 			Replicas: p.Replicas, ISR: p.ISR, Offline: p.Offline,
+			Adding: adding[cluster.TopicPartition{Topic: d.Name, Partition: p.ID}],
 		}
 		if p.Err != nil {
 			row.Error = p.Err.Error()
@@ -363,8 +367,10 @@ func state(p partition, minISR int) string {
 		return p.State.Text
 	case len(p.ISR) < min(minISR, len(p.Replicas)):
 		return "below min ISR: acks=all writes fail" + offline
-	case len(p.ISR) < len(p.Replicas), len(p.Offline) > 0:
+	case len(cluster.Without(p.Replicas, slices.Concat(p.ISR, p.Adding))) > 0, len(cluster.Without(p.Offline, p.Adding)) > 0:
 		return "under-replicated" + offline
+	case len(p.Adding) > 0:
+		return "reassigning: adding " + app.Ints(p.Adding) + offline
 	}
 	return cmp.Or(logstate.TierTroubleOf(p.Tier).Text, p.State.Text, "ok")
 }

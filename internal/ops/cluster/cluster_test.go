@@ -257,3 +257,21 @@ func TestWhatIsHiddenWithoutADenyIsAGap(t *testing.T) {
 		}
 	}
 }
+
+func TestABrokerThatHoldsOneRequestIsNotCalledSilent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var network kfake.VirtualNetwork
+		fake := must(kfake.NewCluster(kfake.ListenFn(network.Listen), kfake.Ports(1, 2, 3)))
+		t.Cleanup(fake.Close)
+		cl := must(kgo.NewClient(kgo.SeedBrokers(fake.ListenAddrs()[0]), kgo.Dialer(network.DialContext)))
+		t.Cleanup(cl.Close)
+		fake.Control(func(req kmsg.Request) (kmsg.Response, error, bool) {
+			fake.KeepControl()
+			return nil, nil, fake.CurrentNode() == 2 || fake.CurrentNode() == 1 && req.Key() == kmsg.ListGroups.Int16()
+		})
+		gaps := cover.GapsOf(must(cluster.New(cl, 9*time.Second).Groups(t.Context())))
+		if !hasGap(gaps, cover.Silent, "broker 1 is up, but ListGroups timed out") || !hasGap(gaps, cover.Silent, "broker 2 has not answered") {
+			t.Errorf("gaps: %v", gaps)
+		}
+	})
+}

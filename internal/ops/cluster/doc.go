@@ -15,6 +15,9 @@
 // A broker that is cut off from the controller answers from old metadata, without an error. So whatever any broker
 // can answer comes from one with the newest metadata. If too few brokers answer to tell, a layout has a gap (current.go).
 //
+// Before it blames a broker, a Reader greets its address on a new connection. That tells a broker that holds one
+// request, and an address that leads to another broker, from a broker that is down (greet.go).
+//
 // A question that each node answers only for itself goes through AskNodes, which misses neither
 // fenced brokers nor controllers.
 //

@@ -239,7 +239,7 @@ func (r *Reader) remember(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse
 	nodes := nodesOf(resp)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.brokers = nodes.IDs()
+	r.nodes, r.brokers = nodes, nodes.IDs()
 	r.racks = slices.ContainsFunc(nodes.Brokers, func(b Broker) bool { return b.Rack != "" })
 	if req.Topics == nil || len(r.leaders) > maxRemembered {
 		clear(r.leaders)

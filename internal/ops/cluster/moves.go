@@ -56,9 +56,59 @@ func (r *Reader) Moves(ctx context.Context) (cover.Reading[[]Move], error) {
 }
 
 // Reassignments is Moves in one request, without bytes and reasons.
-func (r *Reader) Reassignments(ctx context.Context) ([]Move, error) {
+func (r *Reader) Reassignments(ctx context.Context) ([]Move, error) { return r.reassignmentsAt(ctx, r) }
+
+// Adding has the replicas that reassignments are adding. Metadata lists them among the replicas, but they count neither
+// for the replication factor nor as out of sync.
+type Adding map[TopicPartition][]int32
+
+// AddingIn returns the replicas that some moves add.
+func AddingIn(moves []Move) Adding {
+	adding := Adding{}
+	for _, m := range moves {
+		adding[m.Place()] = m.Adding
+	}
+	return adding
+}
+
+// Factor returns the replication factor of a partition.
+func (a Adding) Factor(topic string, p Partition) int {
+	return len(p.Replicas) - len(a[TopicPartition{topic, p.ID}])
+}
+
+// OutOfSync returns the replicas that make a partition under-replicated.
+func (a Adding) OutOfSync(topic string, p Partition) []int32 {
+	return Without(p.Replicas, slices.Concat(p.ISR, a[TopicPartition{topic, p.ID}]))
+}
+
+// MovesIn returns the reassignments if a partition of the layout lacks replicas. It returns none if the controller does
+// not answer, or the user may not ask. A replica that is being added then counts as out of sync.
+func (r *Reader) MovesIn(ctx context.Context, l *Layout) []Move {
+	if !slices.ContainsFunc(l.Topics, func(t Topic) bool { return slices.ContainsFunc(t.Partitions, Partition.lacksReplicas) }) {
+		return nil
+	}
+	var addresses []string
+	for _, b := range l.Brokers {
+		addresses = append(addresses, b.Address())
+	}
+	if len(addresses) == 0 {
+		return nil
+	}
+	cl, err := r.aside(addresses)
+	if err != nil {
+		return nil
+	}
+	defer cl.Close()
+	ctx, cancel := context.WithTimeout(ctx, r.patience/2)
+	defer cancel()
+	own := New(cl, 0)
+	moves, _ := own.reassignmentsAt(ctx, own.Seeds())
+	return moves
+}
+
+func (r *Reader) reassignmentsAt(ctx context.Context, broker kmsg.Requestor) ([]Move, error) {
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()
-	resp, err := req.RequestWith(ctx, r)
+	resp, err := req.RequestWith(ctx, broker)
 	if err == nil && resp.ErrorCode == kerr.NotController.Code { // brokers with ZooKeeper pass nothing on
 		resp, err = req.RequestWith(ctx, r.cl)
 	}

@@ -50,10 +50,11 @@ type Reader struct {
 	Note func(sentence string)
 
 	mu      sync.Mutex
-	brokers []int32                    // of the last metadata
+	nodes   Nodes                      // of the last metadata
+	brokers []int32                    // their ids
 	racks   bool                       // one of them has a rack
 	quick   int32                      // the broker that last answered first
-	silent  map[int32]bool             // each has a goroutine that waits for its next answer
+	silent  map[int32]*SilentError     // each has a goroutine that waits for its next answer
 	leaders map[string]map[int32]int32 // of the last metadata of each topic
 
 	comparison comparison // the last one
@@ -67,7 +68,7 @@ type Reader struct {
 func New(cl *kgo.Client, timeout time.Duration) *Reader {
 	return &Reader{
 		cl: cl, patience: cmp.Or(timeout, DefaultTimeout) / 3, quick: -1,
-		silent: map[int32]bool{}, leaders: map[string]map[int32]int32{},
+		silent: map[int32]*SilentError{}, leaders: map[string]map[int32]int32{},
 	}
 }
 
@@ -77,6 +78,12 @@ func (r *Reader) Close() { r.cl.Close() }
 // Client returns the client below the reader.
 func (r *Reader) Client() *kgo.Client { return r.cl }
 
+// aside returns a client with connections of its own, for a request that a broker may hold until a controller answers.
+// On a shared connection that would block later requests, even after it is abandoned.
+func (r *Reader) aside(seeds []string) (*kgo.Client, error) {
+	return kgo.NewClient(append(slices.Clone(r.cl.Opts()), kgo.SeedBrokers(seeds...), kgo.DisableClientMetrics())...)
+}
+
 // Broker returns the handle of a broker. Requests through it wait as long as their context
 // lets them, which is what a fetch needs.
 func (r *Reader) Broker(id int) *kgo.Broker { return r.cl.Broker(id) }
@@ -85,10 +92,16 @@ func (r *Reader) Broker(id int) *kgo.Broker { return r.cl.Broker(id) }
 type SilentError struct {
 	Broker int32
 	For    time.Duration
+	// Request is set if the broker is up, and has only left this request unanswered.
+	Request string
 }
 
 // Error implements error.
 func (e *SilentError) Error() string {
+	if e.Request != "" {
+		return fmt.Sprintf("broker %d is up, but %s timed out after %s; it may be waiting for the controller or a disk",
+			e.Broker, e.Request, words.Time(e.For))
+	}
 	return fmt.Sprintf("broker %d has not answered for at least %s", e.Broker, words.Time(e.For))
 }
 
@@ -110,8 +123,8 @@ func (r *Reader) ask(ctx context.Context, broker int32, req kmsg.Request, own bo
 		patience *= 3 // nobody else needs the time
 	}
 	r.mu.Unlock()
-	if silent {
-		return nil, &SilentError{broker, patience}
+	if silent != nil {
+		return nil, silent
 	}
 	if own {
 		r.pace(ctx)
@@ -120,8 +133,12 @@ func (r *Reader) ask(ctx context.Context, broker int32, req kmsg.Request, own bo
 	defer cancel()
 	resp, err := r.send(limited, broker, req)
 	if err != nil && limited.Err() != nil && ctx.Err() == nil {
-		r.markSilent(broker)
-		return nil, &SilentError{broker, patience}
+		silent = &SilentError{Broker: broker, For: patience}
+		if _, isUp := r.greet(ctx, broker, min(hesitation, patience/10)); isUp {
+			silent.Request = kmsg.NameForKey(req.Key())
+		}
+		r.markSilent(silent)
+		return nil, silent
 	}
 	return resp, err
 }
@@ -136,9 +153,9 @@ func (r *Reader) pace(ctx context.Context) {
 func (r *Reader) send(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
 	resp, err := r.cl.Broker(int(broker)).Request(ctx, clone(req))
 	if err != nil && ctx.Err() == nil && !Unsupported(err) {
-		return r.cl.Broker(int(broker)).Request(ctx, clone(req))
+		resp, err = r.cl.Broker(int(broker)).Request(ctx, clone(req))
 	}
-	return resp, err
+	return resp, r.explain(ctx, broker, err)
 }
 
 // clone makes a shallow copy of a request. franz-go writes the version into what it sends.
@@ -150,13 +167,14 @@ func clone(req kmsg.Request) kmsg.Request {
 }
 
 // markSilent notes that a broker is silent, until it answers, refuses, or the client is closed.
-func (r *Reader) markSilent(broker int32) {
+func (r *Reader) markSilent(silent *SilentError) {
+	broker := silent.Broker
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.silent[broker] {
+	if r.silent[broker] != nil {
 		return
 	}
-	r.silent[broker] = true
+	r.silent[broker] = silent
 	go func() {
 		for waited := true; waited; {
 			ctx, cancel := context.WithTimeout(context.Background(), r.patience)
@@ -266,7 +284,7 @@ func (r *Reader) throughClient(ctx context.Context, req *kmsg.MetadataRequest) (
 	resp, i, err := first(ctx, tries, true, func(ctx context.Context, i int) (kmsg.Response, error) {
 		got := r.pastDeadBrokers(ctx, req)
 		reached[i] = got.Meta
-		return got.Resp, got.Err
+		return got.Resp, r.explain(ctx, got.Meta.NodeID, got.Err)
 	})
 	if err != nil {
 		return nil, kgo.BrokerMetadata{}, err
@@ -340,7 +358,7 @@ func (r *Reader) candidates(ctx context.Context) ([]int32, error) {
 	}
 	doubt := func(id int32) int {
 		switch {
-		case r.silent[id]:
+		case r.silent[id] != nil:
 			return 2
 		case id == r.quick:
 			return 0

@@ -29,6 +29,8 @@ const (
 	Offline         PartitionState = "no leader"
 	UnderMinISR     PartitionState = "below min ISR"
 	UnderReplicated PartitionState = "serves"
+	// Blocked is for the partitions of Status.Blocked. Replication does not list them.
+	Blocked PartitionState = "blocked"
 )
 
 // DegradedPartition has no leader, or a replica that is out of sync.
@@ -49,10 +51,7 @@ func (p DegradedPartition) Place() TopicPartition { return TopicPartition{p.Topi
 
 // ReplicationOf finds the degraded partitions. A replica that a reassignment is still adding does not count.
 func ReplicationOf(topics []Topic, minISR map[string]int, moves []Move) Replication {
-	adding := map[TopicPartition][]int32{}
-	for _, m := range moves {
-		adding[m.Place()] = m.Adding
-	}
+	adding := AddingIn(moves)
 	total, by := 0, map[PartitionState][]DegradedPartition{}
 	for _, internal := range []bool{false, true} { // the 50 partitions of an internal topic would fill any list
 		for _, t := range topics {
@@ -65,7 +64,7 @@ func ReplicationOf(topics []Topic, minISR map[string]int, moves []Move) Replicat
 					continue
 				}
 				d := DegradedPartition{Topic: t.Name, Partition: p.ID, Leader: p.Leader, ISR: p.ISR, ELR: p.ELR, MinISR: minISR[t.Name]}
-				d.OutOfSync = Without(p.Replicas, slices.Concat(p.ISR, adding[d.Place()]))
+				d.OutOfSync = adding.OutOfSync(t.Name, p)
 				switch {
 				case p.Leader < 0:
 					d.State = Offline

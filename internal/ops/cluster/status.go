@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/extension/exposure"
@@ -30,6 +29,8 @@ type Status struct {
 	// AllBrokers has every broker, whether up or down, by id.
 	AllBrokers []KnownBroker
 	Fenced     []Broker
+	// Misrouted are the unreachable brokers at whose address another one answers.
+	Misrouted []Broker
 	// Unreachable is set if no broker answers. SeedAnswers is then set if a bootstrap server does.
 	Unreachable error
 	SeedAnswers bool
@@ -50,8 +51,10 @@ type Status struct {
 	DirGaps cover.Gaps
 	BrokerReports
 	Unhealthy []UnhealthyBroker
-	Backups   *Backups
-	Security  []exposure.Report
+	// HealthRead is false if Unhealthy could not be read.
+	HealthRead bool
+	Backups    *Backups
+	Security   []exposure.Report
 
 	// Logs are the mirrored and tiered partitions that have trouble. LogGaps are not among the gaps of the reading,
 	// because a partition that is offline leaves one.
@@ -159,6 +162,9 @@ func (r *Reader) readBrokers(ctx context.Context, s *Status, listed []Broker) (g
 		} else {
 			s.addBroker(b, BrokerUnreachable)
 		}
+		if _, misrouted := errors.AsType[*MisroutedError](failures[i]); misrouted {
+			s.Misrouted = append(s.Misrouted, b)
+		}
 	}
 	if len(listed) > 0 && !slices.Contains(failures, nil) {
 		s.Unreachable = failures[0]
@@ -221,12 +227,12 @@ func (r *Reader) askController(parent context.Context, s *Status) (gaps cover.Ga
 		s.Replacements, _ = r.Replacements(ctx) // they only add detail
 	}
 	unhealthy, unseen := cover.Seen(r.UnhealthyBrokers(ctx))
-	s.Unhealthy = unhealthy
+	s.Unhealthy, s.HealthRead = unhealthy, len(unseen) == 0
 	return append(gaps, unseen...)
 }
 
 // probeQuorum reads the quorum. With half of the brokers gone it may well be lost, so the request gets less time, and
-// connections of its own: an unanswered request would block later ones even after it is abandoned.
+// connections of its own.
 func (r *Reader) probeQuorum(ctx context.Context, s *Status) error {
 	var up []string
 	for _, b := range s.AllBrokers {
@@ -237,7 +243,7 @@ func (r *Reader) probeQuorum(ctx context.Context, s *Status) error {
 	if len(up) == 0 || 2*len(up) > len(s.AllBrokers) {
 		return s.ReadQuorum(ctx, r)
 	}
-	cl, err := kgo.NewClient(append(slices.Clone(r.cl.Opts()), kgo.SeedBrokers(up...), kgo.DisableClientMetrics())...)
+	cl, err := r.aside(up)
 	if err != nil {
 		return err
 	}

@@ -22,6 +22,11 @@ type UnhealthyBroker struct {
 	Avoided bool `json:"-"`
 }
 
+// HasFailedDisk reports whether a disk of the broker is full or hung.
+func (u UnhealthyBroker) HasFailedDisk() bool {
+	return u.Kind == replicahealth.FullDisk || u.Kind == replicahealth.HungDisk
+}
+
 // UnhealthyBrokers ranks the brokers by their reports to the active controller. Apache Kafka has none.
 func (r *Reader) UnhealthyBrokers(ctx context.Context) cover.Reading[[]UnhealthyBroker] {
 	nodes, err := r.reportedNodes(ctx)
@@ -43,10 +48,10 @@ func (r *Reader) UnhealthyBrokers(ctx context.Context) cover.Reading[[]Unhealthy
 	for _, n := range nodes {
 		alone := replicahealth.Rank([]replicahealth.Replica{{ID: n.ID, Report: n.Health}}, replicahealth.ToStay, true)[0]
 		switch s := avoided.Of(n.ID); {
+		case n.Health.WorstDisk().Full && s.Problem < replicahealth.HungDisk: // it matters more than slowness
+			add(replicahealth.Standing{ID: n.ID, Problem: replicahealth.FullDisk}, false)
 		case s.Problem != replicahealth.None:
 			add(s, true)
-		case n.Health.WorstDisk().Full:
-			add(replicahealth.Standing{ID: n.ID, Problem: replicahealth.FullDisk}, false)
 		case alone.Problem != replicahealth.None:
 			add(alone, false)
 		}

@@ -22,6 +22,8 @@ type Finding struct {
 	// Details has one line for each of the first few things that the finding covers.
 	Details []string `json:"details,omitempty"`
 	Action  string   `json:"action,omitempty"`
+	// BlocksWrites is set if writes with acks=all to some partitions are known to fail or to wait.
+	BlocksWrites bool `json:"blocks_writes,omitempty"`
 	// FailsCheck is false for a risk that can wait, which leaves the exit code at 0.
 	FailsCheck bool `json:"fails_check"`
 }

@@ -38,8 +38,8 @@ func Judge(in Input) []Finding {
 	j := &judge{Input: in, causes: map[int32]*Finding{}}
 	// Root causes come first, because the symptoms look for them. The first finding about a node is its cause.
 	for _, step := range []func(){
-		j.outage, j.brokersDown, j.disks, j.unhealthyBrokers, j.unservedReplicas, j.laggingMetadata,
-		j.offlinePartitions, j.underMinISR, j.underReplicated,
+		j.outage, j.addresses, j.brokersDown, j.disks, j.unhealthyBrokers, j.unservedReplicas, j.laggingMetadata,
+		j.offlinePartitions, j.underMinISR, j.blockedWrites, j.underReplicated,
 		j.losses, j.keptRecords, j.troubledLogs, j.buckets, j.restorePoints,
 		j.acls, j.certificates, j.memory, j.differences, j.setUp,
 	} {

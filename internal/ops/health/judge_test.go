@@ -33,7 +33,7 @@ type site struct {
 }
 
 func newSite(nodes int32) *site {
-	s := &cluster.Status{At: now, Quorum: &cluster.Quorum{Leader: nodes, HighWatermark: 10}}
+	s := &cluster.Status{At: now, HealthRead: true, Quorum: &cluster.Quorum{Leader: nodes, HighWatermark: 10}}
 	var ids []int32
 	for id := int32(1); id <= nodes; id++ {
 		b := cluster.Broker{ID: id, Host: "h", Port: id}
@@ -119,7 +119,22 @@ var incidents = []struct {
 	{"a lost quorum", func(s *site) {
 		s.kill(1)
 		s.AllBrokers[2].State, s.NoQuorum = cluster.BrokerUnreachable, errors.New("timeout")
-	}, "quorum_lost/cluster", "1 of 3 brokers|Broker 1 is down|Broker 3 is unreachable|53 partitions"},
+	}, "quorum_lost/cluster", "1 of 3 brokers|Broker 1 is down|Broker 3 is unreachable|Reads and writes fail on 53 partitions"},
+	{"a lost quorum, and a dead follower in every ISR", func(s *site) {
+		s.AllBrokers[0].State, s.NoQuorum = cluster.BrokerUnreachable, errors.New("timeout")
+	}, "quorum_lost/cluster", "acks=all are blocked on 53 partitions"},
+	{"a shared advertised address", func(s *site) { s.Brokers[2].Port = 1 }, "broker_unreachable/broker 1", "Brokers 1 and 3 advertise the same address, h:1"},
+	{"an address of another cluster", func(s *site) { s.Misrouted = s.Brokers[1:2] }, "broker_unreachable/broker 2", "Another broker or cluster answers at h:2"},
+	{"a full follower", func(s *site) { s.report(1, replicahealth.FullDisk, false) }, "disk_full/broker 1", "blocked on 3 partitions of topic orders while broker 1"},
+	{"a hung follower", func(s *site) { s.report(1, replicahealth.HungDisk, false) }, "disk_hung/broker 1", "blocked on 53 partitions"},
+	{"one of two disks is hung", func(s *site) {
+		s.Dirs = append(s.Dirs, cluster.Dir{Broker: 1, Path: "/more"})
+		s.report(1, replicahealth.HungDisk, false)
+	}, "disk_hung/broker 1", "any partition of that disk"},
+	{"one of two disks is full", func(s *site) {
+		s.Dirs = append(s.Dirs, cluster.Dir{Broker: 1, Path: "/more", Total: 1000, Sizes: map[cluster.TopicPartition]int64{{Topic: "orders"}: 1}})
+		s.report(1, replicahealth.FullDisk, false)
+	}, "disk_full/broker 1", "blocked on 1 partition of"},
 	{"a wrong advertised address", func(s *site) { s.Unreachable, s.SeedAnswers = errors.New("refused"), true }, "cluster_unreachable/cluster", "advertised.listeners"},
 	{"a slow voter", func(s *site) {
 		s.report(2, replicahealth.SlowDisk, true)
@@ -219,6 +234,35 @@ func TestIncidents(t *testing.T) {
 			if !strings.Contains(fmt.Sprint(got), fact) {
 				t.Errorf("%s: it does not say %q: %v", c.name, fact, got)
 			}
+		}
+	}
+}
+
+func TestWritesAreSaidToWorkOnlyIfThatIsProved(t *testing.T) {
+	for name, c := range map[string]struct {
+		happen           func(*site)
+		accepts, blocked bool
+	}{
+		"nothing else":                {func(*site) {}, true, false},
+		"the missing replica is full": {func(s *site) { s.report(1, replicahealth.FullDisk, false) }, true, false},
+		"a slow in-sync replica":      {func(s *site) { s.report(2, replicahealth.SlowDisk, false) }, true, false},
+		"a full in-sync replica":      {func(s *site) { s.report(2, replicahealth.FullDisk, false) }, false, true},
+		"a hung in-sync replica":      {func(s *site) { s.report(2, replicahealth.HungDisk, false) }, false, true},
+		"a cut-off leader":            {func(s *site) { s.report(3, replicahealth.Unreachable, true) }, false, false},
+		"a silent in-sync replica":    {func(s *site) { s.AllBrokers[1].State = cluster.BrokerUnreachable }, false, false},
+		"no health reports":           {func(s *site) { s.HealthRead = false }, false, false},
+		"the full replica has yet to leave one ISR": {func(s *site) {
+			s.report(1, replicahealth.FullDisk, false)
+			s.Topics[1].Partitions[0].ISR = []int32{1, 2, 3}
+		}, false, true},
+	} {
+		s := newSite(3)
+		s.leaveISR(1)
+		c.happen(s)
+		got := s.judge()
+		blocked := slices.ContainsFunc(got, func(f Finding) bool { return f.BlocksWrites })
+		if strings.Contains(fmt.Sprint(got), "still accept") != c.accepts || blocked != c.blocked {
+			t.Errorf("%s: %v", name, got)
 		}
 	}
 }

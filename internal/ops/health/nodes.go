@@ -19,12 +19,9 @@ func (j *judge) outage() {
 		f = j.problem(finding.ClusterUnreachable, Cluster, "The cluster is running, but no broker is reachable at its advertised address.")
 		f.Cause = sentence(j.Unreachable.Error())
 		f.Action = "Set advertised.listeners to addresses that clients can reach."
-	case j.NoQuorum != nil || j.Quorum != nil && j.Quorum.Leader < 0:
+	case j.QuorumLost():
 		f = j.problem(finding.QuorumLost, Cluster, "%s", join("The metadata quorum is lost: no controller is active.", j.brokersUp()))
 		f.Impact = "Leaders cannot be elected, and topics and configs cannot change."
-		if n := j.ledByUnreachable(); n > 0 {
-			f.absorb(fmt.Sprintf("%s led by an unreachable broker.", are(n, "partition")))
-		}
 		f.Cause = join(j.brokersThatAre(cluster.BrokerDown), j.brokersThatAre(cluster.BrokerUnreachable))
 		f.Action = "Start the stopped controllers. More than half of them must be running."
 	case j.Unreachable != nil:
@@ -57,16 +54,26 @@ func (j *judge) brokersThatAre(state cluster.BrokerState) string {
 	return sentence(named("broker", ids) + pick(len(ids), " is ", " are ") + string(state))
 }
 
-func (j *judge) ledByUnreachable() (n int) {
-	gone := j.BrokersIn(cluster.BrokerUnreachable)
-	for _, t := range j.Topics {
-		for _, p := range t.Partitions {
-			if slices.Contains(gone, p.Leader) {
-				n++
-			}
+// addresses reports advertised addresses that lead to the wrong broker. One that several brokers share does so only
+// sometimes, so that is judged by the metadata.
+func (j *judge) addresses() {
+	for _, b := range j.Brokers {
+		var f *Finding
+		switch shared := j.SharingAddress(b); {
+		case len(shared) > 0 && shared[0] < b.ID:
+			f = j.find(finding.BrokerUnreachable, Broker(shared[0]))
+		case len(shared) > 0:
+			f = j.problem(finding.BrokerUnreachable, Broker(b.ID), "%s",
+				sentence(named("broker", append([]int32{b.ID}, shared...))+" advertise the same address, "+b.Address()))
+			f.Action = "Give each broker its own address in advertised.listeners. A load balancer can only be a bootstrap server."
+		case slices.Contains(j.Misrouted, b):
+			f = j.problem(finding.BrokerUnreachable, Broker(b.ID), "Another broker or cluster answers at %s, the address of broker %d.", b.Address(), b.ID)
+			f.Action = "Correct its advertised.listeners, or the DNS record, proxy or forwarded port behind that address."
+		default:
+			continue
 		}
+		f.Severity, f.Impact = finding.Critical, "Clients reach the wrong broker, so their requests fail."
 	}
-	return n
 }
 
 func (j *judge) brokersDown() {
@@ -76,7 +83,7 @@ func (j *judge) brokersDown() {
 		}
 		var f *Finding
 		if i := slices.IndexFunc(j.Unhealthy, func(u cluster.UnhealthyBroker) bool {
-			return u.Broker == m.ID && (u.Kind == replicahealth.HungDisk || u.Kind == replicahealth.FullDisk)
+			return u.Broker == m.ID && u.HasFailedDisk()
 		}); i >= 0 {
 			f = j.problem(kindOf(j.Unhealthy[i].Kind), Broker(m.ID), "Broker %d is down because it %s. %s", m.ID, j.Unhealthy[i].Problem, j.brokersUp())
 			f.Action = sentence(j.Unhealthy[i].Fix)
@@ -119,7 +126,7 @@ func DiskKind(d cluster.Dir) finding.Kind {
 		return finding.DiskOffline
 	case d.Total <= 0 || d.Usable < 0:
 		return ""
-	case d.Usable < d.Total/50:
+	case d.IsFull():
 		return finding.DiskFull
 	case d.Usable < d.Total/10:
 		return finding.DiskFilling

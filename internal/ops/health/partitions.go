@@ -55,6 +55,7 @@ func (j *judge) offlinePartitions() {
 	}
 	f := j.problem(finding.PartitionsOffline, Cluster, "%s offline, in %s.", are(len(offline), "partition"), topicsOf(offline))
 	f.Impact = pick(len(offline), "It has", "They have") + " no leader, so reads and writes fail."
+	f.BlocksWrites = true
 	var remedies []remedy
 	waiting := map[remedy][]cluster.DegradedPartition{}
 	for _, p := range offline {
@@ -110,7 +111,7 @@ func (j *judge) underMinISR() {
 		return
 	}
 	f := j.problem(finding.UnderMinISR, Cluster, "%s below min.insync.replicas, in %s.", are(len(under), "partition"), topicsOf(under))
-	f.Impact = "Writes with acks=all are refused."
+	f.Impact, f.BlocksWrites = "Writes with acks=all are refused.", true
 	f.Cause, f.Action = j.missing(outOfSync(under))
 }
 
@@ -139,30 +140,18 @@ func (j *judge) underReplicated() {
 	for _, f := range j.found {
 		// Without a quorum the ISRs are stale.
 		if partitions := explained[f]; len(partitions) > 0 && f.Kind != finding.QuorumLost {
-			f.Impact = join(are(len(partitions), "partition")+" under-replicated.", writesTo(partitions), f.Impact)
+			symptom := are(len(partitions), "partition") + " under-replicated."
+			if f.BlocksWrites { // that comes first, and says enough about writes
+				f.Impact = join(f.Impact, symptom)
+			} else {
+				f.Impact = join(symptom, j.writesTo(partitions), f.Impact)
+			}
 			f.FailsCheck = true
 		}
 	}
 	if len(rest) > 0 {
 		f := j.problem(finding.UnderReplicated, Cluster, "%s under-replicated, in %s.", are(len(rest), "partition"), topicsOf(rest))
-		f.Impact = writesTo(rest)
+		f.Impact = j.writesTo(rest)
 		f.Cause, f.Action = j.missing(slices.DeleteFunc(outOfSync(rest), func(id int32) bool { return j.causes[id] != nil }))
 	}
-}
-
-// writesTo says whether under-replicated partitions accept writes, if that is known.
-func writesTo(partitions []cluster.DegradedPartition) string {
-	refusing, known := 0, true
-	for _, p := range partitions {
-		if known = known && p.MinISR > 0; p.State == cluster.UnderMinISR {
-			refusing++
-		}
-	}
-	switch {
-	case refusing > 0:
-		return words.Count(refusing) + pick(refusing, " refuses", " refuse") + " writes with acks=all."
-	case known:
-		return pick(len(partitions), "It still accepts writes.", "All still accept writes.")
-	}
-	return ""
 }

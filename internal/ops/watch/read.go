@@ -21,7 +21,8 @@ func (w *Watcher) read(ctx context.Context, prev *Snapshot) *Snapshot {
 		return prev.stale(h)
 	}
 	s := &Snapshot{Gaps: h.Gaps, TopicGaps: h.TopicGaps, Losses: h.Losses, Cluster: clusterOf(h, &prev.Cluster)}
-	s.addTopics(ctx, w.from, h.Topics, h.Replication)
+	s.addTopics(ctx, w.from, h.Topics)
+	s.addReplication(h.Status)
 	s.addDirs(h.Dirs, h.DirGaps)
 	groups := w.groups.Survey(ctx, survey.Scope{}, w.o.Lines)
 	views, _ := cover.Seen(groups)
@@ -63,10 +64,12 @@ func Once(ctx context.Context, from *cluster.Reader) (*Snapshot, error) {
 	}
 	layout, gaps := cover.Seen(reading)
 	s := &Snapshot{Gaps: slices.Clone(gaps), TopicGaps: gaps}
-	s.addTopics(ctx, from, layout.Topics, cluster.ReplicationOf(layout.Topics, nil, nil))
+	s.addTopics(ctx, from, layout.Topics)
 	dirs, gaps := cover.Seen(from.LogDirs(ctx, layout.IDs()))
 	s.Gaps = append(s.Gaps, gaps...)
 	s.addDirs(dirs, gaps)
+	moves := from.MovesIn(ctx, &layout)
+	s.addReplication(&cluster.Status{Layout: layout, Moves: moves, Replication: cluster.ReplicationOf(layout.Topics, nil, moves)})
 	return s, nil
 }
 
@@ -74,7 +77,6 @@ func Once(ctx context.Context, from *cluster.Reader) (*Snapshot, error) {
 func clusterOf(h Health, prev *Cluster) Cluster {
 	c := Cluster{
 		ID: h.ID, Findings: h.Findings, BrokersUp: len(h.BrokersIn(cluster.BrokerUp)), Features: h.Features, Backups: h.Backups,
-		UnderReplicated: h.Replication.UnderReplicated(), UnderMinISR: h.Replication.UnderMinISR, Offline: h.Replication.Offline,
 	}
 	for _, m := range h.AllBrokers {
 		b := Broker{ID: m.ID, Rack: m.Rack, State: m.State}
@@ -91,15 +93,39 @@ func clusterOf(h Health, prev *Cluster) Cluster {
 	return c
 }
 
-// addTopics adds the topics, and reads their offsets.
-func (s *Snapshot) addTopics(ctx context.Context, from *cluster.Reader, topics []cluster.Topic, replication cluster.Replication) {
+// addReplication adds the state of each partition to the topics, which are those of the status.
+func (s *Snapshot) addReplication(status *cluster.Status) {
 	states := map[cluster.TopicPartition]cluster.PartitionState{}
-	for _, p := range replication.Degraded {
+	for _, p := range status.Replication.Degraded {
 		states[p.Place()] = p.State
 	}
+	c, r := &s.Cluster, status.Replication
+	c.UnderReplicated, c.UnderMinISR, c.Offline = r.UnderReplicated(), r.UnderMinISR, r.Offline
+	for _, p := range status.Blocked() {
+		if p.LeaderGone {
+			states[p.TopicPartition] = cluster.Offline
+			c.Offline++
+		} else {
+			states[p.TopicPartition] = cluster.Blocked
+			c.Blocked++
+		}
+	}
+	adding := cluster.AddingIn(status.Moves)
+	for i, read := range status.Topics {
+		t := &s.Topics[i]
+		for n, p := range read.Partitions {
+			t.Replicas = max(t.Replicas, adding.Factor(t.Name, p))
+			t.Partitions[n].State = states[cluster.TopicPartition{Topic: t.Name, Partition: p.ID}]
+			t.Partitions[n].OutOfSync = adding.OutOfSync(t.Name, p)
+		}
+	}
+}
+
+// addTopics adds the topics, and reads their offsets.
+func (s *Snapshot) addTopics(ctx context.Context, from *cluster.Reader, topics []cluster.Topic) {
 	var names []string
 	for _, t := range topics {
-		if s.addTopic(t, states); t.Err == nil {
+		if s.addTopic(t); t.Err == nil {
 			names = append(names, t.Name)
 		}
 	}
@@ -112,16 +138,15 @@ func (s *Snapshot) addTopics(ctx context.Context, from *cluster.Reader, topics [
 	}
 }
 
-func (s *Snapshot) addTopic(d cluster.Topic, states map[cluster.TopicPartition]cluster.PartitionState) {
+func (s *Snapshot) addTopic(d cluster.Topic) {
 	t := Topic{Name: d.Name, ID: d.ID, Internal: d.Internal, Size: -1}
 	if d.Err != nil {
 		t.Err = d.Err.Error()
 	}
 	for _, p := range d.Partitions {
-		t.Replicas = max(t.Replicas, len(p.Replicas))
 		t.Partitions = append(t.Partitions, Partition{
 			ID: p.ID, Leader: p.Leader, Epoch: p.LeaderEpoch, Replicas: p.Replicas, ISR: p.ISR, Offline: p.Offline, ELR: p.ELR,
-			Start: -1, Stable: -1, End: -1, Size: -1, State: states[cluster.TopicPartition{Topic: d.Name, Partition: p.ID}],
+			Start: -1, Stable: -1, End: -1, Size: -1,
 		})
 		s.Cluster.count(p)
 	}

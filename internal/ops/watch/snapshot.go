@@ -52,8 +52,9 @@ type Cluster struct {
 	// Brokers has all of them by id, including those that are down. BrokersUp counts the others that answer.
 	Brokers   []Broker
 	BrokersUp int
-	// These count partitions. UnderReplicated includes those under min ISR, and not the offline ones.
-	UnderReplicated, UnderMinISR, Offline int
+	// These count partitions. UnderReplicated includes those under min ISR, and not those without a leader. Offline
+	// includes those whose leader is gone and cannot be replaced. Blocked has the rest of cluster.Status.Blocked.
+	UnderReplicated, UnderMinISR, Offline, Blocked int
 
 	Quorum   *Quorum // nil if the cluster did not describe it
 	Features []cluster.Feature
@@ -151,7 +152,9 @@ type Partition struct {
 	Size   int64 // of the leader's log, -1 if unknown
 	// Tier is nil unless the leader tells that the topic is tiered.
 	Tier *tiering.Report
-	// State is empty unless the partition is degraded.
+	// OutOfSync leaves out the replicas that are being added.
+	OutOfSync []int32
+	// State is empty unless the partition is degraded or blocked.
 	State cluster.PartitionState
 }
 

@@ -53,6 +53,9 @@ func (t *Topic) Summary() line.Summary {
 		return line.Summary{Level: line.Bad, Text: fmt.Sprintf("%d of %s offline: reads and writes fail", none, words.Of(len(t.Partitions), "partition"))}
 	case refusing > 0:
 		return line.Summary{Level: line.Bad, Text: fmt.Sprintf("%d of %s under min ISR: writes with acks=all fail", refusing, words.Of(len(t.Partitions), "partition"))}
+	case count[cluster.Blocked] > 0:
+		return line.Summary{Level: line.Bad, Text: fmt.Sprintf("%d of %s blocked: writes with acks=all wait for a failed replica",
+			count[cluster.Blocked], words.Of(len(t.Partitions), "partition"))}
 	case store.Level == line.Bad, store.Level > line.Good && behind == 0:
 		return store
 	case behind > 0:

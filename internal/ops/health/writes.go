@@ -1,0 +1,102 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/extension/finding"
+	"github.com/tidemark-io/tidemark/internal/extension/replicahealth"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/text/words"
+)
+
+// blockedWrites adds the partitions that wait for a failed replica in their ISR to the finding about that failure.
+func (j *judge) blockedWrites() {
+	blocked := j.Blocked()
+	if f := j.find(finding.QuorumLost, Cluster); f != nil {
+		j.blockedByQuorum(f, blocked)
+	}
+	for _, u := range j.Unhealthy {
+		f := j.find(kindOf(u.Kind), Broker(u.Broker))
+		if f == nil || !u.HasFailedDisk() {
+			continue
+		}
+		own := slices.DeleteFunc(slices.Clone(blocked), func(p cluster.BlockedPartition) bool { return !slices.Contains(p.By, u.Broker) })
+		if len(own) > 0 {
+			f.block(fmt.Sprintf("Writes with acks=all are blocked on %s while broker %d is in %s ISR.", described(own), u.Broker, pick(len(own), "its", "their")))
+		} else if j.mayBlock(u.Broker) {
+			f.Impact = join(fmt.Sprintf("Writes with acks=all are blocked on any partition of that disk while broker %d is in its ISR.", u.Broker), f.Impact)
+		}
+	}
+}
+
+func (j *judge) blockedByQuorum(f *Finding, blocked []cluster.BlockedPartition) {
+	waiting := slices.DeleteFunc(slices.Clone(blocked), func(p cluster.BlockedPartition) bool { return p.LeaderGone })
+	var offline, stalled string
+	if n := len(blocked) - len(waiting); n > 0 {
+		offline = fmt.Sprintf("Reads and writes fail on %s led by an unreachable broker.", words.Of(n, "partition"))
+	}
+	if len(waiting) > 0 {
+		stalled = fmt.Sprintf("Writes with acks=all are blocked on %s with an unreachable in-sync replica.", words.Of(len(waiting), "partition"))
+	}
+	if len(blocked) > 0 {
+		f.block(join(offline, stalled))
+	}
+}
+
+// block puts blocked writes before the rest of the impact.
+func (f *Finding) block(impact string) {
+	f.Impact, f.BlocksWrites, f.FailsCheck = join(impact, f.Impact), true, true
+}
+
+// described writes "3 partitions of topic orders".
+func described(partitions []cluster.BlockedPartition) string {
+	var topics []string
+	for _, p := range partitions {
+		topics = append(topics, p.Topic)
+	}
+	return words.Of(len(partitions), "partition") + " of " + named("topic", slices.Compact(topics))
+}
+
+// mayBlock reports whether a broker is in the ISR of a user's partition that has a leader.
+func (j *judge) mayBlock(broker int32) bool {
+	return slices.ContainsFunc(j.Topics, func(t cluster.Topic) bool {
+		return !t.Internal && slices.ContainsFunc(t.Partitions, func(p cluster.Partition) bool { return p.Leader >= 0 && slices.Contains(p.ISR, broker) })
+	})
+}
+
+// doubted returns the brokers that may be unable to append or to replicate.
+func (j *judge) doubted() []int32 {
+	ids := append(j.BrokersIn(cluster.BrokerDown), j.BrokersIn(cluster.BrokerUnreachable)...)
+	for _, u := range j.Unhealthy {
+		if u.HasFailedDisk() || u.Kind == replicahealth.Unreachable {
+			ids = append(ids, u.Broker)
+		}
+	}
+	for _, d := range j.Dirs {
+		if d.Err != nil || d.IsFull() {
+			ids = append(ids, d.Broker)
+		}
+	}
+	return ids
+}
+
+// writesTo says whether under-replicated partitions accept writes, if that is known. They do if they have enough in-sync
+// replicas, and none of those is in doubt.
+func (j *judge) writesTo(partitions []cluster.DegradedPartition) string {
+	refusing, proved := 0, j.HealthRead && !j.QuorumLost()
+	doubted := j.doubted()
+	for _, p := range partitions {
+		proved = proved && p.MinISR > 0 && len(cluster.Without(p.ISR, doubted)) == len(p.ISR)
+		if p.State == cluster.UnderMinISR {
+			refusing++
+		}
+	}
+	switch {
+	case refusing > 0:
+		return words.Count(refusing) + pick(refusing, " refuses", " refuse") + " writes with acks=all."
+	case proved:
+		return pick(len(partitions), "It still accepts writes.", "All still accept writes.")
+	}
+	return ""
+}
