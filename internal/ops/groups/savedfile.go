@@ -2,6 +2,7 @@ package groups
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/csv"
 	"encoding/json"
 	"errors"
@@ -12,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/text/pattern"
@@ -98,6 +100,12 @@ func (f *savedFile) readJSON(name string, text []byte) error {
 	if err := textfile.DecodeJSON(name, text, &file); err != nil {
 		return err
 	}
+	var all struct { // with the unknown fields
+		Offsets []map[string]json.RawMessage `json:"offsets"`
+	}
+	if err := textfile.DecodeJSON(name, text, &all); err != nil {
+		return err
+	}
 	f.ClusterID = file.ClusterID
 	if f.At.UnmarshalJSON(file.At) != nil {
 		f.At = time.Time{} // it is only shown, and no offset depends on it
@@ -105,10 +113,21 @@ func (f *savedFile) readJSON(name string, text []byte) error {
 	for i, o := range file.Offsets {
 		err := errors.New(`it needs "partition" and "committed"`)
 		if o.Partition != nil && o.Committed != nil {
-			err = f.add(file.Group, SavedOffset{o.Topic, o.TopicID, *o.Partition, *o.Committed, LastingMetadata(o.Metadata)})
+			saved := SavedOffset{o.Topic, o.TopicID, *o.Partition, *o.Committed, LastingMetadata(o.Metadata)}
+			err = cmp.Or(checkRivalFields(all.Offsets[i], saved.Committed), f.add(file.Group, saved))
 		}
 		if err != nil {
 			return fmt.Errorf("%s: entry %d of \"offsets\": %w", name, i+1, err)
+		}
+	}
+	return nil
+}
+
+// checkRivalFields returns an error if another field of a JSON entry could be meant as the offset, and differs.
+func checkRivalFields(entry map[string]json.RawMessage, committed int64) error {
+	for _, field := range slices.Sorted(maps.Keys(entry)) {
+		if rivalTitle().MatchString(plainTitle(field)) && string(entry[field]) != strconv.FormatInt(committed, 10) {
+			return fmt.Errorf(`"committed" and %.40q differ, and either could be meant; put the offset in "committed" alone`, field)
 		}
 	}
 	return nil
@@ -132,12 +151,19 @@ var (
 	rivalTitle = pattern.Lazy(`^(current)?offset$|^committed(offset)?$|^(offset)?(new|target|desired|wanted|proposed|reset|restore|after)(to)?(offset)?$`)
 )
 
-var notInTitle = pattern.Lazy(`[-_ ()]`)
+func plainTitle(title string) string {
+	return strings.Map(func(r rune) rune {
+		if strings.ContainsRune("-_ ()", r) {
+			return -1
+		}
+		return unicode.ToLower(r)
+	}, title)
+}
 
 // titled returns the columns whose titles match.
 func (c columns) titled(re *regexp.Regexp) (found []int) {
 	for i, title := range c.titles {
-		if re.MatchString(notInTitle().ReplaceAllString(strings.ToLower(title), "")) {
+		if re.MatchString(plainTitle(title)) {
 			found = append(found, i)
 		}
 	}

@@ -76,7 +76,8 @@ func TestADoubtfulFileIsRefusedWithTheCause(t *testing.T) {
 		"orders,0,-1\n":                   "negative",
 		"shipping,orders,0,5\n":           `only of ["shipping"]`,
 		"orders,0,5\nTotal,,5\n":          "no whole number",
-		`{"offsets": [{"topic": "orders", "partition": 0, "offset": 5}]}`: `needs "partition" and "committed"`,
+		`{"offsets": [{"topic": "orders", "partition": 0, "committed": 5, "newOffset": 1}]}`: "either could be meant",
+		`{"offsets": [{"topic": "orders", "partition": 0, "offset": 5}]}`:                    `needs "partition" and "committed"`,
 	} {
 		if s, err := ParseSaved("f", []byte(text), "billing"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q gives %q and %v, want an error with %q", text, s.CSV(), err, want)
