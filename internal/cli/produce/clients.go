@@ -13,6 +13,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/client/clientfile"
+	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/messages"
@@ -36,8 +37,28 @@ func connect(ctx context.Context, a *app.App, topic string, o options, c *counte
 		return nil, app.Refused("topic %s does not exist; did you mean %s?", topic, c.lookalike).
 			Fix("correct the name, or run \"tidemark topic create %s\" first", words.Shell(topic))
 	}
+	if c.creates && !o.copies() {
+		if err := awaitQuota(ctx, a, topic); err != nil {
+			return nil, err
+		}
+	}
 	opts := slices.Concat(tuning, o.clientOptions(topic, c, a.Timeout))
 	return messages.NewWriter(limit, func(more ...kgo.Opt) (*kgo.Client, error) { return a.Client(ctx, append(opts, more...)...) })
+}
+
+// awaitQuota waits until controller_mutation_rate allows the creation of a topic. A producer cannot see that quota,
+// because it only gets "unknown topic". So this validates the creation, and leaves all other errors to the producer.
+func awaitQuota(ctx context.Context, a *app.App, topic string) error {
+	return a.WithReader(ctx, func(ctx context.Context, r *cluster.Reader) error {
+		_, _, err := admin.Create(ctx, r, admin.NewTopic{Name: topic, Partitions: -1, Replicas: -1}, true)
+		if err == nil {
+			err = cluster.Failed(r.AwaitQuota(ctx), "create topic %s", topic) // the validation counts too
+		}
+		if errors.Is(err, kerr.ThrottlingQuotaExceeded) {
+			return app.From(err)
+		}
+		return nil
+	})
 }
 
 // inspect returns max.message.bytes of a topic, or 0 if it cannot be seen, and
