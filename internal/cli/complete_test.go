@@ -151,12 +151,13 @@ func TestCommandsWaitOutAQuotaWithinTheirTimeout(t *testing.T) {
 		"topic create new --dry-run":                     kmsg.CreateTopics,
 		"topic grow old --partitions 2 --yes":            kmsg.CreatePartitions,
 		"topic delete old --yes":                         kmsg.DeleteTopics,
+		"produce new":                                    kmsg.CreateTopics,
 		"apply - --yes":                                  kmsg.CreateTopics,
 		"bench produce --topic new --create --records 1": kmsg.CreateTopics,
 		"group expect billing --max-delay 1m":            kmsg.CreateTopics,
 	} {
 		for pause, want := range map[time.Duration]string{time.Millisecond: "throttled by a quota; waiting", time.Hour: "controller_mutation_rate"} {
-			c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "old"))
+			c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "old"), kfake.AllowAutoTopicCreation())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -167,4 +168,24 @@ func TestCommandsWaitOutAQuotaWithinTheirTimeout(t *testing.T) {
 		}
 	}
 	commands.Wait()
+}
+
+func TestAnIgnoredSettingThatChangesTheResultGetsANote(t *testing.T) {
+	t.Parallel()
+	s := shell{t, testkit.StartQuickServer(t).Bootstrap()}
+	for setting, command := range map[string]string{
+		"transactional.id=t":            "produce a",
+		"interceptor.classes=Encrypt":   "produce a",
+		"partitioner=consistent_random": "produce a --key k",
+	} {
+		key, _, _ := strings.Cut(setting, "=")
+		s.says(0, "x", command+" --command-config "+testkit.WriteProperties(t, setting), key, "is ignored")
+	}
+	for setting, flags := range map[string]string{
+		"group.id=billing": "", "auto.offset.reset=latest": "", "auto.offset.reset=none": "--group a", "enable.auto.commit=false": "--group b",
+		"group.instance.id=i": "--group c",
+	} {
+		key, _, _ := strings.Cut(setting, "=")
+		s.says(0, "", "consume a -n 1 "+flags+" --command-config "+testkit.WriteProperties(t, setting), key, "is ignored", "x\n")
+	}
 }

@@ -103,7 +103,17 @@ func TestNoAliasHidesAnotherCommand(t *testing.T) {
 	visit(Commands())
 }
 
+func TestKcatsDefaultFileDoesNotChooseTheClusterUnasked(t *testing.T) {
+	t.Setenv("KCAT_CONFIG", "prod.conf")
+	if got := typed(t, 1, "kcat", "-P", "-t", "a"); !strings.HasSuffix(got, "\nfix: tidemark produce a --like kcat --command-config prod.conf\n") {
+		t.Error(got)
+	}
+}
+
 func TestWhatPeopleTypeRunsIfItsMeaningIsClear(t *testing.T) {
+	for _, name := range []string{"HOME", "KCAT_CONFIG", "KAFKACAT_CONFIG"} { // they lead to kcat's default file
+		t.Setenv(name, "")
+	}
 	for _, c := range []struct{ typed, want string }{
 		{"cluster rebalance --rate 5MB", "change plan balance --rate 5MB"},
 		{"-b k:1 cluster decommission 4", "change plan remove-node 4 -b k:1"},
@@ -117,10 +127,12 @@ func TestWhatPeopleTypeRunsIfItsMeaningIsClear(t *testing.T) {
 		{"consume --topic orders --from-beginning --max-messages=3", "consume orders --from start --count 3"},
 		{"topic consume orders --offset -1 --num 1", "consume orders --from -1 --count 1"},
 		{"rpk topic consume orders -f %v", "consume orders --layout '%v'"},
-		{"-C -t orders -c1 -f %T:%s", "consume orders --count 1 --layout '%d:%v'"},
+		{"-C -t orders -c1 -f %T:%s", "consume orders --count 1 --like kcat --layout '%T:%s'"},
 		{"consume orders -K: -e", `consume orders --layout '%k:%v\n' -e`},
-		{"kcat -P -t orders -k c7 -z zstd", "produce orders --key c7 --compression zstd"},
-		{"-L -J", "topic list --format json"},
+		{"kcat -P -t orders -k c7 -z zstd", "produce orders --compression zstd --like kcat --key c7"},
+		{"kcat --context prod -Pt orders a.json --brokers k:1", "produce orders a.json --context prod --bootstrap-server k:1 --like kcat --whole"},
+		{"rpk topic produce orders -k c7", "produce orders --key c7"},
+		{"-L -J", "topic list --format json --internal"},
 		{"produce --topic orders file", "produce orders file"},
 		{"topic describe --topic a --topic=b", "topic describe a b"},
 		{"topic alter-config a --set x=1 --delete y", "topic alter a --set 'x=1' --unset y"},
@@ -148,15 +160,15 @@ func TestWhatPeopleTypeRunsIfItsMeaningIsClear(t *testing.T) {
 		{"topic tail orders", "consume orders --from -10"},
 		{"list topics", "topic list"},
 		{"create topic orders -p 3 --replicas 1", "topic create orders -p 3 --replication-factor 1"},
-		{"topics --list --bootstrap-server k:1", "topic list --bootstrap-server k:1"},
+		{"topics --list --bootstrap-server k:1", "topic list --internal --bootstrap-server k:1"},
 		{"groups --describe --group billing", "group describe billing"},
 		{"quotas --list", "quota list"},
 		{"bin/kafka-topics.sh --create --topic a --partitions 3 --config x=1", "topic create a --partitions 3 --config 'x=1'"},
 		{"kafka-topics --alter --topic a --partitions 6", "topic grow a --partitions 6"},
-		{"console-consumer --topic a --consumer.config c", "consume a --from end --command-config c"},
-		{"kafka-console-consumer --include a.* --from-beginning --formatter-property print.key=true", "consume --from start --regex 'a.*' --keys"},
-		{"kafka-console-producer --topic a --property key.separator=: --property parse.key=true", "produce a --key-separator :"},
-		{"kafka-console-producer --topic a --reader-property parse.key=true", `produce a --key-separator '\t'`},
+		{"console-consumer --topic a --consumer.config c", "consume a --like kafka-console-consumer --command-config c"},
+		{"kafka-console-consumer --include a.* --from-beginning --formatter-property print.key=true", `consume --like kafka-console-consumer --regex 'a.*' --from start --layout '%k\t%s\n'`},
+		{"kafka-console-producer --topic a --property key.separator=: --property parse.key=true", "produce a --like kafka-console-producer --key-separator :"},
+		{"kafka-console-producer --topic a --reader-property parse.key=true", `produce a --like kafka-console-producer --key-separator '\t'`},
 		{"kafka-consumer-groups --describe --group it's;$(x)", `group describe 'it'\''s;$(x)'`},
 		{"kafka-consumer-groups --group g --reset-offsets --topic a:0 --shift-by 2 --execute", "group reset g --topic a:0 --to '+2' --execute"},
 		{"kafka-consumer-groups --group g --reset-offsets --all-topics --shift-by -2", "group reset g --all-topics --to -2"},

@@ -81,6 +81,9 @@ func explainUnknown(cmd *cobra.Command, text string, meant suggest.Suggestion) e
 	if meant.Unknown != "" { // cobra may have stumbled over a flag behind it
 		text = fmt.Sprintf("unknown command %q for %q", meant.Unknown, cmd.CommandPath())
 	}
+	if meant.Line != nil && meant.Differs != "" {
+		text = "not run: " + meant.Differs
+	}
 	if meant.Line != nil && !meant.IsPrivate {
 		return app.Usage("%s", text).Fix("%s", shellLine(meant.Line))
 	}

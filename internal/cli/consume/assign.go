@@ -63,7 +63,8 @@ func (r *reader) resume(_ context.Context, commits offsets) (offsets, error) {
 	for topic, partitions := range commits {
 		for id, commit := range partitions {
 			p := partition{topic, id}
-			if got[p] = commit.EpochOffset().Offset; got[p] < 0 {
+			seeks := r.o.like == app.Kcat && r.o.fromGiven // in kcat, -o overrides the commits
+			if got[p] = commit.EpochOffset().Offset; got[p] < 0 || seeks {
 				got[p] = r.spans[p].start // 0 for a partition that was added meanwhile
 				partitions[id] = kgo.NewOffset().At(got[p])
 			}
@@ -84,4 +85,20 @@ func (r *reader) commit(parent context.Context, cl *kgo.Client, printed []*kgo.R
 		return app.Explain(err, "", "group %s may re-read the last records: commit", r.o.group)
 	}
 	return nil
+}
+
+// commitIdle commits the start offsets of the partitions from which nothing was read, as the Java consumer does when it
+// closes. The group's next run then gets what was written in between.
+func (r *reader) commitIdle(ctx context.Context, cl *kgo.Client) error {
+	assigned := r.assigned.Load()
+	if assigned == nil {
+		return nil
+	}
+	var before []*kgo.Record
+	for p, start := range *assigned {
+		if _, read := r.next[p]; !read {
+			before = append(before, &kgo.Record{Topic: p.topic, Partition: p.id, Offset: start - 1, LeaderEpoch: -1})
+		}
+	}
+	return r.commit(ctx, cl, before)
 }

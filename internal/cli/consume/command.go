@@ -28,6 +28,7 @@ type options struct {
 	group      string
 	share      string
 	regex      bool
+	like       app.Like
 	filter     messages.Filter
 	// criteria has what was typed for each of messages.Criteria, by its flag.
 	criteria       map[string]*[]string
@@ -52,6 +53,7 @@ A LAYOUT has percent verbs and backslash escapes:
   %t topic  %p partition  %o offset  %e leader epoch  %k key  %v value
   %d{go#2006-01-02T15:04:05Z07:00#} timestamp  %h{%k=%v } headers  \n newline
   %K %V lengths of key and value; %k{base64} and %v{hex} encode.
+With --like, it is a format string of kcat.
 
 See docs/reference/records.md for formats, conditions and JSON output.`
 
@@ -80,11 +82,9 @@ func Command(a *app.App) *cobra.Command {
 				o.from, o.exitAtEnd = cmp.Or(from, "start"), true
 			}
 			o.fromGiven = cmd.Flags().Changed("from")
-			if o.group != "" && !o.fromGiven {
-				o.from = cmp.Or(a.File.Reset(), o.from)
-			}
-			if o.exitAtEnd = o.exitAtEnd || o.export; o.export && !cmd.Flags().Changed("isolation") {
-				o.isolation = "read_committed" // written back, aborted records would count
+			o.exitAtEnd = o.exitAtEnd || o.export
+			if err := o.applyDefaults(a, cmd.Flags().Changed); err != nil {
+				return err
 			}
 			return run(cmd.Context(), a, args, o)
 		},
@@ -103,6 +103,7 @@ func Command(a *app.App) *cobra.Command {
 	f.StringVarP(&o.group, "group", "g", "", "read as a member of this `GROUP`, and commit offsets; --from applies only to partitions without a committed offset")
 	f.StringVar(&o.share, "share", "", "read as a member of this share `GROUP`, and acknowledge each printed record; --from applies only to a new group")
 	f.BoolVar(&o.regex, "regex", false, "treat each TOPIC as a regular expression for whole names; skips internal topics and topics created later")
+	o.like.Bind(cmd, consoleConsumer, "start offset, isolation level and output")
 	o.bindCriteria(cmd)
 	app.BindFormats(cmd, &o.keyAs, &o.valueAs, "read", payload.Formats())
 	f.BoolVar(&o.export, "export", false, "export the current committed records for \"tidemark produce --import\"")
@@ -153,6 +154,8 @@ func (o *options) parseCriteria(a *app.App) (err error) {
 	return nil
 }
 
+func (o *options) hasColumns() bool { return o.keys || o.headers || o.timestamps || o.offsets }
+
 func (o *options) searches() bool { return !o.filter.Empty() }
 
 func (o *options) isolationLevel() kgo.IsolationLevel {
@@ -178,7 +181,7 @@ func (o *options) check(a *app.App) error {
 	if err := o.parseCriteria(a); err != nil {
 		return err
 	}
-	if columns := o.layout != "" || o.keys || o.headers || o.timestamps || o.offsets; o.export && (o.csv || columns) || o.csv && (a.JSON() || columns) {
+	if columns := o.layout != "" || o.hasColumns(); o.export && (o.csv || columns) || o.csv && (a.JSON() || columns) {
 		return app.Usage("--export and --csv cannot be combined with other output flags").Fix("drop the other output flags")
 	}
 	if o.group != "" && len(o.partitions) > 0 {
@@ -193,7 +196,7 @@ func (o *options) check(a *app.App) error {
 	if o.count < 0 {
 		return app.Usage("--count is %d; it must be at least 0", o.count)
 	}
-	if o.layout != "" && (a.JSON() || o.keys || o.headers || o.timestamps || o.offsets) {
+	if o.layout != "" && (a.JSON() || o.hasColumns()) {
 		return app.Usage("--layout cannot be combined with other output flags").Fix("drop --format json, --keys, --headers, --timestamps and --offsets")
 	}
 	for _, p := range o.partitions {

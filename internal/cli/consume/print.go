@@ -21,19 +21,24 @@ type printer struct {
 	json    bool
 	screen  bool // the output is a terminal
 	several bool // records may come from several topics
-	layout  *kgo.RecordFormatter
+	layout  appender
 	buf     []byte
 	titled  bool // the titles of the columns were printed
 }
 
 func newPrinter(a *app.App, o options, several bool) (*printer, error) {
 	p := &printer{w: bufio.NewWriterSize(a.Out, 64<<10), o: o, json: a.JSON(), screen: a.Terminal, several: several}
-	if o.layout != "" {
-		f, err := kgo.NewRecordFormatter(o.layout)
-		if err != nil {
-			return nil, app.Usage("--layout: %v", err).Fix("see \"tidemark consume --help\" for layouts")
-		}
-		p.layout = f
+	var err error
+	switch isPlain := !p.screen && !p.json && !o.export && !o.csv && !o.hasColumns(); {
+	case o.like != "" && (o.layout != "" || isPlain):
+		p.layout, err = parseFormat(cmp.Or(o.layout, `%s\n`), o.like)
+	case o.layout != "":
+		var f *kgo.RecordFormatter
+		f, err = kgo.NewRecordFormatter(o.layout)
+		p.layout = f.AppendRecord
+	}
+	if err != nil {
+		return nil, app.Usage("--layout: %v", err).Fix("see \"tidemark consume --help\" for layouts")
 	}
 	if o.csv {
 		_, _ = p.w.WriteString(messages.CSVTitles) // flush reports a failure
@@ -67,7 +72,7 @@ func (p *printer) print(m *messages.Message) error {
 	case p.o.csv:
 		p.buf = m.AppendCSV(p.buf)
 	case p.layout != nil:
-		p.buf = p.layout.AppendRecord(p.buf, r)
+		p.buf = p.layout(p.buf, r)
 	case p.json:
 		p.buf = m.AppendJSON(p.buf)
 	case p.screen:

@@ -45,6 +45,9 @@ func run(ctx context.Context, a *app.App, topics []string, o options) error {
 	if err != nil {
 		return err
 	}
+	if o.like != "" && !a.Terminal && len(o.registry) == 0 && o.keyAs+o.valueAs == "" {
+		registry = nil // those tools print the stored bytes, even if the client file names a registry
+	}
 	lens := messages.Lens{Decoder: payload.New(registry), KeyAs: o.keyAs, ValueAs: o.valueAs}
 	if !o.unmasked {
 		if lens.Masks, err = a.Masks(o.masks); err != nil {
@@ -206,7 +209,10 @@ func (r *reader) read(ctx context.Context) error {
 		return err
 	}
 	defer cl.CloseAllowingRebalance()
-	return r.loop(ctx, cl)
+	if err := r.loop(ctx, cl); err != nil || r.o.like != consoleConsumer {
+		return err
+	}
+	return r.commitIdle(ctx, cl)
 }
 
 func (r *reader) loop(ctx context.Context, cl *kgo.Client) error {

@@ -26,6 +26,8 @@ type options struct {
 	tombstones   bool
 	create       bool
 	maxRecord    int
+	like         app.Like
+	partitioner  kgo.Partitioner // nil for that of the Java client
 
 	registry               []string
 	keySchema, valueSchema string
@@ -89,6 +91,7 @@ func Command(a *app.App) *cobra.Command {
 	f.BoolVar(&o.tombstones, "tombstones", false, "write empty values as null, which deletes the key in a compacted topic")
 	f.BoolVar(&o.create, "create", true, "let the cluster create a missing topic (auto.create.topics.enable)")
 	f.IntVar(&o.maxRecord, "max-record-bytes", 64<<20, "reject a longer line or file")
+	o.like.Bind(cmd, consoleProducer, "partitioner and line splitting")
 	o.bindSources(cmd)
 	app.BindSetting(cmd, "acks", "acks")
 	app.BindSetting(cmd, "compression", "compression.type")
@@ -174,7 +177,10 @@ func (o *options) check() error {
 	if _, ok := codecs[o.compression]; !ok {
 		return app.Usage("--compression is %q; it can be none, gzip, snappy, lz4 or zstd", o.compression)
 	}
-	if o.key != "" && o.keySeparator != "" {
+	if err := o.like.Check(consoleProducer); err != nil {
+		return err
+	}
+	if o.key != "" && o.keySeparator != "" && o.like != app.Kcat { // in kcat, it is the key of lines without one
 		return app.Usage("--key and --key-separator cannot be used together").Fix("use one of them")
 	}
 	if o.whole && o.keySeparator != "" {
@@ -213,6 +219,8 @@ func (o *options) clientOptions(topic string, c *counter, timeout time.Duration)
 	}
 	if o.partition >= 0 || o.copies() {
 		opts = append(opts, kgo.RecordPartitioner(c.manual()))
+	} else if o.partitioner != nil {
+		opts = append(opts, kgo.RecordPartitioner(o.partitioner))
 	}
 	if o.create && !o.copies() {
 		opts = append(opts, kgo.AllowAutoTopicCreation())

@@ -100,6 +100,9 @@ func (w *writer) whole(name string, r io.Reader) error {
 	if len(data) > w.o.maxRecord {
 		return app.Failed("%s is longer than %d bytes", name, w.o.maxRecord).Fix("raise --max-record-bytes and the topic's max.message.bytes")
 	}
+	if len(data) == 0 && w.o.like == app.Kcat {
+		return nil
+	}
 	if w.encoders.value != nil {
 		if data, err = textfile.ReadAll(name, bytes.NewReader(data)); err != nil {
 			return app.Failed("%w", err)
@@ -122,8 +125,9 @@ type scanner struct {
 // scan converts only input that says what it is. Records may hold any bytes, so nothing is guessed.
 func (w *writer) scan(name string, src io.Reader) scanner {
 	r := bufio.NewReader(src)
-	if w.encoders.value == nil && (w.o.binary || !textfile.Marked(r)) { // JSON is text
+	if w.encoders.value == nil && (w.o.binary || w.o.like != "" || !textfile.Marked(r)) { // JSON is text
 		s := bufio.NewScanner(r)
+		s.Split(w.o.splitter())
 		s.Buffer(make([]byte, 0, min(64<<10, w.o.maxRecord+1)), w.o.maxRecord+1)
 		return scanner{s.Scan, s.Bytes, s.Err}
 	}
@@ -161,10 +165,15 @@ func (w *writer) lines(name string, r io.Reader, each func(*kgo.Record) error) e
 		if w.encoders.value != nil && len(bytes.TrimSpace(value)) == 0 && (len(separator) > 0 || !w.o.tombstones) {
 			continue
 		}
-		if len(separator) > 0 {
+		switch {
+		case w.o.like == app.Kcat && len(value) == 0:
+			continue
+		case w.o.like == app.Kcat:
+			key, value = w.o.kcatRecord(value)
+		case len(separator) > 0:
 			key, value, ok = bytes.Cut(value, separator)
 		}
-		if !ok && len(bytes.TrimSpace(key)) == 0 {
+		if !ok && len(bytes.TrimSpace(key)) == 0 && w.o.like == "" {
 			continue
 		}
 		if !ok {
@@ -195,7 +204,7 @@ func (w *writer) lines(name string, r io.Reader, each func(*kgo.Record) error) e
 // record returns a record with copies of a key and a value.
 func (w *writer) record(key, value []byte) (_ *kgo.Record, err error) {
 	r := &kgo.Record{Key: bytes.Clone(key), Value: append([]byte{}, value...), Headers: w.headers, Partition: max(w.o.partition, 0)}
-	if w.o.key != "" {
+	if w.o.key != "" && key == nil {
 		r.Key = []byte(w.o.key)
 	}
 	if w.o.tombstones && len(r.Value) == 0 {

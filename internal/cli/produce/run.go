@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
-	"github.com/tidemark-io/tidemark/internal/ops/messages"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
@@ -127,11 +126,14 @@ func run(ctx context.Context, a *app.App, topic string, files []string, o option
 	if err := cmp.Or(o.check(), o.checkSources(files)); err != nil {
 		return err
 	}
+	if err := o.applyFile(a); err != nil {
+		return err
+	}
 	ctx, closeFiles := context.WithCancel(ctx)
 	defer closeFiles()
 	w := &writer{o: o, note: a.Note}
 	var err error
-	if w.headers, err = messages.ParseHeaders(o.headers); err != nil {
+	if w.headers, err = o.parseHeaders(); err != nil {
 		return app.Usage("--header %v", err)
 	}
 	if w.encoders, err = loadEncoders(ctx, a, topic, o); err != nil {
@@ -149,9 +151,6 @@ func run(ctx context.Context, a *app.App, topic string, files []string, o option
 // write lets w write its records, and waits for their answers.
 func write(ctx context.Context, a *app.App, w *writer, topic string, files []string) error {
 	o := w.o
-	if setting := a.File.OtherPartitioner(); setting != "" && o.partition < 0 && o.key+o.keySeparator != "" {
-		a.Note("note: %s is ignored: keys are partitioned as by the Java client, unless you set --partition", setting)
-	}
 	c := &counter{partitions: map[int32]int64{}}
 	isTyping := a.Interactive && len(files) == 0 && !o.copies()
 	cl, err := connect(ctx, a, topic, o, c, isTyping)

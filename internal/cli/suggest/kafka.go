@@ -7,13 +7,16 @@ type Script struct {
 	Noun string
 	// Tasks rewrite the flags that choose a task into a command. The first that matches counts.
 	Tasks []Rewrite
+	// Prepare, unless it is nil, first translates what no Rewrite can. It also returns how the result differs, or "".
+	Prepare func(args []string) (translated []string, differs string)
 }
 
 // Scripts are those of Apache Kafka that have a command. docs/reference/kafka-tools.md has the same for people, and the
 // others.
 var Scripts = []Script{
 	{Name: "kafka-topics", Noun: "topic", Tasks: []Rewrite{
-		{"--list", "topic list"},
+		{"--list --exclude-internal", "topic list"},
+		{"--list", "topic list --internal"},
 		{"--create", "topic create"},
 		{"--delete", "topic delete"},
 		{"--alter --partitions=$", "topic grow --partitions $"},
@@ -21,23 +24,15 @@ var Scripts = []Script{
 		{"--describe --under-min-isr-partitions", "cluster health"},
 		{"--describe --unavailable-partitions", "cluster health"},
 		{"--describe --topic=$", "topic describe $"},
-		{"--describe", "topic list"},
+		{"--describe --exclude-internal", "topic list"},
+		{"--describe", "topic list --internal"},
 		{"", "topic"},
 	}},
-	{Name: "kafka-console-producer", Tasks: []Rewrite{
-		{"--property=parse.key=true --property=key.separator=$", "produce --key-separator $"},
-		{"--property=parse.key=true", `produce --key-separator \t`},
-		{"", "produce"},
-	}},
-	{Name: "kafka-console-consumer", Tasks: []Rewrite{
-		{"--from-beginning", "consume --from start"},
-		{"--offset=$", "consume --from $"},
-		{"--offset=-$", "consume --from -$"},
-		{"", "consume --from end"},
-	}},
-	{Name: "kafka-console-share-consumer", Tasks: []Rewrite{
-		{"--group=$", "consume --share $"},
-		{"", "consume --share console-share-consumer"},
+	{Name: "kafka-console-producer", Prepare: prepareConsoleProducer, Tasks: []Rewrite{{"", "produce --like kafka-console-producer"}}},
+	{Name: "kafka-console-consumer", Prepare: prepareConsoleConsumer, Tasks: []Rewrite{{"", "consume --like kafka-console-consumer"}}},
+	{Name: "kafka-console-share-consumer", Prepare: prepareConsoleConsumer, Tasks: []Rewrite{
+		{"--group=$", "consume --like kafka-console-consumer --share $"},
+		{"", "consume --like kafka-console-consumer --share console-share-consumer"},
 	}},
 	{Name: "kafka-consumer-groups", Noun: "group", Tasks: groupTasks},
 	{Name: "kafka-streams-groups", Tasks: groupTasks},
@@ -113,14 +108,14 @@ var groupTasks = []Rewrite{
 	{"", "group"},
 }
 
-// tasksOf returns the tasks of the script with a name, or none.
-func tasksOf(scripts []Script, name string) []Rewrite {
+// scriptNamed returns the script with a name, or one without tasks.
+func scriptNamed(scripts []Script, name string) Script {
 	for _, script := range scripts {
 		if script.Name == name {
-			return script.Tasks
+			return script
 		}
 	}
-	return nil
+	return Script{}
 }
 
 // renamedInKafka gives one name to the flags that have several in Kafka's releases.

@@ -26,8 +26,6 @@ var Words = []Script{
 	{Name: "brokers", Tasks: brokerTasks},
 	{Name: "health", Tasks: []Rewrite{{"", "cluster health"}}},
 	{Name: "status", Tasks: []Rewrite{{"", "cluster health"}}},
-	{Name: "kcat", Tasks: kcatTasks},
-	{Name: "kafkacat", Tasks: kcatTasks},
 	{Name: "profile", Tasks: []Rewrite{{"", "context"}}},
 	{Name: "registry", Tasks: []Rewrite{{"subject list", "schema list"}, {"", "schema"}}},
 	{Name: "cluster voters list", Tasks: []Rewrite{{"", "cluster voters"}}},
@@ -81,15 +79,6 @@ var brokerTasks = []Rewrite{
 	{"", "cluster describe"},
 }
 
-var kcatTasks = []Rewrite{
-	{"-L -t=$", "topic describe $"},
-	{"-L", "topic list"},
-	{"-P -k=$", "produce --key $"},
-	{"-P", "produce"},
-	{"-C", "consume"},
-	{"-G=$", "consume --group $"},
-}
-
 // tasksOfPhrase returns the tasks for the words that follow the name of the program, or none.
 func tasksOfPhrase(phrase string) []Rewrite {
 	for _, s := range Shortcuts {
@@ -97,7 +86,7 @@ func tasksOfPhrase(phrase string) []Rewrite {
 			return []Rewrite{{"", s.To}}
 		}
 	}
-	return tasksOf(Words, phrase)
+	return scriptNamed(Words, phrase).Tasks
 }
 
 // A translation runs if its command has one of readOnlyVerbs, or is in runnable. Any other, and so every command that

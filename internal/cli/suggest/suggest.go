@@ -27,6 +27,8 @@ type Suggestion struct {
 	Line []string
 	// Runs is true if Line is no guess, so that it can run in place of what was typed.
 	Runs bool
+	// Differs says why Line does not run although it is the closest command: what it would do differently.
+	Differs string
 	// IsPrivate is true if Line may hold a password, and must not be printed.
 	IsPrivate bool
 	// LacksFlag is the name of a flag that Command does not have, so that there is no Line.
@@ -42,7 +44,7 @@ func For(root *cobra.Command, args []string) Suggestion {
 		s.Line, s.Runs = nil, false
 	}
 	s.IsPrivate = slices.ContainsFunc(s.Line, mayBeSecret)
-	s.Runs = s.Runs || s.Line != nil && isClear(s.Command, args)
+	s.Runs = s.Runs || s.Line != nil && s.Differs == "" && isClear(s.Command, args)
 	return s
 }
 
@@ -168,10 +170,17 @@ func fromWord(parent *cobra.Command, word string, args []string) Suggestion {
 // fromFirstWord explains a word that stands right after the name of the program.
 func fromFirstWord(root *cobra.Command, word string, args []string) Suggestion {
 	name := strings.TrimSuffix(path.Base(word), ".sh")
-	if name == "rpk" {
+	switch name {
+	case "rpk":
+		if len(args) > 1 && args[0] == "topic" && args[1] == "produce" { // our -k is the separator
+			args = rewriteAll([]Rewrite{{"-k=$", "--key $"}}, args)
+		}
 		return lineFor(root, args)
+	case "kcat", "kafkacat":
+		s, _ := fromKcat(root, args)
+		return s
 	}
-	s, ok := fromTasks(root, tasksOf(Scripts, "kafka-"+strings.TrimPrefix(name, "kafka-")), args)
+	s, ok := fromScript(root, scriptNamed(Scripts, "kafka-"+strings.TrimPrefix(name, "kafka-")), args)
 	if ok || strings.HasPrefix(name, "kafka-") || strings.HasPrefix(name, "connect-") {
 		s.IsScript = true
 		return s
@@ -192,7 +201,7 @@ func fromFirstWord(root *cobra.Command, word string, args []string) Suggestion {
 // fromActionFlag explains a line that chooses the subcommand with a flag, as in "topics --list".
 func fromActionFlag(parent *cobra.Command, args []string) Suggestion {
 	if !parent.HasParent() {
-		if s, ok := fromTasks(parent, kcatTasks, args); ok {
+		if s, ok := fromKcat(parent, args); ok {
 			return s
 		}
 	}
@@ -212,6 +221,17 @@ func fromActionFlag(parent *cobra.Command, args []string) Suggestion {
 		}
 	}
 	return Suggestion{}
+}
+
+// fromScript translates the arguments of one of Kafka's scripts.
+func fromScript(root *cobra.Command, script Script, args []string) (Suggestion, bool) {
+	differs := ""
+	if script.Prepare != nil {
+		args, differs = script.Prepare(rewriteAll(renamedInKafka, args))
+	}
+	s, ok := fromTasks(root, script.Tasks, args)
+	s.Differs = differs
+	return s, ok
 }
 
 // fromTasks translates args by the first task that fits them.

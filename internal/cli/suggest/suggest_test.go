@@ -27,7 +27,9 @@ func TestAListOfKafkaConfigsIsSplitOutsideItsBrackets(t *testing.T) {
 func smallTree() *cobra.Command {
 	leaf := func(use string) *cobra.Command {
 		cmd := &cobra.Command{Use: use, Args: cobra.MinimumNArgs(1), Run: func(*cobra.Command, []string) {}}
-		cmd.Flags().String("from", "", "")
+		for _, name := range []string{"from", "like", "layout"} {
+			cmd.Flags().String(name, "", "")
+		}
 		cmd.Flags().Bool("dry-run", false, "")
 		return cmd
 	}
@@ -46,6 +48,7 @@ func FuzzFor(f *testing.F) {
 	for _, line := range []string{
 		"-b x tail -f -n 5 orders", "topics --delete --topic=a --topic b --dry-run", "topic rm -- -a", "rm topics a",
 		"kafka-configs.sh --alter --add-config a=[1,2],b=3", "consume --topic a --from-beginning", "tpoic", "- -é --",
+		"kcat -Cq -ta -o -5 -K: -- -b", "kafka-console-consumer --topic a --property print.key=true --property",
 	} {
 		f.Add(line)
 	}

@@ -142,6 +142,9 @@ func (f *File) Value(key string) string {
 	return ""
 }
 
+// Setting returns the first of several names for a setting that has a value.
+func (f *File) Setting(keys ...string) (key, value string) { return f.s.first(keys...) }
+
 // ClientID returns client.id, or "" if the file does not have it.
 func (f *File) ClientID() string { return f.s["client.id"] }
 
