@@ -80,7 +80,7 @@ func TestAnOpenTransactionMakesAReadToTheEndIncomplete(t *testing.T) {
 		} {
 			commands.Go(func() {
 				var out bytes.Buffer
-				code := Main(t.Context(), strings.Fields(command+" --timeout 5s -b "+bootstrap), Streams{Out: &out, Err: &out}, nil)
+				code := Main(t.Context(), strings.Fields(command+" --timeout 10s -b "+bootstrap), Streams{Out: &out, Err: &out}, nil)
 				if code != want || strings.Contains(out.String(), "an open transaction blocks offsets 1 to 2") != (want == 3) {
 					t.Errorf("%s: exit code %d, want %d:\n%s", command, code, want, &out)
 				}

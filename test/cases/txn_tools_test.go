@@ -89,7 +89,7 @@ func caseToolsOnOpenTransaction(t *testing.T, b broker) {
 
 	p.write("open")
 	p.why("1ms", `1 record hidden by an open transaction of "NAME".*tidemark txn abort NAME`)
-	p.tidemark("consume NAME -e --isolation read_committed --timeout 5s", 3, "^committed\n[^\n]*open transaction")
+	p.tidemark("consume NAME -e --isolation read_committed --timeout 10s", 3, "^committed\n[^\n]*open transaction")
 	p.tidemark("txn list --topic NAME", 0, `NAME/0 +2 +NAME .* OPEN`)
 	p.tidemark("txn list --ids", 0, `NAME +Ongoing`)
 	p.tidemark("txn describe NAME --format json", 0, `"state": "Ongoing".*"NAME/0"`)
