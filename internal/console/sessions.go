@@ -170,7 +170,7 @@ func (t *sessions) confirm(ctx context.Context, s *session, maxAge time.Duration
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), confirmTimeout)
 	defer cancel()
 	if c.renew != nil && c.expired(now.Add(renewBefore)) {
-		if next, err := c.renew(ctx); err == nil {
+		if next, err := c.renew(ctx); err == nil { // renew logs its error
 			c = next
 		}
 	}

@@ -23,6 +23,7 @@ import (
 
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
+	"golang.org/x/oauth2/clientcredentials"
 
 	"github.com/tidemark-io/tidemark/internal/security/weblogin"
 )
@@ -38,6 +39,8 @@ type SSO struct {
 	ClientSecret string
 	// Scopes are asked for in addition to openid.
 	Scopes []string
+	// Audience, if set, is the API that access tokens are requested for. Auth0 issues opaque tokens without it.
+	Audience string
 	// Logger is told why a sign-on has failed. The page does not say it to a stranger.
 	Logger *slog.Logger
 }
@@ -164,8 +167,11 @@ func (c *Console) beginSSO(w http.ResponseWriter, r *http.Request) {
 	}
 	f := newFlow(c.door.sessions.now(), next)
 	setCookie(w, r, ssoCookie, string(f))
-	to := conf.AuthCodeURL(p.secret(f, "state"), oidc.Nonce(p.secret(f, "nonce")), oauth2.S256ChallengeOption(p.secret(f, "verifier")))
-	http.Redirect(w, r, to, http.StatusSeeOther)
+	options := []oauth2.AuthCodeOption{oidc.Nonce(p.secret(f, "nonce")), oauth2.S256ChallengeOption(p.secret(f, "verifier"))}
+	if p.Audience != "" {
+		options = append(options, oauth2.SetAuthURLParam("audience", p.Audience))
+	}
+	http.Redirect(w, r, conf.AuthCodeURL(p.secret(f, "state"), options...), http.StatusSeeOther)
 }
 
 // finishSSO takes the browser back from the provider, and logs in to a broker with its access token.
@@ -184,6 +190,9 @@ func (c *Console) finishSSO(w http.ResponseWriter, r *http.Request) {
 		}
 		if err := check(r.Context(), d.Client, who.credentials); errors.Is(err, errRefused) {
 			cause := errors.New("the brokers refuse the access token: compare its issuer and audience with their sasl.oauthbearer settings")
+			if _, isJWT := expiry(who.credentials.secret); !isJWT {
+				cause = errors.New("the brokers refuse the access token, which is not a JWT: request their audience (Auth0) or its scope (Entra ID)")
+			}
 			return errors.Join(p.failed(http.StatusUnauthorized, "The cluster does not accept the provider's token.", cause), err)
 		} else if err != nil {
 			return err
@@ -237,7 +246,7 @@ func (p *provider) redeem(r *http.Request, f flow, now func() time.Time) (signed
 // withoutBody keeps the provider's answer out of the log. Some repeat the client's secret in it.
 func withoutBody(err error) error {
 	if refused, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
-		return fmt.Errorf("the provider refuses the code or the client: %s, %.100q", refused.Response.Status, refused.ErrorCode)
+		return fmt.Errorf("the provider refuses the grant or the client: %s, %.100q", refused.Response.Status, refused.ErrorCode)
 	}
 	return err
 }
@@ -251,13 +260,29 @@ func (p *provider) credentials(conf *oauth2.Config, token *oauth2.Token) credent
 		return c
 	}
 	c.renew = func(ctx context.Context) (credentials, error) {
-		next, err := conf.TokenSource(oidc.ClientContext(ctx, p.http), &oauth2.Token{RefreshToken: token.RefreshToken}).Token()
+		next, err := refresh(oidc.ClientContext(ctx, p.http), conf, token.RefreshToken)
 		if err != nil {
+			p.Logger.Warn("cannot refresh the access token of a console session, which ends when the token expires", "error", withoutBody(err))
 			return credentials{}, err
 		}
 		return p.credentials(conf, next), nil
 	}
 	return c
+}
+
+// refresh redeems a refresh token. It repeats the scopes of the sign-on, which Entra ID requires if one app
+// registration is both the client and the API. A provider that has granted fewer refuses that (RFC 6749, section 6), and
+// is asked again without them.
+func refresh(ctx context.Context, conf *oauth2.Config, refreshToken string) (*oauth2.Token, error) {
+	scoped := clientcredentials.Config{ // oauth2.Config cannot send scopes with this grant
+		ClientID: conf.ClientID, ClientSecret: conf.ClientSecret, TokenURL: conf.Endpoint.TokenURL, Scopes: conf.Scopes,
+		EndpointParams: url.Values{"grant_type": {"refresh_token"}, "refresh_token": {refreshToken}},
+	}
+	token, err := scoped.Token(ctx)
+	if _, refused := errors.AsType[*oauth2.RetrieveError](err); refused {
+		return conf.TokenSource(ctx, &oauth2.Token{RefreshToken: refreshToken}).Token()
+	}
+	return token, err
 }
 
 // expiry returns the end that a token names, if it is a JWT. The brokers check its signature; here

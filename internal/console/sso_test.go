@@ -226,6 +226,61 @@ func TestASessionEndsWhenItsTokenExpires(t *testing.T) {
 	if o.pass(o.provider.AccessTTL + 3*time.Minute); renewing.loggedIn() {
 		t.Error("the session goes on although the provider has not renewed its token")
 	}
+	o.with(func() {
+		if log := o.log.String(); !strings.Contains(log, "cannot refresh") || !strings.Contains(log, "invalid_grant") {
+			t.Errorf("the log does not say why the session ended:\n%s", log)
+		}
+	})
+}
+
+// Entra ID needs the scopes with a refresh token. A provider that has granted only some of them refuses them.
+func TestARefreshSuitsTheProvider(t *testing.T) {
+	for _, accepted := range []string{"openid profile email", ""} {
+		o := newOffice(t)
+		o.with(func() {
+			o.tamper = func(form url.Values, answer string) string {
+				if form.Has("refresh_token") && form.Get("scope") != accepted {
+					return `{"error":"invalid_scope"}`
+				}
+				return strings.Replace(answer, `"refresh_token"`, map[bool]string{true: `"refresh_token"`, false: `"other"`}[form.Has("code")], 1)
+			}
+		})
+		p := o.signOn("ann")
+		for range 2 { // the first refresh token stays in use if no other is issued
+			if o.pass(o.provider.AccessTTL + 3*time.Minute); !p.loggedIn() {
+				t.Errorf("the session ends at a provider that accepts the scopes %q", accepted)
+			}
+		}
+	}
+}
+
+// Auth0 issues an opaque access token unless the browser brings an audience.
+func TestTheAudienceIsRequested(t *testing.T) {
+	o := newOffice(t)
+	for _, want := range []struct {
+		audience string
+		status   int
+	}{{"", http.StatusUnauthorized}, {"https://kafka.example", http.StatusSeeOther}} {
+		o.c.door.provider.Audience = want.audience
+		p, asked := o.stranger(), false
+		back := o.atProvider(p, "ann", func(q url.Values) { asked = q.Has("audience") && q.Get("audience") == want.audience })
+		o.with(func() {
+			o.tamper = func(_ url.Values, answer string) string {
+				if asked {
+					return answer
+				}
+				return strings.Replace(answer, `"access_token":`, `"access_token":"opaque","other":`, 1)
+			}
+		})
+		if w := p.get(back); w.Code != want.status {
+			t.Errorf("with the audience %q: status %d", want.audience, w.Code)
+		}
+	}
+	o.with(func() {
+		if log := o.log.String(); !strings.Contains(log, "not a JWT") {
+			t.Errorf("the log does not explain the opaque token:\n%s", log)
+		}
+	})
 }
 
 func TestTheProviderIsReachedOnlyInPrivate(t *testing.T) {

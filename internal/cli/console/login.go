@@ -37,13 +37,14 @@ func (l *loginFlags) bind(cmd *cobra.Command, a *app.App) {
 	f.StringVar(&l.sso.Issuer, "oidc-issuer", "", "with --login, offer single sign-on at the OpenID Connect provider of this `URL`")
 	f.StringVar(&l.sso.ClientID, "oidc-client-id", "", "the console's OIDC client `ID`")
 	f.StringVar(&l.secretFile, "oidc-client-secret-file", "", "`FILE` with the console's OIDC client secret; or set "+envClientSecret)
+	f.StringVar(&l.sso.Audience, "oidc-audience", "", "the `AUDIENCE` to request access tokens for; Auth0 needs it")
 	f.StringSliceVar(&l.sso.Scopes, "oidc-scopes", []string{"profile", "email"}, "`SCOPES` to request, besides openid")
 }
 
 // check refuses flags that would not be in force, so that nobody takes the console for protected.
 func (l *loginFlags) check(cmd *cobra.Command, on bool) error {
 	f := cmd.Flags()
-	for _, name := range []string{"login-mechanisms", "schema-registry-login", "oidc-issuer", "oidc-client-id", "oidc-client-secret-file", "oidc-scopes"} {
+	for _, name := range []string{"login-mechanisms", "schema-registry-login", "oidc-issuer", "oidc-client-id", "oidc-client-secret-file", "oidc-audience", "oidc-scopes"} {
 		switch {
 		case !f.Changed(name):
 		case !on:

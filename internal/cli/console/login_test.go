@@ -13,6 +13,7 @@ import (
 func TestFlagsOfALoginThatWouldNotBeInForceAreRefused(t *testing.T) {
 	for args, want := range map[string]string{
 		"--oidc-issuer https://login.example --oidc-client-id c":        "--oidc-issuer needs --login",
+		"--oidc-audience kafka":                                         "--oidc-audience needs --login",
 		"--login --oidc-client-id c":                                    "needs both",
 		"--login --oidc-issuer http://login.example --oidc-client-id c": "must be a URL that begins with https://",
 		"--login --schema-registry-login all":                           "none, user or shared",
