@@ -132,22 +132,48 @@ func loginsIn(documents []settings) (logins []PasswordLogin, err error) {
 var frameworkKey = pattern.Lazy(`^(?:spring\.kafka|spring\.cloud\.stream\.kafka\.binder|kafka)\.` +
 	`(?:(producer|consumer|admin|streams)\.)?(?:properties\.|configuration\.)?(.*)$`)
 
+// binderPrefix begins the keys of Spring Cloud Stream's binders.
+const binderPrefix = "spring.cloud.stream.kafka."
+
+// binderRole matches the binders' own ways to name a role.
+var binderRole = pattern.Lazy(`^spring\.cloud\.stream\.kafka\.(?:(streams)\.binder|binder\.(producer|consumer)[-_]?[Pp]roperties)\.`)
+
+// keysByPrecedence returns the keys of a document, each after those that it overrides: the binder supersedes Spring Boot.
+func keysByPrecedence(document settings) []string {
+	var boot, binder []string
+	for _, key := range slices.Sorted(maps.Keys(document)) {
+		if strings.HasPrefix(key, binderPrefix) {
+			binder = append(binder, key)
+		} else {
+			boot = append(boot, key)
+		}
+	}
+	return append(boot, binder...)
+}
+
+// setFrom sets a setting from a key of an application. A binder has no jaas.enabled: any jaas key turns its login on.
+func (s settings) setFrom(key, name, value string) {
+	if s[name] = value; strings.HasPrefix(key, binderPrefix) && strings.HasPrefix(name, "jaas.") {
+		s["jaas.enabled"] = "true"
+	}
+}
+
 // clientsIn returns the settings of each client of a document that has a login, by Kafka's names.
 func clientsIn(document settings) (clients []settings) {
 	byRole := map[string]settings{"": {}}
-	for _, key := range slices.Sorted(maps.Keys(document)) {
+	for _, key := range keysByPrecedence(document) {
 		role, name, _ := splitFrameworkKey(key)
 		if byRole[role] == nil {
 			byRole[role] = settings{}
 		}
-		byRole[role][name] = document[key]
+		byRole[role].setFrom(key, name, document[key])
 	}
 	for _, role := range slices.Sorted(maps.Keys(byRole)) {
 		s := maps.Clone(byRole[""])
 		maps.Copy(s, byRole[role])
 		addSpringJAAS(s)
 		hasLogin := s.get(jaasKey, "sasl.username", "sasl.password") != ""
-		isOwn := role == "" || byRole[role].get(jaasKey, "sasl.mechanism") != ""
+		isOwn := role == "" || byRole[role].get(jaasKey, "jaas.enabled", "sasl.mechanism") != ""
 		if hasLogin && isOwn {
 			clients = append(clients, s)
 		}
@@ -155,12 +181,20 @@ func clientsIn(document settings) (clients []settings) {
 	return clients
 }
 
+const loginModuleKey = "jaas.login-module"
+
 // addSpringJAAS adds the login module that Spring makes from its jaas.* settings.
 func addSpringJAAS(s settings) {
-	if s[jaasKey] == "" && s.is("jaas.enabled", "true") {
-		s[jaasKey] = fmt.Sprintf("%s required username=%s password=%s;", cmp.Or(s.get("jaas.login-module", "jaas.loginModule"), "Krb5LoginModule"),
-			jaas.Quote(s["jaas.options.username"]), jaas.Quote(s["jaas.options.password"]))
+	if s[jaasKey] != "" || !s.is("jaas.enabled", "true") {
+		return
 	}
+	entry := cmp.Or(s[loginModuleKey], "Krb5LoginModule") + " required"
+	for _, key := range slices.Sorted(maps.Keys(s)) {
+		if option, ok := strings.CutPrefix(key, "jaas.options."); ok {
+			entry += " " + option + "=" + jaas.Quote(s[key])
+		}
+	}
+	s[jaasKey] = entry + ";"
 }
 
 // passwordLoginOf returns nil for a login of another kind.

@@ -33,6 +33,7 @@ func TestTheLoginsInTheFileOfAnApplication(t *testing.T) {
 		{"a.yml", springYAML + "---\nserver: {port: 81}", shop},
 		{"a.YAML", "base: &b {username: ann, password: other}\nspring.kafka.jaas:\n  enabled: true\n  login-module: x.PlainLoginModule\n" +
 			"  options:\n    password: 0123\n    <<: *b", "ann 0123 PLAIN;"},
+		{"a.yml", "spring.cloud.stream.kafka.streams.binder.jaas:\n  loginModule: x.PlainLoginModule\n  options: {username: ann, password: p}", "ann p PLAIN;"},
 
 		{"a.properties", "listener.name.a.plain.sasl.jaas.config=" + shopEntry, ""},
 		{"a.properties", "sasl.mechanism=SCRAM-SHA-512\nsasl.jaas.config=x.ScramLoginModule required username=a password=b tokenauth=true;", ""},

@@ -88,7 +88,7 @@ func (f *File) chooseBrokers(base settings, profiles []settings) {
 
 // brokersOf returns the brokers of an application, and a key that names them. Both are "" if it names none.
 func (f *File) brokersOf(document settings) (chosen, brokers string, err error) {
-	names, isRead := knownByLetters(), false
+	names, isUsed := knownByLetters(), false
 	for _, key := range keysWithBrokers(document) {
 		value, err := resolvePlaceholders(document[key], document, f.s["config.providers"])
 		if err != nil || value == "" {
@@ -100,11 +100,11 @@ func (f *File) brokersOf(document settings) (chosen, brokers string, err error) 
 		if chosen != "" && !sameBrokers(brokers, value) {
 			return "", "", fmt.Errorf("%s and %s name different brokers", shownKey(chosen), shownKey(key))
 		}
-		if _, name, ok := splitFrameworkKey(key); !isRead {
-			chosen, brokers, isRead = key, value, ok && slices.Contains(bootstrapKeys, names[letters(name)])
+		if _, name, ok := splitFrameworkKey(key); !isUsed {
+			chosen, brokers, isUsed = key, value, ok && slices.Contains(bootstrapKeys, names[letters(name)])
 		}
 	}
-	if chosen != "" && !isRead {
+	if chosen != "" && !isUsed {
 		return "", "", errUnreadBrokers(chosen)
 	}
 	return chosen, brokers, nil

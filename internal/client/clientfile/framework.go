@@ -41,6 +41,7 @@ func (f *File) load(text []byte) (keys []string, err error) {
 	if err := f.translate(base); err != nil {
 		return nil, err
 	}
+	f.noteUnreadSecurity(base, profiles)
 	if f.s.get(bootstrapKeys...) == "" {
 		f.chooseBrokers(base, profiles)
 	}
@@ -83,10 +84,14 @@ func isApplication(document settings) bool {
 
 // splitFrameworkKey returns the role of the client that a key is for, which is "" for all, and the rest of the key.
 func splitFrameworkKey(key string) (role, name string, ok bool) {
-	if m := frameworkKey().FindStringSubmatch(unbracket.Replace(key)); m != nil {
-		return m[1], m[2], true
+	m := frameworkKey().FindStringSubmatch(binderRole().ReplaceAllString(unbracket.Replace(key), binderPrefix+"binder.$1$2."))
+	switch {
+	case m == nil:
+		return "", key, false
+	case letters(m[2]) == letters(loginModuleKey):
+		return m[1], loginModuleKey, true
 	}
-	return "", key, false
+	return m[1], m[2], true
 }
 
 // letters drops case and separators, as Spring's relaxed binding does.
@@ -153,7 +158,15 @@ func (f *File) translate(document settings) error {
 		case isSecurity(key) && f.s.get("security.protocol") != "":
 			return fmt.Errorf("%s has a placeholder without a value; set its environment variable", key)
 		default:
+			f.note("%s is ignored, because its placeholder has no value", shownKey(key))
 			delete(f.s, key)
+		}
+	}
+	if f.s.get(loginModuleKey, "jaas.options.username") != "" {
+		if f.s[jaasKey]+plain[jaasKey] != "" {
+			f.note("the jaas settings are ignored, because %s takes precedence", jaasKey)
+		} else if !f.s.is("jaas.enabled", "true") {
+			f.note("the jaas settings are ignored, because spring.kafka.jaas.enabled is not true")
 		}
 	}
 	addSpringJAAS(f.s)
@@ -170,7 +183,7 @@ func (f *File) translate(document settings) error {
 func sortByRole(document settings) (byRole map[string]settings, plain settings) {
 	byRole, plain = map[string]settings{}, settings{}
 	names, byLetters, isClientFile := known(), knownByLetters(), false
-	for _, key := range slices.Sorted(maps.Keys(document)) {
+	for _, key := range keysByPrecedence(document) {
 		role, name, ok := splitFrameworkKey(key)
 		if !ok {
 			isClientFile = isClientFile || slices.Contains(bootstrapKeys, key) || isSecurity(key) && isSetting(key, names)
@@ -181,19 +194,46 @@ func sortByRole(document settings) (byRole map[string]settings, plain settings) 
 		}
 		name = cmp.Or(byLetters[letters(name)], name)
 		isTypo := strings.Contains(key, ".properties") && misspelt(name, names) != ""
-		isUsed := isSetting(name, names) || isTypo || strings.HasPrefix(name, "jaas.") || name == "ssl.bundle"
+		isUsed := isRead(name, names) || isTypo
 		if !isUsed || slices.Contains(bootstrapKeys, name) || role != "" && name == "client.id" {
 			continue
 		}
 		if byRole[role] == nil {
 			byRole[role] = settings{}
 		}
-		byRole[role][name] = document[key]
+		byRole[role].setFrom(key, name, document[key])
 	}
 	if !isClientFile {
 		maps.DeleteFunc(plain, func(key, _ string) bool { return !isSetting(key, names) })
 	}
 	return byRole, plain
+}
+
+// isRead reports whether translate reads a setting.
+func isRead(name string, names []string) bool {
+	return isSetting(name, names) || strings.HasPrefix(name, "jaas.") || name == "ssl.bundle"
+}
+
+// kafkaSecurityKey matches a key under which some framework keeps a security setting for Kafka.
+var kafkaSecurityKey = pattern.Lazy(`(?i)(kafka|^mp\.messaging)\b.*\b(security[.-]?protocol$|sasl\.|jaas\.|ssl\.)`)
+
+// noteUnreadSecurity reports security settings in places that are not read, such as a profile or a single binding.
+// The commands may then connect differently from the application.
+func (f *File) noteUnreadSecurity(base settings, profiles []settings) {
+	names, byLetters := known(), knownByLetters()
+	var unread []string
+	for i, document := range append([]settings{base}, profiles...) {
+		for _, key := range slices.Sorted(maps.Keys(document)) {
+			_, name, ok := splitFrameworkKey(key)
+			if kafkaSecurityKey().MatchString(key) && (i > 0 || !ok || !isRead(cmp.Or(byLetters[letters(name)], name), names)) {
+				unread = append(unread, key)
+			}
+		}
+	}
+	if len(unread) > 0 {
+		f.note("the commands do not read some security settings (%d), such as %s; those of a profile, a binding or a named binder are ignored",
+			len(unread), shownKey(unread[0]))
+	}
 }
 
 func isSecurity(key string) bool {

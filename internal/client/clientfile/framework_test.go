@@ -97,11 +97,47 @@ spring:
 	}
 }
 
-func TestSpringsJAASSettingsLogIn(t *testing.T) {
-	f := mustRead(t, "spring.kafka.security.protocol=SASL_PLAINTEXT\nspring.kafka.jaas.enabled=true\n"+
-		"spring.kafka.jaas.login-module=x.PlainLoginModule\nspring.kafka.jaas.options.username=ann\nspring.kafka.jaas.options.password=pw")
-	if got, err := greeting(t, f); err != nil || got != "\x00ann\x00pw" || len(f.Notes) > 0 {
-		t.Errorf("%q, %v, notes %q", got, err, f.Notes)
+func TestSpringsLoginIsUsedOrReported(t *testing.T) {
+	const (
+		boot, binder, streams = "spring.kafka.", "spring.cloud.stream.kafka.binder.", "spring.cloud.stream.kafka.streams.binder."
+		plain                 = "x.PlainLoginModule"
+	)
+	keys := func(prefix, user string) string {
+		return prefix + "jaas.loginModule=" + plain + "\n" + prefix + "jaas.options.username=" + user + "\n" + prefix + "jaas.options.password=" + secret + "\n"
+	}
+	entry := func(prefix, user string) string {
+		return prefix + jaasKey + "=" + plain + " required username=" + user + " password=" + secret + ";\n"
+	}
+	for _, c := range []struct{ text, user, note string }{
+		{keys(boot, "ann") + boot + "jaas.enabled=true", "ann", ""},
+		{keys(binder, "ann"), "ann", ""},
+		{strings.Replace(keys(binder, "ann"), "loginModule", "login_module", 1), "ann", ""},
+		{keys(streams, "ann"), "ann", "streams client"},
+		{keys(binder, "ann") + keys(boot, "bob") + boot + "jaas.enabled=false", "ann", ""},
+		{entry(binder+"configuration.", "ann") + entry(boot+"properties.", "bob"), "ann", ""},
+		{entry(binder+"producerProperties.", "ann"), "ann", "producer client"},
+		{entry(binder+"consumer-properties.", "ann"), "ann", "consumer client"},
+		{entry(binder+"configuration.", "ann") + keys(binder, "bob"), "ann", "sasl.jaas.config takes precedence"},
+		{"sasl.mechanism=PLAIN\nsasl.username=ann\nsasl.password=" + secret + "\n" + keys(boot, "bob"), "ann", "jaas.enabled is not true"},
+		{keys(binder, "ann") + entry("spring.cloud.stream.kafka.bindings.in.consumer.configuration.", "bob"), "ann", "bindings.in"},
+		{keys(binder, "ann") + keys("spring.cloud.stream.binders.b.environment."+binder, "bob"), "ann", "settings (3)"},
+		{keys(binder, "ann") + "#---\nspring.config.activate.on-profile=prod\n" + keys(binder, "bob"), "ann", "settings (3)"},
+		{keys(binder, "ann") + boot + "producer.acks=${SHOP_UNSET}\nserver.ssl.key-store=a", "ann", "acks is ignored"},
+	} {
+		f := mustRead(t, boot+"security.protocol=SASL_PLAINTEXT\n"+c.text)
+		got, err := greeting(t, f)
+		notes := strings.Join(f.Notes, "\n")
+		if err != nil || got != "\x00"+c.user+"\x00"+secret || len(f.Notes) != min(len(c.note), 1) || !strings.Contains(notes, c.note) || strings.Contains(notes, secret) {
+			t.Errorf("%s\n%q, %v, notes %q", c.text, got, err, f.Notes)
+		}
+	}
+}
+
+func TestEveryJAASOptionOfSpringIsPassedOn(t *testing.T) {
+	got, err := ClientValues(testkit.WriteFile(t, "application.yml", []byte(
+		"spring.cloud.stream.kafka.binder.jaas:\n  loginModule: x.IAMLoginModule\n  options: {awsProfileName: shop}")))
+	if want := `x.IAMLoginModule required awsProfileName="shop";`; err != nil || got[jaasKey] != want {
+		t.Errorf("%v, %v", got, err)
 	}
 }
 

@@ -22,7 +22,12 @@ type iam struct {
 	timeout time.Duration
 }
 
-func newIAM(o settings, timeout time.Duration) iam {
+func (f *File) newIAM(o settings, timeout time.Duration) iam {
+	if profile := o["awsProfileName"]; profile != "" && o.get("awsRoleArn", "awsRoleAccessKeyId") != "" {
+		// The library tries the profile first, so that is the application's identity.
+		f.note("the awsRole options are ignored, because awsProfileName takes precedence; to assume a role, set role_arn in the profile")
+		o = settings{"awsProfileName": profile}
+	}
 	return iam{timeout: timeout, source: &aws.Source{
 		Profile: o["awsProfileName"],
 		Keys:    aws.Credentials{AccessKeyID: o["awsRoleAccessKeyId"], SecretAccessKey: o["awsRoleSecretAccessKey"], SessionToken: o["awsRoleSessionToken"]},
@@ -44,7 +49,7 @@ func (i iam) credentials(parent context.Context) (aws.Credentials, error) {
 // withIAM logs in with AWS_MSK_IAM.
 func (f *File) withIAM(options settings, timeout time.Duration) {
 	f.Who = "an AWS identity with AWS_MSK_IAM"
-	f.Login = iamSignature{newIAM(options, timeout)}
+	f.Login = iamSignature{f.newIAM(options, timeout)}
 }
 
 const noRegion = "the name of the broker does not tell its AWS region: set AWS_REGION"
@@ -69,7 +74,7 @@ func (s iamSignature) Authenticate(ctx context.Context, host string) (sasl.Sessi
 // withIAMToken logs in with MSK's other way: OAUTHBEARER, with a signed URL as the token.
 func (f *File) withIAMToken(options settings, timeout time.Duration) {
 	f.Who = "an AWS identity with OAUTHBEARER"
-	f.Login = iamToken{newIAM(options, timeout)}
+	f.Login = iamToken{f.newIAM(options, timeout)}
 }
 
 type iamToken struct{ iam }

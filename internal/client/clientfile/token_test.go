@@ -90,8 +90,9 @@ func awayFromAWS(t *testing.T) {
 	t.Setenv("AWS_SECRET_ACCESS_KEY", secret)
 	t.Setenv("AWS_CONFIG_FILE", testkit.WriteFile(t, "config", nil))
 	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", testkit.WriteFile(t, "credentials", []byte("[shop]\naws_access_key_id=PROFILE\naws_secret_access_key=hunter2\n")))
+	t.Setenv("AWS_EC2_METADATA_SERVICE_ENDPOINT", serve(t, http.NotFound))
 	t.Setenv("AWS_ENDPOINT_URL_STS", serve(t, func(w http.ResponseWriter, r *http.Request) {
-		if r.FormValue("RoleArn") != "arn:aws:iam::1:role/reader" || !strings.HasPrefix(r.FormValue("X-Amz-Credential"), "PROFILE/") {
+		if r.FormValue("RoleArn") != "arn:aws:iam::1:role/reader" || !strings.HasPrefix(r.FormValue("X-Amz-Credential"), "ENVIRONMENT/") {
 			w.WriteHeader(http.StatusForbidden)
 			return
 		}
@@ -114,9 +115,14 @@ func TestIAMSignsWithTheCredentialsThatTheFileNames(t *testing.T) {
 		t.Errorf("without a region: %v", err)
 	}
 	for options, key := range map[string]string{
-		";": "ENVIRONMENT", `awsProfileName="shop";`: "PROFILE", `awsProfileName="shop" awsRoleArn="arn:aws:iam::1:role/reader" awsStsRegion="eu-west-1";`: "ROLE",
+		";": "ENVIRONMENT", `awsProfileName="shop";`: "PROFILE", `awsRoleArn="arn:aws:iam::1:role/reader" awsStsRegion="eu-west-1";`: "ROLE",
+		`awsProfileName="shop" awsRoleArn="arn:aws:iam::1:role/reader";`: "PROFILE",
 	} {
-		got, err := greeting(t, mustRead(t, iamModule+options))
+		f := mustRead(t, iamModule+options)
+		if both := key == "PROFILE" && strings.Contains(options, "awsRoleArn"); both != strings.Contains(fmt.Sprint(f.Notes), "ignored") {
+			t.Errorf("%s: the notes are %q", options, f.Notes)
+		}
+		got, err := greeting(t, f)
 		if err != nil || !strings.Contains(got, `"`+key+"/") || !strings.Contains(got, "/eu-west-1/kafka-cluster/aws4_request") {
 			t.Errorf("%s: %s, %v, want the key %s", options, got, err, key)
 		}

@@ -78,6 +78,18 @@ region = eu-west-1
 [profile reader]
 role_arn = reader
 source_profile = shop
+[profile ec2]
+role_arn = reader
+credential_source = Ec2InstanceMetadata
+[profile ecs]
+role_arn = reader
+credential_source = EcsContainer
+[profile shell]
+role_arn = reader
+credential_source = Environment
+[profile odd]
+role_arn = reader
+credential_source = hunter2
 [profile circle]
 role_arn = reader
 source_profile = circle
@@ -102,6 +114,12 @@ func TestCredentialsComeFromWhereAWSToolsFindThem(t *testing.T) {
 		{"AWS_ROLE_ARN=reader AWS_WEB_IDENTITY_TOKEN_FILE=TOKEN", "", "", "key reader-for-pod"},
 		{"AWS_CONTAINER_CREDENTIALS_FULL_URI=MOCK/container AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE=TOKEN", "", "", "key container"},
 		{"AWS_EC2_METADATA_DISABLED=false", "", "", "key instance"}, // the mock's
+		{keys + " AWS_EC2_METADATA_DISABLED=false AWS_CONTAINER_CREDENTIALS_FULL_URI=MOCK/container", "ec2", "", "key reader-for-instance"},
+		{"AWS_CONTAINER_CREDENTIALS_FULL_URI=MOCK/container AWS_CONTAINER_AUTHORIZATION_TOKEN=pod", "ecs", "", "key reader-for-container"},
+		{keys, "shell", "", "key reader-for-environment"},
+		{keys, "ec2", "", "AWS_EC2_METADATA_DISABLED is true"},
+		{"AWS_EC2_METADATA_DISABLED=false", "ecs", "", "profile ecs: the environment has no"},
+		{keys, "odd", "", "credential_source must be"},
 		{"", "", "", "there is no AWS_ACCESS_KEY_ID"},
 		{"AWS_ACCESS_KEY_ID=half", "", "", "its secret is missing"},
 		{keys, "nobody", "", "profile nobody: it is missing"},

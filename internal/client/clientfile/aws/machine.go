@@ -18,28 +18,34 @@ import (
 // nearTimeout is for services on the machine itself. Outside of AWS nothing answers there.
 const nearTimeout = 2 * time.Second
 
+// near asks the services of the machine, without a proxy.
+var near = &http.Client{Timeout: nearTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
+
 // ofMachine returns the credentials of the container's role, or else of the instance's.
 func ofMachine(ctx context.Context) (Credentials, error) {
-	near := &http.Client{Timeout: nearTimeout, Transport: &http.Transport{DisableKeepAlives: true}} // without a proxy
-	if path := os.Getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"); path != "" {
-		return ofContainer(ctx, near, "http://169.254.170.2"+path)
+	if containerAddress() != "" {
+		return ofContainer(ctx)
 	}
-	if address := os.Getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI"); address != "" {
-		return ofContainer(ctx, near, address)
-	}
-	const none = "there is no AWS_ACCESS_KEY_ID, no default profile, and no role of a container or an instance"
-	if strings.EqualFold(os.Getenv("AWS_EC2_METADATA_DISABLED"), "true") {
-		return Credentials{}, errors.New(none)
-	}
-	found, err := ofInstance(ctx, near, strings.TrimRight(cmp.Or(os.Getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT"), "http://169.254.169.254"), "/"))
+	found, err := ofInstance(ctx)
 	if err != nil {
-		return found, fmt.Errorf("%s (%w)", none, err)
+		return found, fmt.Errorf("there is no AWS_ACCESS_KEY_ID, no default profile, and no role of a container or an instance (%w)", err)
 	}
 	return found, nil
 }
 
+func containerAddress() string {
+	if path := os.Getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"); path != "" {
+		return "http://169.254.170.2" + path
+	}
+	return os.Getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI")
+}
+
 // ofContainer asks the agent of ECS or of EKS Pod Identity.
-func ofContainer(ctx context.Context, client *http.Client, address string) (Credentials, error) {
+func ofContainer(ctx context.Context) (Credentials, error) {
+	address := containerAddress()
+	if address == "" {
+		return Credentials{}, errors.New("the environment has no AWS_CONTAINER_CREDENTIALS_RELATIVE_URI or AWS_CONTAINER_CREDENTIALS_FULL_URI")
+	}
 	if !private(address) {
 		return Credentials{}, errors.New("AWS_CONTAINER_CREDENTIALS_FULL_URI must begin with https, or name this machine")
 	}
@@ -55,7 +61,7 @@ func ofContainer(ctx context.Context, client *http.Client, address string) (Cred
 	if token != "" {
 		header.Set("Authorization", token)
 	}
-	body, err := ask(ctx, client, http.MethodGet, address, header, "")
+	body, err := ask(ctx, near, http.MethodGet, address, header, "")
 	if err != nil {
 		return Credentials{}, fmt.Errorf("the role of the container: %w", err)
 	}
@@ -73,17 +79,21 @@ func private(address string) bool {
 }
 
 // ofInstance asks the metadata service of EC2, in its version 2.
-func ofInstance(ctx context.Context, client *http.Client, service string) (Credentials, error) {
-	token, err := ask(ctx, client, http.MethodPut, service+"/latest/api/token", http.Header{"X-Aws-Ec2-Metadata-Token-Ttl-Seconds": {"60"}}, "")
+func ofInstance(ctx context.Context) (Credentials, error) {
+	if strings.EqualFold(os.Getenv("AWS_EC2_METADATA_DISABLED"), "true") {
+		return Credentials{}, errors.New("AWS_EC2_METADATA_DISABLED is true")
+	}
+	service := strings.TrimRight(cmp.Or(os.Getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT"), "http://169.254.169.254"), "/")
+	token, err := ask(ctx, near, http.MethodPut, service+"/latest/api/token", http.Header{"X-Aws-Ec2-Metadata-Token-Ttl-Seconds": {"60"}}, "")
 	if err != nil {
 		return Credentials{}, err
 	}
 	header, roles := http.Header{"X-Aws-Ec2-Metadata-Token": {string(token)}}, service+"/latest/meta-data/iam/security-credentials/"
-	role, err := ask(ctx, client, http.MethodGet, roles, header, "")
+	role, err := ask(ctx, near, http.MethodGet, roles, header, "")
 	if err != nil {
 		return Credentials{}, err
 	}
-	body, err := ask(ctx, client, http.MethodGet, roles+url.PathEscape(strings.TrimSpace(string(role))), header, "")
+	body, err := ask(ctx, near, http.MethodGet, roles+url.PathEscape(strings.TrimSpace(string(role))), header, "")
 	if err != nil {
 		return Credentials{}, err
 	}

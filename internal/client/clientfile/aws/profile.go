@@ -65,6 +65,10 @@ func (s *Source) ofProfile(ctx context.Context, name string, depth int) (found C
 			return found, errors.New(err.Error()) // not errNotInProfile: this profile is set up
 		}
 		found, err = s.assume(ctx, role, found)
+	case role.ARN != "" && source == "" && p["credential_source"] != "" && p["mfa_serial"] == "":
+		if found, err = ofCredentialSource(ctx, p["credential_source"]); err == nil {
+			found, err = s.assume(ctx, role, found)
+		}
 	case p["credential_process"] != "":
 		found, err = ofProcess(ctx, p["credential_process"])
 	case role.ARN != "" || p["sso_session"] != "" || p["sso_start_url"] != "" || p["login_session"] != "":
@@ -76,6 +80,19 @@ func (s *Source) ofProfile(ctx context.Context, name string, depth int) (found C
 		return found, fmt.Errorf("profile %s: %w", name, err)
 	}
 	return found, nil
+}
+
+// ofCredentialSource asks only the place that a profile names. Another might belong to somebody else.
+func ofCredentialSource(ctx context.Context, name string) (Credentials, error) {
+	switch strings.ToLower(name) {
+	case "environment":
+		return ofEnvironment()
+	case "ecscontainer":
+		return ofContainer(ctx)
+	case "ec2instancemetadata":
+		return ofInstance(ctx)
+	}
+	return Credentials{}, errors.New("credential_source must be Environment, EcsContainer or Ec2InstanceMetadata")
 }
 
 func ofProcess(ctx context.Context, command string) (Credentials, error) {

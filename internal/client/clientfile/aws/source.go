@@ -65,8 +65,8 @@ func (s *Source) find(ctx context.Context) (Credentials, error) {
 	if s.Keys.AccessKeyID != "" {
 		return s.Keys, nil
 	}
-	if id := os.Getenv("AWS_ACCESS_KEY_ID"); id != "" && s.Profile == "" {
-		return checked(Credentials{AccessKeyID: id, SecretAccessKey: os.Getenv("AWS_SECRET_ACCESS_KEY"), SessionToken: os.Getenv("AWS_SESSION_TOKEN")})
+	if os.Getenv("AWS_ACCESS_KEY_ID") != "" && s.Profile == "" {
+		return ofEnvironment()
 	}
 	if name := s.namedProfile(); name != "" {
 		return s.ofProfile(ctx, name, 0)
@@ -78,6 +78,12 @@ func (s *Source) find(ctx context.Context) (Credentials, error) {
 		return found, err
 	}
 	return ofMachine(ctx)
+}
+
+func ofEnvironment() (Credentials, error) {
+	return checked(Credentials{
+		AccessKeyID: os.Getenv("AWS_ACCESS_KEY_ID"), SecretAccessKey: os.Getenv("AWS_SECRET_ACCESS_KEY"), SessionToken: os.Getenv("AWS_SESSION_TOKEN"),
+	})
 }
 
 func (s *Source) namedProfile() string { return cmp.Or(s.Profile, os.Getenv("AWS_PROFILE")) }
