@@ -125,10 +125,11 @@ var shortNames = map[Field]string{FieldPartition: "part", FieldOffset: "off"}
 
 var separators = strings.NewReplacer(" ", "", "_", "", "-", "")
 
+func fold(title string) string { return separators.Replace(strings.ToLower(strings.TrimSpace(title))) }
+
 // Column returns which title of a table is that of a field, or -1. Case, spaces, dashes and
 // underscores do not matter. It refuses two such titles.
 func (f Format) Column(titles []string, field Field) (int, error) {
-	fold := func(s string) string { return separators.Replace(strings.ToLower(strings.TrimSpace(s))) }
 	names := []string{f.Name(field)}
 	if _, named := f.names[field]; !named {
 		names = append(names, shortNames[field])
@@ -145,7 +146,8 @@ func (f Format) Column(titles []string, field Field) (int, error) {
 	return -1, nil
 }
 
-// Columns returns the field of each column of a table, or "" for one that is not read.
+// Columns returns the field of each column of a table, or "" for one that is not read. A partition or an offset
+// may have two columns, by its name and by its short name.
 func (f Format) Columns(titles []string) ([]Field, error) {
 	columns := make([]Field, len(titles))
 	for _, field := range f.fields {
@@ -158,6 +160,16 @@ func (f Format) Columns(titles []string) ([]Field, error) {
 			return nil, fmt.Errorf("there is no column %s, only %.200s", f.Name(field), strings.Join(titles, ", "))
 		case i >= 0 && (named || columns[i] == ""):
 			columns[i] = field
+		}
+	}
+	for field, short := range shortNames {
+		if _, named := f.names[field]; named || !slices.Contains(columns, field) {
+			continue
+		}
+		for i, title := range titles {
+			if columns[i] == "" && fold(title) == short {
+				columns[i] = field
+			}
 		}
 	}
 	return columns, nil

@@ -46,6 +46,13 @@ func TestEveryFormGivesTheSameLedger(t *testing.T) {
 		{"two exports", "id,offset\n1001,4\n\ufeffid,offset\nMüller-2,5\n", "", lines},
 		{"chosen columns", "id,Order No,pos\n1,1001,4\n2,Müller-2,5\n", "#id=order_no,offset=pos", lines},
 		{"one column", "id\n1001\nMüller-2\n", "", ids},
+		{"psql", " id \n----\n 1001\n Müller-2\n(2 rows)\n\n", "", ids},
+		{"psql, twice", "id,offset\n1001,4\n(1 row)\nid,offset\nMüller-2,5\n(1 row)\n", "", lines},
+		{"sqlcmd", "id,offset\r\n--,------\r\n1001,4\r\nMüller-2,5\r\n\r\n(2 rows affected)\r\n", "", lines},
+		{"SQL*Plus", "\nID\n----------\n1001\nMüller-2\n\n2 rows selected.\n", "", ids},
+		{"ids that resemble totals", "id\nsummer\ntotal-1\nTotal Recall\n", "", `{"id":"summer"}` + "\n" + `{"id":"total-1"}` + "\n" + `{"id":"Total Recall"}`},
+		{"two columns that agree", "id,offset,off\n1001,4,4\nMüller-2,5,5\n", "", lines},
+		{"one of two columns", "id,offset,off\n1001,1,4\nMüller-2,1,5\n", "#offset=off", lines},
 		{"plain ids", "1001\n\n Müller-2 \n", "", ids},
 		{"quoted ids", "\"1001\"\n\"Müller-2\"\n", "", ids},
 		{"a list of ids", `[1001, "Müller-2"]`, "", ids},
@@ -79,7 +86,18 @@ func TestADoubtfulFileIsRefusedOrLeavesAGap(t *testing.T) {
 		{"id,offset\na,1\n", "#di=no", `"di=no" must be`},
 		{"id,ID\na,b\n", "", "two columns are called id"},
 		{"id,offset\na,1,422\n", "", "line 2: the header has 2 columns, and this row has 3"},
-		{"id,offset\na,1\n(1 row)\n", "", "line 3: the header has 2 columns, and this row has 1"},
+		{"id,offset\na,1\nb\n", "", "line 3: the header has 2 columns, and this row has 1"},
+		{"id\n--\na\n(2 rows)\n", "", "line 4: the footer counts 2 rows, but the table has 1"},
+		{"id\na\n----\n", "", `line 3: "----" looks like a line`},
+		{"id\n-\na\n", "", `line 2: "-" looks like a line`},
+		{"a\n=====\n", "", "looks like a line"},
+		{"id,amount\na,1\nGrand Total,1\n", "", "looks like a sum"},
+		{"id,amount\na,1\n2026 Total,1\n", "", "looks like a sum"},
+		{"id;amount\na;1\nGesamtergebnis;1\n", "", "looks like a sum"},
+		{"a\nSubtotal:\n", "", "looks like a sum"},
+		{"id,amount\n#N/A,1\n", "", "a missing value"},
+		{"id,amount\n(blank),1\n", "", "a missing value"},
+		{"id,offset,off\na,1,2\n", "", "line 2: two columns could be the offset"},
 		{"id,offset\na,1\nTotal,1\n", "", "looks like a sum"},
 		{"id,offset\n1.23457E+11,1\n", "", "a spreadsheet has rewritten"},
 	} {
@@ -111,7 +129,7 @@ func TestChoicesSurviveAbsolute(t *testing.T) {
 }
 
 func FuzzFile(f *testing.F) {
-	for _, s := range []string{`{"id":"a","offset":1}`, `[1,{"id":2.0}]`, "{\n\"id\":1}", "t\nid;at_ms\n\"a\";2026-01-01T00:00:00Z\n", "a\n\"b\"\n"} {
+	for _, s := range []string{`{"id":"a","offset":1}`, `[1,{"id":2.0}]`, "{\n\"id\":1}", "t\nid;at_ms\n\"a\";2026-01-01T00:00:00Z\n", "a\n\"b\"\n", "id\n--\na\n(1 row)\n"} {
 		f.Add([]byte(s))
 	}
 	path := filepath.Join(f.TempDir(), "f")

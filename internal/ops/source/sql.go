@@ -189,6 +189,8 @@ func entryOfRow(columns []ledger.Field, row []*string) (ledger.Entry, error) {
 	e := ledger.Blank()
 	for i, field := range columns {
 		switch {
+		case (field == ledger.FieldPartition || field == ledger.FieldOffset) && !sameCell(row[i], row[slices.Index(columns, field)]):
+			return e, fmt.Errorf("two columns could be the %[1]s, and they differ: rename one, or in a file choose one with #%[1]s=NAME", field)
 		case row[i] == nil && field == ledger.FieldOutcome:
 			e.Outcome = ledger.Null
 		case row[i] != nil && field != "":
@@ -199,6 +201,8 @@ func entryOfRow(columns []ledger.Field, row []*string) (ledger.Entry, error) {
 	}
 	return e, nil
 }
+
+func sameCell(a, b *string) bool { return a == b || a != nil && b != nil && *a == *b }
 
 // firstRow returns the one row of a query that returns no NULL.
 func (d database) firstRow(ctx context.Context, query string, args ...any) ([]string, error) {

@@ -92,6 +92,7 @@ func (f *textFile) readRows(h header, text io.Reader) error {
 	in := &itemReader{text: text}
 	rows := newCSV(in, h.delimiter)
 	rows.ReuseRecord = true
+	var frame frame
 	cells := make([]*string, len(columns))
 	for line := 0; ; in.taken = 0 {
 		row, err := rows.Read()
@@ -107,7 +108,10 @@ func (f *textFile) readRows(h header, text io.Reader) error {
 			line++
 		default:
 			line, _ = rows.FieldPos(0)
-			err = f.row(h, columns, row, cells)
+			var isData bool
+			if isData, err = frame.next(h, row); isData {
+				err = f.row(h, columns, row, cells)
+			}
 		}
 		if err != nil {
 			return &textfile.Error{File: f.at.Name, Line: h.line - 1 + line, Err: err}
@@ -121,11 +125,7 @@ func blank(cells []string) bool {
 
 // row takes one row of a table. cells is room for its values.
 func (f *textFile) row(h header, columns []ledger.Field, row []string, cells []*string) (err error) {
-	row[0] = strings.TrimPrefix(row[0], "\ufeff")
-	switch {
-	case blank(row) || slices.Equal(row, h.titles): // also where two exports were joined
-		return nil
-	case len(row) < len(columns) && !blank(h.titles[len(row):]) || len(row) > len(columns) && !blank(row[len(columns):]):
+	if len(row) < len(columns) && !blank(h.titles[len(row):]) || len(row) > len(columns) && !blank(row[len(columns):]) {
 		return fmt.Errorf("the header has %d columns, and this row has %d: it is cut off, has a %q without quotes, or is no event", len(columns), len(row), h.delimiter)
 	}
 	for i := range min(len(row), len(columns)) {
@@ -144,24 +144,8 @@ func (f *textFile) row(h header, columns []ledger.Field, row []string, cells []*
 	return f.each(&f.entry)
 }
 
-var (
-	// reformatted matches a number that a spreadsheet or a data frame has written in its own way.
-	reformatted = pattern.Lazy(`^(\d+[.,]0+|\d([.,]\d+)?[eE]\+\d+|\d{1,3}(,\d{3})+|=".*")$`)
-	// titleOfIDs matches what people call a column of ids.
-	titleOfIDs = pattern.Lazy(`^(?i:[a-z_.-]*(id|ids|key|keys|no|number))$`)
-)
-
-// doubtID refuses a value that is more likely damage than an id. It would be called lost.
-func doubtID(id string) error {
-	switch {
-	case id == "":
-	case strings.EqualFold(id, "total") || strings.EqualFold(id, "sum"):
-		return fmt.Errorf("%q looks like a sum below the table: remove the row", id)
-	case (id[0] >= '0' && id[0] <= '9' || id[0] == '=') && strings.ContainsAny(id, ".,+=") && reformatted().MatchString(id):
-		return fmt.Errorf("the id %q looks like a number that a spreadsheet has rewritten: export the column as text", id)
-	}
-	return nil
-}
+// titleOfIDs matches what people call a column of ids.
+var titleOfIDs = pattern.Lazy(`^(?i:[a-z_.-]*(id|ids|key|keys|no|number))$`)
 
 // readIDs reads one id from each line.
 func (f *textFile) readIDs(text *textfile.Reader) error {
