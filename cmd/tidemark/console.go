@@ -59,7 +59,7 @@ func consoleOptions(host *server.Host) (console.Options, error) {
 	if settings.OIDCIssuer != "" {
 		pages.Login.SSO = &console.SSO{
 			Issuer: settings.OIDCIssuer, ClientID: settings.OIDCClientID, ClientSecret: settings.OIDCClientSecret,
-			Scopes: settings.OIDCScopes, Logger: host.Logger,
+			Scopes: settings.OIDCScopes, Audience: settings.OIDCAudience, Logger: host.Logger,
 		}
 	}
 	return pages, pages.Login.Check()

@@ -36,7 +36,8 @@ func startSecured(t *testing.T, system rig.System, nodes int, settings ...string
 		settings = append(settings,
 			"sasl.oauthbearer.jwks.endpoint.url="+provider.JWKSEndpoint(), "sasl.oauthbearer.expected.issuer="+provider.Issuer(),
 			"sasl.oauthbearer.expected.audience="+provider.ClientID, "admin.console=change", "admin.console.oidc.issuer="+provider.Issuer(),
-			"admin.console.oidc.client.id="+provider.ClientID, "admin.console.oidc.client.secret="+provider.ClientSecret)
+			"admin.console.oidc.client.id="+provider.ClientID, "admin.console.oidc.client.secret="+provider.ClientSecret,
+			"admin.console.oidc.audience=brokers")
 	}
 	c := testkit.Start(t, rig.Spec{System: system, Nodes: rig.Combined(nodes), Security: security, Settings: settings})
 	newScene(t, c.Bootstrap(), c.As(testkit.Superuser)...).orders(0, 60)
@@ -208,6 +209,9 @@ func adminListener(t *testing.T, c secured) {
 		}
 	}
 	plain, base := with(&tls.Config{RootCAs: c.Rig.CA.Pool()}), "https://"+c.Nodes[1].Admin
+	if _, link := fetch(t, plain, base+"/login/sso", ""); !strings.Contains(link, "audience=brokers") {
+		t.Errorf("the sign-on does not request the audience: %s", link)
+	}
 	basic := func(user string) string { return user + ":" + testkit.PasswordOf(user) }
 	paths := []string{"/healthz", "/metrics", "/readyz?verbose", "/debug/pprof/cmdline", "/topics"}
 	nobody, denied, scraper, super := [5]int{200, 401, 401, 401, 303}, [5]int{200, 403, 403, 403, 303}, [5]int{200, 200, 200, 403, 303}, [5]int{200, 200, 200, 200, 303}

@@ -5,6 +5,7 @@ package config
 var brokerAdminRows = []row{
 	{"admin.console.connect", TypePassword, null, readOnly | ours, into("Admin.Connect", as(SplitList)), webAddresses, "Addresses of the workers of a Kafka Connect cluster, separated by commas, whose connectors the console shows. Write http://USER:PASSWORD@HOST:PORT if it needs basic authentication. The value may contain a password, so it is never shown."},
 	{"admin.console.mask", TypeList, "", readOnly | ours, into("Admin.Masks"), listOf(true), "Rules for what the console hides of records, such as orders:value.card or header.authorization. With a wrong rule the console serves no page."},
+	{"admin.console.oidc.audience", TypeString, null, readOnly | ours, into("Admin.OIDCAudience"), free, "The audience that the console requests access tokens for. Auth0 needs it."},
 	{"admin.console.oidc.client.id", TypeString, null, readOnly | ours, into("Admin.OIDCClientID"), free, "The id of the console at the provider of admin.console.oidc.issuer."},
 	{"admin.console.oidc.client.secret", TypePassword, null, readOnly | ours, into("Admin.OIDCClientSecret"), free, "The secret of the console at the provider of admin.console.oidc.issuer. Unset for a public client."},
 	{"admin.console.oidc.issuer", TypeString, null, readOnly | ours, into("Admin.OIDCIssuer"), free, "The URL of an OpenID Connect provider, with which people log in to the console. A listener must accept its access tokens by OAUTHBEARER."},

@@ -49,6 +49,7 @@ type Sections struct {
 type AdminConfig struct {
 	Connect          []string // admin.console.connect
 	Masks            []string // admin.console.mask
+	OIDCAudience     string   // admin.console.oidc.audience
 	OIDCClientID     string   // admin.console.oidc.client.id
 	OIDCClientSecret string   // admin.console.oidc.client.secret
 	OIDCIssuer       string   // admin.console.oidc.issuer
