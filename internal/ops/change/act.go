@@ -116,7 +116,7 @@ func (c *Change) replaced(ctx context.Context, t Tools) (bool, error) {
 // grow adds the partitions, and commits their start.
 func (c *Change) grow(ctx context.Context, t Tools, now *evidence.Evidence) error {
 	if len(now.PartitionsOf(c.Plan.Topic)) < int(c.Plan.To) {
-		if err := admin.Grow(ctx, t.Cluster, c.Plan.Topic, int32(c.Plan.To), false); err != nil {
+		if err := admin.Grow(ctx, t.Cluster, c.Plan.Topic, c.Plan.To, false); err != nil {
 			return err
 		}
 	}
