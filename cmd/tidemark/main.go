@@ -23,10 +23,15 @@ func run() int {
 
 // untilHangup lets a server stop cleanly when its terminal is closed. Unlike the other signals, a
 // second SIGHUP does not end the process, because the kernel and the shell each send one.
-func untilHangup(ctx context.Context) (context.Context, context.CancelFunc) {
+//
+// A service has no terminal. There, SIGHUP is a request to reload, and systemd would not restart a server that obeyed it.
+func untilHangup(ctx context.Context, isService bool) (context.Context, context.CancelFunc) {
 	// What reads the log, such as tee, ends with the terminal. The next line would end the server.
 	signal.Ignore(syscall.SIGPIPE)
-	if signal.Ignored(syscall.SIGHUP) { // by nohup
+	if isService {
+		signal.Ignore(syscall.SIGHUP)
+	}
+	if signal.Ignored(syscall.SIGHUP) { // also by nohup
 		return context.WithCancel(ctx)
 	}
 	return signal.NotifyContext(ctx, syscall.SIGHUP)

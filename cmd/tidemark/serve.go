@@ -48,7 +48,7 @@ func (node) Restore(ctx context.Context, cfg config.ServerConfig, args config.Re
 // on standard error. With a log in JSON there is no such screen, because
 // collectors read both as one.
 func (node) Run(ctx context.Context, cfg config.ServerConfig, logJSON bool) error {
-	ctx, stop := untilHangup(ctx)
+	ctx, stop := untilHangup(ctx, cfg.IsService)
 	defer stop()
 	level := new(slog.LevelVar)
 	o := server.Options{

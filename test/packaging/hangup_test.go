@@ -47,13 +47,20 @@ func TestAClosedTerminalStopsTheServerCleanly(t *testing.T) {
 	}
 }
 
-func TestTheServerOutlivesItsTerminalUnderNohup(t *testing.T) {
-	server, addr, _ := hangUp(t, "nohup")
-	run(t, "still there\n", testkit.Binary(t), "produce", "orders", "-b", addr)
-	if err := server.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
-	if err := server.Wait(); err != nil {
-		t.Errorf("the server has ended with %v", err)
+func TestTheServerOutlivesSIGHUP(t *testing.T) {
+	for name, wrapper := range map[string][]string{
+		"under nohup":  {"nohup"},
+		"as a service": {"--default-signal=HUP", "sh", "-c", `SYSTEMD_EXEC_PID=$$ exec "$@"`, "sh"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			server, addr, _ := hangUp(t, wrapper...)
+			run(t, "still there\n", testkit.Binary(t), "produce", "orders", "-b", addr)
+			if err := server.Process.Signal(syscall.SIGTERM); err != nil {
+				t.Fatal(err)
+			}
+			if err := server.Wait(); err != nil {
+				t.Errorf("the server has ended with %v", err)
+			}
+		})
 	}
 }

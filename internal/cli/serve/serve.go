@@ -120,7 +120,7 @@ func explainStart(err error, src config.ServerSources, cfg *config.ServerConfig)
 	if errors.Is(err, config.ErrNeedsFormat) {
 		return app.Failed("%w", err).Fix("%s", formatHint(src, cfg))
 	}
-	if hint := ownerHint(err, cfg); hint != "" {
+	if hint := cmp.Or(sandboxHint(err, cfg), ownerHint(err, cfg)); hint != "" {
 		return app.Failed("%w", err).Fix("%s", hint)
 	}
 	return explain(err)
@@ -196,6 +196,7 @@ func settingsFile(src config.ServerSources) string { return cmp.Or(src.FileName,
 func completeSources(ctx context.Context, src config.ServerSources) (config.ServerSources, error) {
 	src.Env = os.Environ()
 	src.HostName, _ = os.Hostname()
+	src.IsService = isService()
 	src.CanonicalName = func() string {
 		return canonicalName(ctx, net.DefaultResolver, cmp.Or(src.HostName, "localhost"))
 	}

@@ -119,10 +119,6 @@ func TestUnknownSettings(t *testing.T) {
 func TestUnsafeSettings(t *testing.T) {
 	_, err := load("authorizer.class.name=kafka.security.authorizer.AclAuthorizer\nsuper.users=User:admin")
 	checkError(t, "authorizer", err, "would not be enforced")
-	_, err = load("super.users=User:a,User:b")
-	checkError(t, "super users with commas", err, "semicolons")
-	_, err = load("super.users=admin")
-	checkError(t, "a super user without a type", err, "TYPE:NAME")
 	_, err = load("offsets.topic.replication.factor=3")
 	checkError(t, "offsets topic", err, "write 1, or leave it out")
 	_, err = load("share.coordinator.state.topic.replication.factor=3")
@@ -139,5 +135,21 @@ func TestFilesForOneRole(t *testing.T) {
 	c, err := load("process.roles=controller\nnode.id=1\ncontroller.quorum.bootstrap.servers=localhost:9093\nlisteners=CONTROLLER://:9093\nadvertised.listeners=CONTROLLER://localhost:9093\ncontroller.listener.names=CONTROLLER")
 	if err != nil || !c.Alone || len(c.Warnings) > 0 {
 		t.Errorf("controller.properties: %v, warnings %q", err, c.Warnings)
+	}
+}
+
+func TestInvalidACLSettingsStopOnlyANodeWithAnAuthorizer(t *testing.T) {
+	for setting, reason := range map[string]string{
+		"super.users=User:a,User:b":          "semicolons",
+		"super.users=admin":                  "TYPE:NAME",
+		"allow.everyone.if.no.acl.found=yes": "true",
+	} {
+		_, err := load("authorizer.class.name=" + StandardAuthorizer + "\n" + setting)
+		checkError(t, setting, err, reason)
+		c, err := load(setting)
+		if err != nil || len(c.Authorizer.SuperUsers) > 0 || c.Authorizer.AllowIfNoACL {
+			t.Fatalf("%s without an authorizer: %+v, %v", setting, c.Authorizer, err)
+		}
+		wantWarning(t, c, reason)
 	}
 }

@@ -35,6 +35,21 @@ var knownAuthorizer = limit{words: "empty, or Kafka's StandardAuthorizer", check
 	return nil
 }}
 
+// dropUnusedACLSettings forgives invalid settings of an authorizer that is off. Kafka does not read them then.
+func (l *loader) dropUnusedACLSettings() {
+	if trim(l.values["authorizer.class.name"].value) != "" {
+		return
+	}
+	for _, key := range []string{"super.users", "allow.everyone.if.no.acl.found"} {
+		if g, given := l.values[key]; given {
+			if err := Validate(ScopeBroker, key, g.value); err != nil {
+				l.warn("%v; it is ignored, because authorizer.class.name is not set", l.locate(err))
+				delete(l.values, key)
+			}
+		}
+	}
+}
+
 // Principals is a list of principals. In a setting they are separated by semicolons, because the subject
 // of a certificate has commas.
 type Principals []principal.Principal

@@ -25,6 +25,8 @@ type ServerSources struct {
 	Set      []string // key=value, from --set
 	Flags    Flags
 	HostName string // this machine's name
+	// IsService means that the node is the main process of a systemd service, which ends with it.
+	IsService bool
 	// CanonicalName returns the name under which others find this machine. It is called only if a
 	// listener has no host to advertise. If it is nil, such hosts stay empty.
 	CanonicalName func() string
@@ -152,7 +154,9 @@ func (l *loader) readSources() error {
 func (l *loader) load() (ServerConfig, error) {
 	err := cmp.Or(l.readSources(), l.finishImage())
 	l.warnOfIgnoredVariables()
-	for _, step := range []func() error{l.containerListeners, l.chooseDirs, l.checkEach, l.findEphemeral, l.derive, l.fitMemory} {
+	l.dropUnusedACLSettings()
+	steps := []func() error{l.containerListeners, l.chooseDirs, l.checkEach, l.findEphemeral, l.checkSandbox, l.derive, l.fitMemory}
+	for _, step := range steps {
 		if err == nil {
 			err = step()
 		}
@@ -163,7 +167,7 @@ func (l *loader) load() (ServerConfig, error) {
 		return ServerConfig{}, err
 	}
 	c := ServerConfig{Node: Node{Static: l.static()}, lowered: l.lowered, FirstUsers: l.firstUsers, AdvertiseReached: l.advertiseReached}
-	c.Ephemeral, c.Memory = l.ephemeral, l.memory
+	c.Ephemeral, c.Memory, c.IsService = l.ephemeral, l.memory, l.src.IsService
 	c.given = l.givenKeys()
 	if err = l.build(&c); err == nil {
 		c.FirstStart, err = l.firstStart(&c)

@@ -60,7 +60,7 @@ func (m mount) ephemeral() string {
 	switch {
 	case m.point == "/":
 		return "the container's own layer"
-	case (m.fsType == "tmpfs" || m.fsType == "ramfs") && m.root == "/": // a directory of the host's tmpfs stays
+	case m.isInMemory() && m.root == "/": // a directory of the host's tmpfs stays
 		return "the container's memory"
 	case strings.Contains(m.root, "/kubernetes.io~empty-dir/"):
 		return "an emptyDir of the pod"
@@ -69,6 +69,8 @@ func (m mount) ephemeral() string {
 	}
 	return ""
 }
+
+func (m mount) isInMemory() bool { return m.fsType == "tmpfs" || m.fsType == "ramfs" }
 
 // isUsersOwn reports whether the user has asked for a container's mount, and data may be written to it. A mount at /tmp
 // is not meant for data, although two of containerDirs lie there.

@@ -33,6 +33,8 @@ type ServerConfig struct {
 	MetadataDir  string   // metadata.log.dir, never empty
 	// Ephemeral are those of these directories that end with the node's container.
 	Ephemeral []EphemeralDir
+	// IsService is ServerSources.IsService.
+	IsService bool
 	// Memory is what the node may use.
 	Memory Memory
 
