@@ -35,7 +35,7 @@ func Command(a *app.App) *cobra.Command {
 		groupDrill(a, drill.ScaleOut, "Add several group members at once", "tidemark drill scale-out --members 4 --grow 8 --partitions 12"),
 		groupDrill(a, drill.Restart, "Restart the members of a group one at a time, as a deployment does", "tidemark drill restart --static --html restart.html"),
 		groupDrill(a, drill.KillLeader, "Kill a partition leader, and measure downtime and data loss",
-			"tidemark drill kill-leader --kill 'ssh $DRILL_HOST systemctl kill -s KILL kafka' --revive 'ssh $DRILL_HOST systemctl start kafka'"),
+			"tidemark drill kill-leader "+killExample),
 		autoCommit(a),
 	)
 	for _, d := range trialDrills() {
@@ -121,8 +121,12 @@ func groupDrill(a *app.App, scenario drill.Scenario, short, example string) *cob
 	return cmd
 }
 
+// killExample also stops the service, or systemd would restart the broker in the middle of the drill.
+const killExample = `--kill 'ssh $DRILL_HOST "systemctl kill -s KILL kafka; systemctl stop kafka"' ` +
+	`--revive 'ssh $DRILL_HOST systemctl start kafka'`
+
 func (x *flags) bindKill(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&x.kill, "kill", "", "shell `COMMAND` that kills the broker $DRILL_BROKER at $DRILL_HOST:$DRILL_PORT; without it, the drill asks you to do it, and waits")
+	cmd.Flags().StringVar(&x.kill, "kill", "", "shell `COMMAND` that kills the broker $DRILL_BROKER at $DRILL_HOST:$DRILL_PORT and keeps it down; without it, the drill asks you to do it, and waits")
 	cmd.Flags().StringVar(&x.revive, "revive", "", "shell `COMMAND` that starts the broker again, as another event")
 }
 

@@ -33,7 +33,7 @@ func trialDrills() []trialDrill {
 		use: "acks", short: "Show what acks and min.insync.replicas guarantee when a follower dies", run: drill.Acks,
 		long: "It writes to partitions with two replicas, kills the follower, and writes again. READABLE is what consumers see while\n" +
 			"the follower is dead, and AFTER RETURN what they see once --revive has brought it back.\n\n" + producerHelp,
-		example: "--kill 'ssh $DRILL_HOST systemctl kill -s KILL kafka' --revive 'ssh $DRILL_HOST systemctl start kafka'",
+		example: killExample,
 		bind: func(cmd *cobra.Command, o *drill.Options, x *flags) {
 			x.bindKill(cmd)
 			bindProducer(cmd, o)

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/tidemark-io/tidemark/tidemarktest"
 )
 
@@ -86,5 +88,25 @@ func TestOnlyChosenTimeoutsAreNotedAsRefused(t *testing.T) {
 	c.groupTimeouts(t.Context(), "g", o, &out)
 	if len(out.Notes) != 1 || !strings.HasPrefix(out.Notes[0], sessionKey+"=9000 refused: is less than") {
 		t.Errorf("with a session timeout of 9 s: %q", out.Notes)
+	}
+}
+
+// A service manager may restart the follower right after the leader has noticed its death.
+func TestAcksDoesNotBlameTheClusterIfTheFollowerReturnsEarly(t *testing.T) {
+	o := quickDrill(t, 3, nil)
+	c, err := connect(t.Context(), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.close()
+	d := &ackDrill{senders: map[int16]*kgo.Client{-1: c.cl}}
+	defer d.close()
+	if err := errors.Join(d.prepare(t.Context(), c, o), d.whileDead(t.Context(), o)); err != nil || len(d.cases) == 0 {
+		t.Fatal(len(d.cases), "cases:", err)
+	}
+	for _, k := range d.cases {
+		if k.judge(k.stage == d.strict); k.Fault != "" || !strings.Contains(fmt.Sprint(k.Unseen), "must stay down") {
+			t.Errorf("%s: the fault is %q, and the gaps are %v", k.Name, k.Fault, k.Unseen)
+		}
 	}
 }

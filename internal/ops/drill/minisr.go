@@ -146,9 +146,18 @@ func (d *ackDrill) play(ctx context.Context, o Options) error {
 func (d *ackDrill) withoutFollower(ctx context.Context, o Options) error {
 	k := d.try(ctx, "acks=all, min ISR 2, as it dies", d.strict, -1, dying, "until the leader knows, it appends: a send that fails then may still be read later")
 	if err := d.awaitInSync(ctx, 1); err != nil {
-		k.lacks(fmt.Sprintf("the death of broker %d", d.follower.ID), err.Error())
+		k.lacks(fmt.Sprintf("the death of broker %d", d.follower.ID), err.Error()+"; "+keepItDown)
 		return cmp.Or(ctx.Err(), d.count(ctx, Readable))
 	}
+	return d.whileDead(ctx, o)
+}
+
+const keepItDown = "the broker must stay down, so stop its service after the kill"
+
+// whileDead runs the cases with one in-sync replica. They prove nothing if the follower has returned meanwhile, as it
+// does under a service manager.
+func (d *ackDrill) whileDead(ctx context.Context, o Options) error {
+	first := len(d.cases)
 	d.try(ctx, "acks=all, min ISR 1", d.lax, -1, 1, "all is one replica now: if its disk fails, these records are lost")
 	d.try(ctx, "acks=1, min ISR 2", d.strict, 1, 1, "min ISR does not stop them: they have one copy")
 	d.try(ctx, "acks=all, min ISR 2", d.strict, -1, 1, "the producer is refused, and can keep its records")
@@ -157,7 +166,14 @@ func (d *ackDrill) withoutFollower(ctx context.Context, o Options) error {
 			return fmt.Errorf("your producer: %w", err)
 		}
 	}
-	return d.count(ctx, Readable)
+	err := d.count(ctx, Readable)
+	if gone := d.checkInSync(ctx, 1); gone != nil {
+		for _, k := range d.cases[first:] {
+			delete(k.Counts, InSync)
+			k.lacks(fmt.Sprintf("the absence of broker %d", d.follower.ID), gone.Error()+"; "+keepItDown)
+		}
+	}
+	return err
 }
 
 func (d *ackDrill) add(name string, s *stage, acks int16, inSync int64, why string) *ackCase {
@@ -248,22 +264,29 @@ func (d *ackDrill) tryOwn(ctx context.Context) error {
 	return nil
 }
 
-// awaitInSync waits until both partitions have so many replicas in sync. It asks their leader, which
-// may learn that later than another broker.
+// awaitInSync waits until both partitions have so many replicas in sync.
 func (d *ackDrill) awaitInSync(ctx context.Context, n int) error {
 	ctx, cancel := context.WithTimeout(ctx, d.lax.o.Timeout)
 	defer cancel()
 	return patiently(ctx, func() error {
-		req := kmsg.NewPtrMetadataRequest()
-		req.Topics = []kmsg.MetadataRequestTopic{{Topic: &d.lax.name}, {Topic: &d.strict.name}}
-		resp, err := req.RequestWith(ctx, d.lax.cl.Broker(int(d.leader)))
-		if err != nil || slices.ContainsFunc(resp.Topics, func(t kmsg.MetadataResponseTopic) bool {
-			return len(t.Partitions) == 0 || len(t.Partitions[0].ISR) != n || !slices.Contains(t.Partitions[0].ISR, d.leader)
-		}) {
+		if d.checkInSync(ctx, n) != nil {
 			return fmt.Errorf("the partitions have not come to %d in-sync replicas within %v", n, d.lax.o.Timeout)
 		}
 		return nil
 	})
+}
+
+// checkInSync asks the leader of the partitions, which may learn of a change later than another broker.
+func (d *ackDrill) checkInSync(ctx context.Context, n int) error {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &d.lax.name}, {Topic: &d.strict.name}}
+	resp, err := req.RequestWith(ctx, d.lax.cl.Broker(int(d.leader)))
+	if err == nil && slices.ContainsFunc(resp.Topics, func(t kmsg.MetadataResponseTopic) bool {
+		return len(t.Partitions) == 0 || len(t.Partitions[0].ISR) != n || !slices.Contains(t.Partitions[0].ISR, d.leader)
+	}) {
+		return errors.New("the ISR has changed")
+	}
+	return err
 }
 
 // count notes how many records of each case can be read.
