@@ -27,7 +27,8 @@ func TestEveryBrokerAlertHasAConditionInTheHistory(t *testing.T) {
 	recorded := []string{
 		"RecordsLost", "BugContained", // events of their own: lost or unclean_election, and a logged error
 		"ClusterUnreachable", "ACLsNotEnforced", // only a client that asks all nodes can see these
-		"ClusterAtRisk", // advice on the setup, which has no start
+		"NodeNotScraped", // only Prometheus can see this
+		"ClusterAtRisk",  // advice on the setup, which has no start
 	}
 	exempt, checked := slices.Clone(recorded), map[finding.Kind]bool{}
 	for _, c := range (&Server{base: &base{}}).conditions() {

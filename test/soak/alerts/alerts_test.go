@@ -2,23 +2,16 @@ package alerts
 
 import (
 	"os"
-	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
-
-	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
 const rules, cases = "../../../monitoring/alerts.yml", "testdata/alerts_test.yml"
 
 func TestRulesFireWhenTheyShouldAndOnlyThen(t *testing.T) {
-	testkit.NeedProgram(t, "promtool", "prometheus")
-	for _, args := range [][]string{{"check", "rules", "--lint-fatal", rules}, {"test", "rules", cases}} {
-		if out, err := exec.CommandContext(t.Context(), "promtool", args...).CombinedOutput(); err != nil {
-			t.Errorf("promtool %s: %v\n%s", strings.Join(args, " "), err, out)
-		}
-	}
+	promtool(t, "check", "rules", "--lint-fatal", rules)
+	promtool(t, "test", "rules", cases)
 }
 
 func TestEveryRuleHasACase(t *testing.T) {

@@ -1,2 +1,2 @@
-// Package alerts tests the rules in monitoring/ with promtool, which comes with Prometheus.
+// Package alerts tests the rules and the dashboards in monitoring/ with promtool, which comes with Prometheus.
 package alerts

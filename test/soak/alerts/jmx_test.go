@@ -1,21 +1,8 @@
 package alerts
 
-import (
-	"os/exec"
-	"strings"
-	"testing"
-
-	"github.com/tidemark-io/tidemark/internal/testkit"
-)
+import "testing"
 
 func TestAlertsForKafkasBrokersFireOnTheRecordedNames(t *testing.T) {
-	testkit.NeedProgram(t, "promtool", "prometheus")
-	for _, args := range [][]string{
-		{"check", "rules", "--lint-fatal", "../../../monitoring/jmx-names.yml"},
-		{"test", "rules", "testdata/jmx_names_test.yml"},
-	} {
-		if out, err := exec.CommandContext(t.Context(), "promtool", args...).CombinedOutput(); err != nil {
-			t.Errorf("promtool %s: %v\n%s", strings.Join(args, " "), err, out)
-		}
-	}
+	promtool(t, "check", "rules", "--lint-fatal", "../../../monitoring/jmx-names.yml")
+	promtool(t, "test", "rules", "testdata/jmx_names_test.yml")
 }

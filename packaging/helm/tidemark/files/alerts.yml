@@ -1,45 +1,111 @@
 # Alert rules for Prometheus. Scrape /metrics of each Tidemark node, and "tidemark exporter". On Apache Kafka the exporter
 # alone is enough: a rule that reads tidemark_health_finding fires from either source, and only once.
+#
+# Missing data never resolves an alert. The recording rules tidemark:held_by_* repeat each firing alert while its source
+# is silent, with the value 0, and the alert's own rule reads them back. They must stay first in their group.
 groups:
   - name: tidemark-brokers
     rules:
-      # A rolling restart does not fire it, because each broker has its own timer.
-      - alert: BrokerDown
+      # A node under another job name counts for a day. If the whole job has vanished, the series has no instance.
+      - record: tidemark:unscraped_nodes
+        expr: >-
+          group by (cluster, job, instance) (
+          up{job="tidemark"} == 0 or (up == 0 and on (job, instance) last_over_time(tidemark_controller_active[1d])))
+          or (group by (cluster, job) (last_over_time(up{job="tidemark"}[1h])) unless on (cluster) up{job="tidemark"})
+      - record: tidemark:down_brokers
         expr: >-
           max by (cluster, subject) (tidemark_health_finding{kind="broker_down"}
           or label_replace(tidemark_controller_broker_fenced and on (cluster, instance) tidemark_controller_active == 1,
           "subject", "broker $1", "id", "(.*)"))
+      # A dead broker hides nothing, because others have taken over its work. That must explain every failed scrape, and
+      # every live broker must be scraped.
+      - record: tidemark:hidden_nodes
+        expr: >-
+          tidemark:unscraped_nodes unless on (cluster) (
+          count by (cluster) (tidemark:unscraped_nodes{instance!=""}) <= count by (cluster) (tidemark:down_brokers)
+          and count by (cluster) (tidemark_broker_leaders) >= max by (cluster) (kafka_brokers))
+      - record: tidemark:exporters
+        expr: group by (cluster) (last_over_time(up{job="tidemark-exporter"}[1h]) or last_over_time(tidemark_survey_ok[1h]))
+      - record: tidemark:health_checked
+        expr: group by (cluster) (tidemark_health_gaps unless on (cluster, instance) tidemark_health_finding{kind="cluster_unreachable"})
+      # For what only one node can report, such as its disk.
+      - record: tidemark:held_by_node
+        expr: >-
+          0 * max without (alertstate, severity) (
+          ALERTS{alertstate="firing"} and on (cluster, instance) tidemark:unscraped_nodes{instance!=""}
+          or ALERTS{alertstate="firing"} and on (cluster, job) tidemark:unscraped_nodes{instance=""})
+      # For what any node may report, such as a partition that it leads.
+      - record: tidemark:held_by_nodes
+        expr: >-
+          0 * max without (alertstate, severity) (
+          ALERTS{alertstate="firing"} and on (cluster, instance) tidemark:hidden_nodes
+          or ALERTS{alertstate="firing", instance=""} and on (cluster) tidemark:hidden_nodes
+          or ALERTS{alertstate="firing"} and on (cluster) tidemark:hidden_nodes{instance=""})
+      # For findings. The exporter cannot see the disks of a broker that does not respond.
+      - record: tidemark:held_by_exporter
+        expr: >-
+          0 * max without (alertstate, severity) (
+          ALERTS{alertstate="firing", job!="tidemark"} and on (cluster) (tidemark:exporters unless tidemark:health_checked)
+          unless on (cluster, instance) tidemark_controller_active
+          or ALERTS{alertstate="firing", alertname=~"DataDirectoryOffline|Disk.*|RecordsMissing"}
+          and on (cluster, subject) tidemark_health_finding{kind=~"broker_down|broker_unreachable"})
+      # For what both report, while neither has the whole picture.
+      - record: tidemark:held_by_both
+        expr: >-
+          (tidemark:held_by_nodes or tidemark:held_by_exporter unless on (cluster) tidemark_controller_active)
+          unless on (cluster) tidemark:health_checked
+
+      - alert: NodeNotScraped
+        expr: tidemark:hidden_nodes
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.instance }}Prometheus cannot scrape the node at {{ . }}{{ else }}Prometheus has lost all targets of the job {{ $labels.job }}{{ end }}"
+          description: "Its alerts can neither start nor resolve. The Targets page of Prometheus shows the error, such as an expired certificate or a changed password."
+      # A rolling restart does not fire it, because each broker has its own timer.
+      - alert: BrokerDown
+        expr: >-
+          tidemark:down_brokers
+          or ignoring (alertname, severity) (tidemark:held_by_both{alertname="BrokerDown"} unless on (cluster) tidemark_controller_active == 1)
         for: 3m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.subject }} is down"
           description: "Start it, or check its log. `tidemark cluster health` shows the impact."
       - alert: ClusterUnreachable
-        expr: max by (cluster) (tidemark_health_finding{kind="cluster_unreachable"})
+        expr: >-
+          max by (cluster) (tidemark_health_finding{kind="cluster_unreachable"})
+          or ignoring (alertname, severity) (tidemark:held_by_exporter{alertname="ClusterUnreachable"} unless on (cluster) tidemark_health_gaps)
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "the exporter cannot reach any broker"
           description: "Check that the brokers are running. `tidemark cluster health` on the exporter's machine shows the error."
       - alert: PartitionWithoutLeader
-        expr: max by (cluster, topic, partition) (kafka_topic_partition_leader) < 0
+        expr: >-
+          max by (cluster, topic, partition) (kafka_topic_partition_leader) < 0
+          or ignoring (alertname, severity) (tidemark:held_by_both{alertname="PartitionWithoutLeader"} unless on (cluster, topic, partition) kafka_topic_partition_leader)
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.topic }}/{{ $labels.partition }} is offline"
           description: "It has no leader, so reads and writes fail. `tidemark cluster health` names the broker to start."
-      # The counter catches an ISR that keeps shrinking and growing between scrapes.
+      # The counter catches an ISR that keeps shrinking and growing between scrapes. Unlike increase(), offset needs only
+      # one scrape a minute.
       - alert: WritesRefused
         expr: >-
           group by (cluster) (tidemark_broker_under_min_isr_partitions > 0
-          or increase(tidemark_min_isr_refusals_total[1m]) > 0 or tidemark_health_finding{kind="under_min_isr"})
+          or tidemark_min_isr_refusals_total > tidemark_min_isr_refusals_total offset 1m or tidemark_health_finding{kind="under_min_isr"})
+          or ignoring (alertname, severity) tidemark:held_by_both{alertname="WritesRefused"}
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "partitions are below min.insync.replicas, and refuse writes with acks=all"
           description: "Producers get NOT_ENOUGH_REPLICAS. `tidemark cluster health` names the topics and the missing brokers."
       - alert: RecordsMissing
-        expr: max by (cluster, subject) (tidemark_health_finding{kind=~"records_missing|replicas_offline",severity="critical"})
+        expr: >-
+          max by (cluster, subject) (tidemark_health_finding{kind=~"records_missing|replicas_offline",severity="critical"})
+          or ignoring (alertname, severity) tidemark:held_by_exporter{alertname="RecordsMissing"}
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -47,7 +113,9 @@ groups:
           description: "A log is missing or damaged. `tidemark cluster health` names the partitions, and how to recover."
       # last_over_time bridges a restart of the nodes.
       - alert: RecordsLost
-        expr: max by (cluster) (last_over_time(tidemark_unacknowledged_losses[15m])) > 0
+        expr: >-
+          max by (cluster) (last_over_time(tidemark_unacknowledged_losses[15m])) > 0
+          or ignoring (alertname, severity) tidemark:held_by_nodes{alertname="RecordsLost"}
         labels: {severity: critical}
         annotations:
           summary: "records were lost, or an unclean election may have lost some"
@@ -55,37 +123,47 @@ groups:
       # Nodes of older releases have only the second series.
       - alert: DataDirectoryOffline
         expr: >-
-          (tidemark_data_directory_offline == 1 or on (cluster, instance) increase(tidemark_fsync_errors_total[10m]) > 0)
-          or on (cluster) tidemark_health_finding{kind="disk_offline"}
+          (tidemark_data_directory_offline == 1 or on (cluster, instance) increase(tidemark_fsync_errors_total[10m]) > 0
+          or ignoring (alertname, severity) tidemark:held_by_node{alertname="DataDirectoryOffline"})
+          or on (cluster) (tidemark_health_finding{kind="disk_offline"}
+          or ignoring (alertname, severity) tidemark:held_by_exporter{alertname="DataDirectoryOffline"})
         labels: {severity: critical}
         annotations:
           summary: "a data directory of {{ or $labels.subject $labels.instance }} is offline{{ with $labels.dir }}: {{ . }}{{ end }}"
           description: "Its partitions return KAFKA_STORAGE_ERROR. Replace the disk, then restart the node."
       - alert: FsyncHangs
-        expr: tidemark_fsync_running_seconds > 30
+        expr: >-
+          tidemark_fsync_running_seconds > 30
+          or ignoring (alertname, severity) tidemark:held_by_node{alertname="FsyncHangs"}
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "the disk of {{ $labels.dir }} on {{ $labels.instance }} is hung"
-          description: "An fsync has been running for {{ $value | humanizeDuration }}. Check or replace the disk."
+          description: "{{ with $value }}An fsync has been running for {{ humanizeDuration . }}. {{ end }}Check or replace the disk."
       - alert: DiskSlow
         expr: >-
-          (tidemark_fsync_slow_seconds >= 0.5 unless tidemark_fsync_running_seconds > 30)
-          or on (cluster) tidemark_health_finding{kind="disk_slow"}
+          (tidemark_fsync_slow_seconds >= 0.5 unless tidemark_fsync_running_seconds > 30
+          or ignoring (alertname, severity) tidemark:held_by_node{alertname="DiskSlow"})
+          or on (cluster) (tidemark_health_finding{kind="disk_slow"}
+          or ignoring (alertname, severity) tidemark:held_by_exporter{alertname="DiskSlow"})
         for: 3m
         labels: {severity: warning}
         annotations:
           summary: "the disk of {{ or $labels.subject $labels.instance }} is slow{{ with $labels.dir }}: {{ . }}{{ end }}"
           description: "Write latency stays above 500 ms. Check or replace the disk. `tidemark cluster health` shows the impact."
       - alert: CompactionFails
-        expr: tidemark_cleaner_failed_partitions > 0
+        expr: >-
+          tidemark_cleaner_failed_partitions > 0
+          or ignoring (alertname, severity) tidemark:held_by_node{alertname="CompactionFails"}
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "compaction is failing for {{ $value }} partitions on {{ $labels.instance }}"
+          summary: "compaction is failing for {{ or $value \"some\" }} partitions on {{ $labels.instance }}"
           description: "They keep growing while the cleaner retries. The node's log names the partitions and the reason."
       - alert: PartitionHasHangingTransaction
-        expr: tidemark_hanging_transaction_offset >= 0
+        expr: >-
+          tidemark_hanging_transaction_offset >= 0
+          or ignoring (alertname, severity) tidemark:held_by_nodes{alertname="PartitionHasHangingTransaction"}
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -101,28 +179,37 @@ groups:
         expr: |
           topk without (use) (1, tidemark_state_memory_bytes)
           and ignoring (use) (sum without (use) (tidemark_state_memory_bytes) / tidemark_state_memory_max_bytes > 0.75)
+          or ignoring (alertname, severity) tidemark:held_by_node{alertname="MemoryFillsUp"}
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is short of memory, and {{ $labels.use }} take the largest part"
           description: "It will soon refuse new ones. `tidemark cluster health` shows what uses the memory, and how to free it without a restart."
       - alert: MemoryIsUsedUp
-        expr: increase(tidemark_state_memory_refusals_total[10m]) > 0
+        expr: >-
+          increase(tidemark_state_memory_refusals_total[10m]) > 0
+          or ignoring (alertname, severity) tidemark:held_by_node{alertname="MemoryIsUsedUp"}
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} refuses new {{ $labels.use }} for lack of memory"
           description: "`tidemark cluster health` shows what uses the memory, and how to free it without a restart."
       - alert: DiskFillsUp
         expr: >-
-          tidemark_disk_free_bytes / tidemark_disk_size_bytes < 0.1
-          or on (cluster) max by (cluster, subject) (tidemark_health_finding{kind=~"disk_filling|disk_full"})
+          (tidemark_disk_free_bytes / tidemark_disk_size_bytes < 0.1
+          or ignoring (alertname, severity) tidemark:held_by_node{alertname="DiskFillsUp"})
+          or on (cluster) (max by (cluster, subject) (tidemark_health_finding{kind=~"disk_filling|disk_full"})
+          or ignoring (alertname, severity) tidemark:held_by_exporter{alertname="DiskFillsUp"})
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "the disk of {{ or $labels.subject $labels.instance }} has less than 10% free{{ with $labels.dir }}: {{ . }}{{ end }}"
           description: "A full disk refuses writes. Add space, or lower the retention of the largest topics."
       - alert: DiskFull
-        expr: tidemark_disk_free_bytes / tidemark_disk_size_bytes < 0.02 or on (cluster) tidemark_health_finding{kind="disk_full"}
+        expr: >-
+          (tidemark_disk_free_bytes / tidemark_disk_size_bytes < 0.02
+          or ignoring (alertname, severity) tidemark:held_by_node{alertname="DiskFull"})
+          or on (cluster) (tidemark_health_finding{kind="disk_full"}
+          or ignoring (alertname, severity) tidemark:held_by_exporter{alertname="DiskFull"})
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -134,13 +221,19 @@ groups:
           max by (cluster, topic, partition) (kafka_topic_partition_under_replicated_partition) > 0
           unless on (cluster) ALERTS{alertstate="firing", alertname=~"BrokerDown|NoController|DataDirectoryOffline|DiskFull|DiskSlow|FsyncHangs"}
           unless on (cluster) count by (cluster) (count by (cluster, subject) (last_over_time(ALERTS{alertname="BrokerDown"}[10m]))) > 1
+          or ignoring (alertname, severity) (tidemark:held_by_both{alertname="ReplicasMissing"} unless on (cluster, topic, partition) kafka_topic_partition_under_replicated_partition)
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.topic }}/{{ $labels.partition }} is under-replicated"
           description: "`tidemark cluster health` shows which broker is out of sync, and whether writes are still accepted."
+      # The active controller may be the one node that is not scraped. Then the metadata log still advances on the others.
       - alert: NoController
-        expr: max by (cluster) (tidemark_controller_active) < 1 or max by (cluster) (tidemark_health_finding{kind="quorum_lost"})
+        expr: >-
+          max by (cluster) (tidemark_controller_active) < 1
+          unless on (cluster) (tidemark_controller_id >= 0 and tidemark_metadata_high_watermark > tidemark_metadata_high_watermark offset 1m)
+          or max by (cluster) (tidemark_health_finding{kind="quorum_lost"})
+          or ignoring (alertname, severity) (tidemark:held_by_both{alertname="NoController"} unless on (cluster) tidemark_controller_id >= 0)
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -151,20 +244,25 @@ groups:
           max by (cluster, kind, subject) (
           tidemark_health_finding{kind=~"broker_unreachable|metadata_lagging|voter_lagging|bucket_unavailable|config_mismatch"}
           or tidemark_health_finding{kind=~"records_missing|replicas_offline",severity="warning"})
+          or ignoring (alertname, severity) tidemark:held_by_exporter{alertname="NodeDegraded"}
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.subject }} is degraded: {{ $labels.kind }}"
           description: "`tidemark cluster health` shows the cause and the next step."
       - alert: ACLsNotEnforced
-        expr: max by (cluster) (tidemark_health_finding{kind="acls_not_enforced"})
+        expr: >-
+          max by (cluster) (tidemark_health_finding{kind="acls_not_enforced"})
+          or ignoring (alertname, severity) tidemark:held_by_exporter{alertname="ACLsNotEnforced"}
         for: 30m
         labels: {severity: critical}
         annotations:
           summary: "only some nodes enforce ACLs"
           description: "Any client can bypass them on the others. `tidemark cluster health` names the nodes."
       - alert: ClusterAtRisk
-        expr: max by (cluster, kind) (tidemark_health_finding{kind=~"ephemeral_storage|low_replication_factor|two_voters|stray_logs"})
+        expr: >-
+          max by (cluster, kind) (tidemark_health_finding{kind=~"ephemeral_storage|low_replication_factor|two_voters|stray_logs"})
+          or ignoring (alertname, severity) tidemark:held_by_exporter{alertname="ClusterAtRisk"}
         for: 1h
         labels: {severity: info}
         annotations:
@@ -175,67 +273,81 @@ groups:
         expr: >-
           tidemark_tls_certificate_expiry_seconds - time()
           and (tidemark_tls_certificate_due_seconds or tidemark_tls_certificate_expiry_seconds - 14 * 86400) < time()
+          or ignoring (alertname, severity) tidemark:held_by_node{alertname="CertificateExpires"}
         labels: {severity: warning}
         annotations:
-          summary: "the certificate of {{ $labels.listener }} on {{ $labels.instance }} {{ if lt $value 0.0 }}has expired{{ else }}expires in {{ $value | humanizeDuration }}{{ end }}"
+          summary: "the certificate of {{ $labels.listener }} on {{ $labels.instance }} {{ if lt $value 0.0 }}has expired{{ else if $value }}expires in {{ $value | humanizeDuration }}{{ else }}is about to expire, or has expired{{ end }}"
           description: "Replace the file. New connections use it without a restart."
-      # A series begins with its first panic, which is no increase yet.
+      # A series begins with its first panic, which is no increase yet. One that returns after failed scrapes is not new.
       - alert: BugContained
-        expr: increase(tidemark_panics_total[10m]) > 0 or (tidemark_panics_total > 0 unless tidemark_panics_total offset 10m)
+        expr: >-
+          increase(tidemark_panics_total[10m]) > 0 or (tidemark_panics_total > 0 unless tidemark_panics_total offset 10m
+          unless (tidemark_panics_total == last_over_time(tidemark_panics_total[1d] offset 10m) and on (job, instance) up offset 10m == 0))
         labels: {severity: warning}
         annotations:
           summary: "Tidemark on {{ $labels.instance }} survived a bug in {{ $labels.where }}"
           description: "Please report it with the log lines around \"a panic was contained\"."
       - alert: MirrorHeld
-        expr: tidemark_mirror_held == 1
+        expr: >-
+          tidemark_mirror_held == 1
+          or ignoring (alertname, severity) tidemark:held_by_nodes{alertname="MirrorHeld"}
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "the mirror {{ $labels.topic }}/{{ $labels.partition }} is held as {{ $labels.hold }}"
           description: "It keeps its records, but has stopped copying. `tidemark mirror status {{ $labels.source }}` shows why, and what to do."
       - alert: MirrorCutOff
-        expr: count by (cluster, source) (tidemark_mirror_link_down == 1) > 0
+        expr: >-
+          count by (cluster, source) (tidemark_mirror_link_down == 1) > 0
+          or ignoring (alertname, severity) tidemark:held_by_nodes{alertname="MirrorCutOff"}
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} partitions cannot be copied from {{ $labels.source }}"
+          summary: "{{ or $value \"some\" }} partitions cannot be copied from {{ $labels.source }}"
           description: "`tidemark mirror status {{ $labels.source }}` shows whether the source is down, the login fails, or this cluster cannot append."
-      # It also fires if the age is absent, because "mirror run" has never worked or its notes have expired.
+      # It also fires if the age is absent, because "mirror run" has never worked or its notes have expired. But
+      # the node that reports the age may only be hidden.
       - alert: MirrorCommitsNotCopied
         expr: >-
           count by (cluster, source) (
           count by (cluster, source, topic) (tidemark_mirror_state{state!="stopped"})
-          unless on (cluster, source, topic) tidemark_mirror_commits_age_seconds < 60)
+          unless on (cluster, source, topic) tidemark_mirror_commits_age_seconds < 60
+          and on (cluster, source, topic) (tidemark_mirror_commits_age_seconds or tidemark_mirror_state unless on (cluster) tidemark:hidden_nodes))
+          or ignoring (alertname, severity) tidemark:held_by_nodes{alertname="MirrorCommitsNotCopied"}
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "the committed offsets of {{ $value }} mirrors of {{ $labels.source }} are no longer copied"
+          summary: "the committed offsets of {{ or $value \"some\" }} mirrors of {{ $labels.source }} are no longer copied"
           description: "After a failover, groups would read old records again. Start `tidemark mirror run {{ $labels.source }}`, or read its log."
       # A first copy is behind by all its history, and a stopped one does not try.
       - alert: MirrorBehindInTime
         expr: >-
           max by (cluster, source, topic) (tidemark_mirror_behind_seconds
           and ignoring (state) tidemark_mirror_state{state=~"following|switching"}) > 300
+          or ignoring (alertname, severity) tidemark:held_by_nodes{alertname="MirrorBehindInTime"}
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "the mirror {{ $labels.topic }} is {{ $value | humanizeDuration }} behind {{ $labels.source }}"
+          summary: "the mirror {{ $labels.topic }} is {{ with $value }}{{ humanizeDuration . }} {{ end }}behind {{ $labels.source }}"
           description: "A failover would lose that much. See `tidemark mirror status {{ $labels.source }}`, and whether mirror.rate is too low."
       - alert: MirrorBehindInRecords
         expr: >-
           sum by (cluster, source, topic) (tidemark_mirror_behind_records
           and ignoring (state) tidemark_mirror_state{state=~"following|switching"}) > 1000000
+          or ignoring (alertname, severity) tidemark:held_by_nodes{alertname="MirrorBehindInRecords"}
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "the mirror {{ $labels.topic }} is {{ $value | humanize }} offsets behind {{ $labels.source }}"
+          summary: "the mirror {{ $labels.topic }} is {{ with $value }}{{ humanize . }} offsets {{ end }}behind {{ $labels.source }}"
           description: "A failover would lose that many. See `tidemark mirror status {{ $labels.source }}`, and whether mirror.rate is too low."
       # It has no "for": the value is an age already, and a change of the cause begins another series.
       - alert: TieredUploadsOverdue
-        expr: max by (cluster, topic, cause) (tidemark_tiered_overdue_seconds) > 900
+        expr: >-
+          max by (cluster, topic, cause) (tidemark_tiered_overdue_seconds) > 900
+          or ignoring (alertname, severity) tidemark:held_by_nodes{alertname="TieredUploadsOverdue"}
         labels: {severity: warning}
         annotations:
-          summary: "records of {{ $labels.topic }} are {{ $value | humanizeDuration }} overdue for the bucket: {{ $labels.cause }}"
+          summary: "records of {{ $labels.topic }} are {{ with $value }}{{ humanizeDuration . }} {{ end }}overdue for the bucket: {{ $labels.cause }}"
           description: >-
             They stay on the local disks, which fill up.
             {{ if eq $labels.cause "open transaction" }}`tidemark txn list --topic {{ $labels.topic }}` names the transaction.
@@ -243,14 +355,18 @@ groups:
             {{- else }}The log of the leader has the error, and `tidemark remote check URL` tries the store.{{ end }}
       # With 0, no upload is due. A follower cannot read the manifest, or a leader cannot delete, or is fenced.
       - alert: TieredUpkeepFails
-        expr: count by (cluster, instance, cause) (tidemark_tiered_overdue_seconds == 0)
+        expr: >-
+          count by (cluster, instance, cause) (tidemark_tiered_overdue_seconds == 0)
+          or ignoring (alertname, severity) tidemark:held_by_nodes{alertname="TieredUpkeepFails"}
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} cannot work with the bucket for {{ $value }} partitions: {{ $labels.cause }}"
+          summary: "{{ $labels.instance }} cannot work with the bucket for {{ or $value \"some\" }} partitions: {{ $labels.cause }}"
           description: "Old records may stay on its disk or in the bucket. Its log has the error."
       - alert: TieredReadsFail
-        expr: count by (cluster, topic, cause) (tidemark_tiered_reads_failing == 1)
+        expr: >-
+          count by (cluster, topic, cause) (tidemark_tiered_reads_failing == 1)
+          or ignoring (alertname, severity) tidemark:held_by_nodes{alertname="TieredReadsFail"}
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -258,55 +374,71 @@ groups:
           description: "Their consumers wait, and skip nothing. `tidemark remote check URL {{ $labels.topic }}` looks for missing objects."
       # It has no "for": the value is an age already, and another broker may take over.
       - alert: RestorePointTooOld
-        expr: max by (cluster) (tidemark_backup_age_seconds > tidemark_backup_age_limit_seconds)
+        expr: >-
+          max by (cluster) (tidemark_backup_age_seconds > tidemark_backup_age_limit_seconds)
+          or ignoring (alertname, severity) (tidemark:held_by_nodes{alertname="RestorePointTooOld"} unless on (cluster) tidemark_backup_age_seconds)
         labels: {severity: warning}
         annotations:
-          summary: "there has been no complete restore point for {{ $value | humanizeDuration }}"
+          summary: "there has been no complete restore point for {{ with $value }}{{ humanizeDuration . }}{{ else }}too long{{ end }}"
           description: "A restore would lose everything written since. `tidemark cluster health` shows the reason."
       - alert: RestorePointsPileUp
-        expr: max by (cluster) (tidemark_backup_backlog_seconds > tidemark_backup_age_limit_seconds + 3600)
+        expr: >-
+          max by (cluster) (tidemark_backup_backlog_seconds > tidemark_backup_age_limit_seconds + 3600)
+          or ignoring (alertname, severity) (tidemark:held_by_nodes{alertname="RestorePointsPileUp"} unless on (cluster) tidemark_backup_age_seconds)
         labels: {severity: warning}
         annotations:
-          summary: "expired restore points have been awaiting deletion for {{ $value | humanizeDuration }}"
+          summary: "expired restore points have been awaiting deletion for {{ with $value }}{{ humanizeDuration . }}{{ else }}too long{{ end }}"
           description: "The bucket keeps growing, and still holds erased records. `tidemark cluster health` shows the reason."
       - alert: RestoreHoldForgotten
-        expr: max by (cluster) (tidemark_restore_hold) == 1
+        expr: >-
+          max by (cluster) (tidemark_restore_hold) == 1
+          or ignoring (alertname, severity) (tidemark:held_by_nodes{alertname="RestoreHoldForgotten"} unless on (cluster) tidemark_restore_hold)
         for: 6h
         labels: {severity: warning}
         annotations:
           summary: "restore.hold has paused retention, compaction and mirrors for hours"
           description: "The disks are filling up. `tidemark config unset --cluster restore.hold --dry-run` shows what lifting it deletes."
       - alert: RestorePointsNotTaken
-        expr: count by (cluster) (tidemark_backup_age_limit_seconds) unless count by (cluster) (tidemark_backup_age_seconds)
+        expr: >-
+          count by (cluster) (tidemark_backup_age_limit_seconds) unless on (cluster) (tidemark_backup_age_seconds or tidemark:hidden_nodes)
+          or ignoring (alertname, severity) (tidemark:held_by_nodes{alertname="RestorePointsNotTaken"} unless on (cluster) tidemark_backup_age_seconds)
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "brokers have backup.enable, but none reports restore points"
-          description: "The live broker with the lowest id takes them. It has the setting off, runs an earlier release, or is not scraped. See `tidemark cluster health`."
+          description: "The live broker with the lowest id takes them. It has the setting off, runs an earlier release, or is not among the targets of Prometheus. See `tidemark cluster health`."
 
   - name: tidemark-groups
     rules:
+      # For a group without a verdict, because it is unreadable or no exporter can list the groups.
+      - record: tidemark:held_by_survey
+        expr: >-
+          0 * max without (alertstate, severity) (
+          (ALERTS{alertstate="firing"} and on (cluster, group) tidemark_group_verdict{verdict="UNDECIDED"}
+          or ALERTS{alertstate="firing"} and on (cluster) (tidemark:exporters unless on (cluster) tidemark_survey_ok == 1))
+          unless on (cluster, group) (tidemark_group_verdict{verdict!="UNDECIDED"} or tidemark_group_no_alert))
+
       # A late group has one incident, which keeps its first cause. Its limit is the wait, so these rules have no "for".
       - alert: ConsumerStalled
-        expr: tidemark_group_incident{verdict="STALLED"} == 1 unless on (cluster, group) tidemark_group_abandoned
+        expr: tidemark_group_incident{verdict="STALLED"} == 1 unless on (cluster, group) tidemark_group_abandoned or ignoring (alertname, severity) tidemark:held_by_survey{alertname="ConsumerStalled"}
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.group }} is stalled"
           description: "`tidemark why {{ $labels.group }}` shows the partition and the offset. If this delay is normal, run `tidemark group expect {{ $labels.group }} --max-delay 1h`."
       - alert: ConsumerGone
-        expr: tidemark_group_incident{verdict="DESERTED"} == 1 unless on (cluster, group) tidemark_group_abandoned
+        expr: tidemark_group_incident{verdict="DESERTED"} == 1 unless on (cluster, group) tidemark_group_abandoned or ignoring (alertname, severity) tidemark:held_by_survey{alertname="ConsumerGone"}
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.group }} has lag and no consumers"
           description: "The consumer has crashed, or has not polled within max.poll.interval.ms. Start it, or delete the group if it is not used any more. If it is a batch job, run `tidemark group expect {{ $labels.group }} --runs-every 24h`."
       - alert: ConsumerAbandoned
-        expr: tidemark_group_abandoned == 1
+        expr: tidemark_group_abandoned == 1 or ignoring (alertname, severity) tidemark:held_by_survey{alertname="ConsumerAbandoned"}
         labels: {severity: info}
         annotations:
           summary: "{{ $labels.group }} has had no consumers for over a day"
           description: "Delete it with `tidemark group delete {{ $labels.group }}`, or mute it with `tidemark group expect {{ $labels.group }} --no-alert`."
       - alert: ConsumerTooSlow
-        expr: tidemark_group_incident{verdict="TOO-SLOW"} == 1
+        expr: tidemark_group_incident{verdict="TOO-SLOW"} == 1 or ignoring (alertname, severity) tidemark:held_by_survey{alertname="ConsumerTooSlow"}
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.group }} is behind and does not catch up"
@@ -322,6 +454,7 @@ groups:
               and tidemark_line_verdict{verdict="COMMIT-AHEAD"} offset 2m
               unless ignoring (verdict) (0 < tidemark_line_oldest_inflight_age_seconds < 300)))
           unless on (cluster, group) tidemark_group_no_alert
+          or ignoring (alertname, severity) tidemark:held_by_survey{alertname="ConsumerSkipsRecords"}
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.group }} has committed records that it did not process"
@@ -332,13 +465,14 @@ groups:
           max by (cluster, group) (tidemark_group_verdict{verdict!="PASS"}) == 1
           unless on (cluster, group) ALERTS{alertstate="firing", alertname!="ConsumerKeepsFailing"}
           unless on (cluster, group) tidemark_line_verdict{verdict="UNSTABLE"}
+          or ignoring (alertname, severity) tidemark:held_by_survey{alertname="ConsumerKeepsFailing"}
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.group }} has not been well for ten minutes, for changing reasons"
           description: "`tidemark why {{ $labels.group }}` tells the present one."
       - alert: RecordsExpiredUnread
-        expr: max without (partition, verdict) (tidemark_line_verdict{verdict="EXPIRED"} == 1) unless on (cluster, group) tidemark_group_no_alert
+        expr: max without (partition, verdict) (tidemark_line_verdict{verdict="EXPIRED"} == 1) unless on (cluster, group) tidemark_group_no_alert or ignoring (alertname, severity) tidemark:held_by_survey{alertname="RecordsExpiredUnread"}
         labels: {severity: critical}
         annotations:
           summary: "records of {{ $labels.topic }} were deleted before {{ $labels.group }} committed them"
@@ -347,18 +481,19 @@ groups:
         expr: >-
           max without (partition, verdict) (tidemark_line_verdict{verdict="GIVEN-UP"} == 1)
           unless on (cluster, group) (tidemark_group_no_alert or tidemark_queue_given_up_total)
+          or ignoring (alertname, severity) tidemark:held_by_survey{alertname="ConsumerGivesUpRecords"}
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.group }} has given up records of {{ $labels.topic }}"
           description: "`tidemark why {{ $labels.group }}` shows the offsets. Reprocess them, or run `tidemark history acknowledge --group {{ $labels.group }}`."
       - alert: RecordsQuarantined
-        expr: max without (partition, verdict) (tidemark_line_verdict{verdict="QUARANTINED"} == 1) unless on (cluster, group) tidemark_group_no_alert
+        expr: max without (partition, verdict) (tidemark_line_verdict{verdict="QUARANTINED"} == 1) unless on (cluster, group) tidemark_group_no_alert or ignoring (alertname, severity) tidemark:held_by_survey{alertname="RecordsQuarantined"}
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.group }} has quarantined records of {{ $labels.topic }}"
           description: "They are not done. If the application uses a reporter, check its dead-letter topic. With the Go library or `push`, run `tidemark quarantine list`."
       - alert: QueueGaveUpWithoutLetter
-        expr: max without (partition, verdict) (tidemark_queue_given_up_without_letter > 0) unless on (cluster, group) tidemark_group_no_alert
+        expr: max without (partition, verdict) (tidemark_queue_given_up_without_letter > 0) unless on (cluster, group) tidemark_group_no_alert or ignoring (alertname, severity) tidemark:held_by_survey{alertname="QueueGaveUpWithoutLetter"}
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.group }} has given up records of {{ $labels.topic }}, and has no dead letters"
@@ -370,26 +505,27 @@ groups:
           or ((tidemark_queue_given_up_total > 0 unless tidemark_queue_given_up_total offset 15m)
           and ignoring (verdict) tidemark_line_verdict{verdict="GIVEN-UP"} == 1))
           unless on (cluster, group) tidemark_group_no_alert
+          or ignoring (alertname, severity) tidemark:held_by_survey{alertname="QueueGivesUpRecords"}
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.group }} gives up records of {{ $labels.topic }}"
           description: "`tidemark queue describe {{ $labels.group }}` says which and why, and `tidemark quarantine redrive` sends dead letters again."
       - alert: QueueFull
-        expr: max without (partition, verdict) (tidemark_line_verdict{verdict="FULL"} == 1) unless on (cluster, group) tidemark_group_no_alert
+        expr: max without (partition, verdict) (tidemark_line_verdict{verdict="FULL"} == 1) unless on (cluster, group) tidemark_group_no_alert or ignoring (alertname, severity) tidemark:held_by_survey{alertname="QueueFull"}
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.group }} gets no new records of {{ $labels.topic }}, because too many are unfinished"
           description: "`tidemark why {{ $labels.group }}` tells whether they are held or wait for retries."
       - alert: StreamsGroupDoesNotRun
-        expr: tidemark_group_not_running == 1 unless on (cluster, group) tidemark_group_no_alert
+        expr: tidemark_group_not_running == 1 unless on (cluster, group) tidemark_group_no_alert or ignoring (alertname, severity) tidemark:held_by_survey{alertname="StreamsGroupDoesNotRun"}
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "the streams group {{ $labels.group }} has members, and does not run"
           description: "`tidemark why {{ $labels.group }}` gives the reason, such as a topic that is missing."
       - alert: LogWasTruncated
-        expr: max without (partition, verdict) (tidemark_line_verdict{verdict=~"BEYOND-END|REPLACED"} == 1) unless on (cluster, group) tidemark_group_no_alert
+        expr: max without (partition, verdict) (tidemark_line_verdict{verdict=~"BEYOND-END|REPLACED"} == 1) unless on (cluster, group) tidemark_group_no_alert or ignoring (alertname, severity) tidemark:held_by_survey{alertname="LogWasTruncated"}
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -399,27 +535,30 @@ groups:
         expr: >-
           max by (cluster, topic) (tidemark_line_verdict{verdict="UNSTABLE"} == 1 unless on (cluster, group) tidemark_group_no_alert)
           unless on (cluster, topic) tidemark_line_transaction{hanging="true"}
+          or ignoring (alertname, severity) tidemark:held_by_survey{alertname="TransactionOpenForLong"}
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "an open transaction holds the consumers of {{ $labels.topic }}"
           description: "Consumers with read_committed wait for its end. `tidemark txn list --topic {{ $labels.topic }}` names it."
       - alert: TransactionHangs
-        expr: max by (cluster, topic, partition, producer_id) (tidemark_line_transaction{hanging="true"}) == 1
+        expr: max by (cluster, topic, partition, producer_id) (tidemark_line_transaction{hanging="true"}) == 1 or ignoring (alertname, severity) tidemark:held_by_survey{alertname="TransactionHangs"}
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: "a transaction of producer {{ $labels.producer_id }} hangs in {{ $labels.topic }}/{{ $labels.partition }}"
           description: "No timeout ends it. `tidemark txn list --topic {{ $labels.topic }}` prints the command that aborts it."
       - alert: ExporterDown
-        expr: up{job="tidemark-exporter"} == 0
+        expr: >-
+          up{job="tidemark-exporter"} == 0
+          or (group by (cluster, job) (last_over_time(up{job="tidemark-exporter"}[1h])) unless on (cluster) up{job="tidemark-exporter"})
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "the exporter at {{ $labels.instance }} does not answer"
-          description: "No alert can fire about consumer groups meanwhile. The rule expects the job name of docs/operations/monitoring.md."
+          summary: "{{ with $labels.instance }}Prometheus cannot scrape the exporter at {{ . }}{{ else }}Prometheus has lost all targets of the job {{ $labels.job }}{{ end }}"
+          description: "Alerts on consumer groups can neither start nor resolve. The rule expects the job name of docs/operations/monitoring.md."
       - alert: GroupUnreadable
-        expr: tidemark_group_verdict{verdict="UNDECIDED"} == 1 or tidemark_survey_ok == 0
+        expr: tidemark_group_verdict{verdict="UNDECIDED"} == 1 or tidemark_survey_ok == 0 or ignoring (alertname, severity) tidemark:held_by_survey{alertname="GroupUnreadable"}
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -529,3 +529,136 @@ tests:
       - {series: 'tidemark_backup_age_limit_seconds{instance="b"}', values: 600x20}
     promql_expr_test:
       - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="RestorePointsNotTaken"}', value: 1}]}
+  - name: a node that was never scraped
+    interval: 1m
+    input_series:
+      - {series: 'up{job="tidemark",instance="a"}', values: 0x10}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 4m, exp_samples: []}
+      - {expr: *firing, eval_time: 10m, exp_samples: [{labels: '{alertname="NodeNotScraped"}', value: 1}]}
+  - name: a node under another job name, and a target that is no node
+    interval: 1m
+    input_series:
+      - {series: 'up{job="kafka",instance="a"}', values: 1x5 0x14}
+      - {series: 'tidemark_controller_active{job="kafka",instance="a"}', values: 1x5 stale}
+      - {series: 'up{job="shop",instance="s"}', values: 0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="NodeNotScraped"}', value: 1}]}
+  - name: a dead broker pages once, and holds no alert that the others have seen end
+    interval: 1m
+    input_series:
+      - {series: 'up{job="tidemark",instance="a"}', values: 1x30}
+      - {series: 'up{job="tidemark",instance="b"}', values: 1x10 0x19}
+      - {series: 'tidemark_controller_active{job="tidemark",instance="a"}', values: 1x30}
+      - {series: 'tidemark_broker_leaders{job="tidemark",instance="a"}', values: 1x30}
+      - {series: 'kafka_brokers{job="tidemark",instance="a"}', values: 2x10 1x19}
+      - {series: 'tidemark_controller_broker_fenced{job="tidemark",instance="a",id="2"}', values: _x11 1x19}
+      - {series: 'tidemark_broker_under_min_isr_partitions{job="tidemark",instance="a"}', values: 1x15 0x14}
+      - {series: 'tidemark_mirror_link_down{job="tidemark",instance="a",source="old"}', values: 1x15 stale}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 15m, exp_samples: [{labels: '{alertname="BrokerDown"}', value: 1}, {labels: '{alertname="WritesRefused"}', value: 1}, {labels: '{alertname="MirrorCutOff"}', value: 1}]}
+      - {expr: *firing, eval_time: 30m, exp_samples: [{labels: '{alertname="BrokerDown"}', value: 1}]}
+  - name: a dead broker that is no target does not explain the failed scrape of a live one
+    interval: 1m
+    input_series:
+      - {series: 'up{job="tidemark",instance="a"}', values: 1x20}
+      - {series: 'up{job="tidemark",instance="c"}', values: 0x20}
+      - {series: 'tidemark_controller_active{job="tidemark",instance="a"}', values: 1x20}
+      - {series: 'tidemark_broker_leaders{job="tidemark",instance="a"}', values: 1x20}
+      - {series: 'kafka_brokers{job="tidemark",instance="a"}', values: 2x20}
+      - {series: 'tidemark_controller_broker_fenced{job="tidemark",instance="a",id="2"}', values: 1x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="BrokerDown"}', value: 1}, {labels: '{alertname="NodeNotScraped"}', value: 1}]}
+  - name: the active controller is not scraped, and later the quorum is lost while a broker still names it
+    interval: 1m
+    input_series:
+      - {series: 'up{job="tidemark",instance="a"}', values: 0x30}
+      - {series: 'up{job="tidemark",instance="b"}', values: 1x30}
+      - {series: 'tidemark_controller_active{job="tidemark",instance="b"}', values: 0x30}
+      - {series: 'tidemark_controller_id{job="tidemark",instance="b"}', values: 1x30}
+      - {series: 'tidemark_metadata_high_watermark{job="tidemark",instance="b"}', values: 0+120x20 2400x9}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="NodeNotScraped"}', value: 1}]}
+      - {expr: *firing, eval_time: 23m, exp_samples: [{labels: '{alertname="NodeNotScraped"}', value: 1}, {labels: '{alertname="NoController"}', value: 1}]}
+  - name: the node that reports restore points and mirrored commits is not scraped
+    interval: 1m
+    input_series:
+      - {series: 'up{job="tidemark",instance="a"}', values: 1x5 0x24}
+      - {series: 'up{job="tidemark",instance="b"}', values: 1x30}
+      - {series: 'tidemark_backup_age_seconds{job="tidemark",instance="a"}', values: 30x5 stale}
+      - {series: 'tidemark_backup_age_limit_seconds{job="tidemark",instance="b"}', values: 600x30}
+      - {series: 'tidemark_mirror_commits_age_seconds{job="tidemark",instance="a",source="old",topic="orders"}', values: 3x5 stale}
+      - {series: 'tidemark_mirror_state{job="tidemark",instance="b",source="old",topic="orders",state="following"}', values: 1x30}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 30m, exp_samples: [{labels: '{alertname="NodeNotScraped"}', value: 1}]}
+  - name: an old panic is not new after failed scrapes
+    interval: 1m
+    input_series:
+      - {series: 'up{job="tidemark",instance="a"}', values: 1x15 0x14 1x9}
+      - {series: 'tidemark_panics_total{job="tidemark",instance="a",where="fetch"}', values: 1x15 stale _x14 1x9}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 32m, exp_samples: []}
+  - name: a hidden node holds neither the alerts of another node nor those of another cluster
+    interval: 1m
+    input_series:
+      - {series: 'up{job="tidemark",instance="a",cluster="prod"}', values: 0x20}
+      - {series: 'up{job="tidemark",instance="b",cluster="prod"}', values: 1x20}
+      - {series: 'up{job="tidemark",instance="a",cluster="test"}', values: 1x20}
+      - {series: 'tidemark_fsync_running_seconds{job="tidemark",instance="b",cluster="prod"}', values: 60x10 0x9}
+      - {series: 'tidemark_unacknowledged_losses{job="tidemark",instance="a",cluster="test"}', values: 1x10 0x9}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 10m, exp_samples: [{labels: '{alertname="NodeNotScraped"}', value: 1}, {labels: '{alertname="FsyncHangs"}', value: 1}, {labels: '{alertname="RecordsLost"}', value: 1}]}
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="NodeNotScraped"}', value: 1}]}
+  - name: an exporter that reaches no broker holds its findings and its groups
+    interval: 1m
+    input_series:
+      - {series: 'up{job="tidemark-exporter",instance="e"}', values: 1x30}
+      - {series: 'tidemark_health_gaps{job="tidemark-exporter",instance="e"}', values: 0x10 1x9 0x9}
+      - {series: 'tidemark_survey_ok{job="tidemark-exporter",instance="e"}', values: 1x10 0x9 1x9}
+      - {series: 'tidemark_health_finding{job="tidemark-exporter",instance="e",kind="cluster_unreachable",severity="critical",subject="cluster"}', values: _x11 1x9 stale}
+      - {series: 'tidemark_health_finding{job="tidemark-exporter",instance="e",kind="disk_offline",severity="critical",subject="broker 1"}', values: 1x10 stale}
+      - {series: 'tidemark_group_incident{job="tidemark-exporter",instance="e",group="billing",verdict="STALLED"}', values: 1x10 stale}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="ClusterUnreachable"}', value: 1}, {labels: '{alertname="GroupUnreadable"}', value: 1}, {labels: '{alertname="DataDirectoryOffline"}', value: 1}, {labels: '{alertname="ConsumerStalled"}', value: 1}]}
+      - {expr: *firing, eval_time: 22m, exp_samples: []}
+  - name: the finding on a disk outlasts its broker
+    interval: 1m
+    input_series:
+      - {series: 'up{job="tidemark-exporter",instance="e"}', values: 1x20}
+      - {series: 'tidemark_health_gaps{job="tidemark-exporter",instance="e"}', values: 0x20}
+      - {series: 'tidemark_health_finding{job="tidemark-exporter",instance="e",kind="disk_offline",severity="critical",subject="broker 1"}', values: 1x5 stale}
+      - {series: 'tidemark_health_finding{job="tidemark-exporter",instance="e",kind="broker_down",severity="critical",subject="broker 1"}', values: _x6 1x9 stale}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 15m, exp_samples: [{labels: '{alertname="BrokerDown"}', value: 1}, {labels: '{alertname="DataDirectoryOffline"}', value: 1}]}
+      - {expr: *firing, eval_time: 17m, exp_samples: []}
+  - name: an unreadable group holds its own alert only
+    interval: 1m
+    input_series:
+      - {series: 'up{job="tidemark-exporter",instance="e"}', values: 1x20}
+      - {series: 'tidemark_survey_ok{job="tidemark-exporter",instance="e"}', values: 1x20}
+      - {series: 'tidemark_group_incident{job="tidemark-exporter",instance="e",group="billing",verdict="STALLED"}', values: 1x5 stale}
+      - {series: 'tidemark_group_verdict{job="tidemark-exporter",instance="e",group="billing",verdict="UNDECIDED"}', values: _x6 1x9 stale}
+      - {series: 'tidemark_group_verdict{job="tidemark-exporter",instance="e",group="billing",verdict="PASS"}', values: _x16 1x4}
+      - {series: 'tidemark_group_incident{job="tidemark-exporter",instance="e",group="deleted",verdict="DESERTED"}', values: 1x5 stale}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 15m, exp_samples: [{labels: '{alertname="ConsumerStalled"}', value: 1}, {labels: '{alertname="GroupUnreadable"}', value: 1}]}
+      - {expr: *firing, eval_time: 17m, exp_samples: []}
+  - name: an ISR that flaps between scrapes a minute apart
+    interval: 1m
+    input_series:
+      - {series: 'tidemark_min_isr_refusals_total{error="NOT_ENOUGH_REPLICAS"}', values: 0+30x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="WritesRefused"}', value: 1}]}
+  - name: a held alert shows no made-up number
+    interval: 1m
+    input_series:
+      - {series: 'up{job="tidemark",instance="a"}', values: 1x5 0x14}
+      - {series: 'tidemark_tls_certificate_expiry_seconds{job="tidemark",instance="a",listener="SSL"}', values: 330x5 stale}
+    alert_rule_test:
+      - alertname: CertificateExpires
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tidemark, instance: a, listener: SSL}
+            exp_annotations:
+              summary: the certificate of SSL on a is about to expire, or has expired
+              description: Replace the file. New connections use it without a restart.
