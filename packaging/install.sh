@@ -2,8 +2,8 @@
 # Installs the files beside this script below PREFIX (/usr/local), or below DESTDIR and PREFIX.
 #
 # Below /usr or /usr/local of a Linux, where systemd finds the unit, it also creates what the unit
-# needs: the user tidemark, /etc/tidemark/server.properties and /var/lib/tidemark. It starts nothing,
-# and replaces no settings.
+# needs: the user tidemark, /etc/tidemark/server.properties and /var/lib/tidemark. It starts or restarts
+# nothing, and replaces no settings.
 set -eu
 umask 022
 from=$(dirname "$0")
@@ -11,6 +11,7 @@ prefix=${PREFIX:-/usr/local}
 case $prefix in /*) ;; *) echo "PREFIX must be an absolute path, not $prefix" >&2 && exit 1 ;; esac
 to=${DESTDIR:-}$prefix
 settings=/etc/tidemark/server.properties
+needrestart=/etc/needrestart/conf.d/tidemark.conf
 
 if ! mkdir -p "$to/bin" "$to/share" 2>/dev/null || [ ! -w "$to/bin" ]; then
   echo "cannot write to $to: install as root (in a checkout, make install SUDO=sudo), or set PREFIX=\$HOME/.local" >&2
@@ -32,5 +33,11 @@ getent passwd tidemark >/dev/null ||
   useradd --system --user-group --home-dir /var/lib/tidemark --no-create-home --shell /usr/sbin/nologin tidemark
 install -d -o tidemark -g tidemark -m 0750 /var/lib/tidemark
 [ -e $settings ] || install -D -m 0644 "$from/share/doc/tidemark/packaging/server.properties" $settings
+[ ! -d /etc/needrestart/conf.d ] || [ -e $needrestart ] || install -m 0644 "$from/share/doc/tidemark/packaging/needrestart.conf" $needrestart
+if [ -d /run/systemd/system ] && systemctl --quiet is-active tidemark; then
+  echo "tidemark is still running the previous version. Run \"systemctl daemon-reload\", then restart a single node,"
+  echo "or use \"tidemark cluster roll\" for a cluster."
+  exit 0
+fi
 echo "the service runs as the user tidemark with $settings; to start it:"
 echo "  systemctl daemon-reload && systemctl enable --now tidemark"

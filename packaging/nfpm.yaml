@@ -17,13 +17,18 @@ contents:
   - src: usr/share/doc/tidemark/packaging/server.properties
     dst: /etc/tidemark/server.properties
     type: config|noreplace
+  - src: needrestart.conf
+    dst: /etc/needrestart/conf.d/tidemark.conf
+    type: config|noreplace
 scripts:
   postinstall: scripts/postinstall
   preremove: scripts/preremove
   postremove: scripts/postremove
 overrides:
   deb:
-    depends: [passwd]
+    depends: [passwd, init-system-helpers]
+    scripts:
+      preinstall: scripts/preinstall
   rpm:
     depends: [/usr/sbin/useradd]
 rpm:

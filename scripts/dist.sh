@@ -82,7 +82,7 @@ package() { # TREE ARCH FORMAT
   $GO build -C tools -trimpath -o "$nfpm" github.com/goreleaser/nfpm/v2/cmd/nfpm
   mkdir -p "$root/made"
   cp -R "$1" "$root/usr"
-  cp -R packaging/nfpm.yaml packaging/scripts "$root"
+  cp -R packaging/{nfpm.yaml,needrestart.conf,scripts} "$root"
   rm "$root/usr/install.sh"
   if [ "$3" = deb ]; then # Debian has its own names for these
     mv "$root/usr/share/zsh/site-functions" "$root/usr/share/zsh/vendor-completions"

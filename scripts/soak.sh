@@ -191,12 +191,16 @@ part_containers() {
   step "the chart, the image and the compose files" $GO test -count=1 -timeout 120m ./test/soak/containers
 }
 
+part_systemd() {
+  step "the packages under a real systemd" $GO test -count=1 -timeout 30m ./test/soak/systemd
+}
+
 part_fleet() {
   step "the consumer alerts, on real consumers" $GO test -count=1 -v -timeout 60m ./test/soak/fleet
 }
 
 part_long() {
-  mapfile -t packages < <($GO list ./test/soak/... | grep -vE '/(containers|fleet)$')
+  mapfile -t packages < <($GO list ./test/soak/... | grep -vE '/(containers|fleet|systemd)$')
   step "test/soak" $GO test -count=1 -p 1 -timeout 90m "${packages[@]}"
   step "the slow commands of the manual" slow -timeout 30m ./test/manual
   step "tidemarktest in another module" slow -timeout 30m ./test/throwaway
@@ -227,7 +231,7 @@ part_clients() {
 }
 
 all="simulator sabotages releases race arm64 apache-kafka properties logs fuzz faults cluster operator used leaks slips late"
-all+=" frameworks fleet long containers tools mirrors tiered clients"
+all+=" frameworks fleet long containers systemd tools mirrors tiered clients"
 if [ "${1:-}" = --parts ]; then
   echo "$all"
   exit

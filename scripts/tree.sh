@@ -16,6 +16,6 @@ CGO_ENABLED=0 "${GO:-go}" run -trimpath ./internal/cli/reference "$tree/share"
 gzip -9nf "$tree"/share/man/man1/*.1
 # The documents keep their paths, by which messages and other documents name them.
 tar -cf - --exclude='*_test.go' --exclude=testdata ./*.md LICENSE docs examples consumer monitoring test/*.md \
-  bench/README.md bench/results/[!lq]*.md packaging/{server.properties,Dockerfile,compat,compose,helm} |
+  bench/README.md bench/results/[!lq]*.md packaging/{server.properties,needrestart.conf,Dockerfile,compat,compose,helm} |
   tar -xf - --no-same-owner -C "$tree/share/doc/tidemark"
 chmod -R u=rwX,go=rX "$tree"

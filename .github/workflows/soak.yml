@@ -34,7 +34,7 @@ jobs:
       command: |
         make needs
         apt-get update -qq
-        apt-get install -y -qq --no-install-recommends prometheus podman qemu-user-static
+        apt-get install -y -qq --no-install-recommends prometheus podman debootstrap qemu-user-static
         make soak SOAK_PARTS=${{ matrix.part }} SOAK_LIMIT=60
       cache: soak
       minutes: 360
