@@ -189,3 +189,24 @@ func TestAnIgnoredSettingThatChangesTheResultGetsANote(t *testing.T) {
 		s.says(0, "", "consume a -n 1 "+flags+" --command-config "+testkit.WriteProperties(t, setting), key, "is ignored", "x\n")
 	}
 }
+
+func TestProduceNamesAQuotaThatOutlastsItsTimeout(t *testing.T) {
+	t.Parallel()
+	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	c.ControlKey(kmsg.Produce.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		asked, resp := req.(*kmsg.ProduceRequest).Topics[0], req.ResponseKind().(*kmsg.ProduceResponse)
+		resp.ThrottleMillis = int32(time.Hour.Milliseconds())
+		resp.Topics = []kmsg.ProduceResponseTopic{{Topic: asked.Topic, TopicID: asked.TopicID, Partitions: make([]kmsg.ProduceResponseTopicPartition, 1)}}
+		return resp, nil, true
+	})
+	in := strings.NewReader(strings.Repeat(strings.Repeat("x", 600_000)+"\n", 3)) // each needs a request of its own
+	out := &watcher{}
+	code := Main(t.Context(), []string{"produce", "orders", "-b", c.ListenAddrs()[0]}, Streams{In: in, Out: out, Err: out}, nil)
+	if got := out.all.String(); code != 1 || !strings.Contains(got, "throttled by a quota; waiting") || !strings.Contains(got, "quota list") {
+		t.Errorf("exit code %d:\n%s", code, got)
+	}
+}

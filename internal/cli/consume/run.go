@@ -97,10 +97,11 @@ func run(ctx context.Context, a *app.App, topics []string, o options) error {
 			Cause: cover.NotRead, What: words.Of(r.doubted, "record") + " that the export leaves out", Why: "a condition could not be compared",
 		})
 	}
-	if o.readsToEnd(from) && !r.enough() {
-		if err := cmp.Or(ctx.Err(), r.blocked()); err != nil {
-			return err
-		}
+	if o.exitAtEnd && !r.enough() && ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if err := r.blocked(); err != nil && o.readsToEnd(from) && !r.enough() {
+		return err
 	}
 	if len(gaps) > 0 {
 		return app.Undecided(gaps)

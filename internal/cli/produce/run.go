@@ -27,6 +27,21 @@ type counter struct {
 	dial       error  // error of the last connection attempt, or nil
 	creates    bool   // the topic did not exist, and the first record creates it
 	lookalike  string // an existing topic with nearly the name of the new one
+
+	throttledUntil time.Time // the end of the last throttle time
+	noteThrottle   func()    // has an effect only once
+}
+
+// OnBrokerThrottle implements a hook of franz-go.
+func (c *counter) OnBrokerThrottle(_ kgo.BrokerMetadata, pause time.Duration, _ bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if until := time.Now().Add(pause); until.After(c.throttledUntil) {
+		c.throttledUntil = until
+	}
+	if pause >= time.Second {
+		c.noteThrottle()
+	}
 }
 
 // OnBrokerConnect implements a hook of franz-go. It remembers the error, because the
@@ -62,14 +77,15 @@ func (c *counter) stalled(ctx context.Context, limit time.Duration, waiting func
 	}
 }
 
-// silence returns the reason why no record was answered.
-func (c *counter) silence() error {
+// silence returns the reason why no record was answered within the timeout.
+func (c *counter) silence(topic string, timeout time.Duration) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.dial != nil {
-		return c.dial
+	if c.dial == nil && time.Since(c.throttledUntil) < timeout/2 {
+		return app.Failed("write to %s: throttled by a quota for longer than the timeout", topic).
+			Fix("raise --timeout; \"tidemark quota list\" shows the quota")
 	}
-	return context.DeadlineExceeded
+	return app.Explain(cmp.Or(c.dial, context.DeadlineExceeded), "", "write to %s", topic)
 }
 
 // manual returns a partitioner that uses the partition of the record. It also remembers
@@ -151,7 +167,7 @@ func run(ctx context.Context, a *app.App, topic string, files []string, o option
 // write lets w write its records, and waits for their answers.
 func write(ctx context.Context, a *app.App, w *writer, topic string, files []string) error {
 	o := w.o
-	c := &counter{partitions: map[int32]int64{}}
+	c := &counter{partitions: map[int32]int64{}, noteThrottle: sync.OnceFunc(func() { a.Note("throttled by a quota; waiting") })}
 	isTyping := a.Interactive && len(files) == 0 && !o.copies()
 	cl, err := connect(ctx, a, topic, o, c, isTyping)
 	if err != nil {
@@ -167,7 +183,7 @@ func write(ctx context.Context, a *app.App, w *writer, topic string, files []str
 	}
 	go func() {
 		if c.stalled(ctx, a.Timeout, cl.Waiting) {
-			giveUp(app.Explain(c.silence(), "", "write to %s", topic))
+			giveUp(c.silence(topic, a.Timeout))
 		}
 	}()
 	if isTyping {
