@@ -32,10 +32,12 @@ import (
 	"github.com/tidemark-io/tidemark/internal/testkit/rig"
 )
 
-// These two names of systems have a meaning. Any other is a binary to compare with.
+// These names of systems have a meaning. Any other is a binary to compare with.
 const (
 	judged = "tidemark"
 	kafka  = "kafka"
+	// kafkaFsync is Apache Kafka with an fsync before each acknowledgement, as Tidemark has by default.
+	kafkaFsync = "kafka-fsync"
 )
 
 const (
@@ -46,7 +48,7 @@ const (
 )
 
 var (
-	systemsFlag  = flag.String("systems", judged+"=bin/tidemark,"+kafka, "NAME=BINARY or kafka, separated by commas; with none, only the tables are written")
+	systemsFlag  = flag.String("systems", judged+"=bin/tidemark,"+kafka, "NAME=BINARY, kafka or kafka-fsync, separated by commas; with none, only the tables are written")
 	failuresFlag = flag.String("failures", strings.Join(failureNames(), ","), "the failures, separated by commas")
 	victimsFlag  = flag.String("victims", standby, "what else the failed broker is, separated by commas: "+strings.Join(victims, ", "))
 	resultsFlag  = flag.String("results", publishedResults, "the file into which the runs are merged; only the default also writes "+manualPage)
@@ -66,6 +68,8 @@ type job struct {
 	Programs map[string][]string // the command of each library that runs in another process
 	Versions map[string]string
 }
+
+func (j job) isKafka() bool { return j.System == kafka || j.System == kafkaFsync }
 
 func main() {
 	log.SetFlags(log.Ltime)
@@ -132,8 +136,8 @@ func plan() (jobs []job, err error) {
 	for system := range strings.SplitSeq(*systemsFlag, ",") {
 		j := template
 		j.System, j.Program, _ = strings.Cut(system, "=")
-		if (j.System == kafka) != (j.Program == "") {
-			return nil, fmt.Errorf("a system is NAME=BINARY or %s, not %q", kafka, system)
+		if j.isKafka() != (j.Program == "") {
+			return nil, fmt.Errorf("a system is NAME=BINARY, %s or %s, not %q", kafka, kafkaFsync, system)
 		}
 		for j.Victim = range strings.SplitSeq(*victimsFlag, ",") {
 			if !slices.Contains(victims, j.Victim) {

@@ -60,7 +60,7 @@ func (j job) run(ctx context.Context) (r run, err error) {
 }
 
 func (j job) version() (string, error) {
-	if j.System == kafka {
+	if j.isKafka() {
 		return "Apache Kafka " + rig.KafkaVersion(), nil
 	}
 	out, err := exec.Command(j.Program, "--version").Output()

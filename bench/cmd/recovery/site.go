@@ -141,9 +141,12 @@ func (s *site) spec(j job) rig.Spec {
 		Nodes:     []rig.NodeSpec{{Host: otherHost}, {Host: otherHost}, {Host: victimHost, Enter: s.enter}},
 		Listeners: []rig.Listener{{Name: clientListener, Protocol: rig.Plaintext}, {Name: rig.InternalListener, Protocol: rig.Plaintext}},
 	}
-	if j.System == kafka {
+	if j.isKafka() {
 		spec.System = rig.Kafka
 		spec.Settings = slices.Concat(settings, []string{"log.cleaner.dedupe.buffer.size=4194304"})
+	}
+	if j.System == kafkaFsync {
+		spec.Settings = append(spec.Settings, "log.flush.interval.messages=1")
 	}
 	if j.Victim == plain {
 		spec.Nodes[victimID-1].Roles = rig.Broker
