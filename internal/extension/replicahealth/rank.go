@@ -94,11 +94,12 @@ func Rank(replicas []Replica, q Question, strict bool) Ranking {
 func diagnose(r *Replica, all []Replica, q Question, strict bool) Standing {
 	s := Standing{ID: r.ID}
 	for i := 0; q == ToLead && i < len(all); i++ {
-		if all[i].ID != r.ID && slices.Contains(all[i].Report.Unreachable, r.ID) {
+		if all[i].ID != r.ID && all[i].blames(r) {
 			s.UnreachableFrom = append(s.UnreachableFrom, all[i].ID)
 		}
 	}
 	disk := r.Report.Disk(r.Dir)
+	disk.StuckMs = r.Report.StuckMs(r.Dir)
 	syncMs, throttleMs := disk.Sync.TypicalMs, disk.Throttle.TypicalMs
 	if q != ToStay {
 		syncMs, throttleMs = disk.Sync.WorstMs, disk.Throttle.WorstMs
@@ -130,10 +131,12 @@ func outranks(a, b *Replica, s *Standing, q Question, strict bool) bool {
 	switch {
 	case s.Problem == Stalled: // the leader has timed both on the same records, and needs no report
 		return a.WaitingMs < b.Report.LimitMs
-	case !a.Report.Known || disk.StuckMs >= nearlyHungMs:
+	case disk.StuckMs >= nearlyHungMs:
 		return false
 	case s.Problem > Stalled:
 		return true
+	case !a.Report.Known: // its speed cannot be compared
+		return s.WaitMs >= HangMs && s.Problem == HungDisk
 	case q == ToStay && disk.Busy && s.Problem != HungDisk:
 		// Under overload the queue builds up at the weakest disk, however small the difference. Dropping it would gain little.
 		return false

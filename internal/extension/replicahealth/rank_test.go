@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
 
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
@@ -21,7 +22,7 @@ func drawReport(t *rapid.T) Report {
 	return Report{Known: true, LimitMs: 500, Disks: []Disk{d}, Unreachable: rapid.SliceOfN(rapid.Int32Range(0, 8), 0, 1).Draw(t, "unreachable")}
 }
 
-func TestPropertyTheRankingKeepsTheFloorAndTrustsNoUnknownBroker(t *testing.T) {
+func TestPropertyTheRankingKeepsTheFloorAndComparesNoUnknownSpeed(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		replicas := make([]Replica, rapid.IntRange(1, 5).Draw(t, "replicas"))
 		for i := range replicas {
@@ -34,7 +35,8 @@ func TestPropertyTheRankingKeepsTheFloorAndTrustsNoUnknownBroker(t *testing.T) {
 			if len(s.Better) < floor {
 				left++
 			}
-			if s.Problem != Stalled && slices.ContainsFunc(s.Better, func(id int32) bool { return !replicas[id].Report.Known }) {
+			hasFailed := s.Problem >= Stalled || s.Problem == HungDisk && s.WaitMs >= HangMs
+			if !hasFailed && slices.ContainsFunc(s.Better, func(id int32) bool { return !replicas[id].Report.Known }) {
 				t.Fatalf("an unknown broker outranks %+v", s)
 			}
 		}
@@ -76,6 +78,41 @@ func TestOnlyTheDiskOfAReplicaCounts(t *testing.T) {
 	for dir, want := range map[types.UUID]Problem{slowDir: SlowDisk, otherDir: None, types.ZeroUUID: SlowDisk} {
 		if got := Rank([]Replica{{Report: report, Dir: dir}}, ToStay, true)[0].Problem; got != want {
 			t.Errorf("directory %v has the problem %d, want %d", dir, got, want)
+		}
+	}
+}
+
+func TestAnUnknownBrokerOutranksOnlyAFailedOne(t *testing.T) {
+	for name, tc := range map[string]struct {
+		disk Disk
+		want bool
+	}{
+		"full": {Disk{Full: true}, true}, "hung": {Disk{StuckMs: HangMs}, true},
+		"nearly hung": {Disk{StuckMs: HangMs - 1}, false}, "slow": {Disk{Sync: Delay{9000, 9000}}, false},
+	} {
+		bad := Replica{ID: 1, Report: Report{Known: true, LimitMs: 500, Disks: []Disk{tc.disk}}}
+		if s := Rank([]Replica{bad, {ID: 2}}, ToLead, true)[0]; (len(s.Better) > 0) != tc.want {
+			t.Errorf("%s: the standing is %+v", name, s)
+		}
+	}
+}
+
+func TestOfTwoBrokersThatCannotConnectTheIsolatedOneIsUnreachable(t *testing.T) {
+	cutOff := Replica{ID: 1, Report: Report{Known: true, Unreachable: []int32{2, 3}, Isolated: true}}
+	others := Report{Known: true, Unreachable: []int32{1}}
+	ranking := Rank([]Replica{cutOff, {ID: 2, Report: others}, {ID: 3, Report: others}}, ToLead, true)
+	if ranking[0].Problem != Unreachable || ranking[1].Problem != None || ranking.Leader() != 2 {
+		t.Errorf("the ranking is %+v", ranking)
+	}
+}
+
+func TestAHangFailsOtherDirectoriesUnlessItIsContained(t *testing.T) {
+	hungDir, otherDir := types.UUID{1}, types.UUID{2}
+	for contained, want := range map[bool]Problem{true: None, false: HungDisk} {
+		var beat kmsg.BrokerHeartbeatRequest
+		Report{Known: true, Isolated: true, Disks: []Disk{{Dir: hungDir, StuckMs: HangMs, Contained: contained}}}.AddToHeartbeat(&beat)
+		if r := InHeartbeat(&beat); r.Failure(hungDir) != HungDisk || r.Failure(otherDir) != want || !r.Isolated {
+			t.Errorf("contained: %t. The report is %+v", contained, r)
 		}
 	}
 }

@@ -23,7 +23,7 @@ const (
 	// Decoding keeps at most so many entries.
 	maxDisks, maxUnreachable = 256, 1024
 
-	busyBit, fullBit = 1, 2
+	busyBit, fullBit, containedBit = 1, 2, 4
 )
 
 // Delay summarizes a wait that is sampled once per second.
@@ -50,6 +50,8 @@ type Disk struct {
 	// Busy is set if writes take more than half of the disk's bandwidth.
 	Busy bool `json:"busy,omitempty"`
 	Full bool `json:"full,omitempty"`
+	// Contained is set for a disk that is stuck while the broker's other directories work and follow the metadata.
+	Contained bool `json:"contained,omitempty"`
 }
 
 // Report is what a broker knows about itself. The zero value stands for one that has not reported.
@@ -59,8 +61,10 @@ type Report struct {
 	LimitMs int64 `json:"limit_ms,omitempty"`
 	// Disks leaves out the healthy ones.
 	Disks []Disk `json:"disks,omitempty"`
-	// Unreachable are the brokers that it cannot connect to as a follower.
+	// Unreachable are the brokers that it replicates with, and cannot connect to.
 	Unreachable []int32 `json:"unreachable,omitempty"`
+	// Isolated is set if it cannot connect to most other brokers.
+	Isolated bool `json:"isolated,omitempty"`
 }
 
 // LimitFor returns Report.LimitMs for a value of replica.stall.time.max.ms. A hung disk is slow with any setting.
@@ -102,6 +106,9 @@ func (r Report) AddTo(tags *kmsg.Tags) {
 		if d.Full {
 			flags |= fullBit
 		}
+		if d.Contained {
+			flags |= containedBit
+		}
 		b = append(b, flags)
 	}
 	for _, id := range r.Unreachable {
@@ -130,7 +137,7 @@ func In(tags *kmsg.Tags) Report {
 		r.Disks = append(r.Disks, Disk{
 			Dir:  types.UUID(entry),
 			Sync: Delay{numberAt(numbers, 0), numberAt(numbers, 1)}, Throttle: Delay{numberAt(numbers, 2), numberAt(numbers, 3)},
-			StuckMs: numberAt(numbers, 4), Busy: flags&busyBit != 0, Full: flags&fullBit != 0,
+			StuckMs: numberAt(numbers, 4), Busy: flags&busyBit != 0, Full: flags&fullBit != 0, Contained: flags&containedBit != 0,
 		})
 	}
 	r.Unreachable = brokersIn(b[disksEnd:])

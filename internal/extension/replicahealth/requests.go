@@ -17,6 +17,9 @@ const (
 	slowTag        apis.Number = 10_035
 )
 
+// isolatedTag carries Report.Isolated, for which Tag has no room.
+const isolatedTag apis.Flag = 10_038
+
 // AddToFetch puts the report into a follower's fetch. Only the controller needs to know who is unreachable.
 func (r Report) AddToFetch(req *kmsg.FetchRequest) {
 	r.Unreachable = nil
@@ -35,6 +38,9 @@ func (r Report) AddToFetch(req *kmsg.FetchRequest) {
 // AddToHeartbeat puts the report into a heartbeat.
 func (r Report) AddToHeartbeat(req *kmsg.BrokerHeartbeatRequest) {
 	r.AddTo(&req.UnknownTags)
+	if r.Isolated {
+		isolatedTag.Set(&req.UnknownTags)
+	}
 	worst := r.WorstDisk()
 	if worst.StuckMs > 0 {
 		stuckTag.Set(&req.UnknownTags, worst.StuckMs)
@@ -54,6 +60,7 @@ func (r Report) AddToHeartbeat(req *kmsg.BrokerHeartbeatRequest) {
 // InHeartbeat returns the report in a heartbeat. For a broker of format 7, it has the problems that the broker names.
 func InHeartbeat(req *kmsg.BrokerHeartbeatRequest) Report {
 	if r := In(&req.UnknownTags); r.Known {
+		r.Isolated = isolatedTag.In(&req.UnknownTags)
 		return r
 	}
 	const defaultStallTimeMaxMs = 1000

@@ -92,6 +92,7 @@ type Core struct {
 	nextUncleanMs int64
 	nextBalanceMs int64
 	returning     returning
+	evictions     evictions
 	leases        stopLeases
 	replacements  replacements
 	tokenSecrets  map[string][]byte // by token id; a cache
@@ -121,6 +122,7 @@ type brokerProgress struct {
 	pace      pace
 	probation probation
 	health    replicahealth.Report // as of its last heartbeat
+	failures  failures
 }
 
 // New returns a Core that starts from the committed image, when this node becomes leader.

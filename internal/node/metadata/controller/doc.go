@@ -22,8 +22,8 @@
 //
 // Soft state is lost when the leadership changes, as in Kafka. It holds the time of each
 // broker's last heartbeat and its pace (silence.go), how far it has read the log, the progress
-// of controlled shutdowns and of sweeps (sweep.go), the log ends of replicas that wait for an
-// election, how long brokers have been down (replace.go), and when stop leases end.
+// of controlled shutdowns and of sweeps (sweep.go), its failed replicas (failures.go), the log ends of
+// replicas that wait for an election, how long brokers have been down (replace.go), and when stop leases end.
 // At tidemark.version 0 it holds the leases themselves.
 //
 // A Core has no locks. One goroutine uses it.

@@ -126,8 +126,8 @@ func (c *Core) electWanted(p *plan, topicName string, id int32, electionType int
 }
 
 // Tick does the work that has become due, one step per call. It first fences brokers
-// whose session has expired or that are silent, then goes on with sweeps, then retries
-// unclean elections, then elects preferred leaders. Call it at NextTickMs, and again as
+// whose session has expired or that are silent, then goes on with sweeps, then evicts failed
+// replicas, then retries unclean elections, then elects preferred leaders. Call it at NextTickMs, and again as
 // long as it returns records.
 func (c *Core) Tick(nowMs int64) Result[struct{}] {
 	if records, due := c.fenceExpired(nowMs); due {
@@ -137,6 +137,9 @@ func (c *Core) Tick(nowMs int64) Result[struct{}] {
 		return Result[struct{}]{Records: records}
 	}
 	if records := c.sweepOn(); len(records) > 0 {
+		return Result[struct{}]{Records: records}
+	}
+	if records := c.evictFailed(nowMs); len(records) > 0 {
 		return Result[struct{}]{Records: records}
 	}
 	if records := c.tickLeases(nowMs); len(records) > 0 {
@@ -172,6 +175,9 @@ func (c *Core) NextTickMs() int64 {
 	}
 	if c.returning.partitions.Len() > 0 {
 		next = min(next, c.returning.nextMs)
+	}
+	if c.mayHaveToEvict() {
+		next = min(next, c.evictions.nextMs)
 	}
 	if c.hasLeases() {
 		next = min(next, c.leases.nextCheckMs)

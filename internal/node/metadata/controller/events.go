@@ -37,6 +37,7 @@ func (t Tally) String() string {
 type Events struct {
 	Fenced   []Fencing
 	Unfenced []int32
+	Evicted  []Eviction
 
 	// Partitions is how many get another leader or ISR, and First is the name of one of them.
 	Partitions int
@@ -52,6 +53,7 @@ type Events struct {
 // Events sums up the records of the last command. Call it before they are replayed.
 func (c *Core) Events(records []recordschema.MetadataRecord) Events {
 	e := Events{Elected: Tally{}, LeftISR: Tally{}, JoinedISR: Tally{}}
+	e.Evicted, c.evictions.planned = c.evictions.planned, nil
 	p := c.newPlan()
 	var keys []types.PartitionKey
 	for _, rec := range records {

@@ -4,15 +4,7 @@ import (
 	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/extension/replicahealth"
-	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 )
-
-// OnlyHangsTag is set in a heartbeat if a hung disk is the broker's only reason to ask for fencing.
-const OnlyHangsTag apis.Flag = 10_033
-
-// deadAfterMs is how long a disk may hang before its broker is fenced whatever that leaves of an ISR. It is Kafka's default
-// lag limit, after which a replica counts as failed there too.
-const deadAfterMs = 30_000
 
 // healthOf returns the report in a broker's last heartbeat.
 func (c *Core) healthOf(id int32) replicahealth.Report {
@@ -56,33 +48,4 @@ func (b *change) transfer(lacksCommitted, isUnreachable bool) {
 	if len(leader.Better) >= replicahealth.Floor(minISR) {
 		b.isr = others
 	}
-}
-
-// fencingHelps reports whether to fence a broker with a hung disk. Some partition must have a better replica in sync, or
-// all would only lose their leader. Fencing shrinks every ISR of the broker, so until deadAfterMs each must keep its floor.
-func (c *Core) fencingHelps(id int32) bool {
-	var brokers []replicahealth.Replica
-	for b := range c.now().Cluster.All() {
-		if c.isActive(b.ID) {
-			brokers = append(brokers, replicahealth.Replica{ID: b.ID, Report: c.healthOf(b.ID)})
-		}
-	}
-	hung := replicahealth.Rank(brokers, replicahealth.ToStay, true).Of(id)
-	if len(hung.Better) == 0 {
-		return false
-	}
-	p, helps := c.newPlan(), false
-	for k := range keys(c.index.isr[id]) {
-		topic, ok := c.now().Topics.ByID(k.TopicID)
-		if !ok {
-			continue
-		}
-		part := topic.Partitions[k.Partition]
-		others, floor := len(part.ISR)-1, replicahealth.Floor(min(p.rules(topic.Name).minISR, len(part.Replicas)))
-		if 0 < others && others < floor && hung.WaitMs < deadAfterMs {
-			return false
-		}
-		helps = helps || slices.ContainsFunc(hung.Better, part.InISR)
-	}
-	return helps
 }

@@ -70,7 +70,7 @@ func TestAHangingBrokerIsFencedOnlyForAReplicaThatIsDoingBetter(t *testing.T) {
 		"the others are well":             {[]int32{1, 2, 3}, [3]int64{5000}, []int32{1}, 2},
 		"all hang":                        {[]int32{1, 2, 3}, [3]int64{5000, 5000, 5000}, nil, 1},
 		"the others are about to":         {[]int32{1, 2, 3}, [3]int64{5000, 3000, 3000}, nil, 1},
-		"two hang":                        {[]int32{1, 2, 3}, [3]int64{5000, 5000}, []int32{1}, 3},
+		"two hang":                        {[]int32{1, 2, 3}, [3]int64{5000, 5000}, nil, 1},
 		"two have hung for the lag limit": {[]int32{1, 2, 3}, [3]int64{30_000, 30_000}, []int32{1, 2}, 3},
 		"one copy would be left":          {[]int32{1, 2}, [3]int64{29_000}, nil, 1},
 		"the same, after the lag limit":   {[]int32{1, 2}, [3]int64{30_000}, []int32{1}, 2},
@@ -78,7 +78,7 @@ func TestAHangingBrokerIsFencedOnlyForAReplicaThatIsDoingBetter(t *testing.T) {
 		"the well one is out of sync":     {[]int32{1, 2}, [3]int64{30_000, 30_000}, nil, 1},
 	} {
 		r := roomWithPartition(1, tc.isr...)
-		for _, mostMs := range []int64{4500, deadAfterMs} {
+		for _, mostMs := range []int64{4500, defaultLagLimitMs} {
 			r.report(stuck(min(tc.stuckMs[0], mostMs)), stuck(min(tc.stuckMs[1], mostMs)), stuck(min(tc.stuckMs[2], mostMs)))
 		}
 		r.pass(10_000, allBut())
@@ -146,7 +146,7 @@ func TestATransferNeedsABetterReplicaAndKeepsTheFloor(t *testing.T) {
 		"there is only one":        {two, healthy(), false, 2, two},
 		"their disks are stuck":    {all, stuck(4000), false, 1, all},
 		"their disks are full":     {all, withDisk(replicahealth.Disk{Full: true}), false, 1, all},
-		"they report nothing":      {all, replicahealth.Report{}, false, 1, all},
+		"they report nothing":      {all, replicahealth.Report{}, false, 2, []int32{2, 3}},
 		"they cannot reach it":     {all, healthy(1), true, 2, all},
 		"the only one cannot":      {two, healthy(1), true, 2, two},
 		"they merely do not fetch": {all, healthy(), true, 1, all},

@@ -6,7 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/extension/replicahealth"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
@@ -55,14 +54,14 @@ func (c *Core) BrokerHeartbeat(in BrokerHeartbeatInput) Result[*kmsg.BrokerHeart
 	}
 	pr.metadataOffset = req.CurrentMetadataOffset
 	pr.partitionBytes = PartitionBytesTag.Or(&req.UnknownTags, 0)
-	pr.health = replicahealth.InHeartbeat(req)
+	c.noteHealth(in.NowMs, req)
 	current := brokerStateOf(b)
 	if current == stateControlledShutdown && pr.shutdownOffset < 0 && c.sweepOf(b.ID) == nil {
 		// The other brokers must first read the records that removed this broker from its
 		// ISRs.
 		pr.shutdownOffset = in.NextOffset - 1
 	}
-	next := c.nextBrokerState(b, pr, req)
+	next := c.nextBrokerState(in.NowMs, b, pr, req)
 
 	p := c.newPlan()
 	if next != current || next == stateControlledShutdown && c.index.hasLeaderships(b.ID) {
@@ -101,22 +100,22 @@ func brokerStateOf(b *image.Broker) brokerState {
 
 // nextBrokerState returns the state after a heartbeat, as
 // BrokerHeartbeatManager.calculateNextBrokerState does.
-func (c *Core) nextBrokerState(b *image.Broker, pr *brokerProgress, req *kmsg.BrokerHeartbeatRequest) brokerState {
-	current := brokerStateOf(b)
+func (c *Core) nextBrokerState(nowMs int64, b *image.Broker, pr *brokerProgress, req *kmsg.BrokerHeartbeatRequest) brokerState {
+	current, wantsFence := brokerStateOf(b), c.wantsFence(req)
 	switch current {
 	case stateFenced:
 		if req.WantShutdown {
 			return stateShutdownNow
 		}
 		// Only a new registration ends a controlled shutdown.
-		if !req.WantFence && !b.InControlledShutdown && req.CurrentMetadataOffset >= c.registeredAt[b.ID] {
+		if !wantsFence && !b.InControlledShutdown && req.CurrentMetadataOffset >= c.registeredAt[b.ID] {
 			return stateUnfenced
 		}
 	case stateUnfenced:
 		switch {
-		case req.WantFence && req.WantShutdown:
+		case wantsFence && req.WantShutdown:
 			return stateShutdownNow
-		case req.WantFence && (!OnlyHangsTag.In(&req.UnknownTags) || c.fencingHelps(b.ID)):
+		case wantsFence && (!OnlyHangsTag.In(&req.UnknownTags) || c.mayFenceHung(b.ID, nowMs)):
 			return stateFenced
 		case req.WantShutdown && c.index.hasLeaderships(b.ID):
 			return stateControlledShutdown
@@ -132,11 +131,11 @@ func (c *Core) nextBrokerState(b *image.Broker, pr *brokerProgress, req *kmsg.Br
 }
 
 // lowestActiveOffset returns the offset up to which every active broker has read the log.
-// Without active brokers, it returns the largest offset.
+// Without active brokers, it returns the largest offset. Nobody waits for a hung one.
 func (c *Core) lowestActiveOffset() int64 {
 	lowest := int64(math.MaxInt64)
 	for b := range c.now().Cluster.All() {
-		if pr := c.progress[b.ID]; c.isActive(b.ID) && pr != nil {
+		if pr := c.progress[b.ID]; c.isActive(b.ID) && pr != nil && pr.health.BrokerHungMs() == 0 {
 			lowest = min(lowest, pr.metadataOffset)
 		}
 	}

@@ -66,6 +66,8 @@ type BrokerOptions struct {
 	// LostDirectories returns the data directories in which any log may miss records. If there are some, LostRecords
 	// names all other damaged partitions, and its nil means none. It may be nil.
 	LostDirectories func() []types.UUID
+	// LagTimeMaxMs is replica.lag.time.max.ms, or 0 for the default.
+	LagTimeMaxMs int64
 	// Static has the settings that the operator has set.
 	Static config.Layer
 	// Alone reports whether this broker is the whole cluster. Nil means that it is.
@@ -190,8 +192,8 @@ func (h Health) hangs() bool { return h.Report.WorstDisk().StuckMs >= replicahea
 
 func (h Health) stalled() bool { return h.Starved || h.hangs() }
 
-// SetHealth asks the controller to fence this broker while it is starved or its disk hangs, so that others
-// lead its partitions, and to unfence it afterwards.
+// SetHealth replaces the report that goes with the heartbeats. While the broker is starved or a disk hangs, they also ask
+// for fencing.
 func (b *Broker) SetHealth(h Health) {
 	b.mu.Lock()
 	changed := b.health.stalled() != h.stalled() || !slices.Equal(b.health.Report.Unreachable, h.Report.Unreachable)
@@ -468,6 +470,9 @@ func (b *Broker) heartbeat() (*kmsg.BrokerHeartbeatResponse, *kmsg.BrokerHeartbe
 	req.WantFence = cannotServe || b.health.hangs()
 	if req.WantFence && !cannotServe {
 		controller.OnlyHangsTag.Set(&req.UnknownTags)
+		if b.opts.LagTimeMaxMs > 0 {
+			controller.LagLimitTag.Set(&req.UnknownTags, b.opts.LagTimeMaxMs)
+		}
 	}
 	b.health.Report.AddToHeartbeat(req)
 	req.WantShutdown = b.stopping

@@ -21,6 +21,9 @@ func (s *Shell) logEvents(e controller.Events, offset int64) {
 	for _, id := range e.Unfenced {
 		s.log.Info("unfencing a broker", "broker", id)
 	}
+	for _, ev := range e.Evicted {
+		s.log.Warn("removing failed replicas of a broker from their ISRs", "broker", ev.Broker, "reason", ev.Reason)
+	}
 	if e.Partitions == 0 {
 		return
 	}
