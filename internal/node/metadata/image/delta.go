@@ -3,6 +3,7 @@ package image
 import (
 	"fmt"
 	"iter"
+	"maps"
 	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/extension/formats"
@@ -95,6 +96,25 @@ func (d *Delta) Apply(offset int64, epoch int32) *Image {
 	}
 	d.applied = d.state.Image(offset, epoch)
 	return d.applied
+}
+
+// Extend adds the delta that follows d, so that d leads from its own base to the image of next. Both must have been applied.
+func (d *Delta) Extend(next *Delta) {
+	d.applied = next.applied
+	for id, partitions := range next.topics {
+		maps.Copy(d.touchTopic(id), partitions)
+	}
+	maps.Copy(d.brokers, next.brokers)
+	maps.Copy(d.configs, next.configs)
+	d.features = d.features || next.features
+	d.quotas = d.quotas || next.quotas
+	d.acls = d.acls || next.acls
+	d.scram = d.scram || next.scram
+	d.tokens = d.tokens || next.tokens
+	d.producerIDs = d.producerIDs || next.producerIDs
+	d.scramGone = append(d.scramGone, next.scramGone...)
+	d.tieringGone = append(d.tieringGone, next.tieringGone...)
+	d.ownLevel = max(d.ownLevel, next.ownLevel)
 }
 
 func (d *Delta) touch(id types.UUID, partition int32) {

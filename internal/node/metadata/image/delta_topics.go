@@ -109,6 +109,15 @@ type LocalChanges struct {
 	Followers []LocalPartition
 }
 
+// Add puts a partition with a replica on broker among the Leaders or the Followers.
+func (c *LocalChanges) Add(broker int32, lp LocalPartition) {
+	if lp.After.Leader == broker {
+		c.Leaders = append(c.Leaders, lp)
+	} else {
+		c.Followers = append(c.Followers, lp)
+	}
+}
+
 // LocalChanges returns the partition changes that broker must apply. It must apply the
 // deletions first: a topic that was deleted and created again is in two lists, under
 // different ids.
@@ -130,10 +139,8 @@ func (d *Delta) LocalChanges(broker int32) LocalChanges {
 					out.Deletes = append(out.Deletes, lp)
 				}
 			case pc.Before != nil && pc.Before.PartitionEpoch == pc.After.PartitionEpoch:
-			case pc.After.Leader == broker:
-				out.Leaders = append(out.Leaders, lp)
 			default:
-				out.Followers = append(out.Followers, lp)
+				out.Add(broker, lp)
 			}
 		}
 	}

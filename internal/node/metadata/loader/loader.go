@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
-	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum"
@@ -37,12 +36,10 @@ type Manifest struct {
 	// Batches and Bytes count what was applied since the last published image.
 	Batches int
 	Bytes   int64
-	// Leadership is the latest known leadership when the image was built.
-	Leadership quorum.Leadership
 }
 
-// Publisher receives every new image. OnMetadata must not keep delta. It should return
-// quickly, because the next image waits for it.
+// Publisher receives new images. OnMetadata must not keep delta. The next image of its stage
+// waits for it.
 type Publisher interface {
 	Name() string
 	OnMetadata(delta *image.Delta, im *image.Image, m Manifest)
@@ -53,13 +50,6 @@ type Publisher interface {
 type QuietPublisher interface {
 	Publisher
 	OnQuiet(im *image.Image, m Manifest)
-}
-
-// LeaderPublisher is a Publisher that also receives leader changes, in order with the
-// images.
-type LeaderPublisher interface {
-	Publisher
-	OnLeadership(l quorum.Leadership)
 }
 
 // Options configure a Loader.
@@ -73,14 +63,13 @@ type Options struct {
 // event is one queued call. Exactly one field is set.
 type event struct {
 	committed *quorum.Committed
-	leader    *quorum.Leadership
 	add       *addition
 }
 
 // addition is a publisher that is being added.
 type addition struct {
 	p    Publisher
-	done chan struct{}
+	done bool // guarded by Loader.mu
 }
 
 // Loader builds and publishes metadata images. It implements quorum.Listener.
@@ -94,14 +83,23 @@ type Loader struct {
 	busy        bool // work is in use, by run or by OnSnapshot
 	closed      bool
 	failed      error
-	applied     *image.Image  // the newest image
-	settled     int64         // last offset read when applied was built; it may be inside an open transaction
-	published   *image.Image  // the newest image that all publishers have received
-	pulse       pulse         // of published
-	changed     chan struct{} // closed and replaced whenever a field above changes
+	applied     *image.Image    // the newest image
+	settled     int64           // last offset read when applied was built; it may be inside an open transaction
+	announced   *image.Image    // the newest image that the immediate publishers have received
+	published   *image.Image    // the newest image that all publishers have received
+	routing     *image.Image    // see Routing
+	received    quorum.EpochEnd // the end of the last batch or snapshot that was queued
+	storedEnd   int64           // the end of the last one that came from the node's own log
+	pulse       pulse           // of published
+	changed     chan struct{}   // closed and replaced whenever a field above changes
 
-	work worker
-	done chan struct{}
+	// storing is what the second stage works on, and waiting what it takes next. Either may be nil.
+	storing, waiting *output
+
+	work       worker
+	immediate  []Publisher // of the first stage
+	publishers []Publisher // of the second stage
+	stages     sync.WaitGroup
 }
 
 // New returns a loader with an empty image. Call Start next.
@@ -114,31 +112,28 @@ func New(o Options) *Loader {
 	}
 	empty := image.Empty()
 	return &Loader{
-		opts: o, log: o.Logger, applied: empty, published: empty, settled: -1,
-		changed: make(chan struct{}), done: make(chan struct{}), work: newWorker(empty),
+		opts: o, log: o.Logger, applied: empty, announced: empty, published: empty, routing: empty, settled: -1,
+		changed: make(chan struct{}), work: newWorker(empty),
 	}
 }
 
-// Start starts publishing to publishers, in this order. It includes what the quorum has
+// SetImmediate sets the publishers of the first stage. They must not wait for a disk. Call it before Start.
+func (l *Loader) SetImmediate(publishers ...Publisher) { l.immediate = publishers }
+
+// Start starts publishing, with these publishers in the second stage. It includes what the quorum has
 // already delivered. Call it once.
 func (l *Loader) Start(publishers ...Publisher) {
-	l.work.publishers = append(l.work.publishers, publishers...)
-	go l.run()
+	l.publishers = publishers
+	l.stages.Go(l.run)
+	l.stages.Go(l.store)
 }
 
-// AddPublisher adds a publisher to a running loader. It returns after the publisher has
+// AddPublisher adds a publisher to the second stage of a running loader. It returns after the publisher has
 // received the whole image, or at once if nothing has been published yet.
 func (l *Loader) AddPublisher(ctx context.Context, p Publisher) error {
-	a := &addition{p, make(chan struct{})}
+	a := &addition{p: p}
 	l.push(event{add: a}, 0)
-	select {
-	case <-a.done:
-		return nil
-	case <-l.done:
-		return ErrClosed
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return l.wait(ctx, func() bool { return a.done })
 }
 
 // Close stops the loader and drops queued events. It waits for a publisher that is
@@ -148,7 +143,7 @@ func (l *Loader) Close() {
 	l.closed = true
 	l.wakeLocked()
 	l.mu.Unlock()
-	<-l.done
+	l.stages.Wait()
 }
 
 // Image returns the newest image that all publishers have received.
@@ -225,15 +220,41 @@ func (l *Loader) push(e event, sizeBytes int64) {
 
 // OnCommitted implements quorum.Listener.
 func (l *Loader) OnCommitted(c quorum.Committed) {
+	l.ReadAhead(c)
+	if n := len(c.Batches); n > 0 {
+		l.noteStored(c.Batches[n-1].LastOffset + 1)
+	}
+}
+
+// ReadAhead takes committed batches that the node's own log may not have yet. They must begin at or before Received.
+func (l *Loader) ReadAhead(c quorum.Committed) {
 	var size int64
 	for _, b := range c.Batches {
 		size += int64(b.SizeBytes)
 	}
 	l.push(event{committed: &c}, size)
+	if n := len(c.Batches); n > 0 {
+		l.noteReceived(quorum.EpochEnd{Epoch: c.Batches[n-1].Epoch, EndOffset: c.Batches[n-1].LastOffset + 1})
+	}
 }
 
-// OnLeadership implements quorum.Listener.
-func (l *Loader) OnLeadership(q quorum.Leadership) { l.push(event{leader: &q}, 0) }
+// Received returns the end of the batches that the loader has got.
+func (l *Loader) Received() quorum.EpochEnd {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.received
+}
+
+func (l *Loader) noteReceived(end quorum.EpochEnd) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if end.EndOffset > l.received.EndOffset {
+		l.received = end
+	}
+}
+
+// OnLeadership implements quorum.Listener. No publisher depends on who leads the quorum.
+func (l *Loader) OnLeadership(quorum.Leadership) {}
 
 // OnSnapshot implements quorum.Listener. The file is valid only during this call, so
 // OnSnapshot reads it here, after the worker has finished everything queued. New events
@@ -247,7 +268,12 @@ func (l *Loader) OnSnapshot(r *quorum.SnapshotReader) {
 	if err != nil {
 		return
 	}
-	err = l.work.loadSnapshot(r)
+	// Batches that were read ahead may have passed the snapshot. Only a node that has published reads ahead.
+	if isPassed := l.work.published && r.ID.Offset <= l.work.loaded+1; !isPassed {
+		err = l.work.loadSnapshot(r)
+	}
+	l.noteReceived(quorum.EpochEnd{Epoch: r.ID.Epoch, EndOffset: r.ID.Offset})
+	l.noteStored(r.ID.Offset)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.busy = false
@@ -265,9 +291,8 @@ func (l *Loader) failLocked(err error) {
 	go l.opts.OnError(err)
 }
 
-// run applies and publishes queued events until the loader closes.
+// run is the first stage. It applies queued events until the loader closes.
 func (l *Loader) run() {
-	defer close(l.done)
 	for {
 		events, ok := l.take()
 		if !ok {
@@ -281,13 +306,10 @@ func (l *Loader) run() {
 		l.applied, l.settled = l.work.base, l.work.settled
 		l.wakeLocked()
 		l.mu.Unlock()
-		l.work.publish(out)
+		out.publishTo(l.immediate)
 		l.mu.Lock()
-		l.busy = false
-		if out.im != nil {
-			l.published = out.im
-			l.pulse.beat(time.Now())
-		}
+		l.busy, l.announced = false, out.newest
+		l.queueForStorageLocked(&out)
 		l.wakeLocked()
 		l.mu.Unlock()
 	}

@@ -67,13 +67,12 @@ func (s scribe) OnMetadata(d *image.Delta, im *image.Image, m Manifest) {
 	s.j.add("%s: %v at %d, kind %d, %d batches", s.name, changed, im.Offset, m.Kind, m.Batches)
 }
 
-// leaderScribe also receives leader changes and quiet images.
-type leaderScribe struct{ scribe }
+// quietScribe also receives quiet images.
+type quietScribe struct{ scribe }
 
-func (s leaderScribe) OnQuiet(im *image.Image, _ Manifest) {
+func (s quietScribe) OnQuiet(im *image.Image, _ Manifest) {
 	s.j.add("%s: quiet at %d", s.name, im.Offset)
 }
-func (s leaderScribe) OnLeadership(l quorum.Leadership) { s.j.add("%s: leader %d", s.name, l.LeaderID) }
 
 func topic(name string) recordschema.MetadataRecord {
 	var id types.UUID
@@ -104,7 +103,7 @@ func want(t *testing.T, j *journal, lines ...string) {
 func TestPublishesInOrderOnceCaughtUp(t *testing.T) {
 	j := &journal{}
 	l := New(Options{})
-	l.Start(scribe{"one", j}, leaderScribe{scribe{"two", j}})
+	l.Start(scribe{"one", j}, quietScribe{scribe{"two", j}})
 	defer l.Close()
 	// A log of three batches arrives in two parts. It must be published once.
 	l.OnCommitted(committed(3, control(0), batch(1, topic("a"))))
@@ -113,12 +112,11 @@ func TestPublishesInOrderOnceCaughtUp(t *testing.T) {
 		t.Fatal(err)
 	}
 	want(t, j, "one: [a b] at 2, kind 0, 3 batches", "two: [a b] at 2, kind 0, 3 batches")
-	l.OnLeadership(quorum.Leadership{LeaderID: 7})
 	l.OnCommitted(committed(4, batch(3, &recordschema.NoOpRecord{})))
 	if err := l.AwaitOffset(within(t), 3); err != nil {
 		t.Fatal(err)
 	}
-	want(t, j, "two: leader 7", "two: quiet at 3")
+	want(t, j, "two: quiet at 3")
 	if im := l.Image(); im.Offset != 3 || im.Epoch != 1 {
 		t.Fatalf("image at %d, epoch %d", im.Offset, im.Epoch)
 	}
@@ -147,6 +145,9 @@ func TestTransactionsAreAtomic(t *testing.T) {
 	}
 	if _, ok := im.Topics.ByName("b"); ok {
 		t.Fatal("a record of an open transaction is visible")
+	}
+	if err := l.AwaitOffset(within(t), 0); err != nil {
+		t.Fatal(err)
 	}
 	l.OnCommitted(committed(5, batch(3, topic("c"), end)))
 	if err := l.AwaitOffset(within(t), 4); err != nil {

@@ -11,22 +11,20 @@ import (
 // worker builds images from events (MetadataBatchLoader). The loader's goroutine uses it,
 // and OnSnapshot does while that goroutine is idle.
 type worker struct {
-	publishers []Publisher
-	witness    Witness      // may be nil
-	timeMs     int64        // of the batch that is being read
-	delta      *image.Delta // changes since the last published image
-	base       *image.Image // the image that delta starts from
-	offset     int64        // last offset in delta
-	epoch      int32
-	aligned    bool  // offset ends a batch
-	loaded     int64 // last offset read
-	settled    int64 // value of loaded when base was built
-	noisy      bool  // delta has more than no-ops
-	kind       Kind
-	batches    int
-	bytes      int64
-	leader     quorum.Leadership
-	published  bool // something has been published
+	witness   Witness      // may be nil
+	timeMs    int64        // of the batch that is being read
+	delta     *image.Delta // changes since the last published image
+	base      *image.Image // the image that delta starts from
+	offset    int64        // last offset in delta
+	epoch     int32
+	aligned   bool  // offset ends a batch
+	loaded    int64 // last offset read
+	settled   int64 // value of loaded when base was built
+	noisy     bool  // delta has more than no-ops
+	kind      Kind
+	batches   int
+	bytes     int64
+	published bool // something has been published
 
 	inTransaction bool
 	held          []heldRecord // records of the open transaction
@@ -41,19 +39,7 @@ func newWorker(empty *image.Image) worker {
 	return worker{
 		delta: image.NewDelta(empty), base: empty,
 		offset: -1, epoch: -1, loaded: -1, settled: -1, aligned: true,
-		leader: quorum.Leadership{Epoch: -1, LeaderID: -1},
 	}
-}
-
-// output is what one round publishes.
-type output struct {
-	delta    *image.Delta
-	im       *image.Image // nil if there is nothing to publish
-	m        Manifest
-	noisy    bool
-	leaders  []quorum.Leadership
-	joined   []*addition
-	firstFor *image.Image // the image that joined publishers receive first
 }
 
 // apply processes one round of events. After an error, the output contains everything
@@ -64,9 +50,6 @@ func (w *worker) apply(events []event) (output, error) {
 	caughtUp := w.published
 	for _, e := range events {
 		switch {
-		case e.leader != nil:
-			w.leader = *e.leader
-			out.leaders = append(out.leaders, *e.leader)
 		case e.add != nil:
 			out.joined = append(out.joined, e.add)
 		case e.committed != nil && err == nil:
@@ -80,7 +63,7 @@ func (w *worker) apply(events []event) (output, error) {
 		}
 		w.settled = w.loaded
 	}
-	out.firstFor = w.base
+	out.newest, out.hasBegun = w.base, w.published
 	return out, err
 }
 
@@ -90,7 +73,7 @@ func (w *worker) flush(out *output) {
 	out.delta, out.im, out.noisy = w.delta, im, w.noisy
 	out.m = Manifest{
 		Kind: w.kind, Offset: w.offset, Epoch: w.epoch, Aligned: w.aligned,
-		Batches: w.batches, Bytes: w.bytes, Leadership: w.leader,
+		Batches: w.batches, Bytes: w.bytes,
 	}
 	w.base, w.delta = im, image.NewDelta(im)
 	w.noisy, w.kind, w.batches, w.bytes, w.published = false, LogDelta, 0, 0, true
@@ -188,48 +171,4 @@ func (w *worker) loadSnapshot(r *quorum.SnapshotReader) error {
 	w.offset, w.loaded, w.epoch, w.aligned = r.ID.Offset-1, r.ID.Offset-1, r.ID.Epoch, true
 	w.batches, w.bytes = 0, 0
 	return nil
-}
-
-// publish calls the publishers in order.
-func (w *worker) publish(out output) {
-	for _, lead := range out.leaders {
-		for _, p := range w.publishers {
-			if lp, ok := p.(LeaderPublisher); ok {
-				lp.OnLeadership(lead)
-			}
-		}
-	}
-	if out.im != nil {
-		for _, p := range w.publishers {
-			if out.noisy {
-				p.OnMetadata(out.delta, out.im, out.m)
-			} else if q, ok := p.(QuietPublisher); ok {
-				q.OnQuiet(out.im, out.m)
-			}
-		}
-	}
-	for _, a := range out.joined {
-		w.join(a, out.firstFor)
-	}
-}
-
-// join adds a publisher and gives it the whole image, as a delta from the empty one.
-func (w *worker) join(a *addition, im *image.Image) {
-	w.publishers = append(w.publishers, a.p)
-	if w.published {
-		delta := image.NewSnapshotDelta(image.Empty())
-		m := Manifest{Kind: Snapshot, Offset: im.Offset, Epoch: im.Epoch, Leadership: w.leader}
-		var err error
-		image.WriteRecords(im, func(rec recordschema.MetadataRecord) bool {
-			err = delta.Replay(rec, im.Offset)
-			return err == nil
-		})
-		if err == nil { // replaying the records of an image cannot fail; see the tests of package image
-			a.p.OnMetadata(delta, delta.Apply(im.Offset, im.Epoch), m)
-		}
-	}
-	if lp, ok := a.p.(LeaderPublisher); ok {
-		lp.OnLeadership(w.leader)
-	}
-	close(a.done)
 }

@@ -3,14 +3,12 @@ package quorum
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
-	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
@@ -23,10 +21,7 @@ type observer struct {
 	leaderHW  int64
 	told      Leadership
 	compared  bool // with the controller that has answered since the last failure
-	asked     int  // counts the voters that were asked in vain
-	// slow is the address of the last controller that took long to fail. It is passed over until slowUntil.
-	slow      string
-	slowUntil time.Time
+	rotation  voterRotation
 }
 
 // errFetch marks a failure that says nothing about this node. Another fetch may succeed.
@@ -35,15 +30,12 @@ var errFetch = errors.New("fetch the metadata log")
 // complainEvery is the time between two warnings of an observer that finds no leader.
 const complainEvery = 5 * time.Second
 
-// slowFailure is longer than a leader holds a fetch. One that fails after that has probably timed out.
-const slowFailure = time.Second
-
 func (n *Node) isObserver() bool { return n.opts.Fetcher != nil }
 
 // observe is the loop of an observer.
 func (n *Node) observe() error {
 	o := observer{Node: n, delivered: n.meta.nearest(0), leaderHW: -1}
-	from, quietSince := o.nextVoter(), time.Now()
+	from, quietSince := o.rotation.next(n), time.Now()
 	for n.ctx.Err() == nil {
 		epoch, began := o.fetchState().LeaderEpoch, time.Now()
 		res, err := o.fetch(from)
@@ -58,37 +50,10 @@ func (n *Node) observe() error {
 			quietSince, err = time.Now(), errors.Join(err, o.doubt)
 			n.log.Warn("this broker is not receiving metadata; check that a majority of the controllers is running and reachable", "asked", from.Address(), "err", err)
 		}
-		from = o.afterFailure(from, epoch, res, time.Since(began))
+		from = o.rotation.afterFailure(n, from, res, time.Since(began), res.LeaderEpoch > epoch)
 		_ = wait.Sleep(n.ctx, time.Duration(max(n.opts.Config.RetryBackoffMs, 1))*time.Millisecond)
 	}
 	return ErrClosed
-}
-
-// afterFailure returns whom to ask after a fetch in epoch has failed with res. It keeps away from a controller that
-// may be silent, because each fetch from that one costs a whole timeout.
-func (o *observer) afterFailure(from Voter, epoch int32, res FetchResult, took time.Duration) Voter {
-	if took >= slowFailure {
-		o.slow, o.slowUntil = from.Address(), time.Now().Add(took)
-	}
-	leader := Voter{NodeID: res.LeaderID, Endpoints: res.LeaderEndpoints}
-	if leader.Address() != "" && (leader.Address() != from.Address() || res.LeaderEpoch > epoch) {
-		return leader // from itself, if it has refused only the old epoch
-	}
-	return o.nextVoter()
-}
-
-// nextVoter returns each known controller in turn, but the slow one only if there is no other.
-func (o *observer) nextVoter() Voter {
-	known := slices.Concat(o.opts.StaticVoters, o.Status().Voters)
-	for _, e := range o.opts.BootstrapServers {
-		known = append(known, Voter{NodeID: -1, Endpoints: []types.Endpoint{e}})
-	}
-	for range known {
-		if o.asked++; known[o.asked%len(known)].Address() != o.slow || !time.Now().Before(o.slowUntil) {
-			break
-		}
-	}
-	return known[o.asked%len(known)]
 }
 
 // ask asks a voter for what follows last. The request names the newest epoch that this node knows, so a

@@ -33,17 +33,17 @@ func TestObserverKeepsAwayFromASilentVoter(t *testing.T) {
 		opts := c.options(4)
 		opts.BootstrapServers = []types.Endpoint{{Host: "silent", Port: 1}, {Host: "next", Port: 1}}
 		silent, next := Voter{Endpoints: opts.BootstrapServers[:1]}, Voter{Endpoints: opts.BootstrapServers[1:]}
-		o := observer{Node: c.openWith(opts)}
+		n, o := c.openWith(opts), voterRotation{}
 		asksSilent := func(from Voter) bool {
 			for i := 0; i < 20 && from.Address() != silent.Address(); i++ {
-				from = o.afterFailure(from, 1, FetchResult{LeaderID: -1}, 0)
+				from = o.afterFailure(n, from, FetchResult{LeaderID: -1}, 0, false)
 			}
 			return from.Address() == silent.Address()
 		}
-		if asksSilent(o.afterFailure(silent, 1, FetchResult{}, slowFailure)) {
+		if asksSilent(o.afterFailure(n, silent, FetchResult{}, slowFailure, false)) {
 			t.Error("it asks the silent one again while the others elect")
 		}
-		if v := o.afterFailure(next, 1, FetchResult{LeaderEpoch: 2, LeaderEndpoints: next.Endpoints}, 0); v.Address() != next.Address() {
+		if v := o.afterFailure(n, next, FetchResult{LeaderEpoch: 2, LeaderEndpoints: next.Endpoints}, 0, true); v.Address() != next.Address() {
 			t.Errorf("it leaves the new leader for %q", v.Address())
 		}
 		if time.Sleep(slowFailure); !asksSilent(next) {

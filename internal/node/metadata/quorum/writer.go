@@ -167,7 +167,7 @@ func (n *Node) persistHardState(st raft.BasicStatus) error {
 const starvedAfter = 5 * time.Second
 
 // Starved reports whether the node has for seconds lacked the space, descriptors or memory to
-// write metadata. Until that ends, its listeners learn of no change.
+// write metadata. Until that ends, its listeners learn of no change, except through a ReadAhead.
 func (n *Node) Starved() bool { return n.starved.Load() }
 
 // outlast repeats a write for as long as it fails because disk space, descriptors or
