@@ -46,7 +46,7 @@ type BrokerDeps struct {
 	ClusterID     string
 	Config        *config.ServerConfig
 	Endpoints     []types.Endpoint    // that this broker advertises
-	Image         func() *image.Image // newest published metadata
+	Image         func() *image.Image // by which clients are routed (loader.Routing)
 	Replicas      *replica.Manager
 	Mirrors       *mirrorfetch.Service
 	Sessions      *fetchsession.Cache
@@ -70,8 +70,10 @@ type BrokerDeps struct {
 	ClientMetrics *ClientMetrics // nil without client.telemetry.enable
 	Voters        Voters
 	NowMs         func() int64
-	// AwaitImage waits until ready returns true for Image. ready must return quickly.
+	// AwaitImage waits until ready returns true for an image that the replicas have applied. ready must return quickly.
 	AwaitImage func(ctx context.Context, ready func(*image.Image) bool) error
+	// Deposed reports whether this broker is known to be fenced, in metadata that it cannot get. It may be nil.
+	Deposed func() bool
 	// CheckKeys judges the key and trust stores in a change of this broker's settings. It may be nil.
 	CheckKeys func(stored, proposed map[string]string) error
 	// Differences returns why this broker deletes nothing. It may be nil.
@@ -127,4 +129,10 @@ func NewBroker(d BrokerDeps) *Broker {
 // for group members (Produce, and those marked "later" in routes), it returns before
 // they are answered, and the connection's next request can start. All others are answered
 // before it returns.
-func (b *Broker) Handle(ctx context.Context, r *network.Request) { b.dispatcher.serve(ctx, b, r) }
+func (b *Broker) Handle(ctx context.Context, r *network.Request) {
+	if b.wouldMisroute(r) {
+		r.Close(errDeposed)
+		return
+	}
+	b.dispatcher.serve(ctx, b, r)
+}

@@ -35,6 +35,9 @@ func (b *Broker) metadata(ctx context.Context, r *network.Request, req *kmsg.Met
 	uncreatable := b.createMissing(ctx, r, req)
 	im := b.d.Image()
 	b.metadataNodes(resp, im, r.Conn)
+	if ImageOffsetTag.Or(&req.UnknownTags, -1) >= 0 {
+		ImageOffsetTag.Set(&resp.UnknownTags, im.Offset)
+	}
 	if req.IncludeClusterAuthorizedOperations && version >= 8 && version <= 10 {
 		resp.AuthorizedOperations = who.clusterOperations()
 	}

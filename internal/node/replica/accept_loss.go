@@ -47,7 +47,7 @@ func (m *Manager) DescribeLoss(q lossreport.Question) lossreport.Replica {
 // log. The caller holds m.applyMu.
 func (m *Manager) goneLog(p *Partition) (start, end int64, gone bool) {
 	v := p.view.Load()
-	if v.log != nil || v.deleted || m.dirFailed() { // somebody may have moved the log to the disk that has failed
+	if v.log != nil || v.deleted || p.isDeferred.Load() || m.dirFailed() { // somebody may have moved the log to the disk that has failed
 		return 0, 0, false
 	}
 	start, end, gone = m.logs.MissingLog(p.tp.TopicPartition())

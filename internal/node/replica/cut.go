@@ -59,6 +59,9 @@ func (m *Manager) Hold(limit time.Duration) (*Cut, error) {
 		return nil, ErrMetadataChanges
 	}
 	defer m.applyMu.Unlock()
+	if len(m.deferred) > 0 {
+		return nil, ErrMetadataChanges
+	}
 	im := m.image.Load()
 	c := &Cut{m: m, keeper: m.logs.KeepSegments(), began: time.Now(), released: make(chan struct{}), notes: map[*Partition]*Note{}}
 	c.epochAtHold = func(k types.PartitionKey) int32 {

@@ -107,7 +107,7 @@ func (m *Manager) redirect(p *Partition, to *logdir.Dir) error {
 	m.applyMu.Lock() // so that the log is not deleted, and replaced by that of another topic
 	defer m.applyMu.Unlock()
 	v := p.view.Load()
-	if v.deleted {
+	if v.deleted || p.isDeferred.Load() {
 		return kerrors.ReplicaNotAvailable
 	}
 	if f := v.log.Future(); f != nil {
@@ -254,7 +254,7 @@ func (mv *dirMove) step() (pause time.Duration, err error) {
 		mv.announced.Store(true)
 		m.reportSoon(mv.p)
 		return 0, nil
-	case !mv.confirmed():
+	case !mv.confirmed() || mv.p.isDeferred.Load():
 		return confirmPause, nil
 	}
 	return 0, mv.switchLogs()
@@ -283,7 +283,7 @@ func (mv *dirMove) switchLogs() error {
 		return err
 	}
 	m.applyMu.Lock()
-	if p.view.Load().deleted {
+	if p.view.Load().deleted || p.isDeferred.Load() {
 		m.applyMu.Unlock()
 		return nil
 	}
@@ -291,7 +291,7 @@ func (mv *dirMove) switchLogs() error {
 	l, err := mv.future.Switch()
 	p.mu.Lock()
 	l.SetHighWatermark(max(p.core.HighWatermark(), l.HighWatermark()))
-	p.view.Store(&view{View: p.core.View(), log: l})
+	p.view.Store(&view{View: p.core.View(), p: p, log: l})
 	p.mu.Unlock()
 	p.leadership.Unlock()
 	m.applyMu.Unlock()

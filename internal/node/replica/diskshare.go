@@ -46,7 +46,7 @@ func (m *Manager) diskShareOf(part *ProducePartition) log.DiskShare {
 	if code != kerrors.None {
 		return nil
 	}
-	if v := p.view.Load(); v.log != nil {
+	if v := p.view.Load(); v.log != nil && !v.isWithdrawn() {
 		return v.log.Disk().Share()
 	}
 	return nil

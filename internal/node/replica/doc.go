@@ -27,6 +27,8 @@
 //     acks=-1 that is after the high watermark covers the append.
 //   - A leader that may have been replaced gives no final answer on its own word (lease.go), and one
 //     that is replaced while it runs first lets its successor fetch what it has acknowledged (succession.go).
+//   - A replica that is known to be replaced stops serving without waiting for a disk (replaced.go), and a stuck disk holds
+//     up no other data directory (stuck_dirs.go).
 //   - Only a leader's retention raises a log start, and a follower compacts only what its leader would (retention.go).
 //   - No replica copies across another's gap, so a copy never passes for more than it has.
 //   - When a data directory fails, its partitions answer KAFKA_STORAGE_ERROR. All other

@@ -139,8 +139,11 @@ func (m *Manager) readPartition(in *FetchInput, fp *FetchPartition, res *FetchRe
 		var p *Partition
 		if p, code = m.lookup(fp.TP, kerrors.InconsistentTopicID); code == kerrors.None {
 			maxBytes := min(budget, int(fp.MaxBytes))
-			p.prefetch(fp.FetchOffset, maxBytes)
-			code = p.read(in, fp, res, maxBytes, minOne)
+			code = kerrors.NotLeaderOrFollower
+			if p.view.Load().successor() == nil { // otherwise its disk may hang, and its change of role wait for the lock
+				p.prefetch(fp.FetchOffset, maxBytes)
+				code = p.read(in, fp, res, maxBytes, minOne)
+			}
 		}
 	}
 	if code == kerrors.None {

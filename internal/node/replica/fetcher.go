@@ -1,9 +1,12 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -51,6 +54,9 @@ type fetcher struct {
 	synced  chan struct{} // one of the logs was fsynced
 	heardMs atomic.Int64  // when the leader last answered
 	failing atomic.Bool   // a fetch has failed since then
+
+	// isBlocked is set once it has hung on a disk. It gets no more partitions. fetchers.mu guards it.
+	isBlocked bool
 
 	mu       sync.Mutex
 	assigned map[*Partition]*followed
@@ -142,6 +148,15 @@ func (f *fetcher) touchLocked(fp *followed) {
 	if !fp.touched {
 		fp.touched, f.touched = true, append(f.touched, fp)
 	}
+}
+
+// partitions returns the assigned partitions, in order.
+func (f *fetcher) partitions() []*Partition {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.SortedFunc(maps.Keys(f.assigned), func(a, b *Partition) int {
+		return cmp.Or(cmp.Compare(a.tp.Topic, b.tp.Topic), cmp.Compare(a.tp.Partition, b.tp.Partition))
+	})
 }
 
 func (f *fetcher) full() bool {

@@ -105,11 +105,11 @@ func (m *Manager) assignFetchers(parts []*Partition) {
 
 // fetcherOf finds or starts the fetcher for p. The caller holds m.fetchers.mu.
 func (m *Manager) fetcherOf(p *Partition, from source) *fetcher {
-	if f := p.fetcher.Load(); f != nil && f.source == from {
+	if f := p.fetcher.Load(); f != nil && f.source == from && !f.isBlocked {
 		return f
 	}
 	for _, f := range m.fetchers.all {
-		if f.source == from && !f.full() {
+		if f.source == from && !f.isBlocked && !f.full() {
 			return f
 		}
 	}

@@ -51,7 +51,7 @@ func TestTopicBecomesStrictBetweenAppends(t *testing.T) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		r.m.reconfigure([]*Partition{p}, new(config.DefaultTopicConfig()))
+		p.reconfigure(new(config.DefaultTopicConfig()))
 	}()
 	for p.leadership.TryRLock() && !p.view.Load().Waits(1) { // until the change waits for the lock, or has not
 		p.leadership.RUnlock()

@@ -17,16 +17,28 @@ const minFollowingMs = 1500
 // it doubts as soon as a renewal is overdue: a lease may be long, and an election does not wait for its end.
 func (m *Manager) InDoubt(tp types.TopicPartition) bool {
 	p := m.table.Load().get(tp.Topic, tp.Partition)
-	return p != nil && !p.view.Load().Solo && m.opts.Lease() != brokerlease.Steady
+	return p != nil && !p.view.Load().Solo && p.lease() != brokerlease.Steady
 }
 
 func (p *Partition) inDoubt(v *view) bool {
-	return !v.Solo && p.m.opts.Lease() == brokerlease.Expired
+	return !v.Solo && p.lease() == brokerlease.Expired
+}
+
+// lease returns the broker's lease, which vouches only for the partitions that have got all metadata. It is read first,
+// because a partition is deferred before the renewal that would cover its change.
+func (p *Partition) lease() brokerlease.State {
+	if lease := p.m.opts.Lease(); !p.isDeferred.Load() {
+		return lease
+	}
+	return brokerlease.Expired
 }
 
 // confirm returns NOT_LEADER_OR_FOLLOWER unless the lease or the followers confirm this replica's role. The
 // client then looks for the leader again. Call it for every answer that a client takes as final.
 func (p *Partition) confirm(v *view) kerrors.Code {
+	if v.isWithdrawn() {
+		return kerrors.NotLeaderOrFollower
+	}
 	if !p.inDoubt(v) {
 		return kerrors.None
 	}
@@ -48,11 +60,11 @@ func (p *Partition) leaseFor(v *view, a partition.Append) brokerlease.State {
 	if a.Acks != 1 || v.Solo {
 		return brokerlease.Expired // the others never rely on it
 	}
-	if lease := p.m.opts.Lease(); lease == brokerlease.Steady {
+	if lease := p.lease(); lease == brokerlease.Steady {
 		return lease
 	}
 	p.m.awaitingLease.add(p)
-	return p.m.opts.Lease() // it may have been renewed before p was on the list
+	return p.lease() // it may have been renewed before p was on the list
 }
 
 // LeaseRenewed lets the appends with acks=1 look at the lease again.

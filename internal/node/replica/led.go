@@ -33,6 +33,9 @@ func (m *Manager) Lead(tp types.TopicIDPartition) (Led, kerrors.Code) {
 
 // with calls do while the leadership cannot change.
 func (l Led) with(do func(*log.Log) error) error {
+	if l.p.view.Load().successor() != nil { // its change of role may be waiting for the lock
+		return kerrors.NotLeaderOrFollower
+	}
 	l.p.leadership.RLock()
 	defer l.p.leadership.RUnlock()
 	v := l.p.view.Load()

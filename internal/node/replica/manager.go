@@ -74,6 +74,8 @@ type Manager struct {
 	oldTieredParts atomic.Bool
 	// caughtUp is set by SetStraysAside. Until then, the images tell of the time before this start. It is guarded by applyMu.
 	caughtUp bool
+	deferred map[types.TopicPartition]*deferral // guarded by applyMu
+	deposed  atomic.Bool                        // see SetDeposed
 }
 
 // New returns a manager without logs. First pass its OnDurable and OnDirOffline methods
@@ -82,6 +84,7 @@ func New(opts Options) *Manager {
 	m := &Manager{opts: opts.withDefaults(), stop: make(chan struct{}), replicated: make(chan struct{}), reportDue: make(chan struct{}, 1)}
 	m.setReplicated = sync.OnceFunc(func() { close(m.replicated) })
 	m.table.Store(&table{})
+	m.deferred = map[types.TopicPartition]*deferral{}
 	m.mirrors.led = map[*Partition]bool{}
 	m.mirrors.changed = make(chan struct{}, 1)
 	m.fetchers.lanes.Store(int32(fetchersFor(m.opts.Config.Fetchers, runtime.GOMAXPROCS(0))))
@@ -123,6 +126,9 @@ func (m *Manager) Start(logs *log.Manager) {
 	}
 	m.checkpoints.load(m.dirs(), logs, m.opts.Logger)
 	m.startScrub()
+	if len(m.opts.Dirs) > 1 {
+		m.background.Go(m.watchStuckDisks)
+	}
 	m.background.Go(func() {
 		m.every(m.opts.Config.HighWatermarkCheckpointIntervalMs, func() {
 			m.checkpointChanges()

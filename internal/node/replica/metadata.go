@@ -22,8 +22,8 @@ const applyParallel = 8
 
 // ApplyDelta brings the local partitions in line with the new image. It deletes
 // partitions that are gone, creates logs for new ones, changes roles and epochs, and
-// applies changed settings. All of that is done when it returns. A partition whose data
-// directory fails stays offline; the others continue.
+// applies changed settings. All of that is done when it returns, except in a data directory
+// that is stuck (stuck_dirs.go). A partition whose data directory fails stays offline; the others continue.
 func (m *Manager) ApplyDelta(d *image.Delta, im *image.Image) {
 	m.applyMu.Lock()
 	defer m.applyMu.Unlock()
@@ -31,13 +31,26 @@ func (m *Manager) ApplyDelta(d *image.Delta, im *image.Image) {
 	changes := d.LocalChanges(m.opts.NodeID)
 	m.retire(changes)
 	m.deleteAll(changes.Deletes)
-	m.applyMirrors(d, im)
+	m.applyChanges(im, changes, m.reconfiguredBy(d))
+	m.noteChanges(changes)
+	m.applyBrokers(d)
+}
+
+// applyChanges creates partitions, changes their roles, and gives those in reconfigured the settings of the image.
+func (m *Manager) applyChanges(im *image.Image, changes image.LocalChanges, reconfigured []*Partition) {
+	configs := m.configsOf(im)
+	settings := make(map[*Partition]*topicConfig, len(reconfigured))
+	for _, p := range reconfigured {
+		settings[p] = configs(p.tp.Topic)
+	}
+	// Mirrors come first, because a new leader must not take a single record that the settings of the same image forbid.
+	m.perDir(reconfigured, each(func(p *Partition) { p.setMirror(mirrorOf(settings[p])) }))
 	atOnce, takeovers := m.splitTakeovers(changes)
 	m.createAll(im, atOnce)
 	m.takeOver(im, takeovers)
-	m.noteChanges(changes)
-	m.applyConfigs(d, im)
-	m.applyBrokers(d)
+	reconfigured = m.perDir(reconfigured, each(func(p *Partition) { p.reconfigure(settings[p]) }))
+	m.follow(reconfigured) // a throttle may name other replicas now
+	m.applyTiering(reconfigured)
 }
 
 // SetStraysAside takes logs out of service that the metadata does not assign to this
@@ -61,19 +74,14 @@ func (m *Manager) SetStraysAside() {
 			continue
 		}
 		m.opts.Logger.Warn("this log is not assigned to this broker: its topic was deleted, recreated or reassigned while the broker was down, "+
-			"or the controllers have lost metadata; the directory is renamed, and kept unless another broker has all its records", "partition", tp.String(), "topicID", l.TopicID().String(),
+			"or the controllers have lost metadata; the directory is renamed, and kept until you delete it", "partition", tp.String(), "topicID", l.TopicID().String(),
 			"action", emit.SetLogAside)
 		if err := m.logs.MarkStray(tp); err != nil {
 			m.opts.Logger.Error("cannot set a stray log aside", "partition", tp.String(), "err", err)
 			continue
 		}
 		if part != nil { // the newer topic of that name needs the directory
-			lp := image.LocalPartition{TP: types.TopicIDPartition{TopicID: id, Topic: tp.Topic, Partition: tp.Partition}, After: part}
-			if part.Leader == m.opts.NodeID {
-				again.Leaders = append(again.Leaders, lp)
-			} else {
-				again.Followers = append(again.Followers, lp)
-			}
+			again.Add(m.opts.NodeID, image.LocalPartition{TP: types.TopicIDPartition{TopicID: id, Topic: tp.Topic, Partition: tp.Partition}, After: part})
 		}
 	}
 	m.createAll(im, again)
@@ -102,7 +110,15 @@ func (m *Manager) deleteAll(gone []image.LocalPartition) {
 		}
 	}
 	m.table.Store(edit.table())
-	m.parallel(len(removed), func(i int) { m.deletePartition(removed[i]) })
+	m.deleteLogs(removed)
+}
+
+// deleteLogs ends partitions that have left the table.
+func (m *Manager) deleteLogs(removed []*Partition) {
+	removed = m.perDir(removed, inParallel(m.deletePartition))
+	if len(removed) == 0 {
+		return
+	}
 	m.follow(removed)
 	m.applyTiering(removed)
 	m.checkpoints.recount.Store(true)
@@ -113,7 +129,7 @@ func (m *Manager) deletePartition(p *Partition) {
 	p.mu.Lock()
 	v := p.view.Load()
 	p.core.Resign()
-	p.view.Store(&view{View: p.core.View(), log: v.log, deleted: true})
+	p.view.Store(&view{View: p.core.View(), p: p, log: v.log, deleted: true})
 	p.mu.Unlock()
 	p.leadership.Unlock()
 	m.announce(p)
@@ -141,21 +157,21 @@ func (m *Manager) createAll(im *image.Image, changes image.LocalChanges) {
 	}
 	edit := editTable(m.table.Load())
 	parts := make([]*Partition, len(locals))
+	regs := make(map[*Partition]*image.Partition, len(locals))
 	configs := m.configsOf(im)
-	newReplicas := false
 	for i, lp := range locals {
 		if parts[i] = edit.get(lp.TP); parts[i] == nil {
 			parts[i] = newPartition(m, lp.TP, configs(lp.TP.Topic), 0)
 			edit.put(parts[i])
-			newReplicas = newReplicas || len(lp.After.Replicas) > 1
 		}
+		if parts[i].view.Load().log == nil {
+			parts[i].unfinished.Store(true)
+		}
+		regs[parts[i]] = lp.After
 	}
-	m.parallel(len(locals), func(i int) { m.become(parts[i], locals[i].After) })
-	if newReplicas {
-		m.forgetOldHighWatermarks()
-	}
+	parts = m.perDir(parts, inParallel(func(p *Partition) { m.become(p, regs[p]) }))
+	parts = m.finishNewLogs(parts, regs)
 	m.table.Store(edit.table())
-	m.logs.SyncNames()
 	for _, p := range parts {
 		m.checkpoints.unsaved.add(p)
 		m.unreported.add(p)
@@ -176,6 +192,25 @@ func (m *Manager) createAll(im *image.Image, changes image.LocalChanges) {
 	if slices.ContainsFunc(changes.Followers, func(lp image.LocalPartition) bool { return m.awaitsElection(lp.After) }) {
 		signal(m.reportDue)
 	}
+}
+
+// finishNewLogs does what must be durable before new logs get records. It returns the partitions that may serve.
+func (m *Manager) finishNewLogs(parts []*Partition, regs map[*Partition]*image.Partition) []*Partition {
+	fresh := slices.DeleteFunc(slices.Clone(parts), func(p *Partition) bool { return !p.unfinished.Load() })
+	if len(fresh) == 0 {
+		return parts
+	}
+	hasReplicated := slices.ContainsFunc(fresh, func(p *Partition) bool { return len(regs[p].Replicas) > 1 })
+	finish := sync.OnceFunc(func() {
+		if hasReplicated {
+			m.forgetOldHighWatermarks()
+		}
+		m.logs.SyncNames()
+	})
+	for _, p := range m.perDir(fresh, func([]*Partition) { finish() }) {
+		p.unfinished.Store(false)
+	}
+	return slices.DeleteFunc(parts, func(p *Partition) bool { return p.unfinished.Load() })
 }
 
 // become gives a partition the role that the metadata assigns to this broker.
@@ -219,6 +254,9 @@ func (m *Manager) become(p *Partition, reg *image.Partition) {
 	if len(st.Replicas) > 1 || st.Fsynced {
 		m.setReplicated()
 	}
+	if st.Leader == m.opts.NodeID {
+		m.expectFollowers(st.ISR)
+	}
 	if p.fsynced != st.Fsynced {
 		p.fsynced = st.Fsynced
 		l.Reconfigure(p.logConfig(*p.cfg))
@@ -252,7 +290,7 @@ func (p *Partition) takeRole(l *log.Log, st partition.State) (fx partition.Effec
 		p.outflows = nil
 		p.refused.Store(false)
 	}
-	p.view.Store(&view{View: p.core.View(), log: l})
+	p.view.Store(&view{View: p.core.View(), p: p, log: l})
 	p.settle(l, fx)
 	return fx
 }
@@ -391,33 +429,20 @@ func (m *Manager) configsOf(im *image.Image) func(topic string) *topicConfig {
 	}
 }
 
-// applyConfigs applies changed topic configurations, and changed topic defaults of this
-// broker or of the whole cluster.
-func (m *Manager) applyConfigs(d *image.Delta, im *image.Image) {
+// reconfiguredBy returns the partitions whose topic configuration has changed, or whose defaults on this
+// broker or in the whole cluster.
+func (m *Manager) reconfiguredBy(d *image.Delta) (parts []*Partition) {
 	t := m.table.Load()
-	configs := m.configsOf(im)
 	self := strconv.Itoa(int(m.opts.NodeID))
 	for r := range d.ChangedConfigs() {
-		switch {
-		case r.Type == image.ResourceTopic:
-			if h := t.topic(r.Name); h != nil {
-				m.reconfigure(h.parts, configs(r.Name))
-			}
+		switch h := t.topic(r.Name); {
+		case r.Type == image.ResourceTopic && h != nil:
+			parts = append(parts, h.parts...)
 		case r.Type == image.ResourceBroker && (r.Name == "" || r.Name == self):
-			for h := range t.topics() {
-				m.reconfigure(h.parts, configs(h.name))
-			}
+			return t.all()
 		}
 	}
-}
-
-func (m *Manager) reconfigure(parts []*Partition, cfg *topicConfig) {
-	parts = slices.DeleteFunc(slices.Clone(parts), func(p *Partition) bool { return p == nil })
-	for _, p := range parts {
-		p.reconfigure(cfg)
-	}
-	m.follow(parts) // a throttle may name other replicas now
-	m.applyTiering(parts)
+	return slices.DeleteFunc(parts, func(p *Partition) bool { return p == nil })
 }
 
 func (p *Partition) reconfigure(cfg *topicConfig) {
@@ -453,16 +478,27 @@ func (m *Manager) applyBrokers(d *image.Delta) {
 	}
 }
 
-// parallel calls do for 0 to n-1. A goroutine for each would cost more than most changes of a role.
-func (m *Manager) parallel(n int, do func(i int)) {
-	var next atomic.Int64
-	var wg sync.WaitGroup
-	for range min(n, applyParallel) {
-		wg.Go(func() {
-			for i := int(next.Add(1)); i <= n; i = int(next.Add(1)) {
-				do(i - 1)
-			}
-		})
+// each makes a step for perDir that takes one partition after the other.
+func each(do func(*Partition)) func([]*Partition) {
+	return func(parts []*Partition) {
+		for _, p := range parts {
+			do(p)
+		}
 	}
-	wg.Wait()
+}
+
+// inParallel is like each, for work that waits for fsyncs. A goroutine per partition would cost more than most changes of a role.
+func inParallel(do func(*Partition)) func([]*Partition) {
+	return func(parts []*Partition) {
+		var next atomic.Int64
+		var wg sync.WaitGroup
+		for range min(len(parts), applyParallel) {
+			wg.Go(func() {
+				for i := int(next.Add(1)); i <= len(parts); i = int(next.Add(1)) {
+					do(parts[i-1])
+				}
+			})
+		}
+		wg.Wait()
+	}
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
-	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/replica/mirror"
 	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
@@ -58,27 +57,6 @@ func (m *Manager) Mirrors() (led []Mirror) {
 		}
 	}
 	return led
-}
-
-// applyMirrors applies changed settings of mirrors. It comes before the roles, because a new leader must not take a
-// single record that the settings of the same image forbid.
-func (m *Manager) applyMirrors(d *image.Delta, im *image.Image) {
-	configs := m.configsOf(im)
-	for r := range d.ChangedConfigs() {
-		if r.Type != image.ResourceTopic {
-			continue
-		}
-		h := m.table.Load().topic(r.Name)
-		if h == nil {
-			continue
-		}
-		settings := mirrorOf(configs(r.Name))
-		for _, p := range h.parts {
-			if p != nil {
-				p.setMirror(settings)
-			}
-		}
-	}
 }
 
 // mirrorOf returns nil for an ordinary topic.

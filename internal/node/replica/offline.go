@@ -78,7 +78,7 @@ func (m *Manager) propose(p *Partition, a partition.AlterPartition, retry bool) 
 // that has no followers any more may still have to take back partition.State.Fsynced.
 func (m *Manager) shrinkISRs() {
 	m.paces.checking(m.opts.SteadyMs(), isrCheckMs)
-	m.dialSilentLeaders(m.opts.SteadyMs())
+	m.watchSilentPeers(m.opts.SteadyMs())
 	m.ticking.each(func(p *Partition) (again bool) {
 		p.stepQuietly(func(c *partition.Core, now int64) partition.Effects {
 			c.AckedAloneBelow(p.acksOneEnd.Load())

@@ -84,6 +84,11 @@ type Options struct {
 	OnDirFailed func(dir types.UUID, err error)
 	// SpareBytes returns how much the data directory at a path can take without harm to producers. Default: no limit.
 	SpareBytes func(path string) int64
+	// Stuck reports whether the disk of a data directory has completed nothing for a second or so. Default: never.
+	Stuck func(*logdir.Dir) bool
+	// OnLetGo is called when replicas have let go of their clients (replaced.go). Requests that are in an append or a read
+	// of theirs may never return. It may be nil.
+	OnLetGo func()
 	// Health returns this broker's report. It is called for each fetch of a follower. Default: healthy.
 	Health func() replicahealth.Report
 	// MaxParked bounds the waiting operations of each kind. Default 200000.
@@ -117,6 +122,12 @@ func (o Options) withDefaults() Options {
 	}
 	if o.SpareBytes == nil {
 		o.SpareBytes = func(string) int64 { return math.MaxInt64 }
+	}
+	if o.Stuck == nil {
+		o.Stuck = func(*logdir.Dir) bool { return false }
+	}
+	if o.OnLetGo == nil {
+		o.OnLetGo = func() {}
 	}
 	if o.Health == nil {
 		o.Health = func() replicahealth.Report { return replicahealth.Report{Known: true} }

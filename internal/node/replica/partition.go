@@ -6,6 +6,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/node/config"
+	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/replica/mend"
 	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
@@ -63,6 +64,11 @@ type Partition struct {
 	outflows map[int32]*outflow              // by follower
 
 	view atomic.Pointer[view]
+	// replacedBy is a state of the partition that ends the replica's role, and that it may not have taken yet (replaced.go).
+	replacedBy atomic.Pointer[image.Partition]
+	// isDeferred is set while it has missed changes of the metadata (stuck_dirs.go). A step that was left behind may be running
+	// without Manager.applyMu then. unfinished is set until a new log may get records.
+	isDeferred, unfinished atomic.Bool
 	// mirror is nil unless the topic is a mirror. It changes only while leadership is held exclusively.
 	mirror atomic.Pointer[mirroring.Settings]
 	// tiered is nil unless the topic is tiered. Changing it takes Manager.applyMu.
@@ -109,6 +115,7 @@ type Partition struct {
 // A new one is published whenever the core's decisions change or the log is replaced.
 type view struct {
 	partition.View
+	p       *Partition
 	log     *log.Log // nil if it could not be created yet
 	deleted bool
 }
@@ -118,7 +125,7 @@ func newPartition(m *Manager, tp types.TopicIDPartition, cfg *config.TopicConfig
 	p.setConfig(cfg)
 	p.mirror.Store(mirrorOf(cfg))
 	p.core = partition.New(p.coreConfig(cfg), highWatermark)
-	p.view.Store(&view{View: p.core.View()})
+	p.view.Store(&view{View: p.core.View(), p: p})
 	return p
 }
 
@@ -162,7 +169,7 @@ func (p *Partition) publish() (changed bool) {
 	if now == old.View {
 		return false
 	}
-	p.view.Store(&view{View: now, log: old.log, deleted: old.deleted})
+	p.view.Store(&view{View: now, p: p, log: old.log, deleted: old.deleted})
 	return true
 }
 
@@ -285,8 +292,16 @@ func (v *view) readable(epoch int32, leaderOnly bool) kerrors.Code {
 	if c := v.check(); c != kerrors.None {
 		return c
 	}
+	if v.isWithdrawn() {
+		return kerrors.NotLeaderOrFollower
+	}
 	return v.Serve(epoch, leaderOnly)
 }
 
 // hint returns the leader that this broker knows.
-func (v *view) hint() *LeaderHint { return &LeaderHint{LeaderID: v.Leader, LeaderEpoch: v.LeaderEpoch} }
+func (v *view) hint() *LeaderHint {
+	if reg := v.successor(); reg != nil {
+		return &LeaderHint{LeaderID: reg.Leader, LeaderEpoch: reg.LeaderEpoch}
+	}
+	return &LeaderHint{LeaderID: v.Leader, LeaderEpoch: v.LeaderEpoch}
+}

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -17,6 +18,10 @@ const (
 	suspectAfterMs = 3000
 	// redialAfter is the pause between the attempts to reach a broker.
 	redialAfter = time.Second
+	// probeTimeout limits one such attempt.
+	probeTimeout = 3 * time.Second
+	// silentCheckMs is the time between two looks at the partitions of a silent follower.
+	silentCheckMs = 1000
 )
 
 // peers is what this broker knows of how the others are doing. It implements partition.Peers. The cores call it with
@@ -26,6 +31,8 @@ type peers struct {
 
 	mu   sync.RWMutex
 	byID map[int32]*peerState // only registered brokers get an entry
+
+	nextSilentCheckMs int64 // only watchSilentPeers uses it
 }
 
 type peerState struct {
@@ -34,6 +41,10 @@ type peerState struct {
 	// dialing is set while a goroutine tries to reach it, and unreachable from the first failure until a success.
 	dialing, unreachable bool
 	reachedMs            int64 // when such a goroutine last ended
+	// suspected is set while it is dialed for its own silence, and not only for comparison.
+	suspected bool
+	// expectedMs is since when it has been in the ISR of a partition that this broker leads, or 0.
+	expectedMs int64
 }
 
 func (ps *peers) update(id int32, change func(*peerState)) {
@@ -65,7 +76,10 @@ func (ps *peers) Health(broker int32) replicahealth.Report {
 // Link implements partition.Peers. While this broker was paused, it could not notice a fetch.
 func (ps *peers) Link(broker int32) partition.Link {
 	p := ps.get(broker)
-	return partition.Link{FetchedMs: max(p.fetchedMs, ps.m.paces.absentMs()), Unreachable: p.unreachable}
+	return partition.Link{
+		FetchedMs: max(p.fetchedMs, ps.m.paces.absentMs()), Unreachable: p.unreachable,
+		Excused: p.unreachable && ps.m.Isolated() || !p.unreachable && p.reachedMs > p.fetchedMs,
+	}
 }
 
 // noteFetchOf believes only a broker that names the epoch of its registration, as checkFollower does.
@@ -80,36 +94,119 @@ func (m *Manager) noteFetchOf(in *FetchInput) {
 	})
 }
 
-// Unreachable returns the brokers that this one has failed to fetch from, and has not reached since.
-func (m *Manager) Unreachable() []int32 {
-	m.peers.mu.RLock()
-	defer m.peers.mu.RUnlock()
-	ids := slices.Sorted(maps.Keys(m.peers.byID))
-	return slices.DeleteFunc(ids, func(id int32) bool { return !m.peers.byID[id].unreachable })
+// expectFollowers notes the in-sync followers of a partition that this broker leads.
+func (m *Manager) expectFollowers(isr []int32) {
+	for _, id := range isr {
+		if id != m.opts.NodeID {
+			m.peers.update(id, func(p *peerState) { p.expectedMs = cmp.Or(p.expectedMs, m.opts.SteadyMs()) })
+		}
+	}
 }
 
-// dialSilentLeaders finds out whether the leaders that answer no fetch can be reached at all. The attempts go on when such
-// a broker has lost its partitions, because nothing else would show that it may have them back.
-func (m *Manager) dialSilentLeaders(nowMs int64) {
+// matching returns the ids of the peers for which match is true, in order.
+func (ps *peers) matching(match func(*peerState) bool) []int32 {
+	ps.mu.RLock()
+	defer ps.mu.RUnlock()
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(ps.byID)), func(id int32) bool { return !match(ps.byID[id]) })
+}
+
+// Unreachable returns the leaders and followers of this broker that have fallen silent, and that it cannot connect to.
+func (m *Manager) Unreachable() []int32 {
+	return m.peers.matching(func(p *peerState) bool { return p.suspected && p.unreachable })
+}
+
+// Isolated reports whether this broker cannot connect to most other unfenced brokers. One is not enough, because it would
+// say the same about this broker.
+func (m *Manager) Isolated() bool {
+	others := m.otherBrokers()
+	reached := slices.DeleteFunc(slices.Clone(others), func(id int32) bool { return m.peers.get(id).unreachable })
+	return len(others) > 1 && 2*len(reached) < len(others)
+}
+
+func (m *Manager) otherBrokers() (ids []int32) {
+	for b := range m.image.Load().Cluster.All() {
+		if b.ID != m.opts.NodeID && !b.Fenced {
+			ids = append(ids, b.ID)
+		}
+	}
+	return ids
+}
+
+// watchSilentPeers finds out whether the leaders that answer no fetch, and the in-sync followers that send none, can be
+// reached at all. The attempts go on when such a broker has lost its partitions, because nothing else would show that it may
+// have them back.
+func (m *Manager) watchSilentPeers(nowMs int64) {
 	silentSinceMs := nowMs - m.opts.Config.FetchWaitMaxMs - suspectAfterMs
+	var silent []int32
+	if nowMs >= m.peers.nextSilentCheckMs {
+		m.peers.nextSilentCheckMs = nowMs + silentCheckMs
+		silent = m.peers.matching(func(p *peerState) bool {
+			return p.expectedMs != 0 && max(p.expectedMs, p.fetchedMs) <= nowMs-suspectAfterMs
+		})
+		silent = slices.DeleteFunc(silent, func(id int32) bool { return !m.tickLeadersOf(id) })
+	}
 	m.fetchers.mu.Lock()
 	defer m.fetchers.mu.Unlock()
 	for _, f := range m.fetchers.all {
-		if m.fetchers.closed || f.heardMs.Load() > silentSinceMs {
-			continue
+		if f.heardMs.Load() <= silentSinceMs {
+			silent = append(silent, f.leader)
 		}
-		m.peers.update(f.leader, func(p *peerState) {
-			if !p.dialing && p.reachedMs <= silentSinceMs {
-				p.dialing = true
-				m.fetchers.running.Go(func() { m.dialUntilReached(m.menders.ctx, f.leader) })
-			}
-		})
+	}
+	for _, id := range silent {
+		m.probe(id, silentSinceMs, true)
+	}
+}
+
+// tickLeadersOf lets the leaders that have a follower in sync look at it, even if they are idle. It reports whether there
+// are any. If not, the follower is not expected any longer.
+func (m *Manager) tickLeadersOf(follower int32) (found bool) {
+	var sinceMs int64
+	// It is cleared first, so that a partition which changes during the search sets it again.
+	m.peers.update(follower, func(p *peerState) { sinceMs, p.expectedMs = p.expectedMs, 0 })
+	im := m.image.Load()
+	for _, p := range m.table.Load().all() {
+		if _, reg := m.assigned(im, p.tp.TopicPartition()); reg != nil && reg.Leader == m.opts.NodeID && reg.InISR(follower) {
+			m.ticking.add(p)
+			found = true
+		}
+	}
+	if found {
+		m.peers.update(follower, func(p *peerState) { p.expectedMs = sinceMs })
+	}
+	return found
+}
+
+// probe begins to dial a broker, unless it was reached after sinceMs. The caller holds m.fetchers.mu.
+func (m *Manager) probe(broker int32, sinceMs int64, isSuspect bool) {
+	m.peers.update(broker, func(p *peerState) {
+		if !m.fetchers.closed && !p.dialing && p.reachedMs <= sinceMs {
+			p.dialing = true
+			m.fetchers.running.Go(func() { m.dialUntilReached(m.menders.ctx, broker) })
+		}
+		p.suspected = p.dialing && (p.suspected || isSuspect)
+	})
+}
+
+// probeOthers dials all brokers, to learn which side of a broken connection is isolated.
+func (m *Manager) probeOthers() {
+	m.fetchers.mu.Lock()
+	defer m.fetchers.mu.Unlock()
+	for _, id := range m.otherBrokers() {
+		m.probe(id, m.opts.SteadyMs()-suspectAfterMs, false)
 	}
 }
 
 func (m *Manager) dialUntilReached(ctx context.Context, broker int32) {
 	conn := leaderConn{m: m, leader: broker}
-	for m.broker(broker).Known && conn.dial(ctx) != nil {
+	dial := func() error {
+		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+		defer cancel()
+		return conn.dial(ctx)
+	}
+	// The others are dialed before the first attempt has timed out, so that all results are known at about the same time.
+	comparing := time.AfterFunc(redialAfter, m.probeOthers)
+	defer comparing.Stop()
+	for m.broker(broker).Known && dial() != nil {
 		m.peers.update(broker, func(p *peerState) { p.unreachable = true })
 		if wait.Sleep(ctx, redialAfter) != nil {
 			return
@@ -118,7 +215,7 @@ func (m *Manager) dialUntilReached(ctx context.Context, broker int32) {
 	conn.close()
 	nowMs := m.opts.SteadyMs()
 	m.peers.update(broker, func(p *peerState) {
-		p.dialing, p.unreachable = false, false
+		p.dialing, p.unreachable, p.suspected = false, false, false
 		p.reachedMs = nowMs
 	})
 }

@@ -218,6 +218,9 @@ func (r *ProduceResult) fail(m *Manager, err error, version int16) {
 // is -1. It returns the view that was current during the append.
 func (p *Partition) appendAsLeader(acks int16, in log.AppendInput) (log.AppendInfo, *view, error) {
 	p.awaitCut()
+	if v := p.view.Load(); v.successor() != nil { // its change of role may be waiting for the lock
+		return log.AppendInfo{}, v, kerrors.NotLeaderOrFollower
+	}
 	p.leadership.RLock()
 	defer p.leadership.RUnlock()
 	v := p.view.Load()
@@ -240,6 +243,9 @@ func (p *Partition) appendAsLeader(acks int16, in log.AppendInput) (log.AppendIn
 
 func (p *Partition) admit(v *view, acks int16, in *log.AppendInput) error {
 	code := v.check()
+	if code == kerrors.None && v.isWithdrawn() {
+		code = kerrors.NotLeaderOrFollower
+	}
 	if code == kerrors.None {
 		code = v.Admit(acks)
 	}
@@ -341,7 +347,9 @@ func (p *Partition) ackedBy(a partition.Append, offsets func(*log.Log) partition
 			now := offsets(v.log)
 			now.Delivered = p.deliveredEnd(v)
 			now.Lease = p.leaseFor(v, a) // last, because the lease may end during an fsync
-			done, code = v.Acked(a, now)
+			if done, code = v.Acked(a, now); !done && v.isWithdrawn() {
+				done, code = true, kerrors.NotLeaderOrFollower
+			}
 		}
 		if p.view.Load() == v {
 			return done, code

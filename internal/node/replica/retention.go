@@ -27,11 +27,11 @@ func (m *Manager) MayCompact(l *log.Log) bool {
 	return setForTopic || v.Role == partition.RoleLeader || p.leaderCompacts.Load()
 }
 
-// partitionOf returns nil for a log that has no role.
+// partitionOf returns nil for a log that has no role, or may have missed a change of its settings.
 func (m *Manager) partitionOf(l *log.Log) (*Partition, *view) {
 	tp := l.TopicPartition()
 	p := m.table.Load().get(tp.Topic, tp.Partition)
-	if p == nil {
+	if p == nil || p.isDeferred.Load() {
 		return nil, nil
 	}
 	v := p.view.Load()

@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"maps"
+	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
@@ -41,9 +42,7 @@ func (m *Manager) HurryTiering(dir *logdir.Dir) {
 
 // applyTiering follows the ids and roles of partitions. The caller holds m.applyMu.
 func (m *Manager) applyTiering(parts []*Partition) {
-	for _, p := range parts {
-		p.applyTiering()
-	}
+	m.perDir(parts, each((*Partition).applyTiering))
 }
 
 func (p *Partition) applyTiering() {
@@ -94,11 +93,7 @@ func (m *Manager) retryTiering() {
 	}
 	m.applyMu.Lock()
 	defer m.applyMu.Unlock()
-	for _, p := range m.table.Load().all() {
-		if p.hasOldTieredPart {
-			p.applyTiering()
-		}
-	}
+	m.applyTiering(slices.DeleteFunc(m.table.Load().all(), func(p *Partition) bool { return p.isDeferred.Load() || !p.hasOldTieredPart }))
 }
 
 // noteDeleted tells the tiered part of a DeleteRecords request that the leader of leaderEpoch has carried out.

@@ -41,7 +41,7 @@ func TestDurableEndFromBeforeATruncation(t *testing.T) {
 	m := New(opts)
 	defer m.Close()
 	p = newPartition(m, led.tp, new(config.DefaultTopicConfig()), 0)
-	p.view.Store(&view{log: l})
+	p.view.Store(&view{p: p, log: l})
 	p.durable()
 	if l.LogEndOffset() != 0 {
 		t.Fatal("the log was not truncated during the report")

@@ -72,6 +72,8 @@ type brokerRole struct {
 	hasServed atomic.Bool
 	// health is the newest report; see reportHealth.
 	health atomic.Pointer[replicahealth.Report]
+	// fencedAt is an offset at which another broker's metadata has this one fenced, or 0 (stale_metadata.go).
+	fencedAt atomic.Int64
 	// restoreHold is the setting restore.hold.
 	restoreHold atomic.Bool
 	// copyTurn is nil unless replicas of a disk that is gone wait to be copied.
@@ -89,6 +91,8 @@ func (b *brokerRole) openLogs(context.Context) error {
 		Controller: replica.NewISRSender(b.cfg.NodeID, b.lifecycle.Epoch, b.isrChannel.Send),
 		Listener:   b.cfg.InterBrokerListener, BrokerEpoch: b.lifecycle.Epoch, Lease: b.lifecycle.Lease,
 		SpareBytes:  b.fs.SpareBytes,
+		Stuck:       b.isStuck,
+		OnLetGo:     b.closeBlockedSoon,
 		Health:      func() replicahealth.Report { return *b.health.Load() },
 		Dial:        b.toBrokers.Dial,
 		AbsentDirs:  b.dirs.AbsentPaths(),
@@ -103,7 +107,7 @@ func (b *brokerRole) openLogs(context.Context) error {
 	b.logs, err = log.OpenManager(log.ManagerOptions{
 		FS: b.fs, Dirs: b.dataDirs(), Config: b.cfg.Log, Cleaner: b.cfg.Cleaner, Defaults: b.cfg.TopicDefaults, SyncObserver: b.metrics.Storage(),
 		OnDurable: b.replicas.OnDurable, OnGap: b.replicas.OnGap, OnDirOffline: b.replicas.OnDirOffline, Logger: b.log,
-		ProducerExpirationCheckMs: b.cfg.ProducerExpirationCheckMs, Admit: b.fs.Admit, SpareBytes: b.fs.SpareBytes,
+		ProducerExpirationCheckMs: b.cfg.ProducerExpirationCheckMs, Admit: b.fs.Admit, Stuck: b.isStuck, SpareBytes: b.fs.SpareBytes,
 		Alone: b.cfg.Alone, OnlyCopy: b.hasOnlyCopy, HasPeerCopy: b.hasPeerCopy,
 
 		Budgets: b.logBudgets(),
@@ -196,7 +200,7 @@ func (b *brokerRole) openLifecycle() {
 		PreviousBrokerEpoch: b.dirs.PreviousBrokerEpoch(b.dataDirs()), Config: b.cfg.Lifecycle, Static: b.cfg.Static,
 		Alone:         func() bool { return b.cfg.Alone && b.loader.Image().Cluster.Len() < 2 },
 		RecordedEpoch: b.dirs.RecordedBrokerEpoch, OnRegistered: b.recordRegistration,
-		LostRecords: b.lostRecords, Memory: b.memory,
+		LostRecords: b.lostRecords, Memory: b.memory, LagTimeMaxMs: b.cfg.Replica.LagTimeMaxMs,
 		MetadataOffset: func() int64 { return b.loader.Image().Offset }, AwaitMetadata: b.loader.AwaitOffset, Logger: b.log,
 		Registration: b.registeredIncarnation, MetadataCurrent: b.loader.Current, Agreement: b.agreement,
 		OnLeaseRenewed: func() { b.replicas.LeaseRenewed() }, // the replicas are opened later
@@ -272,6 +276,7 @@ func (b *brokerRole) register(ctx context.Context) error {
 	b.logs.StartRetention()
 	b.whileServing(b.freeSpace)
 	b.reportDisks(b.background)
+	go b.watchMetadata(b.background)
 	b.lifecycle.ReadyToUnfence()
 	return b.awaitOrDie(ctx, "unfencing by the controller", b.lifecycle.Unfenced())
 }
@@ -341,7 +346,8 @@ func (b *brokerRole) deps() handlers.BrokerDeps {
 	return handlers.BrokerDeps{
 		NodeID: b.cfg.NodeID, ClusterID: b.dirs.ClusterID, Config: b.cfg,
 		Endpoints:     b.brokerEndpoints(),
-		Image:         func() *image.Image { return b.loader.Image() },
+		Image:         b.loader.Routing,
+		Deposed:       b.isDeposed,
 		Replicas:      b.replicas,
 		Differences:   b.agreement.Differences,
 		Memory:        b.memory,

@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/metadata/quorum"
@@ -24,6 +25,31 @@ func (s *base) controllerChannel(maxInFlight int) *peer.Channel {
 
 // pointChannels points the channels to the quorum's leader.
 func (s *base) pointChannels(l quorum.Leadership) {
+	s.pointed.mu.Lock()
+	defer s.pointed.mu.Unlock()
+	s.pointChannelsLocked(l)
+}
+
+// pointChannelsAhead points them to a leader of which the quorum has not told, because it waits for its disk.
+func (s *base) pointChannelsAhead(l quorum.Leadership) {
+	s.pointed.mu.Lock()
+	defer s.pointed.mu.Unlock()
+	if l.Epoch > s.pointed.epoch && l.LeaderID != s.cfg.NodeID {
+		s.pointChannelsLocked(l)
+	}
+}
+
+// pointed is where the channels lead.
+type pointed struct {
+	mu    sync.Mutex
+	epoch int32 // of their leader, or 0 if they have none
+}
+
+func (s *base) pointChannelsLocked(l quorum.Leadership) {
+	s.pointed.epoch = 0
+	if l.LeaderID >= 0 {
+		s.pointed.epoch = l.Epoch
+	}
 	addr := l.Address
 	if l.IsSelf { // the advertised address may lead somewhere else from here
 		addr = s.controllers.Addr(s.cfg.ControllerListeners[0].Listener).String()

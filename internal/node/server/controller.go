@@ -96,7 +96,7 @@ func (c *controllerRole) awaitUnregistered() bool {
 func (c *controllerRole) deps() handlers.ControllerDeps {
 	return handlers.ControllerDeps{
 		NodeID: c.cfg.NodeID, ClusterID: c.dirs.ClusterID, Config: c.cfg,
-		Image: func() *image.Image { return c.loader.Image() }, AwaitImage: c.loader.AwaitImage, Authorizer: c.authorizer, Exposure: c.exposure,
+		Image: c.loader.Routing, AwaitImage: c.loader.AwaitRouting, Authorizer: c.authorizer, Exposure: c.exposure,
 		History: c.history,
 		Quotas:  c.quotas, Shell: c.shell, Quorum: c.node, Heard: c.failover.heard, KRaftVersion: c.kraftVersion, Logger: c.log,
 		StoredLevel: c.snapshots.StoredLevel, LogLevel: c.opts.LogLevel, AwaitApplied: c.loader.AwaitApplied,

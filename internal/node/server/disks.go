@@ -10,6 +10,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/node/metadata/controller"
 	"github.com/tidemark-io/tidemark/internal/node/replica"
+	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/diskwatch"
 	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
@@ -26,13 +27,6 @@ func (b *brokerRole) reportDisks(ctx context.Context) {
 	go b.warnOfLeaderless(ctx)
 	go b.reportRoom(ctx)
 	go keepReporting(ctx, b.reportHealth)
-	go func() {
-		select {
-		case <-b.replicas.Replicated():
-			keepReporting(ctx, b.declineQuorum)
-		case <-ctx.Done():
-		}
-	}()
 }
 
 func keepReporting(ctx context.Context, report func(context.Context)) {
@@ -51,20 +45,10 @@ func (b *brokerRole) lostRecords() (lost bool, in []types.TopicPartition) {
 	return loss.Any(), slices.Collect(maps.Keys(loss.Partitions))
 }
 
-func (b *brokerRole) diskHangs() bool {
-	return slices.ContainsFunc(b.fs.Disks(), (*diskwatch.Disk).Hangs)
-}
+func (b *brokerRole) isStuck(d *logdir.Dir) bool { return b.fs.Disk(d.Path).IsStuck() }
 
-// declineQuorum hands the quorum over if this node was elected while a disk hangs. A new image
-// waits until the replicas have applied the last one, which may need that disk, and a controller
-// cannot begin without the newest image. Raft does not notice if its own disk is another one.
-func (b *brokerRole) declineQuorum(context.Context) {
-	if b.controller == nil || !b.diskHangs() {
-		return
-	}
-	if _, active := b.controller.shell.Active(); !active {
-		b.handOver()
-	}
+func (b *brokerRole) someDiskIsStuck() bool {
+	return slices.ContainsFunc(b.fs.Disks(), (*diskwatch.Disk).IsStuck)
 }
 
 // keepReportingReplicas repeats reportReplicas until ctx ends. Without other replicas, nothing new

@@ -74,7 +74,7 @@ func (f *failover) newLeader(l quorum.Leadership) {
 	if !l.IsSelf {
 		return
 	}
-	for b := range f.c.loader.Image().Cluster.All() {
+	for b := range f.c.loader.Routing().Cluster.All() {
 		go f.checkBroker(b.ID)
 	}
 }
@@ -85,7 +85,7 @@ func (f *failover) newLeader(l quorum.Leadership) {
 // started again at once.
 func (f *failover) checkBroker(id int32) {
 	c := f.c
-	b, ok := c.loader.Image().Cluster.Broker(id)
+	b, ok := c.loader.Routing().Cluster.Broker(id)
 	if !ok || !f.brokers.Gone(c.background, id, c.brokerAddress(b)) {
 		return
 	}

@@ -96,9 +96,13 @@ func (s *Server) followMetadata(context.Context) error {
 	s.snapshots = loader.NewSnapshotGenerator(loader.GeneratorOptions{Log: s.node, Config: s.cfg.Snapshots, Logger: s.log})
 	s.onStop(stopMetadata, infallible(s.snapshots.Wait))
 	s.onStop(stopMetadata, infallible(s.loader.Close))
+	// These decide who may do what. They touch no disk, so a hung one does not delay them.
+	immediate := []loader.Publisher{
+		publisher{"authorizer.mode", s.followMode()}, publisher{"ACLs", s.authorizer.OnMetadata}, publisher{"features", s.checkFeatures},
+		publisher{"credentials", s.followCredentials}, publisher{"transition", s.followTransition}, publisher{"quotas", s.quotas.OnMetadata},
+	}
 	publishers := []loader.Publisher{
-		publisher{"authorizer.mode", s.followMode()}, publisher{"ACLs", s.authorizer.OnMetadata}, publisher{"features", s.checkFeatures}, publisher{"credentials", s.followCredentials},
-		publisher{"transition", s.followTransition}, publisher{"logins of nodes", s.followNodeLogins}, publisher{"quotas", s.quotas.OnMetadata},
+		publisher{"end of the transition", s.storeEndOfTransition()}, publisher{"logins of nodes", s.followNodeLogins},
 		publisher{"overruled settings", s.warnOfOverruledSettings()}, publisher{"memory", s.chargePartitions},
 		publisher{"security", s.followSecurity},
 	}
@@ -109,12 +113,13 @@ func (s *Server) followMetadata(context.Context) error {
 	}
 	if s.controller != nil {
 		p, l := s.controller.start()
-		publishers, listeners = append(publishers, p...), append(listeners, l...)
+		immediate, listeners = append(immediate, p...), append(listeners, l...)
 	}
 	listeners = append(listeners, onLeadership(s.pointChannels))
 	if s.broker != nil {
 		listeners = append(listeners, onLeadership(s.broker.followController))
 	}
+	s.loader.SetImmediate(immediate...)
 	s.loader.Start(append(publishers, s.snapshots)...)
 	s.node.Start(listeners...)
 	s.onStop(stopLeadingQuorum, infallible(s.handOver))

@@ -55,6 +55,8 @@ type Options struct {
 
 	fs   vfs.FS // set by tests; nil is the operating system's
 	past past
+	// connect is set by tests, and becomes base.connect.
+	connect func(ctx context.Context, addr string) (net.Conn, error)
 }
 
 // Server is a running node: its roles, and the order in which their parts start.
@@ -108,7 +110,8 @@ type base struct {
 	quotas      *handlers.Quotas
 	channel     *peer.Channel   // to the active controller, for what has no connection of its own
 	channels    []*peer.Channel // all that lead there
-	incarnation types.UUID      // of this start, for the controller
+	pointed     pointed
+	incarnation types.UUID // of this start, for the controller
 
 	stops      []stop
 	collectors []func(*telemetry.Registry)
@@ -153,7 +156,7 @@ func runOnce(ctx context.Context, cfg config.ServerConfig, o Options) error {
 
 func newServer(cfg config.ServerConfig, o Options) *Server {
 	cfg = lockOwnController(cfg)
-	s := &Server{base: &base{cfg: &cfg, opts: o, log: o.Logger, fatal: make(chan error, 1)}}
+	s := &Server{base: &base{cfg: &cfg, opts: o, log: o.Logger, connect: o.connect, fatal: make(chan error, 1)}}
 	s.memory = memory.NewBudget(cfg.Memory.StateBytes)
 	s.authorizer = handlers.NewAuthorizer(cfg.Authorizer)
 	s.quotas = handlers.NewQuotas(cfg.Quotas, monotonicMs())

@@ -161,20 +161,27 @@ func allLogIn(c image.Cluster, voters []int32) bool {
 // followTransition closes the open way when the cluster's setting says so. A note that cannot be written is
 // tried again with each image.
 func (s *base) followTransition(_ *image.Delta, im *image.Image) {
-	if !s.cfg.Transition || s.transition.noted.Load() {
-		return
-	}
 	_, ended := im.Configs.Value(image.ResourceBroker, "", exposure.Setting) // only false can be stored
-	if !ended && s.inTransition() {
-		return
+	if ended {
+		s.transition.open.Store(false)
 	}
-	first := s.transition.open.Swap(false)
-	err := checkpoint.WriteFile(s.fs, s.securedPath(), []byte(securedText))
-	s.transition.noted.Store(err == nil)
-	if err == nil {
-		s.log.Info("the transition has ended: all listeners now enforce their TLS and authentication")
-	} else if first {
-		s.log.Error("the transition has ended, but a restart would open the controller listener for a moment; trying again", "error", err)
+}
+
+// storeEndOfTransition returns a publisher that writes securedFile once the transition has ended.
+func (s *base) storeEndOfTransition() func(*image.Delta, *image.Image) {
+	hasFailed := false
+	return func(*image.Delta, *image.Image) {
+		if !s.cfg.Transition || s.transition.noted.Load() || s.inTransition() {
+			return
+		}
+		err := checkpoint.WriteFile(s.fs, s.securedPath(), []byte(securedText))
+		s.transition.noted.Store(err == nil)
+		if err == nil {
+			s.log.Info("the transition has ended: all listeners now enforce their TLS and authentication")
+		} else if !hasFailed {
+			s.log.Error("the transition has ended, but a restart would open the controller listener for a moment; trying again", "error", err)
+		}
+		hasFailed = err != nil
 	}
 }
 

@@ -105,15 +105,20 @@ func TestEndOfTheTransitionSurvivesAFailedWriteAndAPowerCut(t *testing.T) {
 		}
 		return nil
 	}}), settings...)
-	if s.followTransition(nil, image.Empty()); !s.inTransition() {
+	storeEnd := s.storeEndOfTransition()
+	publish := func(im *image.Image) {
+		s.followTransition(nil, im)
+		storeEnd(nil, im)
+	}
+	if publish(image.Empty()); !s.inTransition() {
 		t.Fatal("the transition is not open")
 	}
 	full.Store(true)
-	if s.followTransition(nil, endOfTransition(t)); s.inTransition() || s.transition.noted.Load() {
+	if publish(endOfTransition(t)); s.inTransition() || s.transition.noted.Load() {
 		t.Fatal("it is still open, or counts as noted")
 	}
 	full.Store(false)
-	s.followTransition(nil, image.Empty()) // somebody has unset the cluster's setting meanwhile
+	publish(image.Empty()) // somebody has unset the cluster's setting meanwhile
 	if s.inTransition() || listening(t, disk.CrashClone(vfs.CrashOptions{}), settings...).inTransition() {
 		t.Error("it is open again")
 	}

@@ -19,6 +19,9 @@ type Peers interface {
 type Link struct {
 	FetchedMs   int64 // until when its last fetch from this one, of any partition, may have waited here
 	Unreachable bool  // this one cannot connect to the other
+	// Excused is set if the other's silence may be the fault of this broker. This one has connected to it since its last
+	// fetch, or cannot connect to most brokers.
+	Excused bool
 }
 
 // withoutLagging returns the ISR without the followers that have been behind for the lag limit. If the others are not enough,
@@ -75,8 +78,14 @@ func (c *Core) withoutUnhealthy(nowMs int64, isr []int32) (rest []int32, leaderI
 	return rest, c.canDoWithout(ranking, c.cfg.NodeID)
 }
 
-// staysOut reports whether a follower outside the ISR would hold it up, and is not needed.
+// staysOut reports whether a follower outside the ISR would hold it up, and is not needed. The controller would evict one
+// with a failed disk again.
 func (c *Core) staysOut(nowMs int64, id int32) bool {
+	h := c.health(nowMs, id)
+	failure := h.Report.Failure(h.Dir)
+	if failure == replicahealth.HungDisk || failure == replicahealth.FullDisk && !c.underMinISR() {
+		return true
+	}
 	return c.canDoWithout(c.rank(nowMs, replicahealth.ToJoin, append(slices.Clip(c.committed), id)), id)
 }
 

@@ -9,7 +9,10 @@ import (
 	"github.com/tidemark-io/tidemark/internal/extension/replicahealth"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/brokerlease"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
+
+var testDir = types.UUID{1}
 
 // fakePeers has its values by broker id.
 type fakePeers struct {
@@ -18,11 +21,20 @@ type fakePeers struct {
 	throttlesMs [4]int64
 	unknown     [4]bool
 	links       [4]Link
+	full, hung  [4]bool
+	isolated    bool // the leader
 }
 
 func (p *fakePeers) Health(broker int32) replicahealth.Report {
 	if p.unknown[broker] {
 		return replicahealth.Report{}
+	}
+	if p.full[broker] || p.hung[broker] {
+		failed := replicahealth.Disk{Dir: testDir, Full: p.full[broker]}
+		if p.hung[broker] {
+			failed.StuckMs = replicahealth.HangMs
+		}
+		return replicahealth.Report{Known: true, Disks: []replicahealth.Disk{failed}}
 	}
 	return replicahealth.Report{Known: true, Disks: []replicahealth.Disk{{
 		Sync:     replicahealth.Delay{TypicalMs: p.delaysMs[broker], WorstMs: max(p.delaysMs[broker], p.worstMs[broker])},
@@ -30,7 +42,11 @@ func (p *fakePeers) Health(broker int32) replicahealth.Report {
 	}}}
 }
 
-func (p *fakePeers) Link(broker int32) Link { return p.links[broker] }
+func (p *fakePeers) Link(broker int32) Link {
+	link := p.links[broker]
+	link.Excused = !link.Unreachable || p.isolated
+	return link
+}
 
 // troubled is a partition of broker 1 whose followers 2 and 3 have all records.
 type troubled struct {
@@ -149,7 +165,7 @@ func TestALeaderThatNoFollowerReachesHandsOverToAllOfThem(t *testing.T) {
 func TestALeaderThatMayNotBeTheCauseStays(t *testing.T) {
 	for name, look := range map[string]func(*troubled){
 		"a follower fetches other partitions": func(tr *troubled) { tr.peers.links[2].FetchedMs = tr.nowMs },
-		"no broker reaches another":           func(tr *troubled) { tr.peers.links[2].Unreachable = true },
+		"it reaches most brokers, but not 2":  func(tr *troubled) { tr.peers.links[2].Unreachable = true },
 		"only it has acknowledged records":    func(tr *troubled) { tr.AckedAloneBelow(tr.logEnd) },
 	} {
 		tr := newTroubled(2, true)
@@ -315,5 +331,46 @@ func TestAcksOneWaitsForTheFollowerThatWouldBeElected(t *testing.T) {
 	tr.peers.links[2].Unreachable = true
 	if tr.pass(testTickMs, 2, 3); tr.View().Heir != 3 {
 		t.Errorf("it waits for %d although the first follower is unreachable", tr.View().Heir)
+	}
+}
+
+func TestAnIdleLeaderThatIsIsolatedAsksUntilItIsReplaced(t *testing.T) {
+	tr := newTroubled(2, true)
+	tr.peers.isolated, tr.peers.links[2].Unreachable, tr.peers.links[3].Unreachable = true, true, true
+	asked := 0
+	for end := tr.nowMs + unreachableAfterMs + 3*askAgainMs; tr.nowMs < end; tr.nowMs += testTickMs {
+		a := tr.Tick(tr.nowMs).Alter
+		if a == nil {
+			continue
+		}
+		if a.Transfer != Unreachable || len(a.ISR) != 3 {
+			t.Fatalf("it proposes %+v", a)
+		}
+		asked++ // the controller has no report of the followers yet, and leaves all as it is
+		tr.AlterPartitionResult(tr.nowMs, AlterResult{
+			Token: a.Token, LeaderEpoch: a.LeaderEpoch, PartitionEpoch: a.PartitionEpoch, ISR: []int32{1, 2, 3},
+		})
+	}
+	if asked < 2 || asked > 4 {
+		t.Errorf("it has asked %d times", asked)
+	}
+}
+
+func TestAFailedFollowerThatHasCaughtUpStaysOutUnlessItIsFullAndNeeded(t *testing.T) {
+	for name, tc := range map[string]struct {
+		full, hung bool
+		minISR     int
+		wantBack   bool
+	}{
+		"healthy": {false, false, 1, true}, "full": {true, false, 1, false}, "hung": {false, true, 1, false},
+		"full and needed": {true, false, 2, true}, "hung and needed": {false, true, 2, false},
+	} {
+		tr := newTroubled(tc.minISR, true)
+		evicted := State{Leader: 1, PartitionEpoch: 5, Replicas: []int32{1, 2}, Directories: []types.UUID{testDir, testDir}, ISR: []int32{1}, Fsynced: true}
+		tr.BecomeLeader(tr.nowMs, evicted, LogEnds{End: tr.logEnd, Durable: tr.logEnd})
+		tr.peers.full[2], tr.peers.hung[2] = tc.full, tc.hung
+		if tr.pass(testStallMs, 2); slices.Contains(tr.committed, 2) != tc.wantBack {
+			t.Errorf("%s: the ISR is %v", name, tr.committed)
+		}
 	}
 }

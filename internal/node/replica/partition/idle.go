@@ -22,7 +22,7 @@ func (c *Core) Idle(nowMs int64) bool {
 	if c.role != RoleLeader {
 		return true
 	}
-	if c.pending != nil || c.transfers.refusing || c.position() < c.logEnd {
+	if c.pending != nil || c.transfers.refusing || c.transfers.unreachable || c.position() < c.logEnd {
 		return false
 	}
 	for i := range c.remotes {

@@ -29,7 +29,9 @@ const (
 	fullAfterMs = 1000
 	// unreachableAfterMs is how long no follower may fetch anything from a leader. It is below the default of the lag limit,
 	// at which the leader would be left alone in the ISR, and long enough for the brokers to have dialed each other.
-	unreachableAfterMs = 10_000
+	unreachableAfterMs = 7000
+	// askAgainMs is the time between two requests of an unreachable leader. Its followers may not have reported yet.
+	askAgainMs = 2000
 	// restMs is how long a former leader with a bad disk does not fetch. It has all records, so it would be back in the ISR
 	// before the producers have found the new leader, and their first record would wait for it.
 	restMs = 5000
@@ -73,8 +75,11 @@ func (c *Core) transfer(nowMs int64, why Transfer, isr []int32) *AlterPartition 
 	c.propose(isr)
 	c.pending.sent.Transfer = why
 	c.transfers.refusing, c.transfers.notBeforeMs = false, nowMs+c.cfg.LagTimeMaxMs
-	if why == DiskSlow || why == DiskFull {
+	switch why {
+	case DiskSlow, DiskFull:
 		c.transfers.restUntilMs = nowMs + restMs
+	case Unreachable:
+		c.transfers.notBeforeMs = nowMs + askAgainMs
 	}
 	return new(c.pending.sent)
 }
@@ -113,10 +118,11 @@ func (c *Core) CannotMend(nowMs int64, leaderEpoch int32, whole []int32) Effects
 // AckedAloneBelow notes that records below end may have been acknowledged with acks=1. Call it before Tick.
 func (c *Core) AckedAloneBelow(end int64) { c.transfers.acksOneEnd = end }
 
-// isUnreachable reports whether records wait because no follower in the ISR reaches this broker, although it reaches them.
-// A leader that may have acknowledged some of those records must stay, because no successor could fetch them.
+// isUnreachable reports whether no follower in the ISR reaches this broker, and the fault may lie here. No records need to
+// wait, because producers may not reach it either. A leader that may have acknowledged records above the high watermark must
+// stay, because no successor could fetch them.
 func (c *Core) isUnreachable(nowMs int64) bool {
-	if c.cfg.Peers == nil || c.hw >= c.logEnd || c.transfers.acksOneEnd > c.hw || !c.mayTransfer(nowMs, Unreachable, c.committed) {
+	if c.cfg.Peers == nil || c.transfers.acksOneEnd > c.hw || !c.mayTransfer(nowMs, Unreachable, c.committed) {
 		return false
 	}
 	sinceMs := nowMs - min(unreachableAfterMs, c.cfg.LagTimeMaxMs/2)
@@ -126,7 +132,7 @@ func (c *Core) isUnreachable(nowMs int64) bool {
 			return false
 		}
 		link := c.cfg.Peers.Link(id)
-		return max(link.FetchedMs, r.lastCaughtUpMs) > sinceMs || link.Unreachable
+		return max(link.FetchedMs, r.lastCaughtUpMs) > sinceMs || !link.Excused
 	})
 }
 

@@ -363,7 +363,7 @@ func (m *Manager) choose(dirID types.UUID) (*dataDir, error) {
 	if !named && len(m.dirs) > 1 {
 		counts = maps.Clone(m.held)
 		for _, d := range m.dirs {
-			if m.isCordoned(d) {
+			if m.isCordoned(d) || m.o.Stuck != nil && m.o.Stuck(d.dir) {
 				counts[d] += 1 << 30 // the last resort
 			}
 		}

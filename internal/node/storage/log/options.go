@@ -63,6 +63,8 @@ type ManagerOptions struct {
 	// Admit returns an error that vfs.IsFull knows while the data directory at a path must take no
 	// records. It is called for every append.
 	Admit func(path string) error
+	// Stuck reports whether the disk of a data directory completes nothing. Such a one is the last resort for a new log.
+	Stuck func(*logdir.Dir) bool
 	// SpareBytes returns how much the data directory at a path can take before it comes close to refusing records.
 	SpareBytes func(path string) int64
 

@@ -181,6 +181,10 @@ func (d *Disk) Err() error {
 // Hangs reports whether a call has not returned for seconds.
 func (d *Disk) Hangs() bool { return d.slowest().hangs() }
 
+// IsStuck reports whether the disk has left a call waiting for a second, and completed no write meanwhile. That is long
+// before it counts as hung, and enough to stop waiting for it.
+func (d *Disk) IsStuck() bool { return d != nil && d.slowest().stuck() >= time.Second }
+
 // Sample describes a disk, for metrics.
 type Sample struct {
 	TotalBytes, FreeBytes int64
