@@ -374,3 +374,20 @@ func TestAFailedFollowerThatHasCaughtUpStaysOutUnlessItIsFullAndNeeded(t *testin
 		}
 	}
 }
+
+func TestAnEvictedFollowerDoesNotHoldTheHighWatermark(t *testing.T) {
+	for _, strict := range []bool{false, true} {
+		tr := newTroubled(2, strict)
+		tr.pass(testTickMs, 2, 3)
+		tr.BecomeLeader(tr.nowMs, State{
+			Leader: 1, LeaderEpoch: tr.leaderEpoch, PartitionEpoch: tr.partitionEpoch + 1,
+			Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2}, Fsynced: strict,
+		}, LogEnds{End: tr.logEnd, Durable: tr.logEnd})
+		if tr.pass(testTickMs, 2); tr.hw != tr.logEnd {
+			t.Errorf("strict %v: the high watermark waits for a follower that the controller has evicted", strict)
+		}
+		if tr.pass(testTickMs, 2, 3); tr.hw != tr.logEnd || !tr.joining(tr.remote(3), tr.nowMs) {
+			t.Errorf("strict %v: the follower does not count again when it has caught up", strict)
+		}
+	}
+}

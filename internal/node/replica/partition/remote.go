@@ -44,9 +44,11 @@ func (c *Core) remote(id int32) *remote {
 	return nil
 }
 
+func (r *remote) forgetCatchingUp() { r.lastCaughtUpMs, r.syncing, r.syncingMs = 0, 0, 0 }
+
 func (r *remote) reset(nowMs, leaderEnd int64, newLeader, inSync bool) {
 	r.moved()
-	r.lastCaughtUpMs, r.syncing, r.syncingMs = 0, 0, 0
+	r.forgetCatchingUp()
 	if inSync {
 		r.lastCaughtUpMs = nowMs
 	}

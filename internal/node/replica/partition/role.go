@@ -127,8 +127,14 @@ func (c *Core) setRegistration(st State) {
 }
 
 // commitISR sets the ISR from the metadata log or the controller. That settles a pending
-// proposal.
+// proposal. A follower that leaves must catch up again before it counts as joining, or one
+// that the controller has evicted would hold the high watermark until the lag limit.
 func (c *Core) commitISR(isr []int32, recovering bool) {
+	for _, id := range c.committed {
+		if r := c.remote(id); r != nil && !slices.Contains(isr, id) {
+			r.forgetCatchingUp()
+		}
+	}
 	c.committed = slices.Clone(isr)
 	c.maximal = c.committed
 	c.recovering = recovering
