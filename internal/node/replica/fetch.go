@@ -242,8 +242,8 @@ func (p *Partition) read(in *FetchInput, fp *FetchPartition, res *FetchResult, m
 	code := p.readLog(l, in, fp, res, maxBytes, minOne)
 	if code == kerrors.None {
 		p.readers.note(v.LeaderEpoch, &in.Client, fp.FetchOffset, res.next(fp, maxBytes), in.nowMs)
-		// A new leader's high watermark may lag, and the previous leader may have sent all that was in the log.
-		p.readers.noteSent(v.LeaderEpoch, &in.Client, fp.FetchOffset, max(in.visibleEnd(l), v.EpochStart))
+		// The previous leader may have sent all that was in the log.
+		p.readers.noteSent(v.LeaderEpoch, &in.Client, fp.FetchOffset, max(res.sentEnd, v.EpochStart))
 	}
 	return code
 }
@@ -326,6 +326,7 @@ func (p *Partition) readLog(l *log.Log, in *FetchInput, fp *FetchPartition, res 
 	want := log.ReadInput{
 		StartOffset: fp.FetchOffset, MaxBytes: max(maxBytes, 0), UpperBound: upper, MinOneBatch: minOne,
 		IncludeAborted: in.ReplicaID == -1 && in.ReadCommitted, ForCopy: in.fromFollower(),
+		IncludeEnd: in.ReplicaID == consumerReplica && !in.Client.Unlisted,
 	}
 	var got log.ReadResult
 	var empty wire.EmptyBatches
@@ -359,6 +360,7 @@ func (p *Partition) readLog(l *log.Log, in *FetchInput, fp *FetchPartition, res 
 		if res.throttled {
 			got.Records.Len = wholeBatches(got.Records)
 		}
+		res.sentEnd = got.End
 		res.Records.AppendWithoutEmpty(got.Records, &empty)
 		res.olderSegment = got.OlderSegment || empty.Found // what was left out must not make the fetch wait for MinBytes
 	} else {

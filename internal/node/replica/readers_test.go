@@ -2,10 +2,14 @@ package replica
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 
+	"pgregory.net/rapid"
+
 	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
+	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 )
 
@@ -209,4 +213,36 @@ func TestAReaderRepeatsOnlyWhileItGoesBackToOneOffset(t *testing.T) {
 			t.Errorf("with steps of %d: %+v, and later %+v", step, now, later)
 		}
 	}
+}
+
+// The oracle is the response itself. The span must cover its records, and may exceed them only by the index's granularity.
+func TestOnlyWhatAFetchCarriesCountsAsSent(t *testing.T) {
+	const records, valueBytes, slack = 200, 1000, 8
+	r := newRig(t, vfs.NewMem())
+	cfg := config.DefaultTopicConfig()
+	cfg.SegmentBytes = 50 * valueBytes
+	r.cfg["t"] = cfg
+	r.start()
+	defer r.stop(true)
+	r.topic("t", topicID(1), 1, 0)
+	tp := tpID("t", topicID(1), 0)
+	for range records {
+		r.mustProduce(-1, tp, batchOf(t, 1, strings.Repeat("v", valueBytes)))
+	}
+	batchBytes := len(batchOf(t, 1, strings.Repeat("v", valueBytes)))
+	p, _ := r.m.local(tp.TopicPartition())
+	rapid.Check(t, func(rt *rapid.T) {
+		part := fetchPart(tp, rapid.Int64Range(0, records).Draw(rt, "offset"))
+		part.MaxBytes = rapid.Int32Range(1, 80*valueBytes).Draw(rt, "max bytes")
+		in := consumerFetch(0, part)
+		c, _ := client("app", "h", 1)
+		in.Client = *c
+		p.readers.sent = readerreport.Sent{}
+		res := r.fetchAll(in)
+		end := part.FetchOffset + int64(res[0].Records.SizeBytes()/batchBytes) // the last batch may be cut short
+		release(res)
+		if span := p.readers.sentIn(0).Spans[0]; span.From != part.FetchOffset || span.To < end || span.To > end+slack {
+			rt.Fatalf("the response ends at offset %d, and the span is %+v", end, span)
+		}
+	})
 }

@@ -127,6 +127,7 @@ type FetchResult struct {
 
 	olderSegment bool  // the read ended with its segment and more data follows, see log.ReadResult
 	visibleEnd   int64 // the read could see offsets below this one
+	sentEnd      int64 // a consumer gets no offset from this one on; 0 if it gets none
 	throttled    bool  // a throttle has limited the read
 	holdMs       int64 // if positive, a throttle lets nothing pass for so long
 	settled      bool  // see partition.Core.Settled

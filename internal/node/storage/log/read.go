@@ -88,6 +88,12 @@ func (l *Log) read(in *ReadInput, v segments.View) (ReadResult, error) {
 	r.OlderSegment = got.More
 	r.Records = wire.Range{File: got.File, Pos: got.Pos, Len: got.Len}
 	r.SizeBytes = got.Len
+	if in.IncludeEnd {
+		r.End = upper
+		if isCut := got.More || got.Len >= in.MaxBytes; isCut {
+			r.End = v.OffsetAfter(&got, upper)
+		}
+	}
 	if in.IncludeAborted {
 		found, err := v.AbortedIn(&got, in.StartOffset, upper, l.repairTxns)
 		if err != nil {

@@ -68,6 +68,8 @@ type ReadInput struct {
 	MinOneBatch bool
 	// IncludeAborted also returns the aborted transactions that overlap the range.
 	IncludeAborted bool
+	// IncludeEnd also returns ReadResult.End, which may cost a lookup in the index.
+	IncludeEnd bool
 	// ForCopy refuses to pass over missing records, even if no replica has them. The copy would pass for a whole one.
 	ForCopy bool
 	// passesGaps is for reads that ask what the files have.
@@ -80,6 +82,8 @@ type ReadResult struct {
 	// does so after sending. File is nil if SizeBytes is 0.
 	Records   wire.Range
 	SizeBytes int
+	// End is above every offset in Records, by at most an index interval and a batch. It is set only with IncludeEnd.
+	End int64
 	// Aborted is nil unless IncludeAborted was set.
 	Aborted []wire.AbortedTransaction
 	// FirstBatchIncomplete is set if MaxBytes cuts the first batch. A caller that needs

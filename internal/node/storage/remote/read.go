@@ -66,6 +66,7 @@ func (p *Partition) Read(in log.ReadInput) (log.ReadResult, error) {
 		return result, nil
 	}
 	result.Records.File = at.entry
+	result.End = next
 	result.OlderSegment = next < in.UpperBound
 	p.s.cache.noteRead(at.entry, next == at.block.End)
 	p.mu.Lock()

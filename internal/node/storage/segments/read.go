@@ -98,6 +98,17 @@ func (v View) AbortedIn(r *Range, from, upper int64, repair func(*segment.Segmen
 	return v[r.Segment:].Aborted(from, upper, repair)
 }
 
+// OffsetAfter returns an offset above all that r has, and at most upper. Without a usable index entry, that is the end of the segment.
+func (v View) OffsetAfter(r *Range, upper int64) int64 {
+	if r.Segment+1 < len(v) {
+		upper = min(upper, v[r.Segment+1].BaseOffset())
+	}
+	if until, ok, err := v[r.Segment].OffsetAfter(r.Pos + int64(r.Len)); ok && err == nil {
+		return min(upper, until)
+	}
+	return upper
+}
+
 // FirstSince returns the first record at or after offset start with timestamp ts or
 // later. It looks at segments that begin below upper.
 func (v View) FirstSince(ts, start, upper int64) (segment.Found, bool, error) {
