@@ -41,8 +41,8 @@ type peerState struct {
 	// dialing is set while a goroutine tries to reach it, and unreachable from the first failure until a success.
 	dialing, unreachable bool
 	reachedMs            int64 // when such a goroutine last ended
-	// suspected is set while it is dialed for its own silence, and not only for comparison.
-	suspected bool
+	// silentSinceMs is set while it is dialed for its own silence, and not only for comparison.
+	silentSinceMs int64
 	// expectedMs is since when it has been in the ISR of a partition that this broker leads, or 0.
 	expectedMs int64
 }
@@ -76,10 +76,14 @@ func (ps *peers) Health(broker int32) replicahealth.Report {
 // Link implements partition.Peers. While this broker was paused, it could not notice a fetch.
 func (ps *peers) Link(broker int32) partition.Link {
 	p := ps.get(broker)
-	return partition.Link{
+	link := partition.Link{
 		FetchedMs: max(p.fetchedMs, ps.m.paces.absentMs()), Unreachable: p.unreachable,
 		Excused: p.unreachable && ps.m.Isolated() || !p.unreachable && p.reachedMs > p.fetchedMs,
 	}
+	if p.unreachable && p.fetchedMs <= p.silentSinceMs+suspectAfterMs { // otherwise it can still follow
+		link.LostSinceMs = p.silentSinceMs
+	}
+	return link
 }
 
 // noteFetchOf believes only a broker that names the epoch of its registration, as checkFollower does.
@@ -112,7 +116,7 @@ func (ps *peers) matching(match func(*peerState) bool) []int32 {
 
 // Unreachable returns the leaders and followers of this broker that have fallen silent, and that it cannot connect to.
 func (m *Manager) Unreachable() []int32 {
-	return m.peers.matching(func(p *peerState) bool { return p.suspected && p.unreachable })
+	return m.peers.matching(func(p *peerState) bool { return p.silentSinceMs != 0 && p.unreachable })
 }
 
 // Isolated reports whether this broker cannot connect to most other unfenced brokers. One is not enough, because it would
@@ -183,7 +187,9 @@ func (m *Manager) probe(broker int32, sinceMs int64, isSuspect bool) {
 			p.dialing = true
 			m.fetchers.running.Go(func() { m.dialUntilReached(m.menders.ctx, broker) })
 		}
-		p.suspected = p.dialing && (p.suspected || isSuspect)
+		if p.dialing && isSuspect {
+			p.silentSinceMs = cmp.Or(p.silentSinceMs, sinceMs)
+		}
 	})
 }
 
@@ -215,7 +221,7 @@ func (m *Manager) dialUntilReached(ctx context.Context, broker int32) {
 	conn.close()
 	nowMs := m.opts.SteadyMs()
 	m.peers.update(broker, func(p *peerState) {
-		p.dialing, p.unreachable, p.suspected = false, false, false
-		p.reachedMs = nowMs
+		p.dialing, p.unreachable = false, false
+		p.silentSinceMs, p.reachedMs = 0, nowMs
 	})
 }

@@ -19,6 +19,8 @@ type Peers interface {
 type Link struct {
 	FetchedMs   int64 // until when its last fetch from this one, of any partition, may have waited here
 	Unreachable bool  // this one cannot connect to the other
+	// LostSinceMs is when the other was last heard, if it has fallen silent and is Unreachable. Otherwise it is 0.
+	LostSinceMs int64
 	// Excused is set if the other's silence may be the fault of this broker. This one has connected to it since its last
 	// fetch, or cannot connect to most brokers.
 	Excused bool
@@ -35,6 +37,20 @@ func (c *Core) withoutLagging(nowMs int64) []int32 {
 		r := c.remote(id)
 		return lags(id) && (r == nil || nowMs-r.lastProgressMs > c.cfg.LagTimeMaxMs)
 	})
+}
+
+// firstFetchMs is the least time that an in-sync follower has for its first fetch from a new leader.
+const firstFetchMs = 2000
+
+// backdateLag counts a follower's lag from when this broker lost contact with it. Otherwise a former leader that is cut off
+// would get a whole lag limit on top of the time that it took to replace it.
+func (c *Core) backdateLag(nowMs int64, r *remote) {
+	if c.cfg.Peers == nil {
+		return
+	}
+	if sinceMs := c.cfg.Peers.Link(r.id).LostSinceMs; sinceMs != 0 {
+		r.lastCaughtUpMs = min(r.lastCaughtUpMs, max(sinceMs, nowMs-c.cfg.LagTimeMaxMs+firstFetchMs))
+	}
 }
 
 // health returns what this leader knows about a replica.

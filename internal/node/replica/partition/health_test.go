@@ -391,3 +391,22 @@ func TestAnEvictedFollowerDoesNotHoldTheHighWatermark(t *testing.T) {
 		}
 	}
 }
+
+func TestAFormerLeaderThatIsCutOffHasOneLagLimitInTotal(t *testing.T) {
+	for lostForMs, wantMs := range map[int64]int64{0: testLagMs, 8000: testLagMs - 8000, 2 * testLagMs: firstFetchMs} {
+		tr := newTroubled(1, true)
+		tr.nowMs += 3 * testLagMs
+		if tr.peers.links[2].Unreachable = true; lostForMs > 0 {
+			tr.peers.links[2].LostSinceMs = tr.nowMs - lostForMs
+		}
+		both := []int32{2, 1}
+		tr.BecomeLeader(tr.nowMs, State{Leader: 1, LeaderEpoch: 5, PartitionEpoch: 5, Replicas: both, ISR: both}, LogEnds{End: tr.logEnd})
+		tr.leaderEpoch = 0 // in which the harness confirms proposals
+		if tr.pass(wantMs - testTickMs); len(tr.committed) != 2 {
+			t.Errorf("lost for %d ms: it has left the ISR early", lostForMs)
+		}
+		if tr.pass(3 * testTickMs); len(tr.committed) != 1 {
+			t.Errorf("lost for %d ms: it is still in the ISR after %d ms", lostForMs, wantMs)
+		}
+	}
+}

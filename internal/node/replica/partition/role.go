@@ -143,7 +143,7 @@ func (c *Core) commitISR(isr []int32, recovering bool) {
 
 // setRemotes keeps the state of replicas that remain assigned. A new leader epoch resets
 // it, as Replica.resetReplicaState does. A follower in the ISR then counts as caught up
-// now, so that it has the full lag limit to send its first fetch.
+// now, so that it has the full lag limit to send its first fetch, unless it is cut off (backdateLag).
 func (c *Core) setRemotes(nowMs int64, st State, newLeader, newEpoch bool) {
 	old := c.remotes
 	c.remotes = nil
@@ -167,6 +167,7 @@ func (c *Core) setRemotes(nowMs int64, st State, newLeader, newEpoch bool) {
 		}
 		if newEpoch {
 			r.reset(nowMs, c.logEnd, newLeader, slices.Contains(st.ISR, id))
+			c.backdateLag(nowMs, &r)
 		}
 		c.remotes = append(c.remotes, r)
 	}
