@@ -560,7 +560,7 @@ func TestStraysAreSetAside(t *testing.T) {
 	r.apply(&recordschema.RemoveTopicRecord{TopicID: topicID(2)}, &recordschema.RemoveTopicRecord{TopicID: topicID(3)})
 	r.m.Close()
 	var logged bytes.Buffer
-	r.opts.Logger = slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelError}))
+	r.opts.Logger = slog.New(slog.NewTextHandler(&logged, nil))
 	r.start()
 	defer r.stop(true)
 	r.replayAll()
@@ -569,8 +569,8 @@ func TestStraysAreSetAside(t *testing.T) {
 		t.Fatalf("before the strays are set aside: %v", got.Err)
 	}
 	r.m.SetStraysAside()
-	if logged.Len() > 0 {
-		t.Errorf("ordinary work is logged as an error: %s", &logged)
+	if text := logged.String(); strings.Contains(text, "level=ERROR") || !strings.Contains(text, "kept until you delete it") {
+		t.Errorf("the log has an error, or does not say that strays are kept: %s", text)
 	}
 	if kept := r.logs.Strays(); len(kept) != 2 || !strings.HasSuffix(kept[0], "-stray") || !strings.HasSuffix(kept[1], "-stray") {
 		t.Fatalf("set aside: %v", kept)

@@ -62,8 +62,12 @@ type Eviction struct {
 
 func hangs(r replicahealth.Report) bool { return r.WorstDisk().StuckMs >= replicahealth.HangMs }
 
-func (pr *brokerProgress) hasFailures() bool {
-	return hangs(pr.health) || len(pr.failures.fullSinceMs)+len(pr.failures.cutSinceMs) > 0
+// mayHaveFailedReplicas reports whether a broker's ISRs are worth a look. Brokers also report that they cannot connect to a
+// dead one, which leads nothing.
+func (c *Core) mayHaveFailedReplicas(id int32) bool {
+	pr := c.progress[id]
+	hasFailure := hangs(pr.health) || len(pr.failures.fullSinceMs) > 0 || slices.ContainsFunc(pr.health.Unreachable, c.index.hasLeaderships)
+	return hasFailure && c.isActive(id) && c.index.isr[id] != nil
 }
 
 // noteHealth takes the report from a heartbeat.
@@ -119,8 +123,8 @@ func (c *Core) noteReadmitted(k types.PartitionKey, before *image.Partition, isr
 
 // mayHaveToEvict reports whether evictFailed has anything to look at.
 func (c *Core) mayHaveToEvict() bool {
-	for id, pr := range c.progress {
-		if pr.hasFailures() && c.isActive(id) && c.index.isr[id] != nil {
+	for id := range c.progress {
+		if c.mayHaveFailedReplicas(id) {
 			return true
 		}
 	}
@@ -134,7 +138,7 @@ func (c *Core) evictFailed(nowMs int64) []recordschema.MetadataRecord {
 	}
 	p := c.newPlan()
 	for b := range c.now().Cluster.All() {
-		if c.isActive(b.ID) && c.progress[b.ID].hasFailures() {
+		if c.mayHaveFailedReplicas(b.ID) {
 			p.evictFrom(b.ID, nowMs)
 		}
 	}
