@@ -87,7 +87,7 @@ func (c *cluster) awaitFetchError(id int, topic string, leaderEpoch int32, want 
 	c.t.Helper()
 	testkit.Await(c.t, fmt.Sprintf("broker %d answers a fetch of %s with %v", id, topic, want), func(ctx context.Context) error {
 		if err := c.fetchError(ctx, id, topic, leaderEpoch); !errors.Is(err, want) {
-			return fmt.Errorf("it answers with %v", err) //nolint:errorlint // err may be nil
+			return fmt.Errorf("it answers with %v", err)
 		}
 		return nil
 	})
