@@ -28,9 +28,10 @@ type Disk struct {
 	// OnChange is called before each change of the disk, and OnFailure for each one that fails. Both may be nil.
 	OnChange, OnFailure func(errfs.Op)
 
-	lab   *Lab
-	busy  busyTime
-	queue queue
+	lab     *Lab
+	busy    busyTime
+	queue   queue
+	freezes []*freeze
 }
 
 // Shortage lets operations fail because the disk is full, or because the process has no descriptors left.
@@ -122,6 +123,7 @@ var (
 
 func (m *mount) before(op errfs.Op) *errfs.Fault {
 	d := m.disk
+	d.awaitThaw(op)
 	d.awaitQueue(op)
 	switch {
 	case isSync(op):

@@ -32,6 +32,34 @@ var sabotageTable = []struct {
 		edits: []edit{{"../extension/replicahealth/rank.go", "for len(s.Better) > 0 {", "for len(s.Better) > 0 && !BROKEN {"}},
 	},
 	{
+		name: "hasty-eviction", kind: Rule, what: "evict a failed replica however few working ones remain",
+		needs: "theme=failed-replicas stays-failed failure=hung-data-disk long-lag-limit topic:ledger ledger-a.replicas=2",
+		edits: []edit{{"metadata/controller/failures.go", "if len(working) < needed ||", "if len(working) < needed && !BROKEN ||"}},
+	},
+	{
+		name: "no-eviction", kind: Rule, what: "leave failed replicas in their ISRs",
+		needs: "theme=failed-replicas stays-failed failure=hung-data-disk long-lag-limit nodes=3 topic:ledger ledger-b.replicas=3",
+		edits: []edit{{"metadata/controller/failures.go", "c.progress[b.ID].hasFailures() {", "c.progress[b.ID].hasFailures() && !BROKEN {"}},
+	},
+	{
+		name: "evicted-holds", kind: Rule, what: "let the high watermark wait for an evicted follower",
+		needs: "theme=failed-replicas stays-failed failure=cut-from-brokers long-lag-limit nodes=3 topic:ledger ledger-b.replicas=3 ledger-b.durability=relaxed",
+		edits: []edit{{"replica/partition/role.go", "r != nil && !slices.Contains(isr, id) {", "r != nil && !slices.Contains(isr, id) && !BROKEN {"}},
+	},
+	{
+		name: "no-letting-go", kind: Rule, what: "keep the clients of a leader that has been replaced",
+		needs: "theme=failed-replicas stays-failed failure=cut-from-controllers nodes=3 topic:ledger ledger-b.replicas=3",
+		edits: []edit{
+			{"server/stale_metadata.go", "return b.loader.Routing().Offset < b.fencedAt.Load()", "$0 && !BROKEN"},
+			{"replica/replaced.go", "\t\tp.replacedBy.Store(reg)\n", "if !BROKEN { $0 }"},
+		},
+	},
+	{
+		name: "no-read-ahead", kind: Rule, what: "learn no metadata while its disk hangs",
+		needs: "theme=failed-replicas stays-failed failure=hung-metadata-disk secured",
+		edits: []edit{{"server/stale_metadata.go", "b.loader.ReadAhead(committed)", "if !BROKEN { $0 }"}},
+	},
+	{
 		name: "hasty-handover", kind: Rule, what: "lead without fetching what the last leader has acknowledged with acks=1",
 		edits: []edit{{"replica/succession.go", "if m.stillServed(lp) {", "if m.stillServed(lp) && !BROKEN {"}},
 	},

@@ -56,7 +56,12 @@ func answerTo(guest string, im *image.Image) error {
 	if _, exists := im.Scram.Get(int8(kadm.ScramSha256), guest); !exists {
 		return kerr.SaslAuthenticationFailed
 	}
-	if slices.ContainsFunc(slices.Collect(im.ACLs.All()), func(a *image.ACL) bool { return a.Principal == "User:"+guest }) {
+	return rightOf(guest, im)
+}
+
+// rightOf is answerTo for a user who can log in.
+func rightOf(user string, im *image.Image) error {
+	if slices.ContainsFunc(slices.Collect(im.ACLs.All()), func(a *image.ACL) bool { return a.Principal == "User:"+user }) {
 		return kerr.UnknownTopicOrPartition
 	}
 	return kerr.TopicAuthorizationFailed

@@ -2,7 +2,6 @@ package world
 
 import (
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -104,6 +103,7 @@ var machineFaults = []faultKind{
 	{name: "lastingly-slow-disk", percent: 10, delays: true, atLeast: 12 * time.Second, begin: slowDisk},
 	{name: "weak-disk", percent: 10, delays: true, atLeast: 12 * time.Second, begin: weakenDisk},
 	{name: "hung-disk", percent: 5, delays: true, atLeast: time.Second, begin: hangDisk},
+	{name: "frozen-disk", percent: 10, delays: true, atLeast: 2 * time.Second, begin: freezeDisk},
 	{name: "unreachable", percent: 10, delays: true, target: leaderOfPartition, work: blockReplication},
 	{name: "failed-step", percent: 15, hitsDisk: true, announcesItself: true, begin: failNext(errfs.WriteRange)},
 	{name: "failed-fsync", percent: 20, hitsDisk: true, announcesItself: true, begin: failNext(errfs.Sync)},
@@ -391,7 +391,7 @@ func fillDisk(w *world, f fault) func() {
 			"renames": errfs.Kinds(errfs.Rename),
 			"writes":  errfs.Kinds(errfs.Write),
 		}[choose(w, "needs-space", "all", "names", "renames", "writes")]
-		shortage.Only = func(op errfs.Op) bool { return fails(op) && !strings.HasPrefix(op.Path, metadataDisk) }
+		shortage.Only = func(op errfs.Op) bool { return fails(op) && isOnDataDisk(op) }
 	}
 	return runShort(f.node, shortage)
 }

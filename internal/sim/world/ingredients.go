@@ -34,6 +34,8 @@ var themes = map[string]string{
 		ledger-a.replicas=2 ledger-a.durability=strict table-a.replicas=2 table-a.durability=strict`,
 	"unhealthy-replicas": `long-lag-limit lastingly-slow-disk weak-disk hung-disk unreachable step-divisor=1024 stop topic:ledger
 		ledger-a.replicas=2 ledger-a.min-isr=1 ledger-b.replicas=3`,
+	"failed-replicas": `stays-failed frozen-disk full-disk long-lag-limit data-disks=2 elect reassign recreate-topic move-between-disks
+		topic:ledger ledger-a.replicas=2 ledger-a.min-isr=1 ledger-b.replicas=3`,
 	"old-leaders": "old-leader old-controller old-broker slow-steps races stop transactions aim:election aim:isr-join",
 	"outages":     "topic:table outage-of-replicas slip:old-copy slip:lost-ends separate-controllers calm-start=6s",
 	gentle:        "stop pause isolate elect acks-1",

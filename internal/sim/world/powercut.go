@@ -59,7 +59,7 @@ func (o *owed) age(idleTime, limit time.Duration) {
 
 // isHeldUp reports whether a node that runs may be unable to finish its work on the disk.
 func (n *node) isHeldUp() bool {
-	return n.isUp() && (n.process.IsPaused() || n.hasSlowSteps() || n.host.Disk.Shortage.Err != 0 || n.diskHasFailedWithin(time.Second))
+	return n.isUp() && (n.process.IsPaused() || n.hasSlowSteps() || n.host.Disk.IsFrozen() || n.host.Disk.Shortage.Err != 0 || n.diskHasFailedWithin(time.Second))
 }
 
 func (w *world) updateOwed(p *partition, n *node) {

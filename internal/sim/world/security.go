@@ -25,6 +25,7 @@ const (
 	nodeUser     = "node"
 	workloadUser = "app"
 	visitorUser  = "visitor"
+	leaverUser   = "leaver"
 
 	plainModule = "org.apache.kafka.common.security.plain.PlainLoginModule required"
 )
@@ -54,7 +55,7 @@ func (w *world) secure() {
 		fmt.Sprintf("super.users=User:%s;User:%s", superUser, nodeUser),
 	}}
 	entry := plainEntry(nodeUser)
-	for _, user := range []string{superUser, nodeUser, workloadUser, visitorUser} {
+	for _, user := range []string{superUser, nodeUser, workloadUser, visitorUser, leaverUser} {
 		entry += fmt.Sprintf(" user_%s=%q", user, passwordOf(user))
 	}
 	for _, listener := range []string{"client", "controller"} {

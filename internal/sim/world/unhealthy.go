@@ -2,7 +2,10 @@ package world
 
 import (
 	"slices"
+	"strings"
 	"time"
+
+	"github.com/tidemark-io/tidemark/internal/node/storage/vfs/errfs"
 )
 
 // This file has the faults that leave a broker running, and slower or less reachable than the others.
@@ -25,6 +28,27 @@ func slowDisk(w *world, f fault) func() {
 func hangDisk(w *world, f fault) func() {
 	f.node.host.Disk.Slowness = 6*time.Second + w.UpTo(3*time.Second)
 	return func() { f.node.host.Disk.Slowness = 0 }
+}
+
+// freezeDisk hangs one directory, or all.
+func freezeDisk(w *world, f fault) func() {
+	thaw := w.freeze(f.node, pick(w, "/", metadataDisk, dataDisks[0], dataDisks[0], dataDisks[1]))
+	return func() {
+		time.Sleep(w.UpTo(pick(w, 0, 8*time.Second)))
+		thaw()
+	}
+}
+
+// freeze lets no fsync below dir return. Writes may hang too, as in a frozen file system, or all calls, as on a lost volume.
+func (w *world) freeze(n *node, dir string) (thaw func()) {
+	isSync := errfs.Kinds(errfs.Sync, errfs.SyncDir, errfs.WriteRange)
+	hangs := map[string]func(errfs.Op) bool{
+		"fsyncs":  isSync,
+		"changes": func(op errfs.Op) bool { return isSync(op) || op.Kind.Changes() },
+		"all":     func(errfs.Op) bool { return true },
+	}[choose(w, "frozen-calls", "fsyncs", "changes", "all")]
+	w.tell("node %d has a hung disk at %s", n.id, dir)
+	return n.host.Disk.Freeze(func(op errfs.Op) bool { return hangs(op) && strings.HasPrefix(op.Path, dir) })
 }
 
 // weakenDisk takes most of a disk's bandwidth, as when a cloud volume has used up its burst credits.

@@ -130,6 +130,7 @@ func (w *world) play() {
 		w.makeFaults(faultsLast / time.Duration(rounds))
 		w.awaitRecovery()
 	}
+	w.mayStayFailed()
 	w.mayRegrow()
 	w.judge()
 	w.finish()
