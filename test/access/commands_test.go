@@ -74,6 +74,13 @@ func users(root person) {
 	root.with("new.properties").until(0, logsIn)
 	ann.until(1, logsIn)
 	root.types(0, "tidemark user list | grep ann", "SCRAM-SHA-256", "!SCRAM-SHA-512")
+	root.types(0, "echo linger.ms=7 >>new.properties; chmod 640 new.properties; "+
+		"tidemark user password ann --generate --client-file new.properties --overwrite && cat new.properties && ls -l new.properties",
+		"sasl.username=ann", "linger.ms=7", "-rw-r-----", "!jaas", "!ss é")
+	root.with("new.properties").until(0, logsIn)
+	root.types(4, `printf 'spring:\n  kafka:\n    client-id: a\n' >app.yml; tidemark user password ann --generate --client-file app.yml --overwrite`,
+		"not changed")
+	root.with("new.properties").types(0, logsIn)
 	if got := reads[struct{ Password string }](root, 0, "tidemark user password ann --generate"); len(got.Password) < 20 {
 		root.t.Errorf("the password is %q", got.Password)
 	}

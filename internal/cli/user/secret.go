@@ -101,14 +101,14 @@ func (c *clientFile) bind(cmd *cobra.Command, styles bool) {
 	f.StringVar(&c.path, "client-file", "", "write the bootstrap servers, CA certificates and credentials to `FILE`, "+
 		"readable only by you")
 	f.BoolVar(&c.overwrite, "overwrite", false, "overwrite --client-file if it exists")
-	if c.style = "java"; styles {
-		f.StringVar(&c.style, "client-style", c.style, "property names in --client-file: java or librdkafka; --command-config reads both")
+	if styles {
+		f.StringVar(&c.style, "client-style", "", "property names in a new --client-file: java (the default) or librdkafka; --command-config reads both")
 	}
 }
 
 // begin makes sure that the file can be written, before the cluster is changed. Call discard afterwards.
 func (c *clientFile) begin() (err error) {
-	if c.style != "java" && c.style != "librdkafka" {
+	if c.style != "" && c.style != "java" && c.style != "librdkafka" {
 		return app.Usage("--client-style is %q; it can be java or librdkafka", c.style)
 	}
 	if c.path == "" {
@@ -143,6 +143,10 @@ func (c *clientFile) fill(a *app.App, account clientfile.Account) error {
 	if a.File.Login == nil {
 		a.Note("note: %s has the address that this command used without authentication; clients need the address of a SASL listener", c.path)
 	}
+	return c.write(text)
+}
+
+func (c *clientFile) write(text string) error {
 	_, err := fmt.Fprint(c.draft, text)
 	if err = errors.Join(err, c.draft.Sync(), c.draft.Close()); err != nil {
 		return app.Failed("write %s: %w", c.path, err)

@@ -75,8 +75,10 @@ func addCommand(a *app.App) *cobra.Command {
 
 func passwordCommand(a *app.App) *cobra.Command {
 	return new(setOptions).command(a, &cobra.Command{
-		Use:     "password NAME",
-		Short:   "Change a user's password; the old one stops working for new logins",
+		Use:   "password NAME",
+		Short: "Change a user's password; the old one stops working for new logins",
+		Long: "With --overwrite, only the password changes in an existing --client-file of this user. The file keeps its format,\n" +
+			"its other settings and its permissions. To convert it instead, pass the other --client-style.",
 		Example: "  tidemark user password billing --generate --client-file billing.properties --overwrite",
 	}, "the user's current ones")
 }
@@ -153,7 +155,13 @@ func set(cmd *cobra.Command, a *app.App, name string, o *setOptions) error {
 	if err != nil {
 		return err
 	}
-	if err := o.file.fill(a, clientfile.Account{Mechanism: mechanismFor(a, want).String(), User: name, Password: password}); err != nil {
+	account := clientfile.Account{Mechanism: mechanismFor(a, want).String(), User: name, Password: password}
+	if o.adding {
+		err = o.file.fill(a, account)
+	} else {
+		err = o.file.rotate(a, account, want)
+	}
+	if err != nil {
 		return err
 	}
 	out := setResult{User: access.User{Name: name, Credentials: want}, Existed: !o.adding, ClientFile: o.file.path}

@@ -36,18 +36,22 @@ func (f *File) For(a Account) (text string, notes []string) {
 		w.set("sasl.username", a.User)
 		w.set("sasl.password", a.Password)
 	} else {
-		quote := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "${", `$\173`).Replace // a provider would replace ${...}
 		token := ""
 		if a.Token {
 			token = ` tokenauth="true"`
 		}
 		w.set(jaasKey, fmt.Sprintf(`org.apache.kafka.common.security.scram.ScramLoginModule required username="%s" password="%s"%s;`,
-			quote(a.User), quote(a.Password), token))
+			quoteJAAS(a.User), quoteJAAS(a.Password), token))
 	}
 	if f.TLS != nil {
 		w.trust(f.s)
 	}
 	return w.text.String(), w.notes
+}
+
+// quoteJAAS escapes the value of an option, including ${...}, which a config provider would replace.
+func quoteJAAS(text string) string {
+	return strings.NewReplacer(`\`, `\\`, `"`, `\"`, "${", `$\173`).Replace(text)
 }
 
 // writer collects the lines of a client file.
