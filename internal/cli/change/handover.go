@@ -64,7 +64,7 @@ func (o *planOptions) chooseHandover(direction staged.Direction) error {
 
 // cutoverDirs returns the directories of the cut-overs that have moved the topics of a rollback.
 func (o *planOptions) cutoverDirs() (dirs []string, err error) {
-	if dir := cmp.Or(o.cutover, "change-cutover-"+o.Topic); o.cutover != "" || hasMoved(dir) != nil {
+	if dir := cmp.Or(o.cutover, defaultDir("cutover", o.Topic)); o.cutover != "" || hasMoved(dir) != nil {
 		return []string{dir}, nil
 	}
 	movedBy := map[string][]string{}
@@ -76,7 +76,7 @@ func (o *planOptions) cutoverDirs() (dirs []string, err error) {
 	for name := range strings.SplitSeq(o.Topic, ",") {
 		switch found := movedBy[name]; len(found) {
 		case 0:
-			dirs = append(dirs, "change-cutover-"+name) // opening it tells what is wrong
+			dirs = append(dirs, defaultDir("cutover", name)) // opening it tells what is wrong
 		case 1:
 			dirs = append(dirs, found[0])
 		default:

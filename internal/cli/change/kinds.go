@@ -3,6 +3,7 @@ package change
 import (
 	"cmp"
 	"fmt"
+	"hash/crc32"
 	"slices"
 	"strconv"
 	"strings"
@@ -107,7 +108,19 @@ func (o *planOptions) subject(rules *staged.Rules, args []string) error {
 	if o.Kind.OfCluster() {
 		o.loss = cmp.Or(o.loss, "none")
 	}
-	o.dir = cmp.Or(o.dir, strings.Join(append([]string{"change", string(o.Kind)}, args...), "-"))
+	o.dir = cmp.Or(o.dir, defaultDir(o.Kind, args...))
 	o.SetDefaults()
 	return nil
+}
+
+// defaultDir returns the directory of a change without --dir. A name that no file system would accept is cut short, and
+// gets a checksum so that other topics get another directory.
+func defaultDir(kind staged.Kind, subject ...string) string {
+	const maxNameBytes, keptBytes = 255, 48
+	name := strings.Join(append([]string{"change", string(kind)}, subject...), "-")
+	if len(name) <= maxNameBytes {
+		return name
+	}
+	first, _, _ := strings.Cut(name[:keptBytes], ",")
+	return fmt.Sprintf("%s-%08x", first, crc32.ChecksumIEEE([]byte(name)))
 }

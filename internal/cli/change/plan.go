@@ -78,7 +78,7 @@ func planCommand(a *app.App) *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.dir, "dir", "", "`DIR` for the change (default: change-KIND-TOPIC)")
+	f.StringVar(&o.dir, "dir", "", "`DIR` for the change (default: change-KIND-TOPIC, shortened if that is too long)")
 	f.StringVar(&o.Why, "why", "", "the reason for the change; required for a topic")
 	f.StringVar(&o.loss, "loss", "", "how many records may be lost: a `NUMBER`, none or any; required for a topic")
 	f.Int32Var(&o.To, "to", 0, "the new number of partitions or replicas (3 for grow)")

@@ -112,6 +112,9 @@ func showNext(a *app.App, c *change.Change) {
 	switch {
 	case c.State.Aborted:
 		a.Printf("aborted\n")
+		if left := c.Plan.AfterAbort(&c.State); left != "" {
+			a.Printf("%s\n", left)
+		}
 		return
 	case c.State.Over() && c.Plan.Kind.OfCluster():
 		a.Printf("done\n")

@@ -41,6 +41,22 @@ func (p *Plan) adviseReturned(s *State, _ string, _ time.Time) Advice {
 	return Advice{Now: "producers and consumers belong " + p.inSource(), Notes: append(SayAgain(s.Handed.Again), last, again, ids)}
 }
 
+// leftInSource says what neither an abort nor a stop removes from the old cluster.
+func (p *Plan) leftInSource() string {
+	return "Any records and offsets already copied to " + p.Handover.Mirror + " stay there"
+}
+
+// AfterAbort says what an aborted change has left behind, or is "".
+func (p *Plan) AfterAbort(s *State) string {
+	if p.Kind.Rules().Direction == ToSource && s.hasRun() {
+		return p.leftInSource()
+	}
+	return ""
+}
+
+// hasRun reports whether a rollback has begun its first step.
+func (s *State) hasRun() bool { return s.Begun || s.Step != Stop }
+
 // whole checks what groups would miss in the old cluster: records that retention has taken here, and those of other
 // producers there, which a translated commit passes.
 func (p *Plan) whole(s *State, r *HandoverReading) (Order, bool) {

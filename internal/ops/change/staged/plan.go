@@ -207,12 +207,23 @@ func (p *Plan) Undo(s *State) string {
 	switch rules := p.Kind.Rules(); {
 	case rules.pastSwitch(s):
 		return rules.undo(p)
+	case p.holdsOutbox(s):
+		return "everything: the outbox is paused, and an abort resumes it and lifts any write fence"
 	case p.Fence && len(s.Handed.Denials) > 0 && !s.Over():
 		return "everything: only the write fence has been set, and an abort lifts it"
+	case rules.Direction == ToSource && s.hasRun(): // every reading copies records, without a journal entry
+		return "the rollback: until the switch step, clients can stay here. " + p.leftInSource()
 	case s.Switched: // a handover changes the mirrors some steps before its switch
 		return "the move: until the step switch, producers and consumers can go on where they were"
 	}
 	return "everything: " + Unchanged
+}
+
+// holdsOutbox reports whether the step Stop has paused the outbox, while nothing else has changed.
+func (p *Plan) holdsOutbox(s *State) bool {
+	steps := Steps(p.Kind)
+	stop, now := slices.Index(steps, Stop), slices.Index(steps, s.Step)
+	return p.Outbox != "" && stop >= 0 && !s.Over() && !s.Switched && (now > stop || now == stop && s.Begun)
 }
 
 // UndoAfterSwitch says what Undo will say after the step Switch, or is "" if no such step is ahead.
