@@ -6,6 +6,7 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -23,6 +24,8 @@ func AddCommand(a *app.App, server serve.Node) *cobra.Command {
 		Long: "Generates the config and certificate of a new node for a cluster created by \"tidemark cluster init\", and shows how\n" +
 			"to start it. The node gets the next free id. The cluster's certificate authority signs its certificate, so the\n" +
 			"running nodes trust it without a change. A new controller adds itself to the KRaft voters once it has caught up.\n\n" +
+			"The node gets every setting that you have added to the server.properties of all its peers in --dir, with its own\n" +
+			"host, ports and directory. Settings that differ between them, or that describe one machine, are listed instead.\n\n" +
 			"A broker's address is added to the bootstrap servers in admin.properties. A controller's address is also added to\n" +
 			"the server.properties of the other nodes in --dir, because a node needs that list to rejoin after losing its disk.",
 		Example: `  tidemark cluster add d.example
@@ -49,8 +52,10 @@ func runAdd(a *app.App, server serve.Node, in shared, address string, controller
 	n.Added = true
 	h.Nodes[len(others)] = n
 	files, described, err := h.nodeFiles(n, in.life, serve.FormatArguments{ClusterID: h.ClusterID})
+	inherited := h.inherit(n, others)
 	if err == nil {
-		err = create(files...)
+		files[0] = inherited.apply(files[0])
+		err = create(append(files, inherited.files...)...)
 	}
 	if errors.Is(err, fs.ErrExist) {
 		return app.Refused("%s already has files, but %s does not list that node", described.Dir, planFile).Fix("move that directory away")
@@ -65,8 +70,12 @@ func runAdd(a *app.App, server serve.Node, in shared, address string, controller
 	if err := h.format(server, n); err != nil {
 		return err
 	}
+	h.noteInherited(a, n, &inherited)
 	if a.JSON() {
-		return a.Emit(map[string]any{"cluster_id": h.ClusterID, "formatted": h.inPlace(), "nodes": []written{described}, "updated_nodes": updated})
+		return a.Emit(map[string]any{
+			"cluster_id": h.ClusterID, "formatted": h.inPlace(), "nodes": []written{described}, "updated_nodes": updated,
+			"copied_settings": inherited.keys(), "skipped_settings": inherited.skipped,
+		})
 	}
 	h.printStart(a, []written{described})
 	if len(updated) > 0 && !h.inPlace() {
@@ -74,6 +83,22 @@ func runAdd(a *app.App, server serve.Node, in shared, address string, controller
 			"to find its cluster. No restart is needed.\n", serverFile, app.Ints(updated))
 	}
 	return nil
+}
+
+// noteInherited names settings, but not their values, which may be secret.
+func (h *home) noteInherited(a *app.App, n node, in *inheritance) {
+	if len(in.values) > 0 {
+		a.Note("note: copied from the other nodes: %s", strings.Join(in.keys(), ", "))
+	}
+	if paths := in.paths(); len(paths) > 0 && !h.inPlace() {
+		a.Note("note: node %d also needs the files of %s on its machine", n.ID, strings.Join(paths, ", "))
+	}
+	if len(in.skipped) > 0 {
+		a.Note("note: not copied from the other nodes: %s. Set what node %d needs in %s", strings.Join(in.skipped, ", "), n.ID, h.path(n.name(), serverFile))
+	}
+	for _, note := range in.notes {
+		a.Note("note: %s", note)
+	}
 }
 
 // announce adds the addresses of a new node to the files of the others, and returns the nodes whose settings have

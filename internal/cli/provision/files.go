@@ -105,7 +105,7 @@ func (h *home) keyFile(n node, life time.Duration) (file, time.Time, error) {
 	return file{h.path(n.name(), keyFile), secret, data}, pair.cert.NotAfter, err
 }
 
-// nodeFiles returns the directory of a new node.
+// nodeFiles returns the directory of a new node. The first file is its server.properties.
 func (h *home) nodeFiles(n node, life time.Duration, format serve.FormatArguments) ([]file, written, error) {
 	files := []file{
 		{h.path(n.name(), serverFile), public, h.serverSettings(n, h.dir)},

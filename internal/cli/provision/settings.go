@@ -34,7 +34,7 @@ func (s *settings) set(key, value string) {
 		switch {
 		case r == '\\':
 			s.WriteString(`\\`)
-		case r > '~' && r <= 0xffff:
+		case r < ' ', r > '~' && r <= 0xffff:
 			fmt.Fprintf(s, `\u%04x`, r)
 		default:
 			s.WriteRune(r)

@@ -8,6 +8,8 @@ type Broker struct {
 	// Rack is empty if it has none. All such brokers count as one rack.
 	Rack           string
 	Down, Cordoned bool
+	// NoMirrors is true if it cannot copy from the source of a mirror. It then gets no replica or leadership of one.
+	NoMirrors bool
 	// CapacityBytes is the size of its disks, or 0 if that is not known. RoomBytes is how much
 	// more they may take. It counts only with a capacity, and is negative if they hold too much.
 	CapacityBytes, RoomBytes int64
@@ -22,6 +24,7 @@ type Partition struct {
 	SizeBytes     int64
 	// BytesPerSecond is what producers write to it.
 	BytesPerSecond int64
+	IsMirror       bool
 }
 
 // Cluster is what a plan starts from. The order of its lists breaks ties.

@@ -265,3 +265,24 @@ func TestReplicasThatDoNotFitShareOneReason(t *testing.T) {
 		t.Errorf("stuck: %v", stuck)
 	}
 }
+
+func TestAMirrorNeverMovesToABrokerThatCannotRunIt(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		c, unable, isMirror := drawCluster(t), map[int32]bool{}, map[string]bool{}
+		for i := range c.Brokers {
+			c.Brokers[i].NoMirrors = rapid.Bool().Draw(t, "unable")
+			unable[c.Brokers[i].ID] = c.Brokers[i].NoMirrors
+		}
+		for i := range c.Partitions {
+			p := &c.Partitions[i]
+			p.IsMirror = p.Topic == c.Partitions[0].Topic
+			isMirror[p.Topic] = p.IsMirror
+		}
+		goal := rapid.SampledFrom([]Goal{everything, {Leaving: []int32{1}}, {Replicas: 3}}).Draw(t, "goal")
+		for _, m := range Make(c, goal).Moves {
+			if isMirror[m.Topic] && slices.ContainsFunc(m.Adding(), func(id int32) bool { return unable[id] }) {
+				t.Fatalf("%+v, although %v cannot run it", m, unable)
+			}
+		}
+	})
+}

@@ -38,7 +38,7 @@ func (s *state) evenLeaders() {
 		for _, p := range free {
 			from, w := p.on[0], p.leaderWeight()
 			to := slices.MinFunc(p.on[1:], func(a, b int) int { return cmp.Compare(led[a], led[b]) })
-			if 2*(led[from]-led[to]) >= 3*w && off(from)-off(to) > aim {
+			if s.canLead(to, p) && 2*(led[from]-led[to]) >= 3*w && off(from)-off(to) > aim {
 				led[from], led[to] = led[from]-w, led[to]+w
 				p.on[slices.Index(p.on, to)], p.on[0] = from, to
 				changed = true

@@ -111,11 +111,18 @@ func (s *state) bestHome(p *partition, others []int) (best int, found bool) {
 
 // homeless says why there are not enough brokers for a partition.
 func (s *state) homeless(p *partition, want int) string {
-	possible := len(s.staying(p))
+	possible, unable := len(s.staying(p)), -1
 	for _, b := range s.open {
-		if !slices.Contains(p.on, b) {
+		switch {
+		case slices.Contains(p.on, b):
+		case s.canLead(b, p):
 			possible++
+		default:
+			unable = b
 		}
+	}
+	if possible < want && unable >= 0 {
+		return fmt.Sprintf("it is a mirror, and broker %d has no mirror.sources.dir", s.brokers[unable].ID)
 	}
 	if possible < want {
 		return fmt.Sprintf("it needs %s, and only %d can hold it", words.Of(want, "broker"), possible)

@@ -176,8 +176,11 @@ func (s *state) move(p *partition, from, to int) {
 // takes reports whether an open broker can take a replica of a partition.
 func (s *state) takes(b int, p *partition) bool {
 	at := &s.brokers[b]
-	return (at.CapacityBytes == 0 || at.RoomBytes > p.SizeBytes) && !slices.Contains(p.on, b)
+	return (at.CapacityBytes == 0 || at.RoomBytes > p.SizeBytes) && !slices.Contains(p.on, b) && s.canLead(b, p)
 }
+
+// canLead is false if a mirror would stop copying with a broker as its leader.
+func (s *state) canLead(b int, p *partition) bool { return !p.IsMirror || !s.brokers[b].NoMirrors }
 
 // mayMove reports whether a replica can move without costing its partition a rack.
 func (s *state) mayMove(p *partition, from, to int) bool {

@@ -68,6 +68,9 @@ func readCluster(ctx context.Context, p *staged.Plan, step staged.Name, t loop.T
 	if needs.Has(staged.NeedMinISR) {
 		r.Gaps = append(r.Gaps, readMinISR(ctx, t, r)...)
 	}
+	if len(r.Gaps) == 0 { // otherwise nothing moves, and a silent broker would cost another timeout
+		r.Gaps = readMirrors(ctx, t, r)
+	}
 	r.NowMs = time.Now().UnixMilli()
 	return r, nil
 }

@@ -28,7 +28,11 @@ type Survey struct {
 	// the topics that set it. Both are read in the step MinISR.
 	InheritedMinISR int
 	OwnMinISR       map[string]int
-	Gaps            cover.Gaps
+	// WithoutSources are the brokers that have no mirror.sources.dir, and Mirrors the topics that need one. Both are
+	// empty unless only some brokers have one.
+	WithoutSources []int32
+	Mirrors        map[string]bool
+	Gaps           cover.Gaps
 
 	// StillMs is how long Order.Left has not reached a new low. TroubleMs is how long each order
 	// has had Trouble.
@@ -91,7 +95,9 @@ func (r *Survey) brokers(fillPercent int64) []balance.Broker {
 				online = append(online, diskOf(d))
 			}
 		}
-		all = append(all, balance.BrokerWith(known.ID, known.Rack, online, fillPercent))
+		b := balance.BrokerWith(known.ID, known.Rack, online, fillPercent)
+		b.NoMirrors = slices.Contains(r.WithoutSources, known.ID)
+		all = append(all, b)
 	}
 	for _, b := range r.Fenced {
 		if !r.up(b.ID) {
@@ -110,6 +116,7 @@ func (r *Survey) cluster(fillPercent int64) balance.Cluster {
 			at := cluster.TopicPartition{Topic: t.Name, Partition: p.ID}
 			c.Partitions = append(c.Partitions, balance.Partition{
 				Topic: t.Name, ID: p.ID, Replicas: p.Replicas, ISR: p.ISR, Leader: p.Leader, SizeBytes: sizes[at], BytesPerSecond: r.Rates[at],
+				IsMirror: r.Mirrors[t.Name],
 			})
 		}
 	}

@@ -30,7 +30,8 @@ func (p *Plan) pending(r *Survey) (moves []balance.Move) {
 		}) {
 			continue
 		}
-		if rules.optional && endangers(m, at.ISR) {
+		stopsMirror := r.Mirrors[m.Topic] && slices.ContainsFunc(m.Adding(), func(id int32) bool { return brokers[id].NoMirrors })
+		if stopsMirror || rules.optional && endangers(m, at.ISR) {
 			continue
 		}
 		m.Source, m.SizeBytes = at.Leader, sizes[PlaceOf(m)]
