@@ -103,8 +103,8 @@ func schemasFiltersAndMasks(s shell, registry string) {
 
 	s.prints("consume sales -e --unmasked --field card=4111 --field key:shop=1 --header via=shop --layout %o"+file, "0")
 	s.prints("consume sales -e --unmasked --field cents>99"+file, `{"cardNumber":"4111","cents":"250"}`+"\n")
-	s.prints("consume sales -e --field card=4111"+file, "")
-	s.prints("consume sales -e --value-has 4111"+file, "")
+	s.finds("consume sales -e --field card=4111"+file, "")
+	s.finds("consume sales -e --value-has 4111"+file, "")
 	for _, form := range []string{"-e", "-e --format json", "-e --csv", "--export", "-e --schema-registry none"} {
 		if got := s.says(0, "", "consume sales "+form+file, "***"); strings.Contains(got, "4111\"") || strings.Contains(got, "4111\\") || strings.Contains(got, "base64\":\"AAAAAA") && form != "--export" {
 			s.t.Errorf("%s shows %s", form, got)

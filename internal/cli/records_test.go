@@ -38,6 +38,21 @@ func (s shell) prints(command, want string) {
 	}
 }
 
+// finds is prints for a command that also has notes.
+func (s shell) finds(command, want string, notes ...string) {
+	s.t.Helper()
+	var out, errs bytes.Buffer
+	code := Main(s.t.Context(), append(strings.Fields(command), "-b", s.bootstrap, "--timeout", "1m"), Streams{Out: &out, Err: &errs}, nil)
+	if code != 0 || out.String() != want {
+		s.t.Errorf("%s: exit code %d, prints %.500q, want %.500q", command, code, &out, want)
+	}
+	for _, note := range notes {
+		if !strings.Contains(errs.String(), note) {
+			s.t.Errorf("%s notes %q, want %q", command, &errs, note)
+		}
+	}
+}
+
 func (s shell) refuses(in io.Reader, command, cause string) {
 	s.t.Helper()
 	if got := s.run(1, in, command); !strings.Contains(got, cause) {
@@ -51,6 +66,7 @@ func TestRecordsGoInAndComeOut(t *testing.T) {
 			"text as people save it": textAsPeopleSaveIt, "bytes that are no text": bytesThatAreNoText,
 			"only the topic limits a record": onlyTheTopicLimitsARecord, "the last N are records": theLastNAreRecords,
 			"a carriage return stays in its record":      aCarriageReturnStaysInItsRecord,
+			"a key is found exactly":                     aKeyIsFoundExactly,
 			"an export leaves out what is not committed": anExportLeavesOutWhatIsNotCommitted,
 		} {
 			t.Run(name, func(t *testing.T) { test(shell{t, bootstrap}) })
@@ -91,7 +107,7 @@ func textAsPeopleSaveIt(s shell) {
 	if got := s.run(0, nil, "consume saved -e -p 0 --from 999999"); !strings.Contains(got, "999999 is past the end of saved/0") {
 		s.t.Errorf("an offset past the end prints %q", got)
 	}
-	s.prints("consume saved -e --value-has 1", "") // nothing of a file with a fault was written
+	s.finds("consume saved -e --value-has 1", "") // nothing of a file with a fault was written
 	s.run(0, strings.NewReader(`"Z\u00fcrich"`), "produce saved -H from=till")
 	s.prints("consume saved -e --value-has zürich", `"Z\u00fcrich"`+"\n")
 	s.prints("consume saved -e --header-has from=TILL", `"Z\u00fcrich"`+"\n")
@@ -149,6 +165,20 @@ func theLastNAreRecords(s shell) {
 	for flags, want := range map[string]string{
 		"-0": "", "-1": "4", "-3": "234", "-7": "01234", "-1 --isolation read_committed": "2", "-2 --isolation read_committed": "12",
 	} {
-		s.prints("consume booked -e --layout %v --from "+flags, want)
+		s.finds("consume booked -e --layout %v --from "+flags, want)
 	}
+	s.finds("consume booked -e --layout %v", "01234", "aborted record", "first in booked/0 before offset 7")
+	s.finds("consume booked -e --layout %v --isolation read_committed", "012", "aborted records are hidden")
+	s.finds("consume booked --layout %v --from 6 --count 1", "3", "1 transactional record whose commit or abort was not read")
+	s.prints("consume booked -e --layout %v --value-has 1", "1")
+}
+
+func aKeyIsFoundExactly(s shell) {
+	s.run(0, strings.NewReader("c17:{\"n\":1}\nc170:{\"n\":2}\nC17:{\"n\":3}\n"), "produce keyed -K :")
+	s.prints("consume keyed -e --key c17", `{"n":1}`+"\n")
+	s.finds("consume keyed -e --key c1", "", "no match in 3 scanned records")
+	s.finds("consume keyed -e --where key=c17", "", `no scanned record has the field "key"`, "use --key")
+	s.finds("consume keyed -e --where-header via=shop", "", `no scanned record has the header "via"`)
+	s.prints("consume keyed -e --where n=4", "no match in 3 scanned records\n")
+	s.refuses(nil, "consume keyed -e --key=", "--key is empty")
 }

@@ -229,6 +229,8 @@ type found struct {
 	Masks           bool // some apply to the topic
 	// Doubts are sentences about conditions that could not be compared.
 	Doubts []string
+	// Hints explain why nothing matches.
+	Hints []string
 }
 
 // Guesses returns the formats that would fit all the messages.
@@ -255,14 +257,14 @@ func (v *viewer) find(f finder) (found, bool, error) {
 	}
 	key := "find " + f.address("", "rest", f.Rest) + " " + f.After
 	result, running, err := later(v.jobs, key, func(ctx context.Context, report func(found)) (found, error) {
-		unread, doubted := 0, map[string]int{}
+		unread, doubted, scan := 0, map[string]int{}, messages.NewScan(filter)
 		if f.Filtered() {
 			q.Match = func(r *kgo.Record) bool {
 				m := lens.Look(ctx, r)
 				if m.Unread {
 					unread++
 				}
-				passes, doubts := filter.Match(m)
+				passes, doubts := scan.Match(m)
 				for _, doubt := range doubts {
 					doubted[doubt]++
 				}
@@ -274,6 +276,7 @@ func (v *viewer) find(f finder) (found, bool, error) {
 			got.Problems = append(got.Problems, words.Of(unread, "record")+" could be searched only as bytes, because the schema registry did not return the schema.")
 		}
 		out := v.view(ctx, lens, got)
+		out.Hints = scan.Hints(func(c messages.Criterion) string { return "“" + c.Label + "”" })
 		for _, doubt := range slices.Sorted(maps.Keys(doubted)) {
 			out.Doubts = append(out.Doubts, "In "+words.Of(doubted[doubt], "record")+", "+doubt+".")
 		}

@@ -3,6 +3,7 @@ package console
 import (
 	"bytes"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"html"
 	"mime/multipart"
@@ -232,4 +233,38 @@ func TestRecordsAreShownAndSearchedInTheirFormats(t *testing.T) {
 	for _, c := range messages.Criteria() {
 		s.wants("/topic?name=empty&"+c.Parameter+"=nowhere", 200, "No records match", `name="`+c.Parameter+`" value="nowhere"`)
 	}
+}
+
+func TestASearchSaysWhatItLeavesOut(t *testing.T) {
+	s := newSite(t, nil)
+	cl, err := kgo.NewClient(kgo.SeedBrokers(s.cl.OptValue(kgo.SeedBrokers).([]string)...), kgo.TransactionalID("left-out"),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.DefaultProduceTopic("empty"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	write := func(keys ...string) {
+		t.Helper()
+		err := cl.BeginTransaction()
+		for _, key := range keys {
+			err = errors.Join(err, cl.ProduceSync(t.Context(), kgo.KeyStringRecord(key, `{"n":1}`)).FirstErr())
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	end := func(how kgo.TransactionEndTry) {
+		t.Helper()
+		if err := cl.EndTransaction(t.Context(), how); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write("c17", "c170")
+	s.wants("/topic?name=empty", 200, "an open transaction blocks offsets 0 to 1 of partition 0", "No committed records")
+	end(kgo.TryCommit)
+	write("c17")
+	end(kgo.TryAbort)
+	write("c18") // this waits for the abort marker
+	s.wants("/topic?name=empty&key_is=c17", 200, "2 records scanned, 1 found", "1 aborted record hidden", "blocks offsets 5 to 5")
+	s.wants("/topic?name=empty&field=key=c17", 200, "no scanned record has the field", "use “Key equals”")
 }

@@ -101,8 +101,8 @@ func caseToolsOnOpenTransaction(t *testing.T, b broker) {
 	wantEqual(t, "commit", p.end(commits), kerrors.ProducerFenced)
 	p.wantCommitted("committed")
 	p.why("1ms", "verdict: COMMITTED\n")
-	p.tidemark("consume NAME -e --isolation read_committed", 0, "^committed\n$")
-	p.tidemark("consume NAME -e", 0, "^committed\nopen\n$")
+	p.tidemark("consume NAME -e --isolation read_committed", 0, "^committed\n(note: aborted records are hidden[^\n]*\n)?$")
+	p.tidemark("consume NAME -e", 0, "^committed\nopen\nnote: the output includes 1 [^\n]*\n$")
 	produceOne(t, p.c, p.topic, 1)
 	p.why("1h", "verdict: UNCOMMITTED 4\n")
 }

@@ -67,6 +67,7 @@ func Command(a *app.App) *cobra.Command {
 		Example: `  tidemark consume orders --from -10 --exit-at-end
   tidemark consume orders --from 1h --keys --timestamps
   tidemark consume orders --partition 0 --from 4200 --count 1 --json
+  tidemark consume orders --key c17 --exit-at-end
   tidemark consume orders --where 'total>=100 || customer.city=Bern' --exit-at-end
   tidemark consume orders --group audit
   tidemark consume orders --layout '%p/%o %k: %v\n'
@@ -77,6 +78,9 @@ func Command(a *app.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := o.checkShare(cmd.Flags().Changed); err != nil {
 				return err
+			}
+			if cmd.Flags().Changed("key") && (*o.criteria["key"])[0] == "" { // an unset variable must not print every record
+				return app.Usage("--key is empty")
 			}
 			if from, isRange := strings.CutSuffix(o.from, ":end"); isRange { // as rpk has it
 				o.from, o.exitAtEnd = cmp.Or(from, "start"), true

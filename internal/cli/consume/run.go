@@ -77,6 +77,7 @@ func run(ctx context.Context, a *app.App, topics []string, o options) error {
 		return err
 	}
 	r := &reader{a: a, o: o, out: out, lens: lens, spans: todo, next: map[partition]int64{}}
+	r.scan, r.transactions.hidesAborted = messages.NewScan(&o.filter), o.isolation == "read_committed"
 	r.notePastEnd()
 	if out.isForPeople() {
 		r.lens = lens.ForPeople()
@@ -87,6 +88,8 @@ func run(ctx context.Context, a *app.App, topics []string, o options) error {
 	if err := cmp.Or(r.read(ctx), out.flush()); err != nil {
 		return err
 	}
+	r.noteNoMatch("")
+	r.noteTransactions(r.transactions.summary()...)
 	if o.export {
 		if err := r.endExport(ctx); err != nil {
 			return err
@@ -184,6 +187,9 @@ type reader struct {
 	doubted  int64    // records that are left out, although a condition could not be compared
 	warned   bool     // about a record that could not be decoded
 	noted    []string // the notes that are printed only once
+
+	scan         *messages.Scan
+	transactions transactions
 }
 
 func (r *reader) read(ctx context.Context) error {
@@ -237,6 +243,10 @@ func (r *reader) loop(ctx context.Context, cl *kgo.Client) error {
 				return r.stuck(ctx, cl, p, max((*assigned)[p], r.next[p]))
 			case r.o.searches():
 				r.progress.Done(total - left)
+			}
+		} else if r.foundNothing() && r.scan.Scanned > 0 {
+			if left, _ := r.left(assigned); left == 0 {
+				r.noteNoMatch("; waiting for new records")
 			}
 		}
 		records, err := r.poll(ctx, cl)
@@ -319,12 +329,14 @@ func (r *reader) take(ctx context.Context, cl *kgo.Client, records []*kgo.Record
 	if err := r.out.flush(); err != nil {
 		return err
 	}
+	r.noteTransactions(r.transactions.news())
 	return r.commit(ctx, cl, taken)
 }
 
 // show decodes a record, and prints it unless the search leaves it out.
 func (r *reader) show(ctx context.Context, rec *kgo.Record) error {
 	if rec.Attrs.IsControl() {
+		r.transactions.ended(rec)
 		return nil
 	}
 	keyNeedsSchema := r.lens.KeyAs.UsesSchema() && payload.KeyOf(rec).NamesSchema()
@@ -341,7 +353,7 @@ func (r *reader) show(ctx context.Context, rec *kgo.Record) error {
 		r.progress.End()
 		r.a.Note("note: %s-%d, offset %d: %v; records that cannot be decoded are printed as stored", rec.Topic, rec.Partition, rec.Offset, err)
 	}
-	passes, doubts := r.o.filter.Match(m)
+	passes, doubts := r.scan.Match(m)
 	for _, doubt := range doubts {
 		if r.isNew(doubt) {
 			r.progress.End()
@@ -356,6 +368,7 @@ func (r *reader) show(ctx context.Context, rec *kgo.Record) error {
 	}
 	r.progress.End()
 	r.noteStoredForms(m)
+	r.transactions.printed(rec)
 	if r.printed++; m.Masked() {
 		// A program that reads the output may not know about the rules of the file.
 		if r.masked++; r.masked == 1 && len(r.o.masks) == 0 && !r.a.Terminal && !r.o.export {
@@ -363,6 +376,39 @@ func (r *reader) show(ctx context.Context, rec *kgo.Record) error {
 		}
 	}
 	return r.out.print(m)
+}
+
+const noMatchNote = "no match"
+
+// foundNothing reports whether a search is still without a match, and has not said so.
+func (r *reader) foundNothing() bool {
+	return r.o.searches() && r.scan.Passed == 0 && !slices.Contains(r.noted, noMatchNote)
+}
+
+// noteNoMatch says once how much a search has scanned in vain, and why that may be.
+func (r *reader) noteNoMatch(next string) {
+	if !r.foundNothing() {
+		return
+	}
+	r.noted = append(r.noted, noMatchNote)
+	r.progress.End()
+	r.a.Note("no match in %s%s", words.Of(r.scan.Scanned, "scanned record"), next)
+	for _, hint := range r.scan.Hints(func(c messages.Criterion) string { return "--" + c.Flag }) {
+		r.a.Note("hint: %s", hint)
+	}
+}
+
+// noteTransactions is silent where the user has no choice of isolation level, and where another tool is imitated.
+func (r *reader) noteTransactions(notes ...string) {
+	if r.o.export || r.o.share != "" || r.o.like != "" {
+		return
+	}
+	for _, note := range notes {
+		if note != "" {
+			r.progress.End()
+			r.a.Note("note: %s", note)
+		}
+	}
 }
 
 // isNew is true once for each note. There are only a few for each condition.

@@ -29,7 +29,7 @@ func TestAPipeGetsTheRecordsOfAPollOneByOne(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := &worker{reader: &reader{a: a, out: p, lens: messages.Lens{Decoder: payload.New(nil)}, progress: a.Progress("records", 0)}, cl: cl, pipe: pipeOf(out)}
+	w := &worker{reader: &reader{scan: messages.NewScan(&messages.Filter{}), a: a, out: p, lens: messages.Lens{Decoder: payload.New(nil)}, progress: a.Progress("records", 0)}, cl: cl, pipe: pipeOf(out)}
 	done := make(chan error, 1)
 	go func() {
 		defer out.Close()

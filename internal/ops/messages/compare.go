@@ -44,6 +44,14 @@ func (p *part) contains(text string) bool {
 	return payload.Contains(p.plain, text) || p.types.Exist() && payload.Contains(p.readable(), text)
 }
 
+// is compares a key with a text. A string that was decoded to JSON also equals its text without the quotes.
+func (p *part) is(text string) bool {
+	if string(p.plain) == text || string(p.shown) == text {
+		return true
+	}
+	return p.isDecoded && p.node() != nil && p.node().Kind == logical.String && p.node().Text() == text
+}
+
 func (t *trial) inHeaders(c comparison) bool {
 	return slices.ContainsFunc(t.m.Headers, func(h kgo.RecordHeader) bool {
 		return h.Key == c.name && t.holds(c, string(h.Value), false)

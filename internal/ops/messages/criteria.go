@@ -15,6 +15,8 @@ type Criterion struct {
 func Criteria() []Criterion {
 	const inAnyCase = " this `TEXT`, ignoring case"
 	return []Criterion{
+		{Flag: "key", Help: "whose key is exactly this `TEXT`", Parameter: "key_is", Label: "Key equals",
+			add: func(f *Filter, text string) error { f.Key = text; return nil }},
 		{Flag: "key-has", Help: "whose key contains" + inAnyCase, Parameter: "key", Label: "Key contains",
 			add: func(f *Filter, text string) error { f.KeyHas = text; return nil }},
 		{Flag: "has", Help: "whose value or headers contain" + inAnyCase, Parameter: "text", Label: "Value or header contains",

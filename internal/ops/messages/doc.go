@@ -15,5 +15,5 @@
 //
 // Invariants: a filter sees only what a mask leaves. An exported line gives back the bytes of its record, or
 // is refused. A search reads at most maxRecords records and keeps at most Query.Limit. It
-// returns only committed records.
+// returns only committed records, and reports the aborted ones and the open transactions that it has met.
 package messages

@@ -44,6 +44,12 @@ type Result struct {
 	Records []*kgo.Record
 	// Read counts the records that were looked at, Left the offsets that were not.
 	Read, Left int64
+	// Aborted counts the records of aborted transactions that were skipped.
+	Aborted int64
+	// Blocked names the first partition in which an open transaction hides offsets from the search, or is "".
+	// OthersBlocked counts the other such partitions.
+	Blocked       string
+	OthersBlocked int
 	// Oldest and Newest are the timestamps of the records that were looked at.
 	Oldest, Newest time.Time
 	// Rest is where another search goes on: its To, or its From if it goes forward. It is
@@ -138,6 +144,11 @@ func (s *search) locate(ctx context.Context) error {
 		}
 		if err := logs.Blocked(s.q.Topic, p); err != nil && max(span.First, span.End) < s.upperBound(logs, p) {
 			s.blocked = fmt.Errorf("%s/%d: %w", s.q.Topic, p, err)
+			if s.out.Blocked == "" {
+				s.out.Blocked = fmt.Sprintf("%v of partition %d", err, p)
+			} else {
+				s.out.OthersBlocked++
+			}
 		}
 		if span.First < span.End {
 			s.todo[p] = span
@@ -209,6 +220,8 @@ func (s *search) step(ctx context.Context, window int64) bool {
 	found := map[int32][]*kgo.Record{}
 	read, oldest, newest := int64(0), s.out.Oldest, s.out.Newest
 	log := logread.New(s.cl, spans, kgo.ReadCommitted())
+	var aborted int64
+	log.Aborted = func(*kgo.Record) { aborted++ }
 	for len(log.Left) > 0 {
 		records, err := log.Next(ctx)
 		for _, r := range records {
@@ -234,6 +247,7 @@ func (s *search) step(ctx context.Context, window int64) bool {
 		}
 	}
 	s.out.Read, s.out.Oldest, s.out.Newest = s.out.Read+read, oldest, newest
+	s.out.Aborted += aborted
 	s.merge(found, rest)
 	return true
 }
