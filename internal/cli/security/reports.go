@@ -21,6 +21,21 @@ func lacks(r exposure.Report) (all []string) {
 	return all
 }
 
+// registryListener is the name under which a node reports its schema registry.
+const registryListener = "schema.registry.listener"
+
+// securingFix says how a node gets what it lacks. The registry borrows the certificate of a secured listener.
+func securingFix(r exposure.Report) string {
+	const page = "docs/operations/security.md"
+	isOpen := func(l exposure.Listener) bool { return !l.Login || !l.TLS && l.Name != registryListener }
+	secured := slices.IndexFunc(r.Listeners, func(l exposure.Listener) bool { return l.TLS })
+	if secured < 0 || slices.ContainsFunc(r.Listeners, isOpen) {
+		return page + " shows how to secure a running cluster"
+	}
+	return fmt.Sprintf("set admin.ssl.listener=%s on each broker and restart it. The schema registry and the admin listener "+
+		"then serve only HTTPS; see %s", r.Listeners[secured].Name, page)
+}
+
 func without(tls, login bool) string {
 	switch {
 	case tls && login:

@@ -102,7 +102,7 @@ func fault(reports []exposure.Report, quiet time.Duration) (finding, fix string)
 			return fmt.Sprintf("node %d could not record the end of the transition on disk", r.Node), "see its log"
 		}
 		if missing := lacks(r); len(missing) > 0 {
-			return fmt.Sprintf("on node %d, %s", r.Node, strings.Join(missing, ", and ")), "docs/operations/security.md shows how to secure a running cluster"
+			return fmt.Sprintf("on node %d, %s", r.Node, strings.Join(missing, ", and ")), securingFix(r)
 		}
 	}
 	return "", ""

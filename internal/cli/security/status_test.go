@@ -50,3 +50,14 @@ func TestNodesAreNotCountedAsClients(t *testing.T) {
 		}
 	}
 }
+
+func TestARegistryWithoutTLSGetsItsOwnFix(t *testing.T) {
+	for isSecured, want := range map[bool]string{true: "set admin.ssl.listener=CLIENTS", false: "how to secure a running cluster"} {
+		report := exposure.Report{Listeners: []exposure.Listener{
+			{Name: "CLIENTS", TLS: isSecured, Login: true}, {Name: registryListener, Login: true},
+		}}
+		if _, fix := fault([]exposure.Report{report}, time.Hour); !strings.Contains(fix, want) {
+			t.Errorf("the fix is %q, want %q", fix, want)
+		}
+	}
+}
