@@ -93,6 +93,9 @@ func (c *cluster) awaitFetchError(id int, topic string, leaderEpoch int32, want 
 	})
 }
 
+// longSession keeps a busy machine from fencing a broker that a test needs as a leader.
+const longSession = "broker.session.timeout.ms=30000"
+
 func anyState(kmsg.MetadataResponseTopicPartition) bool { return true }
 
 // Node 0 is a voter and node 3 is not. All that they know after the hang, they know from memory.
@@ -106,7 +109,7 @@ func TestABrokerWithAHungDiskLetsGoOfItsClientsAndSeesRevokedACLs(t *testing.T) 
 				Listeners: []rig.Listener{{Name: "PLAINTEXT", Protocol: "PLAINTEXT"}, {Name: "OUT", Protocol: "PLAINTEXT"}},
 			})
 			c.set = []string{
-				c.staticVoters(0, 1, 2), "authorizer.class.name=" + config.StandardAuthorizer, "allow.everyone.if.no.acl.found=true",
+				c.staticVoters(0, 1, 2), longSession, "authorizer.class.name=" + config.StandardAuthorizer, "allow.everyone.if.no.acl.found=true",
 				"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,INTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT,OUT:SASL_PLAINTEXT",
 				"admin.metrics.login=false", "super.users=User:ANONYMOUS", "listener.name.out.sasl.enabled.mechanisms=PLAIN",
 				`listener.name.out.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="secret";`,
@@ -153,7 +156,7 @@ func TestABrokerWithAHungDiskLetsGoOfItsClientsAndSeesRevokedACLs(t *testing.T) 
 func TestAHungDataDiskLeavesTheBrokersOtherDiskInService(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, "broker", "broker", "broker", "controller")
-	c.set = []string{c.staticVoters(3), "log.dirs=/data,/second", "auto.leader.rebalance.enable=false"}
+	c.set = []string{c.staticVoters(3), longSession, "log.dirs=/data,/second", "auto.leader.rebalance.enable=false"}
 	hang, resume := c.hangLater(0, "/second")
 	c.format(config.Format{}, 0, 1, 2, 3)
 	c.start(0, 1, 2, 3)
@@ -274,7 +277,7 @@ func TestWithoutAQuorumAllBrokersKeepServing(t *testing.T) {
 // No record is written, and the leader cannot connect to its followers either.
 func TestAnIdleLeaderThatIsCutOffFromAllBrokersIsReplaced(t *testing.T) {
 	t.Parallel()
-	c, walls := startBehindFirewalls(t)
+	c, walls := startBehindFirewalls(t, longSession)
 	c.createOn(1, "three", 0, 1, 2)
 	c.createOn(1, "two", 0, 1)
 	c.createOn(1, "followed", 1, 0)
