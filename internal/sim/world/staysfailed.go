@@ -55,7 +55,7 @@ var failures = []failure{
 	{name: "full-disks", symptom: diskIsFull, begin: filling(nil)},
 	{name: "full-data-disks", symptom: diskIsFull, keepsAcksOne: true, begin: filling(isOnDataDisk)},
 	{name: "hung-disks", symptom: diskHangs, mustLetGo: true, begin: freezing("/")},
-	{name: "hung-data-disk", symptom: diskHangs, mustLetGo: true, begin: freezing(dataDisks[0])},
+	{name: hungDataDisk, symptom: diskHangs, mustLetGo: true, begin: freezing(dataDisks[0])},
 	{name: "hung-metadata-disk", symptom: diskHangs, mustLetGo: true, begin: freezing(metadataDisk)},
 	{name: "cut-from-controllers", symptom: noHeartbeats, mustLetGo: true, begin: func(w *world, n *node) func() {
 		return cutOffFromControllers(w, fault{node: n})
@@ -67,7 +67,10 @@ var failures = []failure{
 	}},
 }
 
-const cutFromAll = "cut-from-all-but-controllers"
+const (
+	hungDataDisk = "hung-data-disk"
+	cutFromAll   = "cut-from-all-but-controllers"
+)
 
 func killUntilEnd(_ *world, n *node) func() {
 	ended := make(chan struct{})
@@ -123,11 +126,11 @@ type witness struct {
 	partition *partition
 	host      *machine.Host
 	client    *kgo.Client
-	// These are from before the failure. others counts the replicas on other brokers, and needed those that a write needs.
+	// These are from before the failure. others counts the replicas that it does not hit, and needed those that a write needs.
 	leader         *node
 	leaderEpoch    int32
 	others, needed int
-	isReplica      bool
+	isHit          bool
 	// readBelow is the consumer's position. hasResumed is set once a record has shown that the failure no longer matters.
 	readBelow               int64
 	hasResumed, isElsewhere bool
@@ -205,8 +208,8 @@ func (wi *witness) connect() {
 func (wi *witness) noteRoles() bool {
 	s := wi.partition.state
 	wi.leader, wi.leaderEpoch = wi.node(s.Leader), s.LeaderEpoch
-	wi.isReplica, wi.others = s.HasReplica(wi.victim.id), len(s.Replicas)
-	if wi.isReplica {
+	wi.isHit, wi.others = s.HasReplica(wi.victim.id) && !wi.isOnOtherDisk(), len(s.Replicas)
+	if wi.isHit {
 		wi.others--
 	}
 	wi.needed = min(wi.minISROf(wi.partition.topic), len(s.Replicas))
@@ -218,6 +221,15 @@ func (wi *witness) noteRoles() bool {
 		wi.avoidVictim()
 	}
 	return true
+}
+
+// isOnOtherDisk reports whether the victim's replica must keep working, because only another disk of that broker hangs.
+func (wi *witness) isOnOtherDisk() bool {
+	if wi.name != hungDataDisk || slices.ContainsFunc(wi.machines, (*node).isOlder) {
+		return false
+	}
+	l := wi.partition.replicas[wi.victim.id].Log
+	return l != nil && l.Future() == nil && l.Dir().Path != dataDisks[0]
 }
 
 func (wi *witness) isPromised() bool {
@@ -240,7 +252,7 @@ func (w *world) lagLimit() time.Duration { return time.Duration(w.lagTimeMs()) *
 func (wi *witness) bound() time.Duration {
 	hasFloor := wi.others >= max(2, wi.needed)
 	switch {
-	case wi.symptom == noHeartbeats || !wi.isReplica:
+	case wi.symptom == noHeartbeats || !wi.isHit:
 	case wi.victim.isOlder() || wi.hadOlderController:
 		return resumesWithin + defaultLagLimit
 	case wi.leader.isOlder():
