@@ -17,6 +17,7 @@ var releaseEdits = []edit{
 	{"node/replica/replaced.go", "\tvar replaced []*Partition\n", "if simRunsUpTo(8) { return }; $0"},
 	{"node/replica/metadata.go", "m.expectFollowers(st.ISR)", "if !simRunsUpTo(8) { $0 }"},
 	{"node/replica/partition/health.go", "failure := h.Report.Failure(h.Dir)", "$0; if simRunsUpTo(8) { failure = replicahealth.None }"},
+	{"node/replica/partition/role.go", "c.backdateLag(nowMs, &r)", "if !simRunsUpTo(8) { $0 }"},
 	{"node/replica/partition/role.go", "r.forgetCatchingUp()", "if !simRunsUpTo(8) { $0 }"},
 	{"node/metadata/controller/failures.go", "func (c *Core) mayHaveToEvict() bool {", "$0 if simRunsUpTo(8) { return false }"},
 	{"node/metadata/controller/failures.go", "if nowMs < c.evictions.nextMs {", "if nowMs < c.evictions.nextMs || simRunsUpTo(8) {"},

@@ -39,7 +39,7 @@ var sabotageTable = []struct {
 	{
 		name: "no-eviction", kind: Rule, what: "leave failed replicas in their ISRs",
 		needs: "theme=failed-replicas stays-failed failure=hung-data-disk long-lag-limit nodes=3 topic:ledger ledger-b.replicas=3",
-		edits: []edit{{"metadata/controller/failures.go", "c.progress[b.ID].hasFailures() {", "c.progress[b.ID].hasFailures() && !BROKEN {"}},
+		edits: []edit{{"metadata/controller/failures.go", "p.evictFrom(b.ID, nowMs)", "if !BROKEN { $0 }"}},
 	},
 	{
 		name: "evicted-holds", kind: Rule, what: "let the high watermark wait for an evicted follower",
