@@ -410,3 +410,17 @@ func TestAFormerLeaderThatIsCutOffHasOneLagLimitInTotal(t *testing.T) {
 		}
 	}
 }
+
+// The engine vouches for a fetch session before each append, with the time at which the session was last used.
+func TestTheFirstWriteToAnIdlePartitionDoesNotWaitForAnEvictedFollower(t *testing.T) {
+	tr := newTroubled(2, false)
+	tr.pass(testTickMs, 2, 3)
+	lastFetchMs := tr.nowMs
+	tr.nowMs += 9000
+	evicted := State{Leader: 1, LeaderEpoch: tr.leaderEpoch, PartitionEpoch: tr.partitionEpoch + 1, Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2}}
+	tr.BecomeLeader(tr.nowMs, evicted, LogEnds{End: tr.logEnd, Durable: tr.logEnd})
+	tr.StillFetching(3, lastFetchMs)
+	if tr.pass(testTickMs, 2); tr.hw != tr.logEnd {
+		t.Error("the high watermark waits for the evicted follower")
+	}
+}

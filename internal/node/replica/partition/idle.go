@@ -4,9 +4,10 @@ import "slices"
 
 // StillFetching notes that a follower's fetch session was in use at atMs. A leader does not look at
 // the partitions of a session in which nothing happens, so this stands for the fetches that it has not
-// reported. Call it before the input that reports an append.
+// reported. Call it before the input that reports an append. A follower outside the ISR is never Settled, so all
+// its fetches are reported.
 func (c *Core) StillFetching(id int32, atMs int64) {
-	if r := c.remote(id); r != nil && r.position(c.strict()) == c.logEnd {
+	if r := c.remote(id); r != nil && r.position(c.strict()) == c.logEnd && slices.Contains(c.maximal, id) {
 		r.lastCaughtUpMs, r.lastFetchMs = max(r.lastCaughtUpMs, atMs), max(r.lastFetchMs, atMs)
 	}
 }
