@@ -138,12 +138,13 @@ func (m *machine) await(script string) {
 }
 
 // keepsRunning fails if the node does not live through the script.
-func (m *machine) keepsRunning(script string, want ...string) {
+func (m *machine) keepsRunning(script string, want ...string) string {
 	m.t.Helper()
 	before := m.show("MainPID")
-	m.run(script, want...)
+	out := m.run(script, want...)
 	m.run("tidemark cluster health")
 	if after := m.show("MainPID"); before == "0" || after != before {
 		m.t.Errorf("%s: the node was process %s, and is now %s", script, before, after)
 	}
+	return out
 }

@@ -2,6 +2,7 @@ package systemd
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 )
 
@@ -179,7 +180,9 @@ func privateTmpCanBeSaved(m *machine) {
 	m.run(`mkdir /etc/systemd/system/tidemark.service.d; cd /etc/systemd/system/tidemark.service.d
 		printf '[Service]\nNotifyAccess=all\nExecStart=\nExecStart=sh -c "tidemark server --config /etc/tidemark/server.properties; exit"\n' >old.conf
 		systemctl daemon-reload; systemctl start tidemark; rm old.conf; ` + produce)
-	m.keepsRunning(deb.upgrade(), "systemd deletes the data in /tmp/systemd-private-")
+	if out := m.keepsRunning(deb.upgrade(), "systemd deletes the data in /tmp/systemd-private-"); strings.Contains(out, "systemctl restart") {
+		m.t.Errorf("the upgrade advises a restart, which erases the data:\n%s", out)
+	}
 	m.run("runuser -u tidemark -- tidemark server --config /etc/tidemark/server.properties --check 2>&1 || true", "packaged service refuses")
 	m.run("systemctl kill -s STOP tidemark; cp -a /tmp/systemd-private-*-tidemark.service-*/tmp/logs /var/lib/tidemark/saved")
 	m.run(setDataDir("/var/lib/tidemark/saved") + "; systemctl kill -s KILL tidemark; systemctl restart tidemark")
