@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -43,6 +44,26 @@ func onBothDatabases(t *testing.T, test func(t *testing.T, spec string, open fun
 			return db
 		})
 	})
+}
+
+func TestARoleWithoutPrivilegesIsToldWhatToGrant(t *testing.T) {
+	t.Parallel()
+	url := testkit.StartPostgres(t).Database(t)
+	tm := toolOf(t, "-b", "127.0.0.1:1")
+	tm.run(0, "is ready", "outbox", "init", url)
+	db, err := effect.OpenPostgres(url)
+	must(t, err)
+	defer db.Close()
+	_, err = db.Exec("CREATE ROLE ungranted LOGIN")
+	must(t, err)
+	asRole := strings.Replace(url, "postgres@", "ungranted@", 1)
+	tm.run(1, "GRANT SELECT", "outbox", "run", asRole)
+	for _, table := range []string{"tidemark_outbox", "tidemark_outbox_schema", "tidemark_outbox_publisher"} {
+		tm.run(1, "GRANT SELECT", "outbox", "status", asRole)
+		_, err = db.Exec("GRANT SELECT, INSERT, UPDATE, DELETE ON " + table + " TO ungranted")
+		must(t, err)
+	}
+	tm.run(0, "", "outbox", "status", asRole)
 }
 
 func TestTheDocumentedInboxKnowsRepeatsAndGaps(t *testing.T) {

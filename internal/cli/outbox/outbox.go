@@ -3,9 +3,11 @@ package outbox
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"os"
 	"strings"
 
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/consumer/effect"
@@ -75,6 +77,26 @@ func initHint(spec string) string {
 	return "if it is the right database, create the tables: tidemark outbox init " + words.Shell(source.Redact(spec))
 }
 
+const grantHint = "as the tables' owner, run: GRANT SELECT, INSERT, UPDATE, DELETE " +
+	"ON tidemark_outbox, tidemark_outbox_publisher, tidemark_outbox_schema TO <role>"
+
+// isDenied reports whether PostgreSQL has refused a statement for lack of a privilege.
+func isDenied(err error) bool {
+	pg, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && pg.Code == "42501"
+}
+
+// probe returns an error if the outbox table is missing, or if the role may not read what outbox.Open needs.
+func probe(ctx context.Context, db *sql.DB) error {
+	if _, err := db.ExecContext(ctx, "SELECT 1 FROM tidemark_outbox WHERE 1 = 0"); err != nil {
+		return err
+	}
+	if _, err := db.ExecContext(ctx, "SELECT 1 FROM tidemark_outbox_schema WHERE 1 = 0"); isDenied(err) {
+		return err
+	}
+	return nil
+}
+
 // open returns an outbox whose table exists. The caller closes the database.
 func (t *tool) open(ctx context.Context, spec string) (*outbox.Outbox, *sql.DB, error) {
 	ctx, cancel := t.Request(ctx)
@@ -83,9 +105,13 @@ func (t *tool) open(ctx context.Context, spec string) (*outbox.Outbox, *sql.DB, 
 	if err != nil {
 		return nil, nil, err
 	}
-	if _, err := db.ExecContext(ctx, "SELECT 1 FROM tidemark_outbox WHERE 1 = 0"); err != nil {
+	if err := probe(ctx, db); err != nil {
 		db.Close()
-		return nil, nil, app.Failed("read the outbox of %s: %w", source.Redact(spec), err).Fix("%s", initHint(spec))
+		hint := initHint(spec)
+		if isDenied(err) {
+			hint = grantHint
+		}
+		return nil, nil, app.Failed("read the outbox of %s: %w", source.Redact(spec), err).Fix("%s", hint)
 	}
 	box, err := outbox.Open(ctx, db, dialect, t.scope)
 	if err != nil {
@@ -104,7 +130,10 @@ func (t *tool) with(ctx context.Context, spec string, do func(context.Context, *
 	defer db.Close()
 	ctx, cancel := t.Request(ctx)
 	defer cancel()
-	return do(ctx, box)
+	if err = do(ctx, box); isDenied(err) {
+		return app.Failed("%w", err).Fix("%s", grantHint)
+	}
+	return err
 }
 
 // report tells what a command has done.
