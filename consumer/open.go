@@ -13,10 +13,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // openTimeout bounds the requests of Open.
 const openTimeout = 30 * time.Second
+
+// quotaPause is the least time before a request that controller_mutation_rate has rejected is retried.
+const quotaPause = 250 * time.Millisecond
 
 // errNotHandling is returned by methods that need a call of Handle first.
 var errNotHandling = errors.New("consumer: Handle was not called")
@@ -115,10 +120,16 @@ func (c *Consumer) ensureQuarantine(ctx context.Context) error {
 	if details.Has(topic) {
 		return nil
 	}
-	if _, err := c.adm.CreateTopic(ctx, -1, -1, c.quarantineConfigs(ctx), topic); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
-		return fmt.Errorf("consumer: create the quarantine topic %s: %w", topic, err)
+	configs := c.quarantineConfigs(ctx)
+	for {
+		_, err := c.adm.CreateTopic(ctx, -1, -1, configs, topic)
+		if err == nil || errors.Is(err, kerr.TopicAlreadyExists) {
+			return nil
+		}
+		if !errors.Is(err, kerr.ThrottlingQuotaExceeded) || wait.Sleep(ctx, quotaPause) != nil {
+			return fmt.Errorf("consumer: create the quarantine topic %s: %w", topic, err)
+		}
 	}
-	return nil
 }
 
 // quarantineConfigs sets max.message.bytes of the quarantine topic to the largest value

@@ -313,3 +313,25 @@ func TestAnErrorOfEveryPollIsReportedOnce(t *testing.T) {
 		t.Errorf("%d events, want one for each error and one for the repeat", n)
 	}
 }
+
+func TestOpenWaitsOutAQuotaToCreateTheQuarantineTopic(t *testing.T) {
+	t.Parallel()
+	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer fake.Close()
+	fake.ControlKey(kmsg.CreateTopics.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)
+		resp.Topics = []kmsg.CreateTopicsResponseTopic{{Topic: "bad", ErrorCode: kerr.ThrottlingQuotaExceeded.Code}}
+		return resp, nil, true
+	})
+	c, err := Open(Config{Brokers: fake.ListenAddrs(), Group: "g", Topics: []string{"orders"}, QuarantineTopic: "bad"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close(t.Context())
+	if topics, err := c.adm.ListTopics(t.Context()); err != nil || !topics.Has("bad") {
+		t.Errorf("the topics are %v: %v", topics.Names(), err)
+	}
+}
