@@ -92,11 +92,21 @@ func explainUnknown(cmd *cobra.Command, text string, meant suggest.Suggestion) e
 	if meant.IsScript {
 		hint += "; docs/reference/kafka-tools.md maps each Kafka script to a command"
 	}
+	untranslated := "this " + meant.Unknown + " line cannot be translated: "
 	flag, isFlag := strings.CutPrefix(text, "unknown flag: --")
 	switch {
 	case target.Flag("password-stdin") != nil && (meant.LacksFlag == "p" || meant.LacksFlag == "password"):
 		text = "a password is not accepted as an argument, because other processes can see it"
 		hint = fmt.Sprintf("run \"%s NAME\" to be prompted, or add --password-stdin", target.CommandPath())
+	case (meant.IsKcat || meant.IsScript) && meant.LacksFlag != "":
+		text = fmt.Sprintf("%s%q has no equivalent of %s", untranslated, target.CommandPath(), dashed(meant.LacksFlag))
+		if meant.IsKcat && meant.LacksFlag == "X" {
+			hint = "put the -X settings in a file, one per line, and pass it with -F FILE"
+		}
+	case meant.IsKcat && meant.Command == nil:
+		text, hint = untranslated+"it has none of kcat's modes -C, -P, -G and -L", "add -C to consume, or -P to produce"
+	case meant.IsKcat && meant.Line == nil:
+		text, hint = fmt.Sprintf("%sits arguments do not fit %q", untranslated, target.CommandPath()), usageHint(target)
 	case target.CommandPath() != cmd.CommandPath():
 		text += didYouMean("", namesFrom(cmd, target))
 		if meant.LacksFlag != "" {

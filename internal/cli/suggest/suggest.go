@@ -21,6 +21,8 @@ type Suggestion struct {
 	Unknown string
 	// IsScript is true if Unknown is named like one of Kafka's scripts.
 	IsScript bool
+	// IsKcat is true if Unknown is the name of kcat.
+	IsKcat bool
 	// Command is the one command that does what was asked.
 	Command *cobra.Command
 	// Line is the whole command line for Command, with the name of the program first.
@@ -178,6 +180,7 @@ func fromFirstWord(root *cobra.Command, word string, args []string) Suggestion {
 		return lineFor(root, args)
 	case "kcat", "kafkacat":
 		s, _ := fromKcat(root, args)
+		s.IsKcat = true
 		return s
 	}
 	s, ok := fromScript(root, scriptNamed(Scripts, "kafka-"+strings.TrimPrefix(name, "kafka-")), args)
