@@ -68,7 +68,7 @@ func TestAnOpenTransactionMakesAReadToTheEndIncomplete(t *testing.T) {
 		for command, want := range map[string]int{
 			"consume blocked --export":                                3,
 			"consume blocked --export --from -1":                      3,
-			"consume blocked --export --from 2":                       3,
+			"consume blocked --export --from 1":                       3,
 			"consume blocked -e --isolation read_committed":           3,
 			"consume blocked -e --isolation read_committed --group g": 3,
 			"dlq list blocked":                                        3,
@@ -91,6 +91,29 @@ func TestAnOpenTransactionMakesAReadToTheEndIncomplete(t *testing.T) {
 	})
 }
 
+func TestOnlyOffsetsThatAReadNeedsAreBlocked(t *testing.T) {
+	t.Parallel()
+	testkit.OnBoth(t, func(t *testing.T, bootstrap string) {
+		s := shell{t, bootstrap}
+		blockedTopic(s, "needed")
+		time.Sleep(2 * time.Millisecond) // timestamps are in milliseconds
+		now := fmt.Sprint("--from @", time.Now().UnixMilli())
+		for _, flags := range []string{"--count 1", "--from 3", "--from -0", now} {
+			ctx, cancel := context.WithCancel(t.Context())
+			out := &watcher{text: "waiting", seen: cancel}
+			if code := Main(ctx, strings.Fields("consume needed --export --timeout 1m -b "+bootstrap+" "+flags), Streams{Out: out, Err: out}, nil); code != 0 || ctx.Err() != nil {
+				t.Errorf("%s: exit code %d:\n%s", flags, code, &out.all)
+			}
+			cancel()
+		}
+		var out bytes.Buffer
+		code := Main(t.Context(), strings.Fields("consume needed --export --from 2 --timeout 10s -b "+bootstrap), Streams{Out: &out, Err: &out}, nil)
+		if code != 3 || !strings.Contains(out.String(), "blocks offsets 2 to 2") {
+			t.Errorf("exit code %d:\n%s", code, &out)
+		}
+	})
+}
+
 func TestAnExportWaitsForAnOpenTransaction(t *testing.T) {
 	t.Parallel()
 	testkit.OnBoth(t, func(t *testing.T, bootstrap string) {
@@ -103,7 +126,6 @@ func TestAnExportWaitsForAnOpenTransaction(t *testing.T) {
 					t.Error(err)
 				}
 			}}})
-			a.Watched = true
 			_, err := execute(t.Context(), a, nil, []string{"consume", topic, "--export", "--timeout", "1m", "-b", bootstrap})
 			if err != nil || strings.Count(out.String(), "\n") != want {
 				t.Errorf("%s: %v, want %d records:\n%s", topic, err, want, &out)

@@ -220,7 +220,8 @@ func TestATranslatedLineOfKcatDoesWhatKcatDoes(t *testing.T) {
 
 var consoleFiles = map[string]string{
 	"earliest": "auto.offset.reset=earliest\n", "committed": "isolation.level=read_committed\n", "none": "auto.offset.reset=none\n",
-	"member": "group.id=billing\n", "manual": "enable.auto.commit=false\n", "custom": "partitioner.class=org.example.ByRegion\n",
+	"app": "group.id=app\nenable.auto.commit=false\n", "static": "group.id=app\ngroup.instance.id=i\n",
+	"member": "group.id=billing\n", "custom": "partitioner.class=org.example.ByRegion\n",
 }
 
 // The expected values are those of Kafka's scripts, with which the next test compares.
@@ -240,7 +241,15 @@ func TestATranslatedConsoleConsumerObeysItsFile(t *testing.T) {
 		t.Errorf("a group that has read nothing has %q, so its next run skips records", got)
 	}
 	w.refuses("kafka-console-consumer --topic orders -e --consumer.config member", "group.id")
-	w.refuses("kafka-console-consumer --topic orders -e --consumer.config manual --group c", "enable.auto.commit")
+	w.refuses("kafka-console-consumer --topic orders -e --consumer.config static", "group.instance.id")
+	w.own("new\n", "produce orders")
+	w.own("", "group reset app --topic orders --yes --to 1")
+	for _, flags := range []string{"--from-beginning", "--group app", "--partition 0 --offset 1"} {
+		out, err := w.run(true, "", "kafka-console-consumer --topic orders -e --consumer.config app "+flags)
+		if got := w.commits("app"); err != nil || out != "new\n" || got != "committed: orders,0,1\n" {
+			t.Errorf("without auto-commit, %q prints %q and leaves %q; %v", flags, out, got, err)
+		}
+	}
 	w.refuses("kafka-console-consumer --topic orders -e --consumer.config none --group c", "auto.offset.reset")
 	w.refuses("kafka-console-consumer --topic orders -e --max-messages 0", "no limit")
 	w.refuses("kafka-console-producer --topic orders --producer.config custom --property parse.key=true", "partitioner.class")

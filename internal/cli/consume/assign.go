@@ -21,7 +21,7 @@ func (r *reader) alone() []kgo.Opt {
 	all, starts := assignment{}, offsets{}
 	for p, s := range r.spans {
 		all[p] = s.start
-		if r.o.exitAtEnd && s.start >= s.end {
+		if r.o.exitAtEnd && s.start >= s.limit() {
 			continue
 		}
 		if starts[p.topic] == nil {
@@ -76,7 +76,7 @@ func (r *reader) resume(_ context.Context, commits offsets) (offsets, error) {
 
 // commit commits printed records, also if the user has just interrupted the command.
 func (r *reader) commit(parent context.Context, cl *kgo.Client, printed []*kgo.Record) error {
-	if r.o.group == "" || len(printed) == 0 {
+	if r.o.group == "" || r.o.noCommits || len(printed) == 0 {
 		return nil
 	}
 	ctx, cancel := r.a.Request(context.WithoutCancel(parent))

@@ -29,6 +29,7 @@ type options struct {
 	share      string
 	regex      bool
 	like       app.Like
+	noCommits  bool // Kafka's script would obey enable.auto.commit=false
 	filter     messages.Filter
 	// criteria has what was typed for each of messages.Criteria, by its flag.
 	criteria       map[string]*[]string

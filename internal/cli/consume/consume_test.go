@@ -21,7 +21,7 @@ func TestWhereReadingStarts(t *testing.T) {
 		{"@5000", 9, 9}, {"1s", -1, 20}, {"1970-01-01T00:00:01Z", 9, 9},
 	} {
 		w, err := parseFrom(tc.from, now)
-		if got := w.resolve(5, 20, tc.at); err != nil || got != tc.want {
+		if got := w.resolve(5, 20, 20, tc.at); err != nil || got != tc.want {
 			t.Errorf("%s resolves to %d, %v, want %d", tc.from, got, err, tc.want)
 		}
 	}

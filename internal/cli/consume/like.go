@@ -22,6 +22,11 @@ func (o *options) applyDefaults(a *app.App, given func(flag string) bool) error 
 	if o.export && !given("isolation") {
 		o.isolation = "read_committed" // written back, aborted records would count
 	}
+	_, commits := a.File.Setting("enable.auto.commit")
+	o.noCommits = o.like == consoleConsumer && strings.EqualFold(commits, "false")
+	if _, group := a.File.Setting("group.id"); o.noCommits && o.scriptJoins() {
+		o.group = cmp.Or(o.group, group)
+	}
 	return cmp.Or(o.applyReset(a), o.reportUnsupported(a))
 }
 
@@ -63,21 +68,28 @@ func (o *options) applyReset(a *app.App) error {
 func (o *options) reportUnsupported(a *app.App) (err error) {
 	const useTheTool = "remove that setting, or run the original tool"
 	report := func(like app.Like, key, effect, fix string) { err = cmp.Or(err, a.Unsupported(like, key, effect, fix)) }
-	// A file alone must not make the command take an application's records, so the group has to be named.
-	if key, id := a.File.Setting("group.id"); id != "" && id != cmp.Or(o.group, o.share) && o.like != app.Kcat {
-		report(o.like, key, "only --group joins a group", "to join it and commit offsets, add --group "+words.Shell(id))
-	}
 	if key, classes := a.File.Setting("interceptor.classes"); classes != "" && o.like != app.Kcat {
 		report(o.like, key, "no interceptor runs", useTheTool)
 	}
-	if o.group == "" {
-		return err
-	}
-	if key, commits := a.File.Setting("enable.auto.commit"); strings.EqualFold(commits, "false") {
-		report(o.like, key+"=false", "--group commits each record that it prints", useTheTool)
-	}
-	if key, id := a.File.Setting("group.instance.id"); id != "" {
+	groupKey, group := a.File.Setting("group.id")
+	if key, id := a.File.Setting("group.instance.id"); id != "" && (o.group != "" || group != "" && o.scriptJoins()) {
 		report(o.like, key, "the command joins as a dynamic member", useTheTool)
 	}
+	// A file alone must not make the command take an application's records, so a group that commits has to be named.
+	switch {
+	case group == "" || group == cmp.Or(o.group, o.share) || o.like == app.Kcat:
+	case len(o.partitions) == 0:
+		report(o.like, groupKey, "only --group joins a group", "to join it and commit offsets, add --group "+words.Shell(group))
+	case !o.noCommits:
+		report(o.like, groupKey, "--partition commits no offsets", useTheTool)
+	}
+	if key, commits := a.File.Setting("enable.auto.commit"); strings.EqualFold(commits, "false") && o.group != "" && !o.noCommits {
+		report(o.like, key+"=false", "--group commits each record that it prints", useTheTool)
+	}
 	return err
+}
+
+// scriptJoins reports whether Kafka's script would join the group of the client file.
+func (o *options) scriptJoins() bool {
+	return o.like == consoleConsumer && o.share == "" && len(o.partitions) == 0
 }

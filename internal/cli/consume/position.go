@@ -34,8 +34,11 @@ func parseFrom(s string, now time.Time) (where, error) {
 // span is the part of a partition to read: from start up to end, end excluded.
 type span struct {
 	start, end int64
-	held       int64 // offsets above end that an open transaction holds back
+	held       int64 // offsets from end on that are to be read too, but that an open transaction blocked at the start
 }
+
+// limit returns the offset at which a read to the end is complete.
+func (s span) limit() int64 { return s.end + s.held }
 
 type partition struct {
 	topic string
@@ -80,8 +83,8 @@ func noMatch(re *regexp.Regexp, topics []string) error {
 	return e.Fix("see \"tidemark topic list\"")
 }
 
-// spans finds the offsets to start at and the present log ends. It waits up to --timeout for an election, and as
-// long again for open transactions that hide records from --exit-at-end.
+// spans finds the offsets to start at and the present log ends. It waits up to --timeout for an election. For
+// --from -N it waits as long again for open transactions, because their outcome decides which records are the last.
 func spans(parent context.Context, a *app.App, brokers *cluster.Reader, topics []string, o options, from where) (out map[partition]span, err error) {
 	ctx, cancel := a.Request(parent)
 	defer cancel()
@@ -101,10 +104,8 @@ func spans(parent context.Context, a *app.App, brokers *cluster.Reader, topics [
 	}
 	ends := logs.HighWatermark
 	if o.isolation == "read_committed" {
-		if o.readsToEnd(from) && !logs.IsStable(o.partitions...) {
-			if a.Watched {
-				a.Note("waiting up to %s for an open transaction", words.Time(a.Timeout))
-			}
+		if from.Kind == moment.Shift && o.readsToEnd(from) && !logs.IsStable(o.partitions...) {
+			noteWaiting(a)
 			logs.AwaitStable(parent, brokers, a.Timeout, o.partitions...)
 		}
 		ends = logs.LastStable
@@ -132,7 +133,12 @@ func spans(parent context.Context, a *app.App, brokers *cluster.Reader, topics [
 				return nil, app.Usage("--from in %s-%d: %v", topic, p, err)
 			}
 			high, _ := logs.Find(logs.HighWatermark, topic, p)
-			out[partition{topic, p}] = span{start: from.resolve(first.Offset, last.Offset, at.Offset), end: last.Offset, held: max(0, high.Offset-last.Offset)}
+			limit := max(last.Offset, high.Offset)
+			s := span{start: from.resolve(first.Offset, last.Offset, limit, at.Offset), end: last.Offset}
+			if o.readsToEnd(from) {
+				s.held = limit - s.end
+			}
+			out[partition{topic, p}] = s
 		}
 	}
 	return out, nil
@@ -140,12 +146,17 @@ func spans(parent context.Context, a *app.App, brokers *cluster.Reader, topics [
 
 // readsToEnd reports whether the command is to print records up to the log end, and then exit.
 func (o *options) readsToEnd(from where) bool {
-	return o.exitAtEnd && o.share == "" && (from.Kind != moment.End || o.group != "")
+	atEnd := from.Kind == moment.End || from.Kind == moment.Shift && from.N == 0
+	return o.exitAtEnd && o.share == "" && (!atEnd || o.group != "")
 }
 
-// resolve returns the offset to start at. at is the offset for the given time, -1 if
+func noteWaiting(a *app.App) {
+	a.Note("waiting up to %s for an open transaction", words.Time(a.Timeout))
+}
+
+// resolve returns the offset to start at. high is the high watermark, and at is the offset for the given time, -1 if
 // there is none. For a shift, keepLast goes on from the first.
-func (w where) resolve(first, last, at int64) int64 {
+func (w where) resolve(first, last, high, at int64) int64 {
 	switch w.Kind {
 	case moment.End:
 		return last
@@ -155,7 +166,7 @@ func (w where) resolve(first, last, at int64) int64 {
 		if at >= 0 {
 			return at
 		}
-		return last
+		return high
 	}
 	return first
 }

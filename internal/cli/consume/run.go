@@ -30,6 +30,9 @@ const idleLimit = 10 * time.Second
 // it was given are at their ends already.
 const pollLimit = 200 * time.Millisecond
 
+// quietWait is how long an open transaction may block the command before that is worth a note.
+const quietWait = 500 * time.Millisecond
+
 func run(ctx context.Context, a *app.App, topics []string, o options) error {
 	if err := o.check(a); err != nil {
 		return err
@@ -78,6 +81,9 @@ func run(ctx context.Context, a *app.App, topics []string, o options) error {
 	}
 	r := &reader{a: a, o: o, out: out, lens: lens, spans: todo, next: map[partition]int64{}}
 	r.scan, r.transactions.hidesAborted = messages.NewScan(&o.filter), o.isolation == "read_committed"
+	if from.Kind != moment.Shift { // or else spans has waited
+		r.patience = a.Timeout
+	}
 	r.notePastEnd()
 	if out.isForPeople() {
 		r.lens = lens.ForPeople()
@@ -103,7 +109,7 @@ func run(ctx context.Context, a *app.App, topics []string, o options) error {
 	if o.exitAtEnd && !r.enough() && ctx.Err() != nil {
 		return ctx.Err()
 	}
-	if err := r.blocked(); err != nil && o.readsToEnd(from) && !r.enough() {
+	if err := r.blocked(); err != nil {
 		return err
 	}
 	if len(gaps) > 0 {
@@ -116,7 +122,7 @@ func run(ctx context.Context, a *app.App, topics []string, o options) error {
 func (r *reader) blocked() error {
 	var hidden []partition
 	for p, start := range r.finished {
-		if s := r.spans[p]; s.held > 0 && start < s.end+s.held {
+		if max(start, r.next[p]) < r.spans[p].limit() {
 			hidden = append(hidden, p)
 		}
 	}
@@ -124,11 +130,11 @@ func (r *reader) blocked() error {
 		return nil
 	}
 	p := slices.MinFunc(hidden, partition.compare)
-	s, others := r.spans[p], ""
+	unread, others := &logbounds.BlockedError{First: max(r.finished[p], r.next[p]), End: r.spans[p].limit()}, ""
 	if len(hidden) > 1 {
 		others = ", and records in " + words.Of(len(hidden)-1, "other partition")
 	}
-	return app.Inconclusive("incomplete: %v of %s/%d%s", &logbounds.BlockedError{First: s.end, End: s.end + s.held}, p.topic, p.id, others).
+	return app.Inconclusive("incomplete: %v of %s/%d%s", unread, p.topic, p.id, others).
 		Fix("retry with a longer --timeout, or see \"tidemark txn list --topic %s\"", p.topic)
 }
 
@@ -136,7 +142,7 @@ func (r *reader) blocked() error {
 func (r *reader) notePastEnd() {
 	var past []partition
 	for p, s := range r.spans {
-		if s.start > s.end+s.held {
+		if s.start > s.limit() {
 			past = append(past, p)
 		}
 	}
@@ -148,7 +154,7 @@ func (r *reader) notePastEnd() {
 	if len(past) > 1 {
 		others = " and of " + words.Of(len(past)-1, "other partition")
 	}
-	r.a.Note("note: offset %d is past the end of %s/%d (log end %d)%s; for the last 10 records, use --from -10", s.start, p.topic, p.id, s.end+s.held, others)
+	r.a.Note("note: offset %d is past the end of %s/%d (log end %d)%s; for the last 10 records, use --from -10", s.start, p.topic, p.id, s.limit(), others)
 }
 
 func asksForSchema(f payload.Format) bool { return f != "" && f.UsesSchema() }
@@ -177,6 +183,7 @@ type reader struct {
 	// that names a schema, so other topics cause no requests.
 	ownDecoder func() *payload.Decoder
 	spans      map[partition]span // never changed
+	patience   time.Duration      // for an open transaction, once nothing else is left to read
 	// assigned is nil while the group rebalances. The client's goroutines replace it.
 	assigned atomic.Pointer[assignment]
 	finished assignment          // what --exit-at-end has read to its end
@@ -235,11 +242,17 @@ func (r *reader) loop(ctx context.Context, cl *kgo.Client) error {
 			if left != lastLeft { // newer records in other partitions are no progress
 				lastLeft, active = left, time.Now()
 			}
-			switch {
-			case left == 0:
+			onlyBlocked := p == partition{}
+			switch idle := time.Since(active); {
+			case left == 0, onlyBlocked && idle >= r.patience:
 				r.finished = *assigned
 				return nil
-			case time.Since(active) > max(idleLimit, r.a.Timeout):
+			case onlyBlocked:
+				if idle > quietWait && r.isNew("waiting") {
+					r.progress.End()
+					noteWaiting(r.a)
+				}
+			case idle > max(idleLimit, r.a.Timeout):
 				return r.stuck(ctx, cl, p, max((*assigned)[p], r.next[p]))
 			case r.o.searches():
 				r.progress.Done(total - left)
@@ -263,14 +276,16 @@ func (r *reader) loop(ctx context.Context, cl *kgo.Client) error {
 
 func (r *reader) enough() bool { return r.o.count > 0 && r.printed >= r.o.count }
 
-// left counts the offsets up to the ends, and returns a partition that has some of them.
+// left counts the offsets up to the ends, and returns a partition that has some that were never blocked, if any does.
 func (r *reader) left(assigned *assignment) (n int64, unfinished partition) {
 	if assigned == nil {
 		return 0, unfinished
 	}
 	for p, start := range *assigned {
-		if rest := r.spans[p].end - max(start, r.next[p]); rest > 0 {
-			n, unfinished = n+rest, p
+		s, at := r.spans[p], max(start, r.next[p])
+		n += max(0, s.limit()-at)
+		if at < s.end {
+			unfinished = p
 		}
 	}
 	return n, unfinished
@@ -318,7 +333,7 @@ func (r *reader) take(ctx context.Context, cl *kgo.Client, records []*kgo.Record
 		}
 		p := partition{rec.Topic, rec.Partition}
 		r.next[p] = rec.Offset + 1
-		if r.o.exitAtEnd && rec.Offset >= r.spans[p].end {
+		if r.o.exitAtEnd && rec.Offset >= r.spans[p].limit() {
 			continue
 		}
 		if err := r.show(ctx, rec); err != nil {
