@@ -89,7 +89,7 @@ func caseToolsOnOpenTransaction(t *testing.T, b broker) {
 
 	p.write("open")
 	p.why("1ms", `1 record hidden by an open transaction of "NAME".*tidemark txn abort NAME`)
-	p.tidemark("consume NAME -e --isolation read_committed --timeout 10s", 3, "^committed\n[^\n]*open transaction")
+	p.tidemark("consume NAME -e --isolation read_committed --timeout 10s", 3, "^committed\n(waiting up to[^\n]*\n)?[^\n]*open transaction blocks")
 	p.tidemark("txn list --topic NAME", 0, `NAME/0 +2 +NAME .* OPEN`)
 	p.tidemark("txn list --ids", 0, `NAME +Ongoing`)
 	p.tidemark("txn describe NAME --format json", 0, `"state": "Ongoing".*"NAME/0"`)
@@ -101,7 +101,7 @@ func caseToolsOnOpenTransaction(t *testing.T, b broker) {
 	wantEqual(t, "commit", p.end(commits), kerrors.ProducerFenced)
 	p.wantCommitted("committed")
 	p.why("1ms", "verdict: COMMITTED\n")
-	p.tidemark("consume NAME -e --isolation read_committed", 0, "^committed\n(note: aborted records are hidden[^\n]*\n)?$")
+	p.tidemark("consume NAME -e --isolation read_committed", 0, "^committed\n(waiting up to[^\n]*\n)?(note: aborted records are hidden[^\n]*\n)?$")
 	p.tidemark("consume NAME -e", 0, "^committed\nopen\nnote: the output includes 1 [^\n]*\n$")
 	produceOne(t, p.c, p.topic, 1)
 	p.why("1h", "verdict: UNCOMMITTED 4\n")
