@@ -22,9 +22,15 @@ import (
 const learnsWithin = 5 * time.Second
 
 // canLetGo is false for an older release. A broker without controllers also needs a peer that tells it of newer metadata.
+// One that cannot store metadata needs the controller's log, because it reads no snapshot into memory.
 func (o *outage) canLetGo() bool {
-	canTell := func(n *node) bool { return n != o.victim && !n.isOlder() }
-	return !o.victim.isOlder() && (o.symptom != noHeartbeats || slices.ContainsFunc(o.nodes, canTell))
+	switch {
+	case o.victim.isOlder():
+		return false
+	case o.symptom == noHeartbeats:
+		return slices.ContainsFunc(o.nodes, func(n *node) bool { return n != o.victim && !n.isOlder() })
+	}
+	return o.name == hungDataDisk || !slices.Contains(o.tinyLimits(), "metadata.max.retention.bytes=1")
 }
 
 func (wi *witness) isReplaced() bool {

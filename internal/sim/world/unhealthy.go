@@ -45,7 +45,7 @@ func (w *world) freeze(n *node, dir string) (thaw func()) {
 	hangs := map[string]func(errfs.Op) bool{
 		"fsyncs":  isSync,
 		"changes": func(op errfs.Op) bool { return isSync(op) || op.Kind.Changes() },
-		"all":     func(errfs.Op) bool { return true },
+		"all":     func(op errfs.Op) bool { return op.Kind != errfs.Close }, // see the limits in replication.md
 	}[choose(w, "frozen-calls", "fsyncs", "changes", "all")]
 	w.tell("node %d has a hung disk at %s", n.id, dir)
 	return n.host.Disk.Freeze(func(op errfs.Op) bool { return hangs(op) && strings.HasPrefix(op.Path, dir) })
