@@ -165,3 +165,11 @@ func (e *Event) Cost() (forward, back int64) {
 	}
 	return forward, back
 }
+
+// The subjects of a finding of the kind BrokerUnreachable.
+const (
+	// UnreachableFrom is a format for the id of the node that cannot connect.
+	UnreachableFrom = "from node %d"
+	// Isolated is recorded by a node that cannot connect to most other brokers, about itself.
+	Isolated = "isolated"
+)

@@ -42,6 +42,9 @@ type Query struct {
 	AllFindings bool `json:"all_findings,omitempty"`
 	// IfOpenLoss lets a node whose losses are all acknowledged answer without events and SinceMs. It then reads no file.
 	IfOpenLoss bool `json:"if_open_loss,omitempty"`
+	// Live asks, instead of anything stored, for a FindingStarted event for each disk that hangs now. Its TookMs is the
+	// time so far. A node of release 0.8.0 ignores it.
+	Live bool `json:"live,omitempty"`
 }
 
 // Answer is what one node remembers, and the asker may know.

@@ -29,6 +29,8 @@ type Condition struct {
 	Linger time.Duration
 	// Check returns the subjects for which it holds now. It must not wait for a disk or a peer.
 	Check func() []Subject
+	// Live makes it answer history.Query.Live. Check must then be safe for concurrent use.
+	Live bool
 }
 
 // Subject is what a condition holds for. Node and Name identify it.
@@ -38,6 +40,8 @@ type Subject struct {
 	Topics []history.Topic
 	// Count is the cost since the previous check.
 	Count int64
+	// ForMs is how long a Live condition has held.
+	ForMs int64
 }
 
 // episode is a condition that holds for one subject.
@@ -153,6 +157,7 @@ func interruption(start history.Event, atMs int64) history.Event {
 // Watch records the findings of some conditions, and the pauses of the process, until ctx ends. It checks the conditions at
 // the same times as the Sampler.
 func (c *Log) Watch(ctx context.Context, conditions []Condition) {
+	c.conditions.Store(&conditions)
 	go c.watchPauses(ctx)
 	for round := 0; wait.Sleep(ctx, untilNext(checkInterval.Milliseconds())) == nil; round++ {
 		atMs := wholeSecondMs()
@@ -162,6 +167,27 @@ func (c *Log) Watch(ctx context.Context, conditions []Condition) {
 			}
 		}
 	}
+}
+
+// live answers history.Query.Live. It reads no file, and so works while every disk hangs.
+func (c *Log) live() history.Answer {
+	a := c.Bare()
+	conditions := c.conditions.Load()
+	if conditions == nil {
+		return a
+	}
+	for _, condition := range *conditions {
+		if !condition.Live {
+			continue
+		}
+		for _, s := range condition.Check() {
+			a.Events = append(a.Events, history.Event{
+				AtMs: a.NowMs - s.ForMs, TookMs: s.ForMs, Kind: history.FindingStarted, Node: s.Node,
+				Finding: &history.Finding{Kind: condition.Kind, Subject: s.Name},
+			})
+		}
+	}
+	return a
 }
 
 func (c *Log) noteCheck(ctx context.Context, condition *Condition, subjects []Subject, atMs int64) {

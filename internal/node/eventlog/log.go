@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/extension/history"
@@ -38,6 +39,8 @@ type Log struct {
 	files     *files
 	startedMs int64
 	readers   chan struct{}
+	// conditions are those that Watch checks.
+	conditions atomic.Pointer[[]Condition]
 
 	closing sync.Once
 	stop    chan struct{}
@@ -157,6 +160,9 @@ func (c *Log) Bare() history.Answer {
 
 // Answer returns the events that q asks for. It ends in time, even if the disk hangs.
 func (c *Log) Answer(ctx context.Context, q *history.Query) (history.Answer, error) {
+	if q.Live {
+		return c.live(), nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	select {

@@ -55,7 +55,7 @@ func (s *Server) conditions() []eventlog.Condition {
 		{Kind: finding.PartitionsOffline, For: twoChecks, Check: controller(s.offlinePartitions)},
 		{Kind: finding.UnderMinISR, Check: broker(b.underMinISR())},
 		{Kind: finding.UnderReplicated, For: 2 * time.Minute, Check: broker(b.underReplicated)},
-		{Kind: finding.BrokerUnreachable, For: 30 * time.Second, Check: broker(b.unreachableBrokers)},
+		{Kind: finding.BrokerUnreachable, For: twoChecks, Check: broker(b.unreachableBrokers)},
 		{Kind: finding.VoterLagging, For: 2 * time.Minute, Check: controller(s.laggingVoters)},
 		{Kind: finding.MetadataLagging, For: 2 * time.Minute, Check: node(s.laggingBrokers)},
 		{Kind: finding.ConfigMismatch, For: 5 * time.Minute, Check: broker(func() subjects { return s.selfIf(len(b.agreement.Differences()) > 0) })},
@@ -64,7 +64,7 @@ func (s *Server) conditions() []eventlog.Condition {
 
 		{Kind: finding.DiskOffline, Check: broker(b.offlineDisks)},
 		{Kind: finding.DiskFull, Check: s.disksThat(func(d *diskwatch.Disk) bool { return d.Health().Full })},
-		{Kind: finding.DiskHung, Check: s.disksThat((*diskwatch.Disk).Hangs)},
+		{Kind: finding.DiskHung, Live: true, Check: s.disksThat((*diskwatch.Disk).Hangs)},
 		{Kind: finding.DiskSlow, Check: s.disksThat((*diskwatch.Disk).IsSlow)},
 		{Kind: finding.DiskFilling, For: 5 * time.Minute, Check: s.disksThat(isFilling)},
 		{Kind: finding.CertificateExpired, Check: node(s.certificatesThat(exposure.Expired))},
@@ -206,11 +206,24 @@ func (b *brokerRole) withoutBucket() subjects {
 }
 
 // unreachableBrokers leaves out those that are down.
-func (b *brokerRole) unreachableBrokers() (found subjects) {
-	for _, id := range b.replicas.Unreachable() {
-		if peer, ok := b.loader.Image().Cluster.Broker(id); ok && !peer.Fenced {
-			found = append(found, eventlog.Subject{Node: new(id), Name: fmt.Sprint("from node ", b.cfg.NodeID)})
+func (b *brokerRole) unreachableBrokers() subjects {
+	peers := slices.DeleteFunc(b.replicas.Unreachable(), func(id int32) bool {
+		peer, ok := b.loader.Image().Cluster.Broker(id)
+		return !ok || peer.Fenced
+	})
+	return blameForCut(b.cfg.NodeID, peers, b.replicas.Isolated(), b.node.Status().LeaderID >= 0)
+}
+
+// blameForCut names the peers that a node cannot reach, or the node itself if it is isolated. Without a controller to fence
+// them the peers may be dead, so an isolated node then blames nobody. It records the lost quorum instead.
+func blameForCut(self int32, peers []int32, isolated, hasController bool) (found subjects) {
+	switch {
+	case !isolated:
+		for _, id := range peers {
+			found = append(found, eventlog.Subject{Node: new(id), Name: fmt.Sprintf(history.UnreachableFrom, self)})
 		}
+	case hasController && len(peers) > 0:
+		found = subjects{{Node: &self, Name: history.Isolated}}
 	}
 	return found
 }
@@ -275,7 +288,7 @@ func (s *base) disksThat(match func(*diskwatch.Disk) bool) func() subjects {
 	return func() (found subjects) {
 		for _, d := range s.fs.Disks() {
 			if match(d) {
-				found = append(found, eventlog.Subject{Node: &s.cfg.NodeID, Name: d.Path})
+				found = append(found, eventlog.Subject{Node: &s.cfg.NodeID, Name: s.cfg.AbsolutePath(d.Path), ForMs: d.Health().StuckMs})
 			}
 		}
 		return found

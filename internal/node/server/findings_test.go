@@ -121,3 +121,25 @@ func TestTheHistoryWarnsOfACertificateByItsLifetime(t *testing.T) {
 		}
 	}
 }
+
+func TestAnIsolatedNodeBlamesNoOther(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		peers                   []int32
+		isolated, hasController bool
+		want                    string
+	}{
+		{[]int32{2}, false, true, "2 from node 1;"},
+		{[]int32{2, 3}, true, true, "1 isolated;"},
+		{[]int32{2, 3}, true, false, ""},
+		{nil, true, true, ""},
+	} {
+		var got strings.Builder
+		for _, s := range blameForCut(1, c.peers, c.isolated, c.hasController) {
+			fmt.Fprintf(&got, "%d %s;", *s.Node, s.Name)
+		}
+		if got.String() != c.want {
+			t.Errorf("%+v: %q", c, got.String())
+		}
+	}
+}

@@ -6,10 +6,10 @@ import (
 	"github.com/tidemark-io/tidemark/internal/extension/replicahealth"
 )
 
-// BlockedPartition looks writable in the metadata, but a replica in its ISR cannot append, and acks=all waits for it.
+// BlockedPartition looks writable in the metadata, but acks=all waits for an in-sync replica that cannot append or fetch.
 type BlockedPartition struct {
 	TopicPartition
-	// By are the brokers of those replicas.
+	// By are the brokers to blame. For a follower that cannot fetch, that may be its leader.
 	By []int32
 	// LeaderGone is set if the leader is down or unreachable and cannot be replaced. Reads fail too.
 	LeaderGone bool
@@ -27,8 +27,8 @@ func (s *Status) Blocked() (blocked []BlockedPartition) {
 	if s.QuorumLost() {
 		gone = append(s.BrokersIn(BrokerDown), s.BrokersIn(BrokerUnreachable)...)
 	}
-	failed := s.failedDisks()
-	if len(gone)+len(failed) == 0 {
+	failed, cuts := s.failedDisks(), s.cuts()
+	if len(gone)+len(failed)+len(cuts) == 0 {
 		return nil
 	}
 	refusing := map[TopicPartition]bool{}
@@ -41,8 +41,12 @@ func (s *Status) Blocked() (blocked []BlockedPartition) {
 			for _, id := range p.ISR {
 				if disk := failed[id]; slices.Contains(gone, id) || disk != nil && disk.stops(b.TopicPartition, t.Internal) {
 					b.By = append(b.By, id)
+				} else if blamed, isCut := cuts[link{id, p.Leader}]; isCut {
+					b.By = append(b.By, blamed)
 				}
 			}
+			slices.Sort(b.By)
+			b.By = slices.Compact(b.By)
 			if p.Leader >= 0 && len(b.By) > 0 && (b.LeaderGone || !refusing[b.TopicPartition]) {
 				blocked = append(blocked, b)
 			}
@@ -51,9 +55,31 @@ func (s *Status) Blocked() (blocked []BlockedPartition) {
 	return blocked
 }
 
-// failedDisk is a broker's report of a full or hung disk, which does not name the directory.
+// link is the connection on which a follower fetches. Only the follower dials, so the other direction does not matter.
+type link struct{ follower, leader int32 }
+
+// cuts returns the broken links, each with the broker to blame.
+func (s *Status) cuts() map[link]int32 {
+	cuts := map[link]int32{}
+	for _, u := range s.Unhealthy {
+		if u.Kind == replicahealth.Unreachable {
+			for _, leader := range u.CannotReach {
+				cuts[link{u.Broker, leader}] = u.Broker
+			}
+		}
+	}
+	for _, u := range s.Unhealthy {
+		for _, follower := range u.UnreachableFrom {
+			cuts[link{follower, u.Broker}] = u.Broker
+		}
+	}
+	return cuts
+}
+
+// failedDisk is a broker's report of a full or hung disk.
 type failedDisk struct {
 	full bool
+	hung []Dir // the result of HungDataDirs
 	dirs []Dir // all of the broker's that were read
 }
 
@@ -61,7 +87,7 @@ func (s *Status) failedDisks() map[int32]*failedDisk {
 	failed := map[int32]*failedDisk{}
 	for _, u := range s.Unhealthy {
 		if u.HasFailedDisk() {
-			failed[u.Broker] = &failedDisk{full: u.Kind == replicahealth.FullDisk}
+			failed[u.Broker] = &failedDisk{full: u.Kind == replicahealth.FullDisk, hung: s.HungDataDirs(u)}
 		}
 	}
 	for _, d := range s.Dirs {
@@ -72,15 +98,22 @@ func (s *Status) failedDisks() map[int32]*failedDisk {
 	return failed
 }
 
+// HungDataDirs returns the data directories that a broker has named as hung.
+func (s *Status) HungDataDirs(u UnhealthyBroker) []Dir {
+	return slices.DeleteFunc(slices.Clone(s.Dirs), func(d Dir) bool { return d.Broker != u.Broker || !slices.Contains(u.HungDirs, d.Path) })
+}
+
 // stops reports whether the disk is known to hold a partition, and to take no more of its records.
 func (f *failedDisk) stops(at TopicPartition, internal bool) bool {
 	if f.full && internal { // they append to the reserve
 		return false
 	}
-	return len(f.dirs) == 1 || f.full && slices.ContainsFunc(f.dirs, func(d Dir) bool {
-		_, holds := d.Sizes[at]
-		return holds && d.IsFull()
-	})
+	holds := func(d Dir) bool {
+		_, found := d.Sizes[at]
+		return found
+	}
+	return len(f.dirs) == 1 || slices.ContainsFunc(f.hung, holds) ||
+		f.full && slices.ContainsFunc(f.dirs, func(d Dir) bool { return holds(d) && d.IsFull() })
 }
 
 // IsFull reports whether less than 2% of the volume is free.

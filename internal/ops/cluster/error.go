@@ -60,6 +60,8 @@ func Unsupported(err error) bool {
 	return err != nil && (errors.Is(err, kerr.UnsupportedVersion) || strings.Contains(err.Error(), "broker is too old"))
 }
 
+const timedOut = "timed out"
+
 // dialWords shortens the client's error for a failed connection.
 var dialWords = strings.NewReplacer("unable to dial: dial tcp", "cannot reach", ": connect: ", ": ")
 
@@ -72,7 +74,7 @@ func GapOf(what string, err error) cover.Gap {
 	case errors.As(err, &silent), errors.As(err, &network):
 		g.Cause, g.Why = cover.Silent, dialWords.Replace(g.Why)
 	case errors.Is(err, context.DeadlineExceeded):
-		g.Cause, g.Why = cover.Silent, "timed out"
+		g.Cause, g.Why = cover.Silent, timedOut
 	case errors.Is(err, kerr.LeaderNotAvailable): // its text promises an election, which may never come
 		g.Cause, g.Why = cover.NoLeader, "the partition has no leader"
 	case errors.Is(err, kerr.NotLeaderForPartition):

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -119,6 +120,7 @@ func (r *Reader) Status(ctx context.Context) (cover.Reading[*Status], error) {
 	// they come last.
 	s.Security = r.SecurityReports(ctx)
 	ofController := r.askController(ctx, s)
+	r.askAboutHungDisks(ctx, s)
 	if s.NoQuorum == nil {
 		s.Lagging = r.Lagging(ctx, ids, s.Quorum)
 	}
@@ -205,13 +207,8 @@ func (s *Status) addUnlisted() {
 // askController reads what only the active controller knows. It has its own deadline, because its silence is a finding,
 // and silent brokers may have used up the time.
 func (r *Reader) askController(parent context.Context, s *Status) (gaps cover.Gaps) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(parent), 2*r.patience)
+	ctx, cancel := withOwnDeadline(parent, 2*r.patience)
 	defer cancel()
-	defer context.AfterFunc(parent, func() {
-		if errors.Is(parent.Err(), context.Canceled) {
-			cancel()
-		}
-	})()
 	if s.Unreachable != nil {
 		s.SeedAnswers = s.ReadQuorum(ctx, r.Seeds()) == nil
 		return nil
@@ -221,7 +218,7 @@ func (r *Reader) askController(parent context.Context, s *Status) (gaps cover.Ga
 	}
 	moves, err := r.Reassignments(ctx)
 	if err != nil && !Unsupported(err) { // Kafka before 2.4 has no such request
-		return append(gaps, GapOf("the reassignments", err))
+		return append(gaps, s.reassignmentsGap(err))
 	}
 	if s.Moves = moves; len(s.Fenced) > 0 {
 		s.Replacements, _ = r.Replacements(ctx) // they only add detail
@@ -229,6 +226,26 @@ func (r *Reader) askController(parent context.Context, s *Status) (gaps cover.Ga
 	unhealthy, unseen := cover.Seen(r.UnhealthyBrokers(ctx))
 	s.Unhealthy, s.HealthRead = unhealthy, len(unseen) == 0
 	return append(gaps, unseen...)
+}
+
+// withOwnDeadline returns a context that is canceled with its parent, but outlives the parent's deadline.
+func withOwnDeadline(parent context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(parent), timeout)
+	stop := context.AfterFunc(parent, func() {
+		if errors.Is(parent.Err(), context.Canceled) {
+			cancel()
+		}
+	})
+	return ctx, func() { stop(); cancel() }
+}
+
+// reassignmentsGap says where the request has timed out, which may be the only sign of a controller that cannot write.
+func (s *Status) reassignmentsGap(err error) cover.Gap {
+	gap := GapOf("the reassignments", err)
+	if gap.Why == timedOut && s.Quorum != nil {
+		gap.Why = fmt.Sprintf("ListPartitionReassignments to the active controller (node %d) timed out", s.Quorum.Leader)
+	}
+	return gap
 }
 
 // probeQuorum reads the quorum. With half of the brokers gone it may well be lost, so the request gets less time, and

@@ -20,11 +20,27 @@ type UnhealthyBroker struct {
 	Kind    replicahealth.Problem `json:"-"`
 	// Avoided is set if the cluster works around the broker, because others are healthier.
 	Avoided bool `json:"-"`
+	// UnreachableFrom are the brokers that blame it for a lost connection, and CannotReach those that it cannot connect to.
+	UnreachableFrom []int32 `json:"-"`
+	CannotReach     []int32 `json:"-"`
+	// HungDirs are the paths of its hung disks. It is empty if the broker has not named them.
+	HungDirs []string `json:"-"`
 }
 
 // HasFailedDisk reports whether a disk of the broker is full or hung.
 func (u UnhealthyBroker) HasFailedDisk() bool {
 	return u.Kind == replicahealth.FullDisk || u.Kind == replicahealth.HungDisk
+}
+
+func unhealthyBroker(s replicahealth.Standing) UnhealthyBroker {
+	fix := "check or replace the disk"
+	switch s.Problem {
+	case replicahealth.Unreachable:
+		fix = "check the firewalls at both ends, and the advertised address of its inter-broker listener"
+	case replicahealth.FullDisk:
+		fix = "add disk space, or lower the retention of the largest topics"
+	}
+	return UnhealthyBroker{Broker: s.ID, Problem: s.String(), Fix: fix, Kind: s.Problem, UnreachableFrom: s.UnreachableFrom}
 }
 
 // UnhealthyBrokers ranks the brokers by their reports to the active controller. Apache Kafka has none.
@@ -33,19 +49,17 @@ func (r *Reader) UnhealthyBrokers(ctx context.Context) cover.Reading[[]Unhealthy
 	if err != nil {
 		return cover.Of([]UnhealthyBroker(nil), GapOf("the health of the brokers", err))
 	}
-	var all []UnhealthyBroker
-	add := func(s replicahealth.Standing, avoided bool) {
-		fix := "check or replace the disk"
-		switch s.Problem {
-		case replicahealth.Unreachable:
-			fix = "check the firewalls at both ends, and the advertised address of its inter-broker listener"
-		case replicahealth.FullDisk:
-			fix = "add disk space, or lower the retention of the largest topics"
-		}
-		all = append(all, UnhealthyBroker{s.ID, s.String(), fix, s.Problem, avoided})
-	}
+	return cover.Of(unhealthyAmong(nodes))
+}
+
+func unhealthyAmong(nodes []stopping.Node) (all []UnhealthyBroker) {
 	avoided := replicahealth.Ranking(stopping.Unhealthy(nodes))
 	for _, n := range nodes {
+		add := func(s replicahealth.Standing, isAvoided bool) {
+			u := unhealthyBroker(s)
+			u.Avoided, u.CannotReach = isAvoided, n.Health.Unreachable
+			all = append(all, u)
+		}
 		alone := replicahealth.Rank([]replicahealth.Replica{{ID: n.ID, Report: n.Health}}, replicahealth.ToStay, true)[0]
 		switch s := avoided.Of(n.ID); {
 		case n.Health.WorstDisk().Full && s.Problem < replicahealth.HungDisk: // it matters more than slowness
@@ -56,7 +70,7 @@ func (r *Reader) UnhealthyBrokers(ctx context.Context) cover.Reading[[]Unhealthy
 			add(alone, false)
 		}
 	}
-	return cover.Of(all)
+	return all
 }
 
 func (r *Reader) reportedNodes(ctx context.Context) ([]stopping.Node, error) {

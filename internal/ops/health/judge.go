@@ -31,11 +31,13 @@ type judge struct {
 	found []*Finding
 	// causes has, for each node, the finding that explains why it is out of sync.
 	causes map[int32]*Finding
+	// coversWrites has the findings whose impact says already that writes are blocked, or may be.
+	coversWrites map[*Finding]bool
 }
 
 // Judge returns what is wrong with a cluster, the largest impact first. A healthy cluster has no findings.
 func Judge(in Input) []Finding {
-	j := &judge{Input: in, causes: map[int32]*Finding{}}
+	j := &judge{Input: in, causes: map[int32]*Finding{}, coversWrites: map[*Finding]bool{}}
 	// Root causes come first, because the symptoms look for them. The first finding about a node is its cause.
 	for _, step := range []func(){
 		j.outage, j.addresses, j.brokersDown, j.disks, j.unhealthyBrokers, j.unservedReplicas, j.laggingMetadata,

@@ -267,6 +267,36 @@ func TestWritesAreSaidToWorkOnlyIfThatIsProved(t *testing.T) {
 	}
 }
 
+func TestACutOffReplicaInTheISRIsCritical(t *testing.T) {
+	for _, fetches := range []bool{true, false} {
+		s := newSite(3)
+		s.leaveISR(1)
+		s.Topics[1].Partitions[0].ISR = []int32{1, 2, 3}
+		if s.report(1, replicahealth.Unreachable, true); !fetches {
+			s.Unhealthy[0].CannotReach = []int32{2, 3}
+		}
+		f := s.judge()[0]
+		if f.BlocksWrites == fetches || (f.Severity == finding.Critical) == fetches ||
+			strings.Contains(f.Impact, "blocked on 1 partition") == fetches || strings.Contains(f.Impact, "still accept") != fetches {
+			t.Errorf("fetches=%v: %s %v", fetches, f.Severity, f)
+		}
+	}
+}
+
+func TestOneHungDiskOfTwoEitherBlocksWritesOrDoesNot(t *testing.T) {
+	for hung, want := range map[string]string{"": "any partition of that disk", "/data": "All still accept", "/more": "blocked on 1 partition"} {
+		s := newSite(3)
+		s.leaveISR(1)
+		s.Topics[1].Partitions[0].ISR = []int32{1, 2, 3}
+		s.Dirs = append(s.Dirs, cluster.Dir{Broker: 1, Path: "/more", Sizes: map[cluster.TopicPartition]int64{{Topic: "orders"}: 1}})
+		s.report(1, replicahealth.HungDisk, true)
+		s.Unhealthy[0].HungDirs = strings.Fields(hung)
+		if got := s.judge()[0].Impact; !strings.Contains(got, want) || strings.Contains(got, "blocked") == strings.Contains(got, "still accept") {
+			t.Errorf("%q hangs: %s", hung, got)
+		}
+	}
+}
+
 func TestASingleNodeIsHealthy(t *testing.T) {
 	if got := newSite(1).judge(); len(got) > 0 {
 		t.Error(got)

@@ -141,7 +141,7 @@ func (j *judge) underReplicated() {
 		// Without a quorum the ISRs are stale.
 		if partitions := explained[f]; len(partitions) > 0 && f.Kind != finding.QuorumLost {
 			symptom := are(len(partitions), "partition") + " under-replicated."
-			if f.BlocksWrites { // that comes first, and says enough about writes
+			if j.coversWrites[f] { // that comes first, and says enough about writes
 				f.Impact = join(f.Impact, symptom)
 			} else {
 				f.Impact = join(symptom, j.writesTo(partitions), f.Impact)

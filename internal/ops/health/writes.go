@@ -18,13 +18,14 @@ func (j *judge) blockedWrites() {
 	}
 	for _, u := range j.Unhealthy {
 		f := j.find(kindOf(u.Kind), Broker(u.Broker))
-		if f == nil || !u.HasFailedDisk() {
+		if f == nil || !u.HasFailedDisk() && u.Kind != replicahealth.Unreachable {
 			continue
 		}
 		own := slices.DeleteFunc(slices.Clone(blocked), func(p cluster.BlockedPartition) bool { return !slices.Contains(p.By, u.Broker) })
 		if len(own) > 0 {
-			f.block(fmt.Sprintf("Writes with acks=all are blocked on %s while broker %d is in %s ISR.", described(own), u.Broker, pick(len(own), "its", "their")))
-		} else if j.mayBlock(u.Broker) {
+			j.block(f, fmt.Sprintf("Writes with acks=all are blocked on %s while broker %d is in %s ISR.", described(own), u.Broker, pick(len(own), "its", "their")))
+		} else if u.HasFailedDisk() && len(j.HungDataDirs(u)) == 0 && j.mayBlock(u.Broker) {
+			j.coversWrites[f] = true
 			f.Impact = join(fmt.Sprintf("Writes with acks=all are blocked on any partition of that disk while broker %d is in its ISR.", u.Broker), f.Impact)
 		}
 	}
@@ -40,12 +41,13 @@ func (j *judge) blockedByQuorum(f *Finding, blocked []cluster.BlockedPartition) 
 		stalled = fmt.Sprintf("Writes with acks=all are blocked on %s with an unreachable in-sync replica.", words.Of(len(waiting), "partition"))
 	}
 	if len(blocked) > 0 {
-		f.block(join(offline, stalled))
+		j.block(f, join(offline, stalled))
 	}
 }
 
 // block puts blocked writes before the rest of the impact.
-func (f *Finding) block(impact string) {
+func (j *judge) block(f *Finding, impact string) {
+	j.coversWrites[f], f.Severity = true, finding.Critical
 	f.Impact, f.BlocksWrites, f.FailsCheck = join(impact, f.Impact), true, true
 }
 

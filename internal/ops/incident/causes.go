@@ -27,7 +27,7 @@ const (
 // fileUnderCauses sets the cause of each happening that has one, and adds the headings.
 func fileUnderCauses(all bundle, nodes []history.Answer) bundle {
 	causes := all.only(func(h *happening) bool {
-		return h.isOutage() || h.isDiskTrouble() || h.findingKind() == finding.GroupLate || h.Kind == history.StaticSettingsChanged
+		return h.isOutage() || h.isDiskTrouble() || h.isCut() || h.findingKind() == finding.GroupLate || h.Kind == history.StaticSettingsChanged
 	})
 	topics := map[*happening]map[string]bool{} // that a cause has taken a replica from
 	for _, h := range all.only(func(h *happening) bool { return h.Finding == nil }) {
@@ -92,7 +92,7 @@ func (b bundle) latest(h *happening, afterMs int64, fits func(*happening) bool) 
 func causeOfEvent(h *happening, causes bundle) *happening {
 	onNode := func(afterMs int64, ids ...int32) *happening {
 		return causes.latest(h, afterMs, func(c *happening) bool {
-			return (c.isOutage() || c.isDiskTrouble()) && slices.Contains(ids, c.node())
+			return (c.isOutage() || c.isDiskTrouble() || c.isCut()) && slices.Contains(ids, c.node())
 		})
 	}
 	switch action := emit.Action(h.Action); {

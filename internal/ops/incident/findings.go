@@ -59,7 +59,7 @@ func pairFindings(all []*happening) []*happening {
 		group, name string
 	}
 	latest := map[subject]*happening{}
-	return slices.DeleteFunc(all, func(h *happening) bool {
+	all = slices.DeleteFunc(all, func(h *happening) bool {
 		if h.Kind != history.FindingStarted || h.Finding == nil || lossVerbs[h.Finding.Kind] != "" {
 			return false
 		}
@@ -67,12 +67,19 @@ func pairFindings(all []*happening) []*happening {
 			h.observers, h.Node = []int32{h.node()}, nil
 		}
 		of := subject{h.Finding.Kind, h.node(), h.Group, h.Finding.Subject}
+		if observer, ok := h.observerOfCut(); ok {
+			h.observers, of.name = []int32{observer}, ""
+		}
 		if latest[of].continuesWith(h) {
 			return true
 		}
 		latest[of] = h
 		return false
 	})
+	for _, h := range all {
+		h.nameObserversOfCut()
+	}
+	return all
 }
 
 // continuesWith extends a finding by a later one, unless there is a pause between them.
@@ -129,6 +136,8 @@ func (b bundle) finding() (string, line.Level) {
 		text = b.groups() + " late" + after(" on ", b.where())
 	case f.Kind == finding.BrokerDown:
 		text = b.nodes() + " down"
+	case b[0].isIsolation():
+		text, f.Subject = b.nodes()+" cut off from other brokers", ""
 	case f.Kind == finding.BrokerUnreachable:
 		text = b.nodes() + " unreachable"
 	case f.Kind == finding.QuorumLost && b[0].Node != nil:

@@ -168,6 +168,10 @@ func (b bundle) incident(parts bundle, singleNode bool) Entry {
 		e.Text += " " + text
 		e.Level = max(e.Level, level)
 	}
+	if text, level := b.effectOnWrites(parts); text != "" {
+		e.Text += " " + text
+		e.Level = max(e.Level, level)
+	}
 	var alreadyDown []int32
 	for _, h := range b {
 		alreadyDown = append(alreadyDown, h.alreadyDown...)
