@@ -10,6 +10,7 @@ var productEdits = []edit{
 	{"node/metadata/loader/loader.go", "\nfunc (l *Loader) Image() ", "\nfunc (l *Loader) SimImage() *image.Image { return l.published }\n$0"},
 	{"node/metadata/quorum/fetch.go", "\nfunc (n *Node) Status() ", "\nfunc (n *Node) SimLeads() bool { return n.leading }\n$0"},
 	{"node/metadata/quorum/writer.go", "\nfunc (n *Node) Starved() ", "\nfunc (n *Node) SimDurableEnd() int64 { return n.durableEnd.Load() }\n$0"},
+	{"node/metadata/quorum/readahead.go", "\tif err == nil && (res.Diverging != nil", "simNoteReadAhead(res); $0"},
 	{"node/storage/epochcache/cache.go", "\nfunc (c *Cache) Latest() ",
 		"\nfunc (c *Cache) SimEpochAt(offset int64) (int32, bool) { return c.entries.epochForOffset(offset) }\n$0"},
 	{"node/storage/log/log.go", "\nfunc (l *Log) EpochForOffset(",
@@ -48,6 +49,7 @@ var productFiles = map[string]string{
 	"node/storage/log/sim.go":         "log.go.txt",
 	"node/replica/partition/sim.go":   "partition.go.txt",
 	"node/metadata/controller/sim.go": "controller.go.txt",
+	"node/metadata/quorum/sim.go":     "quorum.go.txt",
 	"sim/hooks/sim.go":                "hooks.go.txt",
 	"sim/hooks/simbackups.go":         "backups.go.txt",
 }

@@ -115,6 +115,8 @@ type outage struct {
 	failure
 	victim *node
 	began  time.Duration
+	// neededSnapshots is the count of needsSnapshot when the failure began.
+	neededSnapshots int
 	// hadOlderController is set once a node of an older release has been the active controller.
 	hadOlderController bool
 	witnesses          []*witness
@@ -146,7 +148,7 @@ func (o *outage) play() {
 
 	kind := &faultKind{name: staysFailedScene + " " + o.name, delays: true, isGentle: o.keepsAcksOne}
 	kind.work = func(*world, fault) {
-		o.began = machine.Now()
+		o.began, o.neededSnapshots = machine.Now(), o.result.Counts[needsSnapshot]
 		isolatedAt := o.faults.isolatedAt
 		defer o.begin(o.world, o.victim)()
 		if o.keepsAcksOne {
