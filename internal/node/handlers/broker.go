@@ -46,7 +46,7 @@ type BrokerDeps struct {
 	ClusterID     string
 	Config        *config.ServerConfig
 	Endpoints     []types.Endpoint    // that this broker advertises
-	Image         func() *image.Image // by which clients are routed (loader.Routing)
+	Image         func() *image.Image // by which clients are routed
 	Replicas      *replica.Manager
 	Mirrors       *mirrorfetch.Service
 	Sessions      *fetchsession.Cache
@@ -130,9 +130,6 @@ func NewBroker(d BrokerDeps) *Broker {
 // they are answered, and the connection's next request can start. All others are answered
 // before it returns.
 func (b *Broker) Handle(ctx context.Context, r *network.Request) {
-	if b.wouldMisroute(r) {
-		r.Close(errDeposed)
-		return
-	}
+	b.sendAwayIfDeposed(r)
 	b.dispatcher.serve(ctx, b, r)
 }

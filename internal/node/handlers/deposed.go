@@ -1,8 +1,6 @@
 package handlers
 
 import (
-	"errors"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/node/network"
@@ -13,11 +11,11 @@ import (
 // cut off from the controllers compares it with its own.
 const ImageOffsetTag apis.Number = 10_039
 
-var errDeposed = errors.New("this broker is fenced and cut off from the controllers, so its metadata is stale")
-
-// wouldMisroute reports whether the response would lead a client back to a broker that has been replaced. The connection is
-// closed instead. Clients then ask another broker, whereas after an error in the response some keep asking this one.
-func (b *Broker) wouldMisroute(r *network.Request) bool {
+// sendAwayIfDeposed makes a request for metadata the last one of its connection. The response leaves this broker out, which
+// is enough for most clients. Older librdkafka keeps asking the broker that it is connected to.
+func (b *Broker) sendAwayIfDeposed(r *network.Request) {
 	key := kmsg.Key(r.Header.Key)
-	return (key == kmsg.Metadata || key == kmsg.FindCoordinator) && b.d.Deposed != nil && b.d.Deposed()
+	if (key == kmsg.Metadata || key == kmsg.FindCoordinator) && b.d.Deposed != nil && b.d.Deposed() {
+		r.Conn.Drain()
+	}
 }

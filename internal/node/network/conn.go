@@ -195,6 +195,9 @@ func (c *Conn) die(reason Reason, err error) {
 	c.drop(answered, waits)
 }
 
+// Drain closes the connection after the responses to the requests that it has already read.
+func (c *Conn) Drain() { c.stopReading(ReasonDrained, nil) }
+
 // stopReading makes the reader goroutine stop before the next request. The connection
 // ends once the requests it already has are answered.
 func (c *Conn) stopReading(reason Reason, err error) {

@@ -151,7 +151,7 @@ func (s *Server) WatchStorage(short func() bool) { s.opts.StorageShort = short }
 // connections as Close does and returns ctx's error.
 func (s *Server) Drain(ctx context.Context) error {
 	for _, c := range s.stop() {
-		c.stopReading(ReasonDrained, nil)
+		c.Drain()
 	}
 	select {
 	case <-s.empty:

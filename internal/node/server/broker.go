@@ -346,7 +346,7 @@ func (b *brokerRole) deps() handlers.BrokerDeps {
 	return handlers.BrokerDeps{
 		NodeID: b.cfg.NodeID, ClusterID: b.dirs.ClusterID, Config: b.cfg,
 		Endpoints:     b.brokerEndpoints(),
-		Image:         b.loader.Routing,
+		Image:         b.routing,
 		Deposed:       b.isDeposed,
 		Replicas:      b.replicas,
 		Differences:   b.agreement.Differences,

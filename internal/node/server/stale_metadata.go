@@ -107,6 +107,15 @@ func (b *brokerRole) isDeposed() bool {
 	return b.loader.Routing().Offset < b.fencedAt.Load()
 }
 
+// routing is the image by which clients are routed. A deposed broker adds the one newer fact that it has: it is fenced.
+func (b *brokerRole) routing() *image.Image {
+	im := b.loader.Routing()
+	if !b.isDeposed() {
+		return im
+	}
+	return im.WithFenced(b.cfg.NodeID)
+}
+
 func (b *brokerRole) askWhetherFenced(ctx context.Context, im *image.Image, turn int) {
 	others := slices.DeleteFunc(slices.Collect(im.Cluster.All()), func(o *image.Broker) bool { return o.ID == b.cfg.NodeID || o.Fenced })
 	if own, ok := im.Cluster.Broker(b.cfg.NodeID); !ok || len(others) == 0 || own.InControlledShutdown {

@@ -245,8 +245,13 @@ func TestABrokerThatIsCutOffFromTheControllersSendsItsClientsAway(t *testing.T) 
 	before := c.awaitPartition(0, "t", anyState)
 	walls[0].block(c.voterAddr(3))
 	c.awaitFetchError(0, "t", before.LeaderEpoch, kerr.NotLeaderForPartition)
-	if _, err := c.askOnly(t.Context(), 0, kmsg.NewPtrMetadataRequest()); err == nil {
-		t.Error("it serves stale metadata")
+	// The Java client would ask the same broker again after a closed connection.
+	answer, err := c.askOnly(t.Context(), 0, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("t")}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if m := answer.(*kmsg.MetadataResponse); len(m.Brokers) != 2 || m.Brokers[0].NodeID == 0 || m.Topics[0].Partitions[0].Leader != -1 {
+		t.Errorf("it still routes clients to itself: %+v", m)
 	}
 	if err := c.fetchError(t.Context(), 0, "only", -1); err != nil {
 		t.Errorf("a partition that no other broker could lead: %v", err)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"time"
 
@@ -73,8 +72,6 @@ var sendsElsewhere = []error{kerr.NotLeaderForPartition, kerr.FencedLeaderEpoch,
 func (wi *witness) misleads(answer kmsg.Response, err error) error {
 	metadata, isMetadata := answer.(*kmsg.MetadataResponse)
 	switch {
-	case err != nil && wi.symptom == noHeartbeats && errors.Is(err, io.EOF):
-		return nil // it closes the connection instead of sending stale metadata
 	case err != nil:
 		return err
 	case isMetadata:

@@ -39,6 +39,19 @@ func (s *State) Image(offset int64, epoch int32) *Image {
 	return frozen
 }
 
+// WithFenced returns a copy of the image in which a broker is fenced. Its partitions keep their leader.
+func (im *Image) WithFenced(id int32) *Image {
+	b, ok := im.Cluster.Broker(id)
+	if !ok {
+		return im
+	}
+	fenced := *b
+	fenced.Fenced = true
+	next := im.fork()
+	next.Cluster.brokers.Set(id, &fenced)
+	return next
+}
+
 // Replay applies one record. If the record does not fit, the error wraps ErrReplay and
 // the state is unchanged. Records that begin, end or abort a transaction have no effect
 // here. The caller decides which records of a transaction to replay (KIP-868).
