@@ -50,7 +50,7 @@ func (b *brokerRole) readAhead(ctx context.Context) {
 	// It fetches as no node, or the controller would count the log as caught up.
 	client := quorumnet.New(quorumnet.Options{ClusterID: b.dirs.ClusterID, NodeID: -1, Config: b.cfg.Quorum, Dialer: b.toControllers, Logger: b.log})
 	defer client.Close()
-	reader, disk := b.node.NewReadAhead(client), b.fs.Disk(b.metadataDir().Path)
+	reader, disk := b.node.NewReadAhead(client, b.loader.ReadSnapshotAhead), b.fs.Disk(b.metadataDir().Path)
 	keepReporting(ctx, func(ctx context.Context) {
 		for (disk.IsStuck() || b.node.Starved()) && wait.Sleep(ctx, readAheadPause) == nil {
 			committed, leader, err := reader.Next(ctx, b.loader.Received())

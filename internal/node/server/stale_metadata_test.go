@@ -153,6 +153,30 @@ func TestABrokerWithAHungDiskLetsGoOfItsClientsAndSeesRevokedACLs(t *testing.T) 
 	}
 }
 
+// The controller deletes its log at each snapshot, long before the broker notices the hang.
+func TestABrokerWithAHungDiskReadsASnapshotIntoMemory(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, "broker", "broker", "controller")
+	c.set = []string{
+		c.staticVoters(2), longSession, "metadata.log.max.record.bytes.between.snapshots=500", "metadata.max.retention.bytes=1",
+		"controller.quorum.fetch.snapshot.max.bytes=300",
+	}
+	hang, resume := c.hangLater(0, "/")
+	c.format(config.Format{}, 0, 1, 2)
+	c.start(0, 1, 2)
+	c.createOn(1, "t", 1, 0)
+
+	hang()
+	for i := range 12 {
+		c.createOn(1, fmt.Sprint("later-", i), 1)
+	}
+	c.awaitPartition(0, "later-11", anyState)
+
+	resume()
+	c.createOn(1, "stored", 0, 1)
+	writeOne(t, persistentClient(t, c.clientAddr(0)), "stored")
+}
+
 func TestAHungDataDiskLeavesTheBrokersOtherDiskInService(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, "broker", "broker", "broker", "controller")

@@ -10,7 +10,7 @@ var productEdits = []edit{
 	{"node/metadata/loader/loader.go", "\nfunc (l *Loader) Image() ", "\nfunc (l *Loader) SimImage() *image.Image { return l.published }\n$0"},
 	{"node/metadata/quorum/fetch.go", "\nfunc (n *Node) Status() ", "\nfunc (n *Node) SimLeads() bool { return n.leading }\n$0"},
 	{"node/metadata/quorum/writer.go", "\nfunc (n *Node) Starved() ", "\nfunc (n *Node) SimDurableEnd() int64 { return n.durableEnd.Load() }\n$0"},
-	{"node/metadata/quorum/readahead.go", "\tif err == nil && (res.Diverging != nil", "simNoteReadAhead(res); $0"},
+	{"node/metadata/quorum/readahead.go", "\tif err == nil && res.Snapshot != nil", "simNoteReadAhead(res); $0"},
 	{"node/storage/epochcache/cache.go", "\nfunc (c *Cache) Latest() ",
 		"\nfunc (c *Cache) SimEpochAt(offset int64) (int32, bool) { return c.entries.epochForOffset(offset) }\n$0"},
 	{"node/storage/log/log.go", "\nfunc (l *Log) EpochForOffset(",

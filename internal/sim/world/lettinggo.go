@@ -20,11 +20,7 @@ import (
 // learnsWithin is how long after a change of the metadata such a broker may still go by the old one.
 const learnsWithin = 5 * time.Second
 
-// needsSnapshot is counted by overlay/added/quorum.go.txt.
-const needsSnapshot = "fetches into memory that need a snapshot"
-
 // canLetGo is false for an older release. A broker without controllers also needs a peer that tells it of newer metadata.
-// One that cannot store metadata needs the controller's log, because it reads no snapshot into memory.
 func (o *outage) canLetGo() bool {
 	switch {
 	case o.victim.isOlder():
@@ -32,7 +28,7 @@ func (o *outage) canLetGo() bool {
 	case o.symptom == noHeartbeats:
 		return slices.ContainsFunc(o.nodes, func(n *node) bool { return n != o.victim && !n.isOlder() })
 	}
-	return o.result.Counts[needsSnapshot] == o.neededSnapshots
+	return true
 }
 
 func (wi *witness) isReplaced() bool {
@@ -58,7 +54,7 @@ func (wi *witness) checkLettingGo() {
 		ctx, cancel := context.WithTimeout(context.Background(), stepTimeout)
 		answer, err := client.SeedBrokers()[0].Request(ctx, request)
 		cancel()
-		if err := wi.misleads(answer, err); err != nil && wi.isReplaced() && wi.canLetGo() {
+		if err := wi.misleads(answer, err); err != nil && wi.isReplaced() {
 			wi.fail(promise.ReplacedLetsGo, "node %d (%s) gets %s: %v: %s", wi.victim.id, wi.name, kmsg.NameForKey(request.Key()), err, p.describe())
 		}
 		wi.count("answers of failed leaders")
@@ -111,7 +107,7 @@ func (o *outage) prepareRevocation() (check func()) {
 		time.Sleep(o.UpTo(time.Second))
 		o.changeACLs(deletionOf(rights), func(im *image.Image) bool { return !isGranted(im) })
 		time.Sleep(learnsWithin)
-		if got := askForGuardedTopic(client); !errors.Is(got, kerr.TopicAuthorizationFailed) && o.canLetGo() {
+		if got := askForGuardedTopic(client); !errors.Is(got, kerr.TopicAuthorizationFailed) {
 			o.fail(promise.HungObeysACLs, "node %d (%s) answers %s with %v", o.victim.id, o.name, leaverUser, got)
 		}
 		o.count("ACLs revoked on a hung broker")

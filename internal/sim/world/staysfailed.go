@@ -115,8 +115,6 @@ type outage struct {
 	failure
 	victim *node
 	began  time.Duration
-	// neededSnapshots is the count of needsSnapshot when the failure began.
-	neededSnapshots int
 	// hadOlderController is set once a node of an older release has been the active controller.
 	hadOlderController bool
 	witnesses          []*witness
@@ -148,7 +146,7 @@ func (o *outage) play() {
 
 	kind := &faultKind{name: staysFailedScene + " " + o.name, delays: true, isGentle: o.keepsAcksOne}
 	kind.work = func(*world, fault) {
-		o.began, o.neededSnapshots = machine.Now(), o.result.Counts[needsSnapshot]
+		o.began = machine.Now()
 		isolatedAt := o.faults.isolatedAt
 		defer o.begin(o.world, o.victim)()
 		if o.keepsAcksOne {

@@ -80,7 +80,7 @@ type Loader struct {
 	mu          sync.Mutex
 	queue       []event
 	queuedBytes int64
-	busy        bool // work is in use, by run or by OnSnapshot
+	busy        bool // work is in use, by run or by ReadSnapshotAhead
 	closed      bool
 	failed      error
 	applied     *image.Image    // the newest image
@@ -256,10 +256,15 @@ func (l *Loader) noteReceived(end quorum.EpochEnd) {
 // OnLeadership implements quorum.Listener. No publisher depends on who leads the quorum.
 func (l *Loader) OnLeadership(quorum.Leadership) {}
 
-// OnSnapshot implements quorum.Listener. The file is valid only during this call, so
-// OnSnapshot reads it here, after the worker has finished everything queued. New events
-// wait until the snapshot is loaded.
+// OnSnapshot implements quorum.Listener.
 func (l *Loader) OnSnapshot(r *quorum.SnapshotReader) {
+	l.ReadSnapshotAhead(r)
+	l.noteStored(r.ID.Offset)
+}
+
+// ReadSnapshotAhead takes a snapshot that the node may not have stored yet. The reader is valid only during this call, so
+// it is read here, after the worker has finished everything queued. New events wait until the snapshot is loaded.
+func (l *Loader) ReadSnapshotAhead(r *quorum.SnapshotReader) {
 	err := l.wait(context.Background(), func() bool {
 		idle := len(l.queue) == 0 && !l.busy
 		l.busy = l.busy || idle
@@ -273,7 +278,6 @@ func (l *Loader) OnSnapshot(r *quorum.SnapshotReader) {
 		err = l.work.loadSnapshot(r)
 	}
 	l.noteReceived(quorum.EpochEnd{Epoch: r.ID.Epoch, EndOffset: r.ID.Offset})
-	l.noteStored(r.ID.Offset)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.busy = false

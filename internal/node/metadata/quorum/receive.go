@@ -3,6 +3,7 @@ package quorum
 import (
 	"context"
 	"errors"
+	"io"
 	"math"
 	"path/filepath"
 	"slices"
@@ -209,18 +210,7 @@ func (n *Node) download(ctx context.Context, from Voter, p point) (err error) {
 	if err != nil {
 		return errorf("create snapshot: %w", err)
 	}
-	total := int64(1)
-	for pos := int64(0); pos < total && err == nil; {
-		var data []byte
-		data, total, err = n.opts.Transport.FetchSnapshot(ctx, from, id, pos, n.opts.Config.FetchSnapshotMaxBytes)
-		if err == nil && (len(data) == 0 || total > maxSnapshotBytes || pos+int64(len(data)) > total) {
-			err = errorf("answer of %d bytes at position %d of %d", len(data), pos, total)
-		}
-		if err == nil {
-			_, err = f.WriteAt(data, pos)
-			pos += int64(len(data))
-		}
-	}
+	err = n.copySnapshot(ctx, n.opts.Transport, from, id, io.NewOffsetWriter(f, 0), maxSnapshotBytes)
 	if err == nil {
 		err = f.Sync()
 	}
@@ -234,6 +224,27 @@ func (n *Node) download(ctx context.Context, from Voter, p point) (err error) {
 		return errors.Join(err, n.dropPart(part))
 	}
 	return nil
+}
+
+// copySnapshot fetches a snapshot of at most limitBytes into w.
+func (n *Node) copySnapshot(ctx context.Context, t snapshotFetcher, from Voter, id SnapshotID, w io.Writer, limitBytes int64) error {
+	for pos := int64(0); ; {
+		data, total, err := t.FetchSnapshot(ctx, from, id, pos, n.opts.Config.FetchSnapshotMaxBytes)
+		if err != nil {
+			return err
+		}
+		if len(data) == 0 || total > limitBytes || pos+int64(len(data)) > total {
+			return errorf("answer of %d bytes at position %d of %d, with a limit of %d", len(data), pos, total, limitBytes)
+		}
+		pos += int64(len(data))
+		if _, err := w.Write(data); err != nil || pos == total {
+			return err
+		}
+	}
+}
+
+type snapshotFetcher interface {
+	FetchSnapshot(ctx context.Context, from Voter, id SnapshotID, position int64, maxBytes int) (data []byte, totalBytes int64, err error)
 }
 
 func (n *Node) verifyPart(part string, id SnapshotID) error {

@@ -23,8 +23,15 @@ type SnapshotReader struct {
 	LastContainedLogTimestampMs int64
 	SizeBytes                   int64
 
-	file    vfs.File
+	file    snapshotBytes
 	control []recordschema.ControlRecord // of the first batch
+}
+
+// snapshotBytes is a snapshot's file, or a copy in memory.
+type snapshotBytes interface {
+	io.ReaderAt
+	io.Closer
+	Size() (int64, error)
 }
 
 // openSnapshot opens a snapshot file and reads its header.
