@@ -21,11 +21,16 @@ type failure struct {
 	silent      bool
 	needsVolume bool
 	inject      func(*site) error
+	// hasLasted checks a failure that any process can end, such as by SIGCONT. It may be nil.
+	hasLasted func(*site) bool
 }
 
 var failures = []failure{
 	{name: "killed", title: "killed", inject: func(s *site) error { s.victimProcess().Kill(); return nil }},
-	{name: "paused", title: "paused", silent: true, inject: func(s *site) error { return s.victimProcess().Pause() }},
+	{
+		name: "paused", title: "paused", silent: true, inject: func(s *site) error { return s.victimProcess().Pause() },
+		hasLasted: func(s *site) bool { return platform.Frozen(s.victimProcess().Pid()) },
+	},
 	{name: "full-disk", title: "full disk", needsVolume: true, inject: (*site).fillDisk},
 	{name: "hung-disk", title: "hung disk", needsVolume: true, inject: (*site).hangDisk},
 	{name: "cut-controllers", title: "cut off from the controllers", inject: cutOff(rig.ControllerListener)},

@@ -49,6 +49,9 @@ func (j job) run(ctx context.Context) (r run, err error) {
 	if err := s.measure(ctx, j, f, clients, &r); err != nil {
 		return r, err
 	}
+	if f.hasLasted != nil && !f.hasLasted(s) {
+		return r, errors.New("something else ended the failure, so the run does not count")
+	}
 	if err := s.repair(); err != nil {
 		return r, err
 	}
