@@ -195,12 +195,12 @@ func (p *Partition) continueFromBucket(l *log.Log, from *tier.Local) error {
 }
 
 // followLogStart raises the log start to that of the leader of leaderEpoch, as far as the
-// high watermark allows.
+// high watermark allows. A replica that is withdrawn from clients still replicates, and does this too.
 func (p *Partition) followLogStart(leaderEpoch int32, leaderStart int64) error {
 	p.leadership.RLock()
 	defer p.leadership.RUnlock()
 	v := p.view.Load()
-	if v.readable(leaderEpoch, false) != kerrors.None {
+	if v.check() != kerrors.None || v.Serve(leaderEpoch, false) != kerrors.None {
 		return nil
 	}
 	before := v.log.LogStartOffset()

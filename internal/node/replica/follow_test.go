@@ -101,6 +101,22 @@ func TestFollowerRegainsALogStartWithinItsFirstBatch(t *testing.T) {
 	}
 }
 
+// The leader tells its log start once, and takes a follower back into the ISR only with it.
+func TestAFollowerOnADeposedBrokerFollowsTheLogStart(t *testing.T) {
+	l := newFakeLeader(t, vfs.NewMem())
+	l.addPartition(0, 2)
+	l.next().answer(l.records(0))
+	f := l.awaitDurable(1)
+	l.m.SetDeposed(true)
+	raised := l.records(0)
+	raised.RecordBatches, raised.LogStartOffset, raised.HighWatermark = nil, 1, 1
+	f.answer(raised)
+	l.next()
+	if start := l.m.table.Load().get("t", 0).view.Load().log.LogStartOffset(); start != 1 {
+		t.Errorf("the log starts at %d", start)
+	}
+}
+
 func TestLacksRecords(t *testing.T) {
 	batch := func(first, last int64, values ...string) []byte {
 		b := record.Batch(batchOf(t, 1, values...))

@@ -46,8 +46,9 @@ func (m *Manager) SetDeposed(isDeposed bool) {
 	}
 }
 
-// reconsider lets waiting requests and coordinators see whether their replicas still serve.
+// reconsider lets waiting requests, mirrors and coordinators see whether their replicas still serve.
 func (m *Manager) reconsider(parts []*Partition) {
+	m.mirrors.note(parts)
 	for _, p := range parts {
 		m.waker.wake(p)
 		if types.IsInternalTopic(p.tp.Topic) {
