@@ -162,6 +162,15 @@ func TestALeaderThatNoFollowerReachesHandsOverToAllOfThem(t *testing.T) {
 	}
 }
 
+func TestARefusedTransferForTheDiskDoesNotDelayThatOfAnUnreachableLeader(t *testing.T) {
+	tr := newTroubled(2, true)
+	a := tr.transfer(tr.nowMs, DiskFull, tr.committed)
+	tr.AlterPartitionResult(tr.nowMs, AlterResult{Token: a.Token, LeaderEpoch: a.LeaderEpoch, PartitionEpoch: a.PartitionEpoch, ISR: []int32{1, 2, 3}})
+	if transfer := tr.pass(unreachableAfterMs + 2*testTickMs); transfer == nil || transfer.Transfer != Unreachable {
+		t.Errorf("the transfer is %+v", transfer)
+	}
+}
+
 func TestALeaderThatMayNotBeTheCauseStays(t *testing.T) {
 	for name, look := range map[string]func(*troubled){
 		"a follower fetches other partitions": func(tr *troubled) { tr.peers.links[2].FetchedMs = tr.nowMs },

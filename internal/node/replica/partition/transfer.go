@@ -45,9 +45,9 @@ type transfers struct {
 	// unreachable is isUnreachable as of the last Tick. See AckedAloneBelow for acksOneEnd.
 	unreachable bool
 	acksOneEnd  int64
-	// notBeforeMs spaces out the requests, which the controller may refuse.
-	notBeforeMs int64
-	restUntilMs int64
+	// The controller may refuse a request. notBeforeMs spaces out those for the disk, and askAgainAtMs those for Unreachable.
+	notBeforeMs, askAgainAtMs int64
+	restUntilMs               int64
 }
 
 // followersNeeded returns how many followers must be in sync for a transfer to help.
@@ -63,7 +63,11 @@ func (c *Core) followersNeeded(why Transfer) int {
 
 func (c *Core) mayTransfer(nowMs int64, why Transfer, isr []int32) bool {
 	mayPropose := c.role == RoleLeader && c.pending == nil && !c.awaitsBucket
-	return why != NoTransfer && mayPropose && nowMs >= c.transfers.notBeforeMs && len(isr) > c.followersNeeded(why)
+	notBeforeMs := c.transfers.notBeforeMs
+	if why == Unreachable {
+		notBeforeMs = c.transfers.askAgainAtMs
+	}
+	return why != NoTransfer && mayPropose && nowMs >= notBeforeMs && len(isr) > c.followersNeeded(why)
 }
 
 // transfer is the only way by which a leader gives up a partition. It proposes isr, which includes the leader, and asks
@@ -79,7 +83,7 @@ func (c *Core) transfer(nowMs int64, why Transfer, isr []int32) *AlterPartition 
 	case DiskSlow, DiskFull:
 		c.transfers.restUntilMs = nowMs + restMs
 	case Unreachable:
-		c.transfers.notBeforeMs = nowMs + askAgainMs
+		c.transfers.notBeforeMs, c.transfers.askAgainAtMs = nowMs+askAgainMs, nowMs+askAgainMs
 	}
 	return new(c.pending.sent)
 }
