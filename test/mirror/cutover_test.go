@@ -242,7 +242,10 @@ func (m *move) reconcile(name string) {
 func (m *move) checkOldLogs() {
 	out := m.tm(`consume orders payments --context old --isolation read_committed --exit-at-end --layout %%v,%%p,%%o\n`).out
 	places := map[string]string{}
-	for _, line := range strings.Fields(out) {
+	for line := range strings.Lines(out) {
+		if line = strings.TrimSpace(line); line == "" || strings.HasPrefix(line, "note: aborted records are hidden") {
+			continue
+		}
 		value, place, _ := strings.Cut(line, ",")
 		if places[value] != "" || m.acked[value] == nil {
 			m.t.Errorf("the old cluster has %s, which is there twice or was aborted", line)
