@@ -22,6 +22,9 @@ const (
 	staysFailedScene = "stays-failed"
 	// resumesWithin is how long after a failure its clients may be stuck. Some cases add the lag limit (outage.bound).
 	resumesWithin = 15 * time.Second
+	// clientTimeouts is how long a client may spend on a leader that does not answer. franz-go queues its requests to one
+	// broker, also that for metadata, and each waits for a dial of its own.
+	clientTimeouts = 10 * time.Second
 	// roundTripWithin is how long a record may take from producer to consumer, if it is sent near that bound or after it.
 	roundTripWithin = 5 * time.Second
 	// defaultLagLimit is how long older releases wait for a hung disk, whatever the setting.
@@ -260,6 +263,8 @@ func (wi *witness) bound() time.Duration {
 	case wi.symptom == diskIsFull:
 	case !hasFloor, wi.symptom == noReplication && wi.leader == wi.victim && wi.needed == 1:
 		return resumesWithin + wi.lagLimit()
+	case wi.name == cutFromAll && wi.leader == wi.victim:
+		return resumesWithin + clientTimeouts
 	}
 	return resumesWithin
 }
