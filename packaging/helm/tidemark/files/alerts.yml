@@ -6,7 +6,7 @@
 groups:
   - name: tidemark-brokers
     rules:
-      # A node under another job name counts for a day. If the whole job has vanished, the series has no instance.
+      # A node scraped under another job name is remembered for a day. If the whole job is gone, the series has no instance.
       - record: tidemark:unscraped_nodes
         expr: >-
           group by (cluster, job, instance) (
@@ -17,8 +17,8 @@ groups:
           max by (cluster, subject) (tidemark_health_finding{kind="broker_down"}
           or label_replace(tidemark_controller_broker_fenced and on (cluster, instance) tidemark_controller_active == 1,
           "subject", "broker $1", "id", "(.*)"))
-      # A dead broker hides nothing, because others have taken over its work. That must explain every failed scrape, and
-      # every live broker must be scraped.
+      # Unscraped nodes that could be hiding a problem. A dead broker cannot, because others have taken over its work. So
+      # this is empty if dead brokers account for every failed scrape and every live broker is scraped.
       - record: tidemark:hidden_nodes
         expr: >-
           tidemark:unscraped_nodes unless on (cluster) (
@@ -28,13 +28,13 @@ groups:
         expr: group by (cluster) (last_over_time(up{job="tidemark-exporter"}[1h]) or last_over_time(tidemark_survey_ok[1h]))
       - record: tidemark:health_checked
         expr: group by (cluster) (tidemark_health_gaps unless on (cluster, instance) tidemark_health_finding{kind="cluster_unreachable"})
-      # For what only one node can report, such as its disk.
+      # For conditions that only one node can report, such as the state of its disk.
       - record: tidemark:held_by_node
         expr: >-
           0 * max without (alertstate, severity) (
           ALERTS{alertstate="firing"} and on (cluster, instance) tidemark:unscraped_nodes{instance!=""}
           or ALERTS{alertstate="firing"} and on (cluster, job) tidemark:unscraped_nodes{instance=""})
-      # For what any node may report, such as a partition that it leads.
+      # For conditions that any node may report, such as the state of a partition it leads.
       - record: tidemark:held_by_nodes
         expr: >-
           0 * max without (alertstate, severity) (
@@ -49,7 +49,7 @@ groups:
           unless on (cluster, instance) tidemark_controller_active
           or ALERTS{alertstate="firing", alertname=~"DataDirectoryOffline|Disk.*|RecordsMissing"}
           and on (cluster, subject) tidemark_health_finding{kind=~"broker_down|broker_unreachable"})
-      # For what both report, while neither has the whole picture.
+      # For conditions that both the nodes and the exporter report, while neither has the whole picture.
       - record: tidemark:held_by_both
         expr: >-
           (tidemark:held_by_nodes or tidemark:held_by_exporter unless on (cluster) tidemark_controller_active)
@@ -61,7 +61,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.instance }}Prometheus cannot scrape the node at {{ . }}{{ else }}Prometheus has lost all targets of the job {{ $labels.job }}{{ end }}"
-          description: "Its alerts can neither start nor resolve. The Targets page of Prometheus shows the error, such as an expired certificate or a changed password."
+          description: "The node's alerts can neither fire nor resolve. The Prometheus Targets page shows the error, such as an expired certificate or a changed password."
       # A rolling restart does not fire it, because each broker has its own timer.
       - alert: BrokerDown
         expr: >-
@@ -89,7 +89,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.topic }}/{{ $labels.partition }} is offline"
-          description: "It has no leader, so reads and writes fail. `tidemark cluster health` names the broker to start."
+          description: "It has no leader, so reads and writes fail. `tidemark cluster health` shows which broker to start."
       # The counter catches an ISR that keeps shrinking and growing between scrapes. Unlike increase(), offset needs only
       # one scrape a minute.
       - alert: WritesRefused
@@ -100,8 +100,8 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "partitions are below min.insync.replicas, and refuse writes with acks=all"
-          description: "Producers get NOT_ENOUGH_REPLICAS. `tidemark cluster health` names the topics and the missing brokers."
+          summary: "partitions are below min.insync.replicas and reject acks=all writes"
+          description: "Producers get NOT_ENOUGH_REPLICAS. `tidemark cluster health` lists the topics and the missing brokers."
       - alert: RecordsMissing
         expr: >-
           max by (cluster, subject) (tidemark_health_finding{kind=~"records_missing|replicas_offline",severity="critical"})
@@ -110,7 +110,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "committed records cannot be read ({{ $labels.subject }})"
-          description: "A log is missing or damaged. `tidemark cluster health` names the partitions, and how to recover."
+          description: "A log is missing or damaged. `tidemark cluster health` lists the partitions and shows how to recover."
       # last_over_time bridges a restart of the nodes.
       - alert: RecordsLost
         expr: >-
@@ -119,7 +119,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "records were lost, or an unclean election may have lost some"
-          description: "`tidemark history` shows when and which. The alert fires until you run `tidemark history acknowledge`."
+          description: "`tidemark history` shows the time and the offsets. The alert fires until you run `tidemark history acknowledge`."
       # Nodes of older releases have only the second series.
       - alert: DataDirectoryOffline
         expr: >-
@@ -129,7 +129,7 @@ groups:
           or ignoring (alertname, severity) tidemark:held_by_exporter{alertname="DataDirectoryOffline"})
         labels: {severity: critical}
         annotations:
-          summary: "a data directory of {{ or $labels.subject $labels.instance }} is offline{{ with $labels.dir }}: {{ . }}{{ end }}"
+          summary: "a data directory on {{ or $labels.subject $labels.instance }} is offline{{ with $labels.dir }}: {{ . }}{{ end }}"
           description: "Its partitions return KAFKA_STORAGE_ERROR. Replace the disk, then restart the node."
       - alert: FsyncHangs
         expr: >-
@@ -138,7 +138,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "the disk of {{ $labels.dir }} on {{ $labels.instance }} is hung"
+          summary: "the disk for {{ $labels.dir }} on {{ $labels.instance }} is hung"
           description: "{{ with $value }}An fsync has been running for {{ humanizeDuration . }}. {{ end }}Check or replace the disk."
       - alert: DiskSlow
         expr: >-
@@ -149,7 +149,7 @@ groups:
         for: 3m
         labels: {severity: warning}
         annotations:
-          summary: "the disk of {{ or $labels.subject $labels.instance }} is slow{{ with $labels.dir }}: {{ . }}{{ end }}"
+          summary: "a disk on {{ or $labels.subject $labels.instance }} is slow{{ with $labels.dir }}: {{ . }}{{ end }}"
           description: "Write latency stays above 500 ms. Check or replace the disk. `tidemark cluster health` shows the impact."
       - alert: CompactionFails
         expr: >-
@@ -159,7 +159,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "compaction is failing for {{ or $value \"some\" }} partitions on {{ $labels.instance }}"
-          description: "They keep growing while the cleaner retries. The node's log names the partitions and the reason."
+          description: "They keep growing while the cleaner retries. The node's log shows the partitions and the error."
       - alert: PartitionHasHangingTransaction
         expr: >-
           tidemark_hanging_transaction_offset >= 0
@@ -167,8 +167,8 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "a transaction of producer {{ $labels.producer }} hangs in {{ $labels.topic }}/{{ $labels.partition }}"
-          description: "Compaction and consumers with read_committed stop there. `tidemark txn list --topic {{ $labels.topic }}` prints the command that aborts it."
+          summary: "producer {{ $labels.producer }} has a hanging transaction on {{ $labels.topic }}/{{ $labels.partition }}"
+          description: "It blocks compaction and read_committed consumers. `tidemark txn list --topic {{ $labels.topic }}` prints the command that aborts it."
       - alert: TransactionTorn
         expr: increase(tidemark_transactions_torn_total[10m]) > 0
         labels: {severity: critical}
@@ -183,16 +183,16 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} is short of memory, and {{ $labels.use }} take the largest part"
-          description: "It will soon refuse new ones. `tidemark cluster health` shows what uses the memory, and how to free it without a restart."
+          summary: "{{ $labels.instance }} is low on memory; {{ $labels.use }} use the most"
+          description: "The node will soon reject new ones. `tidemark cluster health` shows what is using the memory and how to free it without a restart."
       - alert: MemoryIsUsedUp
         expr: >-
           increase(tidemark_state_memory_refusals_total[10m]) > 0
           or ignoring (alertname, severity) tidemark:held_by_node{alertname="MemoryIsUsedUp"}
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} refuses new {{ $labels.use }} for lack of memory"
-          description: "`tidemark cluster health` shows what uses the memory, and how to free it without a restart."
+          summary: "{{ $labels.instance }} has reached its memory limit and is rejecting new {{ $labels.use }}"
+          description: "`tidemark cluster health` shows what is using the memory and how to free it without a restart."
       - alert: DiskFillsUp
         expr: >-
           (tidemark_disk_free_bytes / tidemark_disk_size_bytes < 0.1
@@ -202,8 +202,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "the disk of {{ or $labels.subject $labels.instance }} has less than 10% free{{ with $labels.dir }}: {{ . }}{{ end }}"
-          description: "A full disk refuses writes. Add space, or lower the retention of the largest topics."
+          summary: "a disk on {{ or $labels.subject $labels.instance }} has less than 10% free{{ with $labels.dir }}: {{ . }}{{ end }}"
+          description: "Writes will fail once it is full. Add space, or lower the retention of the largest topics."
       - alert: DiskFull
         expr: >-
           (tidemark_disk_free_bytes / tidemark_disk_size_bytes < 0.02
@@ -213,9 +213,9 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "the disk of {{ or $labels.subject $labels.instance }} is full{{ with $labels.dir }}: {{ . }}{{ end }}"
+          summary: "a disk on {{ or $labels.subject $labels.instance }} is full{{ with $labels.dir }}: {{ . }}{{ end }}"
           description: "Add space, or lower the retention of the largest topics. `tidemark cluster health` shows the impact."
-      # It stays quiet while another alert names the cause, and while brokers go down one after another in a rolling restart.
+      # Suppressed while another alert reports the cause, and while brokers go down one after another in a rolling restart.
       - alert: ReplicasMissing
         expr: >-
           max by (cluster, topic, partition) (kafka_topic_partition_under_replicated_partition) > 0
@@ -258,7 +258,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "only some nodes enforce ACLs"
-          description: "Any client can bypass them on the others. `tidemark cluster health` names the nodes."
+          description: "Any client can bypass them through the other nodes. `tidemark cluster health` lists those nodes."
       - alert: ClusterAtRisk
         expr: >-
           max by (cluster, kind) (tidemark_health_finding{kind=~"ephemeral_storage|low_replication_factor|two_voters|stray_logs"})
@@ -276,17 +276,17 @@ groups:
           or ignoring (alertname, severity) tidemark:held_by_node{alertname="CertificateExpires"}
         labels: {severity: warning}
         annotations:
-          summary: "the certificate of {{ $labels.listener }} on {{ $labels.instance }} {{ if lt $value 0.0 }}has expired{{ else if $value }}expires in {{ $value | humanizeDuration }}{{ else }}is about to expire, or has expired{{ end }}"
+          summary: "the certificate for listener {{ $labels.listener }} on {{ $labels.instance }} {{ if lt $value 0.0 }}has expired{{ else if $value }}expires in {{ $value | humanizeDuration }}{{ else }}is about to expire, or has expired{{ end }}"
           description: "Replace the file. New connections use it without a restart."
-      # A series begins with its first panic, which is no increase yet. One that returns after failed scrapes is not new.
+      # The series appears with the first panic, which increase() misses. A series that returns after failed scrapes is not new.
       - alert: BugContained
         expr: >-
           increase(tidemark_panics_total[10m]) > 0 or (tidemark_panics_total > 0 unless tidemark_panics_total offset 10m
           unless (tidemark_panics_total == last_over_time(tidemark_panics_total[1d] offset 10m) and on (job, instance) up offset 10m == 0))
         labels: {severity: warning}
         annotations:
-          summary: "Tidemark on {{ $labels.instance }} survived a bug in {{ $labels.where }}"
-          description: "Please report it with the log lines around \"a panic was contained\"."
+          summary: "Tidemark on {{ $labels.instance }} recovered from a panic in {{ $labels.where }}"
+          description: "This is a bug. Please report it with the log lines around \"a panic was contained\"."
       - alert: MirrorHeld
         expr: >-
           tidemark_mirror_held == 1
@@ -294,8 +294,8 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "the mirror {{ $labels.topic }}/{{ $labels.partition }} is held as {{ $labels.hold }}"
-          description: "It keeps its records, but has stopped copying. `tidemark mirror status {{ $labels.source }}` shows why, and what to do."
+          summary: "mirroring of {{ $labels.topic }}/{{ $labels.partition }} is on hold: {{ $labels.hold }}"
+          description: "The partition keeps its records but has stopped copying. `tidemark mirror status {{ $labels.source }}` shows the cause and the next step."
       - alert: MirrorCutOff
         expr: >-
           count by (cluster, source) (tidemark_mirror_link_down == 1) > 0
@@ -303,10 +303,10 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ or $value \"some\" }} partitions cannot be copied from {{ $labels.source }}"
-          description: "`tidemark mirror status {{ $labels.source }}` shows whether the source is down, the login fails, or this cluster cannot append."
-      # It also fires if the age is absent, because "mirror run" has never worked or its notes have expired. But
-      # the node that reports the age may only be hidden.
+          summary: "{{ or $value \"some\" }} partitions cannot be mirrored from {{ $labels.source }}"
+          description: "`tidemark mirror status {{ $labels.source }}` shows whether the source is down, authentication fails, or this cluster cannot append."
+      # Also fires if the age is absent, because "mirror run" has never worked or its reports have expired, unless the
+      # node that reports the age may just be unscraped.
       - alert: MirrorCommitsNotCopied
         expr: >-
           count by (cluster, source) (
@@ -317,9 +317,9 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "the committed offsets of {{ or $value \"some\" }} mirrors of {{ $labels.source }} are no longer copied"
-          description: "After a failover, groups would read old records again. Start `tidemark mirror run {{ $labels.source }}`, or read its log."
-      # A first copy is behind by all its history, and a stopped one does not try.
+          summary: "committed offsets are not being synced for {{ or $value \"some\" }} topics mirrored from {{ $labels.source }}"
+          description: "After a failover, groups would reprocess old records. Start `tidemark mirror run {{ $labels.source }}`, or check its log."
+      # Excludes the initial copy, which lags by the topic's whole history, and stopped mirrors.
       - alert: MirrorBehindInTime
         expr: >-
           max by (cluster, source, topic) (tidemark_mirror_behind_seconds
@@ -329,7 +329,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the mirror {{ $labels.topic }} is {{ with $value }}{{ humanizeDuration . }} {{ end }}behind {{ $labels.source }}"
-          description: "A failover would lose that much. See `tidemark mirror status {{ $labels.source }}`, and whether mirror.rate is too low."
+          description: "A failover would lose the records not yet copied. Run `tidemark mirror status {{ $labels.source }}`, and check whether mirror.rate is too low."
       - alert: MirrorBehindInRecords
         expr: >-
           sum by (cluster, source, topic) (tidemark_mirror_behind_records
@@ -339,21 +339,21 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the mirror {{ $labels.topic }} is {{ with $value }}{{ humanize . }} offsets {{ end }}behind {{ $labels.source }}"
-          description: "A failover would lose that many. See `tidemark mirror status {{ $labels.source }}`, and whether mirror.rate is too low."
-      # It has no "for": the value is an age already, and a change of the cause begins another series.
+          description: "A failover would lose the records not yet copied. Run `tidemark mirror status {{ $labels.source }}`, and check whether mirror.rate is too low."
+      # No "for": the value is already an age, and a change of cause starts a new series.
       - alert: TieredUploadsOverdue
         expr: >-
           max by (cluster, topic, cause) (tidemark_tiered_overdue_seconds) > 900
           or ignoring (alertname, severity) tidemark:held_by_nodes{alertname="TieredUploadsOverdue"}
         labels: {severity: warning}
         annotations:
-          summary: "records of {{ $labels.topic }} are {{ with $value }}{{ humanizeDuration . }} {{ end }}overdue for the bucket: {{ $labels.cause }}"
+          summary: "tiered storage uploads for {{ $labels.topic }} are {{ with $value }}{{ humanizeDuration . }} {{ end }}overdue: {{ $labels.cause }}"
           description: >-
-            They stay on the local disks, which fill up.
-            {{ if eq $labels.cause "open transaction" }}`tidemark txn list --topic {{ $labels.topic }}` names the transaction.
-            {{- else if eq $labels.cause "busy" }}The store is too slow, or remote.log.manager.copy.max.bytes.per.second too low.
-            {{- else }}The log of the leader has the error, and `tidemark remote check URL` tries the store.{{ end }}
-      # With 0, no upload is due. A follower cannot read the manifest, or a leader cannot delete, or is fenced.
+            The records stay on local disks, which will fill up.
+            {{ if eq $labels.cause "open transaction" }}`tidemark txn list --topic {{ $labels.topic }}` shows the transaction.
+            {{- else if eq $labels.cause "busy" }}The object store is too slow, or remote.log.manager.copy.max.bytes.per.second is too low.
+            {{- else }}Check the leader's log for the error, and test the object store with `tidemark tiered check URL`.{{ end }}
+      # 0 means that no upload is due, but a follower cannot read the manifest, or a leader is fenced or cannot delete.
       - alert: TieredUpkeepFails
         expr: >-
           count by (cluster, instance, cause) (tidemark_tiered_overdue_seconds == 0)
@@ -361,8 +361,8 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} cannot work with the bucket for {{ or $value \"some\" }} partitions: {{ $labels.cause }}"
-          description: "Old records may stay on its disk or in the bucket. Its log has the error."
+          summary: "tiered storage maintenance is failing on {{ $labels.instance }} for {{ or $value \"some\" }} partitions: {{ $labels.cause }}"
+          description: "Old records may pile up on disk or in the bucket. Check the node's log for the error."
       - alert: TieredReadsFail
         expr: >-
           count by (cluster, topic, cause) (tidemark_tiered_reads_failing == 1)
@@ -370,9 +370,9 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "old records of {{ $labels.topic }} cannot be read from the bucket: {{ $labels.cause }}"
-          description: "Their consumers wait, and skip nothing. `tidemark remote check URL {{ $labels.topic }}` looks for missing objects."
-      # It has no "for": the value is an age already, and another broker may take over.
+          summary: "reads from tiered storage are failing for {{ $labels.topic }}: {{ $labels.cause }}"
+          description: "Consumers of old records are blocked, but skip nothing. `tidemark tiered check URL {{ $labels.topic }}` checks for missing objects."
+      # No "for": the value is already an age, and another broker may take over.
       - alert: RestorePointTooOld
         expr: >-
           max by (cluster) (tidemark_backup_age_seconds > tidemark_backup_age_limit_seconds)
@@ -405,8 +405,8 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "brokers have backup.enable, but none reports restore points"
-          description: "The live broker with the lowest id takes them. It has the setting off, runs an earlier release, or is not among the targets of Prometheus. See `tidemark cluster health`."
+          summary: "backup.enable is set, but no broker reports restore points"
+          description: "The live broker with the lowest id takes them. That broker has backups disabled, runs an older release, or is not scraped by Prometheus. See `tidemark cluster health`."
 
   - name: tidemark-groups
     rules:
@@ -539,15 +539,15 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "an open transaction holds the consumers of {{ $labels.topic }}"
-          description: "Consumers with read_committed wait for its end. `tidemark txn list --topic {{ $labels.topic }}` names it."
+          summary: "an open transaction is blocking consumers of {{ $labels.topic }}"
+          description: "read_committed consumers wait until it ends. `tidemark txn list --topic {{ $labels.topic }}` shows the transaction."
       - alert: TransactionHangs
         expr: max by (cluster, topic, partition, producer_id) (tidemark_line_transaction{hanging="true"}) == 1 or ignoring (alertname, severity) tidemark:held_by_survey{alertname="TransactionHangs"}
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "a transaction of producer {{ $labels.producer_id }} hangs in {{ $labels.topic }}/{{ $labels.partition }}"
-          description: "No timeout ends it. `tidemark txn list --topic {{ $labels.topic }}` prints the command that aborts it."
+          summary: "producer {{ $labels.producer_id }} has a hanging transaction on {{ $labels.topic }}/{{ $labels.partition }}"
+          description: "It will never time out. `tidemark txn list --topic {{ $labels.topic }}` prints the command that aborts it."
       - alert: ExporterDown
         expr: >-
           up{job="tidemark-exporter"} == 0
@@ -556,7 +556,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ with $labels.instance }}Prometheus cannot scrape the exporter at {{ . }}{{ else }}Prometheus has lost all targets of the job {{ $labels.job }}{{ end }}"
-          description: "Alerts on consumer groups can neither start nor resolve. The rule expects the job name of docs/operations/monitoring.md."
+          description: "Consumer group alerts can neither fire nor resolve. This rule expects the job name used in docs/operations/monitoring.md."
       - alert: GroupUnreadable
         expr: tidemark_group_verdict{verdict="UNDECIDED"} == 1 or tidemark_survey_ok == 0 or ignoring (alertname, severity) tidemark:held_by_survey{alertname="GroupUnreadable"}
         for: 5m

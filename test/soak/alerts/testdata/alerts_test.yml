@@ -476,12 +476,12 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, topic: clicks, cause: open transaction}
             exp_annotations:
-              summary: "records of clicks are 20m 0s overdue for the bucket: open transaction"
-              description: "They stay on the local disks, which fill up. `tidemark txn list --topic clicks` names the transaction."
+              summary: "tiered storage uploads for clicks are 20m 0s overdue: open transaction"
+              description: "The records stay on local disks, which will fill up. `tidemark txn list --topic clicks` shows the transaction."
           - exp_labels: {severity: warning, topic: views, cause: store fails}
             exp_annotations:
-              summary: "records of views are 20m 0s overdue for the bucket: store fails"
-              description: "They stay on the local disks, which fill up. The log of the leader has the error, and `tidemark remote check URL` tries the store."
+              summary: "tiered storage uploads for views are 20m 0s overdue: store fails"
+              description: "The records stay on local disks, which will fill up. Check the leader's log for the error, and test the object store with `tidemark tiered check URL`."
   - interval: 1m
     input_series:
       - {series: 'tidemark_tiered_overdue_seconds{topic="clicks",partition="0",cause="store fails"}', values: 0x20}
@@ -660,5 +660,5 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: tidemark, instance: a, listener: SSL}
             exp_annotations:
-              summary: the certificate of SSL on a is about to expire, or has expired
+              summary: the certificate for listener SSL on a is about to expire, or has expired
               description: Replace the file. New connections use it without a restart.
