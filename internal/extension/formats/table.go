@@ -45,7 +45,7 @@ var table = []Format{
 	{Name: "Forced", Where: "tag 10004 in `__transaction_state`", Constant: "apis.FlagForced"},
 	{Name: "Emptied", Where: "tag 10000 in `__consumer_offsets`", Constant: "consumer.emptiedTag"},
 	{Name: "QueueNotes", Where: "tag 10000 in `__share_group_state`", Constant: "recordschema.queueNotesTag"},
-	{Name: "Expectations", Where: "the topic `_tidemark_expectations`, which only the tools read"},
+	{Name: "Expectations", Where: "the topic `_tidemark_expectations`"},
 	{Name: SchemaOptions, Level: 3, Where: "`alias`, `compatibilityGroup`, `default*` and `override*` in `_schemas`"},
 
 	// Files of a data directory.

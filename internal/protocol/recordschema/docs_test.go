@@ -28,11 +28,11 @@ batches. The value of every data record is a frame:
 
 Strings and arrays are compact (KIP-482): an unsigned varint of length + 1, 0 for null. ` + "`[]`" + ` before a type is an
 array. Every struct and every body ends with tagged fields: a varint count, then tag, size and value of each, ascending.
-A field with a tag is left out when it has its default. *Since* is the first version that has the field. The key of a
-data record is null. Every version up to the newest is readable; written is what metadata.version 30 to 33 call for
+A tagged field is omitted when it has its default value. *Since* is the first version that has the field. The key of a
+data record is null. Tidemark reads every version, and writes those that metadata.version 30 to 33 require
 (BrokerRegistrationChange: the lowest version that holds the change). Tag 10000 is Tidemark's own; Kafka skips it.
 
-Source of the facts: the message definitions of Apache Kafka 4.4, checked byte for byte against logs and snapshots that
+Source: the message definitions of Apache Kafka 4.4, checked byte for byte against logs and snapshots that
 Kafka 4.3.1 and 4.4.0 wrote (internal/protocol/recordschema/testdata).
 
 `
@@ -46,7 +46,7 @@ func TestFormatDocs(t *testing.T) {
 		fmt.Fprintf(&b, "## %d %s, versions 0-%d\n\n", key, Name(newRecord(uint32(key))), newest)
 		table(&b, newest, func(v int16) []Field { return Describe(key, v) })
 	}
-	b.WriteString("# Control records\n\nThey stand in control batches of their own. The key is `version int16 = 0, type int16`; the value starts with\n" +
+	b.WriteString("# Control records\n\nThey are stored in separate control batches. The key is `version int16 = 0, type int16`; the value starts with\n" +
 		"its version and ends with tagged fields. Types 0 and 1 are transaction markers and do not occur here.\n\n")
 	for ct := ControlLeaderChange; ct <= ControlKRaftVoters; ct++ {
 		newest := newControl(ct).newestControl()
