@@ -150,6 +150,7 @@ var table = []Format{
 	{Name: "RestorePoints", Where: "tag 10130 of DescribeCluster", Constant: "backupreport.Tag"},
 	{Name: "History", Where: "tag 10150 of DescribeCluster", Constant: "history.Tag"},
 	{Name: "GroupLosses", Where: "tag 10151 of DescribeCluster", Constant: "grouploss.LossesTag"},
+	{Name: "GroupCoverage", Where: "tag 10152 of DescribeCluster", Constant: "grouploss.CoverageTag"},
 	{Name: "Differences", Where: "tag 10061 of DescribeLogDirs", Constant: "strayreport.DifferencesTag"},
 	{Name: "MemoryShortage", Where: "tag 10067 of DescribeLogDirs", Constant: "memoryreport.Tag"},
 	{Name: "Strays", Where: "tag 10040 of DescribeLogDirs", Constant: "strayreport.Tag"},

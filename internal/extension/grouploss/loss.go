@@ -1,6 +1,7 @@
 package grouploss
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -16,6 +17,8 @@ const (
 	Expected = "expected"
 	// Deleted means that the group or the topic is gone.
 	Deleted = "deleted"
+	// Lapsed ends the warning about possibly lost records after a day.
+	Lapsed = "lapsed"
 	// NoData marks expired offsets that had only transaction markers and aborted records. That is no finding and has no
 	// events. It is kept because the leader forgets it when it restarts.
 	NoData = "no_data"
@@ -28,6 +31,9 @@ const (
 	// maxLostCount keeps sums from overflowing, whatever a client commits or reports.
 	maxLostCount = 1 << 44
 )
+
+// AllPartitions is the Partition of a summary, which has the count of an idle group's expired records, but no offsets.
+const AllPartitions = -1
 
 // Loss is the finding that a group has lost records of one topic in one way. Further losses of that kind join it for
 // as long as it is open.
@@ -59,7 +65,14 @@ type Range struct {
 	// Rewound is true once the group has gone back to From or below. Done is true once it has reprocessed the range.
 	Rewound bool `json:"rewound,omitempty"`
 	Done    bool `json:"done,omitempty"`
+	// Bound is empty in what earlier releases have stored. Use CountBound.
+	Bound Bound `json:"bound,omitempty"`
+	// Doubt is set in a loss of the kind finding.RecordsPossiblyLost.
+	Doubt Doubt `json:"doubt,omitempty"`
 }
+
+// CountBound returns how Count relates to the records that are lost.
+func (r *Range) CountBound() Bound { return cmp.Or(r.Bound, AtMost) }
 
 // IsOpen reports whether somebody still has to reprocess or acknowledge the records.
 func (l *Loss) IsOpen() bool { return l.Outcome == "" }
@@ -88,11 +101,21 @@ func (l *Loss) Count() (n int64) {
 	return n
 }
 
+// Bound returns how Count relates to the records that are lost.
+func (l *Loss) Bound() (b Bound) {
+	for i := range l.Ranges {
+		b = b.Plus(l.Ranges[i].CountBound())
+	}
+	return b
+}
+
 // WritesOff reports whether l is an acknowledged expiry that the commit of a partition has not passed. While the group
 // has no consumers, what expires next is the same incident, and no new finding.
 func (l *Loss) WritesOff(partition int32, committed int64) bool {
-	return l.Kind == finding.RecordsExpired && l.Outcome == Acknowledged &&
-		slices.ContainsFunc(l.Ranges, func(r Range) bool { return r.Partition == partition && committed < r.To })
+	covers := func(r Range) bool {
+		return r.Partition == AllPartitions || r.Partition == partition && committed < r.To
+	}
+	return l.Kind == finding.RecordsExpired && l.Outcome == Acknowledged && slices.ContainsFunc(l.Ranges, covers)
 }
 
 // Event returns the finding_started event of an open loss, and the finding_ended event of any other.
@@ -101,10 +124,14 @@ func (l *Loss) Event() history.Event {
 	if !l.IsOpen() {
 		e.AtMs, e.Kind, e.Text = l.EndedMs, history.FindingEnded, l.Outcome
 	}
+	e.Finding.Bound = string(l.Bound())
 	topic := history.Topic{Name: l.Topic, ID: l.TopicID}
 	for _, r := range l.Ranges {
 		e.Finding.Count += r.Count
-		topic.Partitions = append(topic.Partitions, history.Partition{Index: r.Partition, Offsets: &history.Offsets{From: r.From, To: r.To}})
+		e.Finding.Cause = string(r.Doubt)
+		if r.Partition != AllPartitions {
+			topic.Partitions = append(topic.Partitions, history.Partition{Index: r.Partition, Offsets: &history.Offsets{From: r.From, To: r.To}})
+		}
 	}
 	slices.SortStableFunc(topic.Partitions, func(a, b history.Partition) int { return int(a.Index) - int(b.Index) })
 	e.Topics = []history.Topic{topic}

@@ -16,6 +16,10 @@ import (
 // LossesTag is the tagged field of DescribeCluster that asks a broker for its ledger (docs/formats/history.md).
 const LossesTag = 10_151
 
+// CoverageTag asks for the broker's blind spots too. Only an asker that sends it gets possibly lost records, which
+// earlier releases would take for lost ones.
+const CoverageTag = 10_152
+
 const digestBytes = 4
 
 var (
@@ -25,10 +29,11 @@ var (
 	errMalformedLoss = errors.New("a loss is malformed")
 )
 
-// LossesRequest asks for the losses, unless their digest is the known one. That of no losses is 0.
+// LossesRequest asks for the blind spots, and for the losses unless their digest is the known one. That of no losses is 0.
 func LossesRequest(known uint32) *kmsg.DescribeClusterRequest {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.UnknownTags.Set(LossesTag, binary.BigEndian.AppendUint32(nil, known))
+	req.UnknownTags.Set(CoverageTag, nil)
 	return req
 }
 
@@ -67,6 +72,24 @@ func LossesIn(resp *kmsg.DescribeClusterResponse) (losses []Loss, digest uint32,
 		losses = append(losses, l)
 	}
 	return losses, binary.BigEndian.Uint32(b), nil
+}
+
+// AddBlindSpots answers CoverageTag.
+func AddBlindSpots(resp *kmsg.DescribeClusterResponse, spots []BlindSpot) {
+	b, _ := json.Marshal(spots) // it has only strings
+	resp.UnknownTags.Set(CoverageTag, b)
+}
+
+// BlindSpotsIn returns the blind spots of the groups that the broker coordinates.
+func BlindSpotsIn(resp *kmsg.DescribeClusterResponse) (spots []BlindSpot) {
+	b, found := apis.FindTag(&resp.UnknownTags, CoverageTag)
+	switch {
+	case !found:
+		return []BlindSpot{{Cause: OldBroker}}
+	case json.Unmarshal(b, &spots) != nil:
+		return []BlindSpot{{Cause: Unread}}
+	}
+	return spots
 }
 
 // ParseLoss reads the JSON of one loss.

@@ -53,6 +53,8 @@ type Finding struct {
 	Subject string `json:"subject,omitempty"`
 	// Count is the cost so far: the records lost, or the writes refused.
 	Count int64 `json:"count,omitempty"`
+	// Bound is the grouploss.Bound of a group's lost records.
+	Bound string `json:"bound,omitempty"`
 	// PeakLag, PeakDelayMs and LimitMs describe a late group.
 	PeakLag     int64 `json:"peak_lag,omitempty"`
 	PeakDelayMs int64 `json:"peak_delay_ms,omitempty"`

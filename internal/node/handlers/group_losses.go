@@ -37,4 +37,5 @@ func (b *Broker) tellGroupLosses(ctx context.Context, r *network.Request, req *k
 		return isBroker || who.sees(acl.Describe, acl.Group.Named(group)) && who.sees(acl.Describe, acl.Topic.Named(topic))
 	})
 	grouploss.AddLosses(resp, known, losses, digest)
+	grouploss.AddBlindSpots(resp, nil)
 }

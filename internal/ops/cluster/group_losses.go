@@ -1,8 +1,11 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -30,12 +33,14 @@ type ledgers struct {
 	local LocalLedger
 	// last has the answers of the last reading that had any, by broker.
 	last      map[int32]ledgerAnswer
+	merged    []grouploss.Loss
 	notKeptAt time.Time
 }
 
 type ledgerAnswer struct {
 	losses []grouploss.Loss
 	digest uint32
+	spots  map[string][]grouploss.BlindSpot // by group
 	err    error
 }
 
@@ -53,42 +58,90 @@ func (r *Reader) LocalLedger() LocalLedger {
 	return r.ledgers.local
 }
 
-// GroupLosses returns the records that consumer groups have lost, including the losses that have ended. It sends one
-// request to each broker, whose answer is empty unless something has changed. Apache Kafka has none. If no broker
-// answers, it returns the last result with an error.
+// LossReport has the records that consumer groups have lost, and says where the monitor could miss some.
+type LossReport struct {
+	// Losses include those that have ended. Do not change them.
+	Losses []grouploss.Loss
+
+	// spots has an entry for each broker that answered. Without a ledger on the brokers, everywhere replaces it.
+	spots      map[int32]map[string][]grouploss.BlindSpot
+	everywhere []grouploss.BlindSpot
+	err        error // set if no ledger was read
+}
+
+// BlindSpots returns what could hide a loss of a group. Pass a negative coordinator if it is unknown.
+func (rep *LossReport) BlindSpots(group string, coordinator int32) []grouploss.BlindSpot {
+	own, answered := rep.spots[coordinator]
+	switch {
+	case rep.err != nil, !answered && coordinator >= 0 && rep.everywhere == nil:
+		return []grouploss.BlindSpot{{Cause: grouploss.Unread}}
+	case rep.everywhere != nil:
+		return rep.everywhere
+	}
+	spots := slices.Clone(own[""])
+	for _, broker := range slices.Sorted(maps.Keys(rep.spots)) { // a group's reports may have another coordinator
+		for _, spot := range rep.spots[broker][group] {
+			if group != "" && !slices.Contains(spots, spot) {
+				spots = append(spots, spot)
+			}
+		}
+	}
+	return spots
+}
+
+// GroupLosses returns the losses of a LossReport, with an error if no ledger could be read.
 func (r *Reader) GroupLosses(ctx context.Context) ([]grouploss.Loss, error) {
+	rep := r.LossReport(ctx)
+	return rep.Losses, rep.err
+}
+
+// LossReport sends one request to each broker, whose answer has no losses unless they have changed. If no broker
+// answers, the report has the losses of the last one.
+func (r *Reader) LossReport(ctx context.Context) (rep LossReport) {
 	lg := &r.ledgers
 	lg.mu.Lock()
 	local, last, notKept := lg.local, lg.last, time.Since(lg.notKeptAt) < ledgerProbeEvery
 	lg.mu.Unlock()
-	switch {
-	case local != nil:
-		return local.Losses()
-	case notKept:
-		return nil, nil
+	onKafka := []grouploss.BlindSpot{{Cause: grouploss.ApacheKafka}}
+	if local != nil {
+		rep.Losses, rep.err = local.Losses()
+	}
+	if local != nil || notKept {
+		rep.everywhere = onKafka
+		return rep
 	}
 	nodes, err := r.Nodes(ctx)
-	if err != nil {
-		return mergeLedgers(last), err
+	var ids []int32
+	if err == nil {
+		ids = nodes.IDs()
 	}
-	ids := nodes.IDs()
-	answers := map[int32]ledgerAnswer{}
+	answers, changed := map[int32]ledgerAnswer{}, false
+	rep.spots = map[int32]map[string][]grouploss.BlindSpot{}
 	for i, a := range Each(ids, func(id int32) ledgerAnswer { return r.askLedger(ctx, id, last[id]) }) {
-		if a.err == nil {
-			answers[ids[i]] = a
-		} else if !errors.Is(err, grouploss.ErrNoLedger) {
-			err = a.err
+		switch {
+		case a.err == nil:
+			answers[ids[i]], rep.spots[ids[i]] = a, a.spots
+			changed = changed || a.digest != last[ids[i]].digest
+		case errors.Is(a.err, grouploss.ErrNoLedger):
+			err, rep.spots[ids[i]] = a.err, map[string][]grouploss.BlindSpot{"": {{Cause: grouploss.OldBroker}}}
+		default:
+			err = cmp.Or(err, a.err)
 		}
 	}
 	lg.mu.Lock()
 	defer lg.mu.Unlock()
 	switch {
 	case len(answers) > 0:
-		lg.last, err = answers, nil
+		if lg.last = answers; changed || len(answers) != len(last) {
+			lg.merged = mergeLedgers(answers)
+		}
 	case errors.Is(err, grouploss.ErrNoLedger) && last == nil:
-		lg.notKeptAt, err = time.Now(), nil
+		lg.notKeptAt, rep.everywhere = time.Now(), onKafka
+	default:
+		rep.err = err
 	}
-	return mergeLedgers(lg.last), err
+	rep.Losses = lg.merged
+	return rep
 }
 
 func (r *Reader) askLedger(ctx context.Context, broker int32, last ledgerAnswer) (a ledgerAnswer) {
@@ -105,7 +158,11 @@ func (r *Reader) askLedger(ctx context.Context, broker int32, last ledgerAnswer)
 		return ledgerAnswer{err: err}
 	}
 	if a.losses, a.digest, a.err = grouploss.LossesIn(resp); a.err == nil && a.digest == last.digest {
-		return last
+		a.losses = last.losses
+	}
+	a.spots = map[string][]grouploss.BlindSpot{}
+	for _, spot := range grouploss.BlindSpotsIn(resp) {
+		a.spots[spot.Group] = append(a.spots[spot.Group], spot)
 	}
 	return a
 }

@@ -1,0 +1,106 @@
+package grouploss
+
+// Cause says why the monitor could miss a loss.
+type Cause string
+
+// These causes are limits or failures of Tidemark.
+const (
+	Unread         Cause = "unread"
+	MonitorFull    Cause = "monitor_full"
+	LedgerFull     Cause = "ledger_full"
+	TooManyReaders Cause = "too_many_readers"
+)
+
+// These come from how the group or the cluster is set up or operated.
+const (
+	ApacheKafka           Cause = "apache_kafka"
+	OldBroker             Cause = "old_broker"
+	SharedClientID        Cause = "shared_client_id"
+	CommitterDoesNotFetch Cause = "committer_does_not_fetch"
+	BrokerRestarted       Cause = "broker_restarted"
+)
+
+var causeTexts = map[Cause]string{
+	Unread:                "the group's coordinator did not report on lost records",
+	MonitorFull:           "the coordinator has too little memory to monitor the group; raise node.memory.bytes",
+	LedgerFull:            "the ledger of lost records is full; acknowledge open losses, or delete unused groups",
+	TooManyReaders:        "the partition has more consumers than its leader tracks",
+	ApacheKafka:           "these brokers do not report what they have sent, so skipped records cannot be detected",
+	OldBroker:             "a broker runs an earlier release, so skipped records may go undetected",
+	SharedClientID:        "another consumer on the same host uses the same client.id, which can hide skipped records",
+	CommitterDoesNotFetch: "offsets are committed by a client that does not fetch, so skipped records cannot be detected",
+	BrokerRestarted:       "a broker restarted or was replaced in the last hour, so some commits could not be verified",
+}
+
+// Undecided reports whether a check must not pass the group. Any other cause is only a note.
+func (c Cause) Undecided() bool {
+	return c == Unread || c == MonitorFull || c == LedgerFull || c == TooManyReaders
+}
+
+// Why returns a clause for people.
+func (c Cause) Why() string {
+	if text, known := causeTexts[c]; known {
+		return text
+	}
+	return string(c)
+}
+
+// BlindSpot says that the monitor could miss a loss.
+type BlindSpot struct {
+	// Group is empty if it concerns all groups of a coordinator, and Topic if it concerns all topics of the group.
+	Group string `json:"group,omitempty"`
+	Topic string `json:"topic,omitempty"`
+	Cause Cause  `json:"cause"`
+}
+
+// Doubt says why records are only possibly lost.
+type Doubt string
+
+// The doubts.
+const (
+	ConsumerGone       Doubt = "consumer_gone"
+	DeletedUncommitted Doubt = "deleted_uncommitted"
+	StartedAhead       Doubt = "started_ahead"
+	OtherClient        Doubt = "other_client"
+	Aborted            Doubt = "aborted"
+)
+
+var doubtTexts = map[Doubt]string{
+	ConsumerGone:       "the consumer went away before it reported them as done",
+	DeletedUncommitted: "they were fetched, then deleted before the commit, and the consumer went away",
+	StartedAhead:       "a new consumer started after them, and the previous one had not committed them",
+	OtherClient:        "the group skipped them, but another client fetched exactly these offsets",
+	Aborted:            "their transaction was aborted, and the consumer continued without fetching them again",
+}
+
+// Why returns a clause for people.
+func (d Doubt) Why() string {
+	if text, known := doubtTexts[d]; known {
+		return text
+	}
+	return string(d)
+}
+
+// Bound says how a count relates to the true number of records.
+type Bound string
+
+// The bounds.
+const (
+	Exact   Bound = "exact"
+	AtLeast Bound = "at_least"
+	AtMost  Bound = "at_most"
+)
+
+// Plus returns the bound of a sum. The empty Bound is that of no counts. Upper and lower bounds do not mix within a
+// topic, except across an upgrade or a restart. The upper one then prevails, so that no loss is overstated as certain.
+func (b Bound) Plus(other Bound) Bound {
+	if b == "" || b == Exact && other != "" || other == AtMost {
+		return other
+	}
+	return b
+}
+
+// Prefix returns the words that go before the count.
+func (b Bound) Prefix() string {
+	return map[Bound]string{AtLeast: "at least ", AtMost: "up to "}[b]
+}
