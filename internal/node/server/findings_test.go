@@ -41,6 +41,9 @@ func TestEveryBrokerAlertHasAConditionInTheHistory(t *testing.T) {
 		t.Fatal("no alerts", err)
 	}
 	for _, spec := range finding.All() { // several kinds share an alert
+		if len(spec.Alerts) == 0 {
+			continue
+		}
 		if alert := spec.Alerts[0]; !checked[spec.Kind] && !slices.Contains(exempt, alert) && strings.Contains(brokers, "- alert: "+alert+"\n") {
 			t.Errorf("no condition records %s", spec.Kind)
 		}
