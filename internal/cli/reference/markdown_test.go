@@ -5,10 +5,12 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/tidemark-io/tidemark/internal/cli"
 )
@@ -47,6 +49,7 @@ func markdown(root *cobra.Command) string {
 	}
 	fmt.Fprintf(&w, "\n## Flags of all commands\n\n[Connecting](../start/connecting.md) explains addresses, TLS and logins.\n\n```text\n%s```\n",
 		root.PersistentFlags().FlagUsagesWrapped(120))
+	var earlier []describedFlags
 	for _, cmd := range all(root)[1:] {
 		level := "###"
 		if cmd.Parent() == root {
@@ -59,10 +62,56 @@ func markdown(root *cobra.Command) string {
 		if cmd.HasExample() {
 			fmt.Fprintf(&w, "\nExamples:\n%s\n", cmd.Example)
 		}
-		if cmd.HasAvailableLocalFlags() {
-			fmt.Fprintf(&w, "\nFlags:\n%s", cmd.LocalFlags().FlagUsagesWrapped(120))
-		}
+		earlier = append(earlier, describedFlags{cmd, writeFlags(&w, cmd, earlier)})
 		w.WriteString("```\n")
 	}
 	return w.String()
+}
+
+// describedFlags are the flags that the section of a command describes in full.
+type describedFlags struct {
+	cmd   *cobra.Command
+	flags *pflag.FlagSet
+}
+
+// writeFlags describes the flags of cmd, but only names those that it shares with an earlier subcommand of its parent.
+// It returns the ones that it has described.
+func writeFlags(w *strings.Builder, cmd *cobra.Command, earlier []describedFlags) *pflag.FlagSet {
+	const minShared, namesPerLine = 4, 6 // fewer shared flags are easier to read in place
+	var shared []string
+	var sibling *cobra.Command
+	for _, e := range earlier {
+		if e.cmd.Parent() != cmd.Parent() || cmd.Parent() == cmd.Root() {
+			continue
+		}
+		if names := identicalFlags(cmd.LocalFlags(), e.flags); len(names) >= minShared && len(names) > len(shared) {
+			shared, sibling = names, e.cmd
+		}
+	}
+	own := pflag.NewFlagSet(cmd.Name(), pflag.ContinueOnError)
+	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+		if !slices.Contains(shared, f.Name) {
+			own.AddFlag(f)
+		}
+	})
+	if own.HasAvailableFlags() {
+		fmt.Fprintf(w, "\nFlags:\n%s", own.FlagUsagesWrapped(120))
+	}
+	if sibling != nil {
+		fmt.Fprintf(w, "\nFlags shared with %q:\n", sibling.CommandPath())
+		for names := range slices.Chunk(shared, namesPerLine) {
+			fmt.Fprintf(w, "  --%s\n", strings.Join(names, " --"))
+		}
+	}
+	return own
+}
+
+func identicalFlags(ours, theirs *pflag.FlagSet) (names []string) {
+	ours.VisitAll(func(f *pflag.Flag) {
+		g := theirs.Lookup(f.Name)
+		if g != nil && !f.Hidden && !g.Hidden && f.Usage == g.Usage && f.DefValue == g.DefValue && f.Shorthand == g.Shorthand {
+			names = append(names, f.Name)
+		}
+	})
+	return names
 }
