@@ -26,21 +26,47 @@ func WriteDocs(w io.Writer) error {
 	for _, s := range sections {
 		writeSection(&b, s.title, s.keys)
 	}
-	writeForeign(&b, "Settings that are ignored", "Other releases of Kafka and its plug-ins have these broker settings. The server starts and warns.", ignored)
+	writeForeign(&b, "Settings that are ignored", "These broker settings belong to other Kafka releases or to plugins. The server starts with a warning.", ignored)
 	b.WriteString("\n")
-	writeForeign(&b, "Topic and group settings of other releases", "These are refused, with the reason. Those that are stored already may stay.", slices.Concat(foreignTopic, foreignGroup))
+	writeForeign(&b, "Topic and group settings of other releases", "These are rejected, with the reason. Values that are already stored can stay.", slices.Concat(foreignTopic, foreignGroup))
 	_, err := io.WriteString(w, b.String())
 	return err
 }
 
 func writeForeign(b *strings.Builder, title, intro string, settings []foreign) {
-	fmt.Fprintf(b, "## %s\n\n%s\n\n| setting | reason |\n|---|---|\n", title, intro)
+	fmt.Fprintf(b, "## %s\n\n%s\n\n", title, intro)
+	var table reasonTable
 	for _, o := range settings {
 		name := o.name
 		if strings.HasSuffix(name, ".") {
 			name += "*"
 		}
-		fmt.Fprintf(b, "| `%s` | %s |\n", name, o.reason)
+		table.add("`"+name+"`", o.reason)
+	}
+	table.write(b)
+}
+
+// reasonTable lists unsupported settings, with one row for each reason.
+type reasonTable []reasonRow
+
+type reasonRow struct {
+	reason   string
+	settings []string
+}
+
+func (t *reasonTable) add(setting, reason string) {
+	i := slices.IndexFunc(*t, func(r reasonRow) bool { return r.reason == reason })
+	if i < 0 {
+		*t = append(*t, reasonRow{reason, []string{setting}})
+		return
+	}
+	(*t)[i].settings = append((*t)[i].settings, setting)
+}
+
+func (t *reasonTable) write(b *strings.Builder) {
+	b.WriteString("| settings | reason |\n|---|---|\n")
+	for _, r := range *t {
+		fmt.Fprintf(b, "| %s | %s |\n", strings.Join(r.settings, ", "), escape(r.reason))
 	}
 }
 
@@ -51,7 +77,7 @@ func writeSection(b *strings.Builder, title string, keys []Key) {
 	if len(live) > 0 {
 		head := []string{"setting", "type", "default", "limits", "change", "meaning"}
 		if live[0].Scope == ScopeBroker {
-			head = slices.Insert(head, len(head)-1, "whose file")
+			head = slices.Insert(head, len(head)-1, "scope")
 		}
 		fmt.Fprintf(b, "| %s |\n|%s\n", strings.Join(head, " | "), strings.Repeat("---|", len(head)))
 		for _, k := range live {
@@ -62,12 +88,14 @@ func writeSection(b *strings.Builder, title string, keys []Key) {
 	if len(live) == len(keys) {
 		return
 	}
-	fmt.Fprintf(b, "### %s that are not in force\n\n| setting | reason |\n|---|---|\n", title)
+	fmt.Fprintf(b, "### %s that are not in force\n\n", title)
+	var table reasonTable
 	for _, k := range keys {
 		if !k.InForce {
-			fmt.Fprintf(b, "| `%s`%s | %s |\n", k.Name, k.remark(), escape(k.NotInForce))
+			table.add("`"+k.Name+"`"+k.remark(), k.NotInForce)
 		}
 	}
+	table.write(b)
 	b.WriteString("\n")
 }
 
@@ -85,7 +113,7 @@ func escape(s string) string { return strings.ReplaceAll(s, "|", `\|`) }
 func (k Key) remark() string {
 	switch {
 	case k.Ours:
-		return " **ours**"
+		return " (Tidemark)"
 	case k.Internal:
 		return " (internal)"
 	}
@@ -109,13 +137,18 @@ func (k Key) changeWords() string {
 	case k.ReadOnly:
 		return "restart"
 	case k.PerBroker:
-		return "at run time, one broker"
+		return "dynamic, per broker"
 	}
-	return "at run time"
+	return "dynamic"
 }
 
 func (k Key) docWords() string {
 	doc := k.Doc
+	if k.Scope == ScopeBroker {
+		if i := slices.IndexFunc(tableOf(ScopeTopic).keys, k.isDefaultFor); i >= 0 {
+			doc = "Default for the topic setting `" + tableOf(ScopeTopic).keys[i].Name + "`."
+		}
+	}
 	if k.Scope != ScopeBroker && len(k.Synonyms) > 0 {
 		doc += " Broker setting: `" + strings.Join(k.Synonyms, "`, `") + "`."
 	}
@@ -124,7 +157,12 @@ func (k Key) docWords() string {
 		doc += " Falls back to `" + strings.Join(others, "`, `") + "`."
 	}
 	if k.refuses != 0 {
-		doc += " A move compares it."
+		doc += " Compared at cutover."
 	}
 	return doc
+}
+
+// isDefaultFor reports whether k is the broker's default for a topic setting whose description says it all.
+func (k Key) isDefaultFor(topic Key) bool {
+	return topic.InForce && topic.Doc == k.Doc && slices.Contains(topic.Synonyms, k.Name)
 }

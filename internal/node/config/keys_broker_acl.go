@@ -10,13 +10,13 @@ import (
 
 // brokerACLRows are the broker settings of authorization and of the audit log.
 var brokerACLRows = []row{
-	{"allow.everyone.if.no.acl.found", TypeBool, "false", readOnly | internal, into("Authorizer.AllowIfNoACL"), free, "Everybody may use a resource that has no ACL at all. The cluster is a resource too, so without an ACL on it everybody may change ACLs."},
+	{"allow.everyone.if.no.acl.found", TypeBool, "false", readOnly | internal, into("Authorizer.AllowIfNoACL"), free, "Allow everyone to access a resource that has no ACLs. That includes the cluster, so without a cluster ACL anyone can change ACLs."},
 	{"audit.log.events", TypeList, "login,denial,change,access", readOnly | ours, into("Audit.Events"), listOf(false, "login", "denial", "change", "access"), "Which kinds of events the audit log records. The kind access is the first read or write of a topic on each connection."},
 	{"audit.log.file", TypeString, "", readOnly | ours, into("Audit.File"), free, "File to which the node appends logins, denials and changes as JSON lines (docs/operations/audit.md). Empty: no audit log."},
-	{"audit.log.max.bytes", TypeLong, "104857600", readOnly | ours, into("Audit.MaxBytes"), atLeast(4096), "Size at which the audit log is rotated, in bytes."},
+	{"audit.log.max.bytes", TypeLong, "104857600", readOnly | ours, into("Audit.MaxBytes"), atLeast(4096), "Size at which the audit log is rotated."},
 	{"audit.log.max.files", TypeInt, "10", readOnly | ours, into("Audit.MaxFiles"), between(1, 10000), "How many rotated files of the audit log are kept."},
-	{"authorizer.class.name", TypeString, "", readOnly, into("Authorizer.Enabled", as(func(v string) bool { return trim(v) != "" })), knownAuthorizer, "With " + StandardAuthorizer + ", ACLs decide who may do what. Empty: everybody may do everything."},
-	{AuthorizerMode, TypeString, "enforce", clusterWide | ours, into("Authorizer.Observe", is("observe")), oneOf("enforce", "observe"), "With observe, a node allows most requests that the ACLs would deny, and remembers them for tidemark acl propose (docs/operations/acls.md). Only super users may change it."},
+	{"authorizer.class.name", TypeString, "", readOnly, into("Authorizer.Enabled", as(func(v string) bool { return trim(v) != "" })), knownAuthorizer, "With " + StandardAuthorizer + ", ACLs are enforced. Empty: all requests are allowed."},
+	{AuthorizerMode, TypeString, "enforce", clusterWide | ours, into("Authorizer.Observe", is("observe")), oneOf("enforce", "observe"), "With observe, a node allows most requests that the ACLs would deny, and records them for tidemark acl propose (docs/operations/acls.md). Only super users may change it."},
 	{"early.start.listeners", TypeList, null, readOnly, effect{reason: "does not apply, because only the controller listener opens before the ACLs are loaded"}, listOf(true), "Listeners that open before the authorizer has loaded its rules."},
 	{"super.users", TypeString, "", readOnly | internal, into("Authorizer.SuperUsers", parsed(parsePrincipals)), principalList, "Principals that may do everything, whatever the ACLs say. List the principals of the nodes here."},
 }
