@@ -26,13 +26,13 @@ type runOptions struct {
 	followLogStart []string
 	every          time.Duration
 	reverse        bool
-	clients        bool
+	clients, all   bool
 }
 
 func runCommand(a *app.App) *cobra.Command {
 	var o runOptions
 	cmd := &cobra.Command{
-		Use:   "run SOURCE [--topics REGEX]",
+		Use:   "run SOURCE [--all | --topics REGEX]",
 		Short: "Create mirrors, and keep their configs and group offsets in sync",
 		Long: "Keeps mirrors in sync with the source cluster. The brokers copy the records, even when this command is not running.\n" +
 			"The command creates a mirror for each topic that matches, adds partitions, and copies settings and the committed\n" +
@@ -50,6 +50,8 @@ func runCommand(a *app.App) *cobra.Command {
 		RunE:              func(cmd *cobra.Command, args []string) error { return o.run(cmd.Context(), a, args[0]) },
 	}
 	bindTopics(cmd, &o.topics)
+	cmd.Flags().BoolVar(&o.all, "all", false, "mirror the whole cluster; the same as --topics '.*' --clients")
+	cmd.MarkFlagsMutuallyExclusive("all", "topics")
 	cmd.Flags().StringArrayVar(&o.followLogStart, "follow-log-start", nil,
 		"for topics that match `REGEX`, also delete what the source deletes by retention or DeleteRecords; repeatable")
 	cmd.Flags().BoolVar(&o.clients, "clients", false, "also copy what the clients need here: ACLs, quotas, the settings of groups, and the number of replicas")
@@ -65,6 +67,9 @@ func (o runOptions) run(ctx context.Context, a *app.App, source string) error {
 	}
 	if o.reverse && len(o.topics) == 0 {
 		return app.Usage("--reverse needs --topics")
+	}
+	if o.all {
+		o.topics, o.clients = []string{".*"}, true
 	}
 	chosen, err := selection(o.topics)
 	if err != nil {

@@ -32,7 +32,7 @@ const (
 	public fs.FileMode = 0o644
 )
 
-// file is a file that is yet to be written.
+// file is a file or an empty directory that is yet to be written.
 type file struct {
 	path string
 	mode fs.FileMode
@@ -51,10 +51,17 @@ func create(files ...file) (err error) {
 		}
 	}()
 	for _, f := range files {
-		if err := os.Mkdir(filepath.Dir(f.path), 0o700); err == nil {
-			made = append(made, filepath.Dir(f.path))
+		dir := filepath.Dir(f.path)
+		if f.mode.IsDir() {
+			dir = f.path
+		}
+		if err := os.Mkdir(dir, 0o700); err == nil {
+			made = append(made, dir)
 		} else if !errors.Is(err, fs.ErrExist) {
 			return err
+		}
+		if f.mode.IsDir() {
+			continue
 		}
 		out, err := os.OpenFile(f.path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, f.mode)
 		if err != nil {
@@ -110,6 +117,9 @@ func (h *home) nodeFiles(n node, life time.Duration, format serve.FormatArgument
 	files := []file{
 		{h.path(n.name(), serverFile), public, h.serverSettings(n, h.dir)},
 		{h.path(n.name(), serve.FormatFile), secret, format.Text()},
+	}
+	if h.MirrorSources && !n.OnlyController {
+		files = append(files, file{path: h.path(n.name(), sourcesDir), mode: fs.ModeDir})
 	}
 	if h.Open {
 		return files, h.describe(n, time.Time{}), nil

@@ -13,7 +13,6 @@ import (
 
 	"github.com/magiconair/properties"
 
-	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/text/pattern"
 	"github.com/tidemark-io/tidemark/internal/text/textfile"
@@ -155,7 +154,6 @@ func (h *home) hasNeighbor(n node) bool {
 
 // freeRegistryPort returns the next port above those of the registries on a node's machine that no node there uses.
 func (h *home) freeRegistryPort(n node) int {
-	const usualPort = 8081
 	port := 0
 	var taken []int
 	for _, o := range h.Nodes {
@@ -163,34 +161,16 @@ func (h *home) freeRegistryPort(n node) int {
 			values, _ := readSettings(h.path(o.name(), serverFile)) // inherit reports that, and the new node has no file yet
 			_, text, _ := net.SplitHostPort(values[config.RegistrySetting])
 			used, _ := strconv.Atoi(text)
-			port, taken = max(port, used), append(taken, o.ports()...)
+			port, taken = max(port, used), append(taken, h.ports(o)...)
 		}
 	}
 	if port == 0 {
-		port = usualPort
+		port = defaultRegistryPort
 	}
 	for port++; slices.Contains(taken, port); {
 		port++
 	}
 	return port
-}
-
-// copySources adds a peer's mirror sources, if their directory is next to its server.properties.
-func (h *home) copySources(in *inheritance, peer, n node) {
-	configDir, _ := h.places(n, h.dir)
-	dir := in.values[mirroring.SourcesDirSetting]
-	if filepath.Dir(dir) != configDir {
-		return
-	}
-	entries, _ := os.ReadDir(h.path(peer.name(), filepath.Base(dir))) // it may exist only on the peer's machine
-	for _, e := range entries {
-		data, err := os.ReadFile(h.path(peer.name(), filepath.Base(dir), e.Name()))
-		if err != nil {
-			in.notes = append(in.notes, fmt.Sprintf("a mirror source was not copied: %v", err))
-			continue
-		}
-		in.files = append(in.files, file{h.path(n.name(), filepath.Base(dir), e.Name()), secret, data})
-	}
 }
 
 func (in *inheritance) keys() []string {

@@ -2,6 +2,7 @@ package provision
 
 import (
 	"cmp"
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -42,7 +43,8 @@ type initFlags struct {
 	nodes              []string
 	controllers        int
 	controllerNodes    []string
-	open               bool
+	open, registry     bool
+	mirror             string
 	admin              string
 	configDir, dataDir string
 }
@@ -61,12 +63,16 @@ func InitCommand(a *app.App, server serve.Node) *cobra.Command {
 			"  authority.pem     the private key of the CA. Anyone with it can join the cluster\n" +
 			"  cluster.json      the list of nodes, for \"cluster add\" and \"cluster cert\"\n" +
 			"  node1/, ...       server.properties, the key and certificate node.pem, ca.pem, and format.json with the\n" +
-			"                    cluster's id and the first user\n\n" +
+			"                    cluster's id and the first user. A broker also gets sources/, its mirror.sources.dir\n\n" +
+			"To migrate from another cluster, pass its client file to --mirror. The command tests the login, copies the file and\n" +
+			"its truststore to every broker's sources/, and adds a context. Both are named after the file: \"old\" for old.properties.\n\n" +
 			"A node serves clients on its PORT (9092), controllers on the next one and brokers on the one after that. Its admin\n" +
-			"listener is on loopback: at 9644, or at PORT+3 if PORT is not 9092. Nodes on loopback run where their files are, and\n" +
-			"are ready to start. For other nodes, copy each directory to its machine, and run \"tidemark cluster join\" there.\n\n" +
+			"listener is on loopback, at 9644, and its schema registry is at 8081. If PORT is not 9092, they are at PORT+3 and PORT+4.\n" +
+			"Nodes on loopback are ready to start. For other nodes, copy each directory to its machine, and run\n" +
+			"\"tidemark cluster join\" there.\n\n" +
 			"The nodes of --controller-nodes get the first ids. They have the same ports, but open none for clients or brokers.",
 		Example: `  tidemark cluster init --nodes a.example,b.example,c.example
+  tidemark cluster init --nodes a.example,b.example,c.example --mirror old.properties --schema-registry
   tidemark cluster init --controller-nodes k1.example,k2.example,k3.example --nodes a.example,b.example,c.example
   tidemark cluster init --nodes localhost:9092,localhost:9192,localhost:9292 --open --dir trial`,
 		Args: cobra.NoArgs,
@@ -75,7 +81,7 @@ func InitCommand(a *app.App, server serve.Node) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return runInit(a, server, p, in.shared)
+			return runInit(cmd.Context(), a, server, p, in)
 		},
 	}
 	in.bind(cmd)
@@ -85,6 +91,8 @@ func InitCommand(a *app.App, server serve.Node) *cobra.Command {
 	f.StringSliceVar(&in.controllerNodes, "controller-nodes", nil, "dedicated KRaft controllers, as a `LIST` like "+
 		"--nodes; --nodes are then brokers only")
 	f.BoolVar(&in.open, "open", false, "no TLS, authentication or ACLs: anyone who can reach a node has full access")
+	f.StringVar(&in.mirror, "mirror", "", "client `FILE` of a cluster to mirror or migrate from, such as old.properties")
+	f.BoolVar(&in.registry, "schema-registry", false, "serve a schema registry on every broker, over HTTPS unless the cluster is --open")
 	f.StringVar(&in.admin, "admin-user", "admin", "`NAME` of the first super user")
 	f.StringVar(&in.configDir, "config-dir", "/etc/tidemark", "`DIR` to which a node's files are copied on its machine")
 	f.StringVar(&in.dataDir, "data-dir", "/var/lib/tidemark", "`DIR` for the data and the audit log on a node's machine")
@@ -100,7 +108,12 @@ func (in initFlags) plan(given func(flag string) bool) (*plan, error) {
 		return nil, app.Usage("--nodes is required").Fix("list the machines, as in --nodes a.example,b.example,c.example, or " +
 			"try --nodes localhost")
 	}
-	p := &plan{Admin: in.admin, Open: in.open, Replicas: min(3, len(in.nodes))}
+	p := &plan{Admin: in.admin, Open: in.open, Replicas: min(3, len(in.nodes)), MirrorSources: true}
+	if in.registry && in.open {
+		p.Registry = "http"
+	} else if in.registry {
+		p.Registry = "https"
+	}
 	if !given("controllers") {
 		in.controllers = p.Replicas - (1 - p.Replicas%2) // a second one would only add a way to fail
 	}
@@ -132,7 +145,7 @@ func (in initFlags) plan(given func(flag string) bool) (*plan, error) {
 	return p, nil
 }
 
-func runInit(a *app.App, server serve.Node, p *plan, in shared) (err error) {
+func runInit(ctx context.Context, a *app.App, server serve.Node, p *plan, in initFlags) (err error) {
 	h := &home{plan: p}
 	if h.dir, err = absolute(in.dir); err != nil {
 		return err
@@ -141,7 +154,48 @@ func runInit(a *app.App, server serve.Node, p *plan, in shared) (err error) {
 		return app.Refused("%s is not empty, and may contain a cluster's keys", in.dir).
 			Fix("choose a new directory with --dir; \"tidemark cluster add\" adds a node to a cluster")
 	}
-	files, nodes, err := h.newCluster(in.life)
+	var from *source
+	if in.mirror != "" {
+		if from, err = readSource(in.mirror); err != nil {
+			return err
+		}
+	}
+	nodes, err := h.write(ctx, a, in.life, from)
+	if err != nil {
+		return err
+	}
+	for _, n := range p.Nodes {
+		if err := h.format(server, n); err != nil {
+			return err
+		}
+	}
+	if !a.JSON() {
+		h.printInit(a, in.dir, nodes, from)
+		return nil
+	}
+	result := map[string]any{"cluster_id": p.ClusterID, "admin_config": h.path(adminFile), "formatted": p.inPlace(), "nodes": nodes}
+	if from != nil {
+		result["mirror_source"] = from.name
+	}
+	if p.Registry != "" {
+		result["schema_registry_url"] = p.registryURLs()
+	}
+	return a.Emit(result)
+}
+
+// write creates all files and the context of the source, or nothing. from may be nil.
+func (h *home) write(ctx context.Context, a *app.App, life time.Duration, from *source) (nodes []written, err error) {
+	if from != nil {
+		defer func() {
+			if err != nil {
+				from.removeContext()
+			}
+		}()
+		if err := from.addContext(ctx, a); err != nil {
+			return nil, err
+		}
+	}
+	files, nodes, err := h.newCluster(life, from)
 	if err == nil {
 		err = os.MkdirAll(filepath.Dir(h.dir), 0o755)
 	}
@@ -149,30 +203,36 @@ func runInit(a *app.App, server serve.Node, p *plan, in shared) (err error) {
 		err = create(files...)
 	}
 	if err != nil {
-		return app.Failed("no file was written: %w", err)
+		return nil, app.Failed("no file was written: %w", err)
 	}
-	for _, n := range p.Nodes {
-		if err := h.format(server, n); err != nil {
-			return err
-		}
-	}
-	if a.JSON() {
-		return a.Emit(map[string]any{"cluster_id": p.ClusterID, "admin_config": h.path(adminFile), "formatted": p.inPlace(), "nodes": nodes})
-	}
-	a.Printf("wrote the files of cluster %s to %s\n\n", p.ClusterID, in.dir)
+	return nodes, nil
+}
+
+func (h *home) printInit(a *app.App, dir string, nodes []written, from *source) {
+	a.Printf("wrote the files of cluster %s to %s\n\n", h.ClusterID, dir)
 	h.printStart(a, nodes)
 	a.Printf("\nThen connect to it:\n  export TIDEMARK_COMMAND_CONFIG=%s\n  tidemark cluster describe\n\n", words.Shell(h.path(adminFile)))
-	if p.Open {
-		a.Printf("The cluster is open: anyone who can reach a node can read, change and delete everything.\n")
-		return nil
+	if from != nil {
+		a.Printf("Then start mirroring. The source cluster is saved as context %s:\n  tidemark mirror run %s --all\n\n", from.name, from.name)
 	}
-	a.Printf("That logs in as the super user %s. Clients need %s.\nKeep %s off the nodes: anyone who has it can join the cluster.\n",
-		p.Admin, filepath.Join(in.dir, trustFile), filepath.Join(in.dir, authorityFile))
-	return nil
+	if h.Registry != "" {
+		a.Printf("Clients reach the schema registry with:\n  schema.registry.url=%s\n", h.registryURLs())
+		if !h.Open {
+			a.Printf("  basic.auth.credentials.source=SASL_INHERIT\n  schema.registry.ssl.truststore.type=PEM\n")
+			a.Printf("  schema.registry.ssl.truststore.location=%s\n", h.path(trustFile))
+		}
+		a.Printf("\n")
+	}
+	if h.Open {
+		a.Printf("The cluster is open: anyone who can reach a node can read, change and delete everything.\n")
+		return
+	}
+	a.Printf("%s logs in as the super user %s. Clients must trust %s.\nKeep %s off the nodes: anyone who has it can join the cluster.\n",
+		adminFile, h.Admin, filepath.Join(dir, trustFile), filepath.Join(dir, authorityFile))
 }
 
 // newCluster makes the id and the secrets of the cluster, and returns all files.
-func (h *home) newCluster(life time.Duration) (files []file, nodes []written, err error) {
+func (h *home) newCluster(life time.Duration, from *source) (files []file, nodes []written, err error) {
 	id, err := types.NewUUID(rand.Reader)
 	if err != nil {
 		return nil, nil, err
@@ -200,6 +260,12 @@ func (h *home) newCluster(life time.Duration) (files []file, nodes []written, er
 			return nil, nil, err
 		}
 		files = append(files, own...)
+		if from != nil && !n.OnlyController {
+			if own, err = h.sourceFiles(n, from); err != nil {
+				return nil, nil, err
+			}
+			files = append(files, own...)
+		}
 		nodes = append(nodes, described)
 	}
 	return files, nodes, nil

@@ -18,8 +18,9 @@ import (
 )
 
 const (
-	defaultPort      = 9092
-	defaultAdminPort = 9644
+	defaultPort         = 9092
+	defaultAdminPort    = 9644
+	defaultRegistryPort = 8081
 	// portsOfANode follow each other: for clients, controllers, brokers, and the admin listener.
 	portsOfANode = 4
 	// portStep is between the default ports of nodes that share a host.
@@ -37,9 +38,13 @@ type plan struct {
 	ConfigDir string `json:"config_dir,omitempty"`
 	DataDir   string `json:"data_dir,omitempty"`
 	// SeparateControllers means that no controller is a broker.
-	SeparateControllers bool   `json:"separate_controllers,omitempty"`
-	Replicas            int    `json:"replicas"`
-	Nodes               []node `json:"nodes"`
+	SeparateControllers bool `json:"separate_controllers,omitempty"`
+	Replicas            int  `json:"replicas"`
+	// MirrorSources means that the nodes have a mirror.sources.dir. Clusters created by earlier releases have none.
+	MirrorSources bool `json:"mirror_sources,omitempty"`
+	// Registry is the URL scheme of the brokers' schema registry, or empty if they have none.
+	Registry string `json:"schema_registry,omitempty"`
+	Nodes    []node `json:"nodes"`
 }
 
 type node struct {
@@ -78,7 +83,33 @@ func (n node) adminPort() int {
 	return n.Port + 3
 }
 
-func (n node) ports() []int { return []int{n.Port, n.Port + 1, n.Port + 2, n.adminPort()} }
+func (n node) registryPort() int {
+	if n.Port == defaultPort {
+		return defaultRegistryPort
+	}
+	return n.Port + portsOfANode
+}
+
+func (p *plan) hasRegistry(n node) bool { return p.Registry != "" && !n.OnlyController }
+
+func (p *plan) ports(n node) []int {
+	ports := []int{n.Port, n.Port + 1, n.Port + 2, n.adminPort()}
+	if p.hasRegistry(n) {
+		ports = append(ports, n.registryPort())
+	}
+	return ports
+}
+
+// registryURLs returns the value of schema.registry.url for clients, or "".
+func (p *plan) registryURLs() string {
+	var urls []string
+	for _, n := range p.Nodes {
+		if p.hasRegistry(n) {
+			urls = append(urls, p.Registry+"://"+net.JoinHostPort(n.Host, strconv.Itoa(n.registryPort())))
+		}
+	}
+	return strings.Join(urls, ",")
+}
 
 func (n node) local() bool {
 	a, err := netip.ParseAddr(n.Host)
@@ -135,15 +166,15 @@ func (p *plan) add(text string, controller bool) (node, error) {
 			free = max(free, o.Port+portStep)
 		}
 	}
-	if n.Port = cmp.Or(n.Port, free); n.Port > 1<<16-portsOfANode {
+	if n.Port = cmp.Or(n.Port, free); slices.Max(p.ports(n)) > math.MaxUint16 {
 		return n, fmt.Errorf("%s needs a port", n.Host)
 	}
 	for _, o := range p.Nodes {
 		if n.local() != o.local() {
 			return n, fmt.Errorf("%s and %s cannot reach each other, because one is on loopback", o.Host, n.Host)
 		}
-		if n.sharesMachine(o) && slices.ContainsFunc(n.ports(), func(port int) bool { return slices.Contains(o.ports(), port) }) {
-			return n, fmt.Errorf("the ports of %s and %s overlap: a node uses %d consecutive ports", o.address(0), n.address(0), portsOfANode)
+		if n.sharesMachine(o) && slices.ContainsFunc(p.ports(n), func(port int) bool { return slices.Contains(p.ports(o), port) }) {
+			return n, fmt.Errorf("the ports of %s and %s overlap: a node uses %d consecutive ports", o.address(0), n.address(0), len(p.ports(n)))
 		}
 	}
 	p.Nodes = append(p.Nodes, n)
@@ -191,6 +222,9 @@ func (p *plan) check() error {
 		return errors.New("it lacks the id of the cluster, the number of replicas or a controller")
 	}
 	errs := []error{checkAdmin(p.Admin)}
+	if !slices.Contains([]string{"", "http", "https"}, p.Registry) {
+		errs = append(errs, errors.New("schema_registry must be http or https"))
+	}
 	if p.ConfigDir+p.DataDir != "" {
 		errs = append(errs, checkPath(p.ConfigDir), checkPath(p.DataDir))
 	}

@@ -54,7 +54,7 @@ func (f *formats) Format(_ config.ServerConfig, how config.Format) (string, erro
 
 func run(args ...string) (*formats, string, error) {
 	var out bytes.Buffer
-	a, server := &app.App{Out: &out, Err: &out}, &formats{}
+	a, server := &app.App{Out: &out, Err: &out, Timeout: 5 * time.Second}, &formats{}
 	root := &cobra.Command{SilenceErrors: true, SilenceUsage: true}
 	root.AddCommand(InitCommand(a, server), AddCommand(a, server), CertCommand(a, server), SecureCommand(a))
 	root.AddCommand(serve.FormatCommand(a, server), serve.JoinCommand(a, server), serve.Command(a, server))

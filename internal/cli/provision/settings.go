@@ -4,10 +4,12 @@ import (
 	"crypto/rand"
 	"encoding/base64"
 	"fmt"
+	"net"
 	"path/filepath"
 	"strconv"
 	"strings"
 
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/security/scram"
 )
@@ -71,6 +73,13 @@ func (p *plan) serverSettings(n node, dir string) []byte {
 	} else {
 		p.security(&s, n, configDir, dataDir)
 	}
+	if p.MirrorSources { // on a controller, the setting selects the feature level that mirrors need
+		s.comment("Brokers can mirror each cluster that has a client file, NAME.properties, in this directory.")
+		s.set(mirroring.SourcesDirSetting, filepath.Join(configDir, sourcesDir))
+	}
+	if p.hasRegistry(n) {
+		p.registry(&s, n)
+	}
 
 	s.comment("Replication.")
 	copies, inSync := []string{"default.replication.factor"}, []string{"min.insync.replicas"}
@@ -85,6 +94,21 @@ func (p *plan) serverSettings(n node, dir string) []byte {
 		s.set(key, strconv.Itoa((p.Replicas+1)/2))
 	}
 	return []byte(s.String())
+}
+
+func (p *plan) registry(s *settings, n node) {
+	host := "0.0.0.0"
+	if n.local() {
+		host = n.Host
+	} else if strings.Contains(n.Host, ":") {
+		host = "::"
+	}
+	s.comment("The schema registry.")
+	s.set(config.RegistrySetting, net.JoinHostPort(host, strconv.Itoa(n.registryPort())))
+	if p.Registry == "https" {
+		s.comment("The registry and the admin listener serve HTTPS with the node's certificate.")
+		s.set("admin.ssl.listener", "CLIENTS")
+	}
 }
 
 func (p *plan) security(s *settings, n node, configDir, dataDir string) {

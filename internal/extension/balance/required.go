@@ -122,7 +122,7 @@ func (s *state) homeless(p *partition, want int) string {
 		}
 	}
 	if possible < want && unable >= 0 {
-		return fmt.Sprintf("it is a mirror, and broker %d has no mirror.sources.dir", s.brokers[unable].ID)
+		return fmt.Sprintf("it is a mirror, and broker %d has no usable client file for its source", s.brokers[unable].ID)
 	}
 	if possible < want {
 		return fmt.Sprintf("it needs %s, and only %d can hold it", words.Of(want, "broker"), possible)

@@ -135,6 +135,7 @@ var table = []Format{
 	{Name: "Readers", Where: "tag 10001 of ListOffsets and Fetch", Constant: "readerreport.Tag"},
 	{Name: "Delivery", Where: "tag 10003 of ListOffsets", Constant: "readerreport.DeliveryTag"},
 	{Name: "MirrorReport", Where: "tag 10090 of ListOffsets", Constant: "mirroring.Tag"},
+	{Name: "MirrorSource", Where: "tag 10090 of DescribeLogDirs", Constant: "mirroring.SourceTag"},
 	{Name: "RestoreLoad", Where: "tag 10091 of WriteTxnMarkers", Constant: "mirroring.LoadTag"},
 	{Name: "TieringReport", Where: "tag 10100 of ListOffsets", Constant: "tiering.Tag"},
 	{Name: "Exposure", Where: "tag 10030 of DescribeCluster", Constant: "exposure.ReportTag"},

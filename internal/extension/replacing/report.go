@@ -33,6 +33,8 @@ type Report struct {
 	Disks []Disk `json:"disks"`
 	// Incomplete has, by topic, the partitions whose leader lacks records, as far as this broker knows.
 	Incomplete map[string][]int32 `json:"incomplete,omitempty"`
+	// LacksSources has the sources of the cluster's mirrors whose client files this broker cannot use.
+	LacksSources []string `json:"lacks_sources,omitempty"`
 }
 
 // Disk is a data directory.

@@ -104,6 +104,7 @@ func (b *Broker) describeLogDirs(_ context.Context, _ *network.Request, req *kms
 	}
 	b.tellDifferences(req, resp)
 	b.tellShortage(req, resp)
+	b.checkMirrorSource(req, resp)
 	b.tellStrays(req, resp)
 	b.tellEphemeral(req, resp)
 	return resp

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/node/network"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/security/acl"
@@ -76,6 +77,19 @@ func (b *Broker) addMirrorReports(who caller, asked map[types.TopicPartition]boo
 			p.UnknownTags.Set(mirroring.Tag, report.Encode())
 		}
 	}
+}
+
+// checkMirrorSource answers mirroring.SourceTag.
+func (b *Broker) checkMirrorSource(req *kmsg.DescribeLogDirsRequest, resp *kmsg.DescribeLogDirsResponse) {
+	source, asked := apis.FindTag(&req.UnknownTags, mirroring.SourceTag)
+	if !asked {
+		return
+	}
+	var why []byte
+	if err := b.d.Mirrors.CheckSource(string(source)); err != nil {
+		why = []byte(err.Error())
+	}
+	resp.UnknownTags.Set(mirroring.SourceTag, why[:min(len(why), mirroring.MaxDetailBytes)])
 }
 
 // loadBatches answers mirroring.LoadTag. It needs the permission with which the topic was made a mirror.

@@ -2,6 +2,8 @@ package server
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -20,6 +22,17 @@ func (b *brokerRole) openMirrors() {
 	})
 	b.onStop(stopServices, infallible(b.mirrors.Close))
 	b.collect(func(m *telemetry.Registry) { m.CollectMirrors(b.mirrors.Reports, b.mirrors.FetchedBytes) })
+}
+
+// lackingSources returns the sources of the cluster's mirrors whose client files this broker cannot use.
+func (b *brokerRole) lackingSources(im *image.Image) []string {
+	sources := map[string]bool{}
+	for r, values := range im.Configs.All() {
+		if source := values[mirroring.SourceSetting]; r.Type == image.ResourceTopic && source != "" {
+			sources[source] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(sources)), func(source string) bool { return b.mirrors.CheckSource(source) == nil })
 }
 
 // mirrorCommitSamples reads the notes of "mirror run" on the mirrors that copy. Only the coordinator of a source's

@@ -92,7 +92,7 @@ func hasReplicasToReplace(im *image.Image) bool {
 }
 
 func (b *brokerRole) roomReport(im *image.Image) *replacing.Report {
-	report := &replacing.Report{Incomplete: map[string][]int32{}}
+	report := &replacing.Report{Incomplete: map[string][]int32{}, LacksSources: b.lackingSources(im)}
 	for _, d := range b.replicas.DescribeLogDirs(nil) {
 		if d.Code == kerrors.None {
 			report.Disks = append(report.Disks, reportedDisk(d, im, b.cfg.NodeID))

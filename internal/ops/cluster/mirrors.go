@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -70,6 +71,60 @@ func (r *Reader) MirrorsAmong(ctx context.Context, logs *logbounds.Bounds) cover
 		reports[at] = mirroring.Ordinary()
 	}
 	return cover.Of(reports, gaps...)
+}
+
+// SourceProblem says why a broker cannot use the client file of a mirror's source.
+type SourceProblem struct {
+	Broker int32
+	// Dir is its mirror.sources.dir. Why is empty if the file is usable, or if the broker is too old to say.
+	Dir, Why string
+	// Checked is false if the broker has the directory, and is too old to look at the file.
+	Checked bool
+}
+
+// MirrorSource asks brokers whether they can use the client file of a source. It returns a result for each broker
+// that responds. No broker connects to the source for this.
+func (r *Reader) MirrorSource(ctx context.Context, brokers []int32, source string) cover.Reading[[]SourceProblem] {
+	var all []SourceProblem
+	var gaps cover.Gaps
+	for i, got := range Each(brokers, func(id int32) answer[SourceProblem] {
+		found, err := r.mirrorSourceOf(ctx, id, source)
+		return answer[SourceProblem]{found, err}
+	}) {
+		if got.err != nil {
+			gaps = append(gaps, GapOf(fmt.Sprintf("the mirror sources of broker %d", brokers[i]), got.err))
+		} else {
+			all = append(all, got.value)
+		}
+	}
+	return cover.Of(all, gaps...)
+}
+
+func (r *Reader) mirrorSourceOf(ctx context.Context, broker int32, source string) (SourceProblem, error) {
+	found := SourceProblem{Broker: broker, Checked: true}
+	settings, err := r.Settings(ctx, Resource{Type: kmsg.ConfigResourceTypeBroker, Name: fmt.Sprint(broker)}, mirroring.SourcesDirSetting)
+	if err != nil {
+		return found, err
+	}
+	for _, s := range settings {
+		if s.Name == mirroring.SourcesDirSetting && s.Value != nil {
+			found.Dir = *s.Value
+		}
+	}
+	if found.Dir == "" {
+		found.Why = mirroring.SourcesDirSetting + " is not set"
+		return found, nil
+	}
+	req := kmsg.NewPtrDescribeLogDirsRequest()
+	req.Topics = []kmsg.DescribeLogDirsRequestTopic{} // nil would mean all logs
+	req.UnknownTags.Set(mirroring.SourceTag, []byte(source))
+	resp, err := r.Ask(ctx, broker, req)
+	if err != nil {
+		return found, err
+	}
+	why, told := apis.FindTag(&resp.(*kmsg.DescribeLogDirsResponse).UnknownTags, mirroring.SourceTag)
+	found.Why, found.Checked = string(why), told
+	return found, nil
 }
 
 // taggedEndsRequest asks leaders for the high watermarks of partitions, with a tagged field in each.

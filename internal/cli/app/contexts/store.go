@@ -35,6 +35,9 @@ var ErrUnknown = errors.New("there is no such context")
 // do not tell apart.
 var validName = pattern.Lazy(`^[a-z0-9][a-z0-9._-]{0,39}$`)
 
+// ValidName reports whether a context may have a name.
+func ValidName(name string) bool { return validName().MatchString(name) }
+
 // Context is a cluster with a name.
 type Context struct {
 	Name      string `json:"name"`

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/extension/balance"
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/extension/replacing"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
@@ -55,6 +56,14 @@ func (c *Core) survey(dead []int32, nowMs int64) *Survey {
 		broker.Cordoned = false
 		s.brokers = append(s.brokers, broker)
 	}
+	lacking := map[int32][]string{}
+	for id, r := range s.reports {
+		lacking[id] = r.LacksSources
+	}
+	unable := mirroring.UnableBrokers(lacking)
+	for i := range s.brokers {
+		s.brokers[i].NoMirrors = slices.Contains(unable, s.brokers[i].ID)
+	}
 	return s
 }
 
@@ -93,9 +102,11 @@ func (s *Survey) cluster() (c balance.Cluster, held map[types.TopicPartition]str
 	held = s.incomplete()
 	unregistered := map[int32]bool{}
 	for t := range s.im.Topics.All() {
+		isMirror := s.im.Configs.IsMirror(t.Name)
 		for i, part := range t.Partitions {
 			at := types.TopicPartition{Topic: t.Name, Partition: int32(i)}
 			p := balance.Partition{Topic: t.Name, ID: at.Partition, Replicas: part.Replicas, ISR: part.ISR, Leader: part.Leader}
+			p.IsMirror = isMirror
 			var disk *replacing.Disk
 			if r := s.reports[part.Leader]; r != nil {
 				disk, p.SizeBytes = r.Find(at.Topic, at.Partition)

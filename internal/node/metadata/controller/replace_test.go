@@ -23,9 +23,10 @@ const (
 // replacingWorld has brokers that report disks of 100 GiB, on which each partition has 1 GiB.
 type replacingWorld struct {
 	*world
-	t           interface{ Fatalf(string, ...any) }
-	usedPercent map[int32]int64
-	incomplete  map[string][]int32
+	t            interface{ Fatalf(string, ...any) }
+	usedPercent  map[int32]int64
+	incomplete   map[string][]int32
+	lacksSources map[int32][]string
 	// silent is a broker that makes no reports, as one of an older release.
 	silent int32
 }
@@ -35,7 +36,7 @@ func newReplacingWorld(t interface{ Fatalf(string, ...any) }, racks, assignment 
 	w := &replacingWorld{world: newWorld(testOptions(100), true), t: t, usedPercent: map[int32]int64{}}
 	w.nowMs = 10_000
 	for i, rack := range racks {
-		w.do("up %d rack=%c", i+1, rack)
+		w.do("up %d rack=%c release=current", i+1, rack)
 	}
 	w.do("create\nfoo assign=%s", assignment)
 	w.do("incremental\nbroker/ broker.replace.after.ms=%d", replaceAfterMs)
@@ -86,7 +87,7 @@ func (w *replacingWorld) report() {
 			Sizes: map[string]map[int32]int64{"foo": sizes},
 		}
 		if !b.Fenced && b.ID != w.silent {
-			w.core.NoteDisks(w.nowMs, b.ID, b.Epoch, &replacing.Report{Disks: []replacing.Disk{disk}, Incomplete: w.incomplete})
+			w.core.NoteDisks(w.nowMs, b.ID, b.Epoch, &replacing.Report{Disks: []replacing.Disk{disk}, Incomplete: w.incomplete, LacksSources: w.lacksSources[b.ID]})
 		}
 	}
 }
@@ -160,6 +161,31 @@ func TestADeadBrokerIsReplacedAfterItsTime(t *testing.T) {
 	w.do("create\nlater assign=1/2/3")
 	w.expect(1000)
 	w.expectStatus("later/0: its leader has not told its size")
+}
+
+func TestAMirrorIsReplacedOnlyOntoABrokerThatCanRunIt(t *testing.T) {
+	old := []string{"old"}
+	for _, c := range []struct {
+		name    string
+		lacking map[int32][]string
+		want    []string
+	}{
+		{"one of two free brokers can", map[int32][]string{4: old}, []string{"foo-0 [1 2 5]"}},
+		{"no free broker can", map[int32][]string{4: old, 5: old}, nil},
+		{"no broker can, so a move does no harm", map[int32][]string{1: old, 2: old, 4: old, 5: old}, []string{"foo-0 [1 2 4]"}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			w := newReplacingWorld(t, "aaaaa", "1/2/3")
+			w.do("features\ntidemark.version 2")
+			w.do("incremental\ntopic/foo mirror.source=old mirror.source.id=old:AAAAAAAAAAAAAAAAAAAAAg mirror.state=following")
+			w.lacksSources = c.lacking
+			w.kill(3)
+			w.expect(replaceAfterMs, c.want...)
+			if c.want == nil {
+				w.expectStatus("client file")
+			}
+		})
+	}
 }
 
 func TestNoBrokerIsReplacedWhileTheSettingIsOff(t *testing.T) {

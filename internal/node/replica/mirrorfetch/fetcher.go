@@ -71,7 +71,7 @@ func (f *fetcher) run(ctx context.Context) {
 	f.link.s.fetchers.Add(1)
 	defer f.link.s.fetchers.Add(-1)
 	var err error
-	if f.client, err = f.link.open(); err != nil {
+	if f.client, err = f.link.s.open(f.link.source); err != nil {
 		f.end(mirroring.LinkNoClientFile, err)
 		return
 	}

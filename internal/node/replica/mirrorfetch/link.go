@@ -2,9 +2,7 @@ package mirrorfetch
 
 import (
 	"context"
-	"errors"
 	"net"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"sync"
@@ -99,18 +97,6 @@ func (l *link) takeDue() (due []*task, wait time.Duration) {
 	return due, wait
 }
 
-// open reads the source's client file.
-func (l *link) open() (Client, error) {
-	o := &l.s.opts
-	if o.Config.SourcesDir == "" || o.Open == nil {
-		return nil, errors.New("this broker has no " + mirroring.SourcesDirSetting)
-	}
-	if err := mirroring.CheckSourceName(l.source); err != nil { // whatever a controller has let pass
-		return nil, errors.New("the name of the source " + err.Error())
-	}
-	return o.Open(filepath.Join(o.Config.SourcesDir, mirroring.ClientFile(l.source)))
-}
-
 // hangUp lets the next look-up read the client file again.
 func (l *link) hangUp() {
 	if l.client != nil {
@@ -162,7 +148,7 @@ func (l *link) lookUp(ctx context.Context, tasks []*task) (left []*task) {
 // askForMetadata asks one broker after the other. With an error, it returns the state of the link.
 func (l *link) askForMetadata(ctx context.Context, tasks []*task) (*kmsg.MetadataResponse, mirroring.Link, error) {
 	if l.client == nil {
-		client, err := l.open()
+		client, err := l.s.open(l.source)
 		if err != nil {
 			return nil, mirroring.LinkNoClientFile, err
 		}

@@ -2,8 +2,10 @@ package mirrorfetch
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"maps"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -108,6 +110,27 @@ func (s *Service) SetHeld(held bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.held = held
+}
+
+// open reads the client file of a source.
+func (s *Service) open(source string) (Client, error) {
+	o := &s.opts
+	if o.Config.SourcesDir == "" || o.Open == nil {
+		return nil, errors.New("this broker has no " + mirroring.SourcesDirSetting)
+	}
+	if err := mirroring.CheckSourceName(source); err != nil { // it becomes part of a path
+		return nil, errors.New("the name of the source " + err.Error())
+	}
+	return o.Open(filepath.Join(o.Config.SourcesDir, mirroring.ClientFile(source)))
+}
+
+// CheckSource returns why this broker cannot use the client file of a source, or nil. It does not connect.
+func (s *Service) CheckSource(source string) error {
+	client, err := s.open(source)
+	if err == nil {
+		client.Close()
+	}
+	return err
 }
 
 func (s *Service) nowMs() int64 { return time.Since(s.started).Milliseconds() }

@@ -4,49 +4,46 @@ import (
 	"context"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/ops/change/loop"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
-	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 )
 
-// readMirrors finds the brokers that cannot run a mirror and, if others can, the mirrors. Moving replicas does not
-// require DescribeConfigs, so a missing permission is no gap.
-func readMirrors(ctx context.Context, t loop.Tools, r *staged.Survey) (gaps cover.Gaps) {
-	type answer struct {
-		id    int32
-		found []cluster.Setting
-		err   error
+// readMirrors finds the mirrors, and the brokers that cannot run them. Moving replicas does not require
+// DescribeConfigs, so a missing permission is no gap.
+func readMirrors(ctx context.Context, t loop.Tools, r *staged.Survey) cover.Gaps {
+	var names []string
+	for _, topic := range r.Layout.Topics {
+		names = append(names, topic.Name)
 	}
-	var unable []int32
-	brokers := r.Layout.IDs()
-	for _, got := range cluster.Each(brokers, func(id int32) answer {
-		found, err := t.Cluster.Settings(ctx, staged.OfBroker(id), mirroring.SourcesDirSetting)
-		return answer{id, found, err}
-	}) {
-		if got.err != nil {
-			gaps = append(gaps, cluster.GapOf("the settings of "+staged.OfBroker(got.id).String(), got.err))
-		} else if !isSet(got.found, mirroring.SourcesDirSetting) {
-			unable = append(unable, got.id)
-		}
-	}
-	if len(unable) > 0 && len(unable) < len(brokers) {
-		var names []string
-		for _, topic := range r.Layout.Topics {
-			names = append(names, topic.Name)
-		}
-		settings, unread := cover.Seen(t.Cluster.TopicSettings(ctx, names, mirroring.SourceSetting))
-		r.WithoutSources, r.Mirrors, gaps = unable, map[string]bool{}, append(gaps, unread...)
-		for name, found := range settings {
-			if isSet(found, mirroring.SourceSetting) {
-				r.Mirrors[name] = true
+	settings, gaps := cover.Seen(t.Cluster.TopicSettings(ctx, names, mirroring.SourceSetting))
+	sources := map[string]bool{}
+	r.Mirrors = map[string]bool{}
+	for name, found := range settings {
+		for _, s := range found {
+			if s.Name == mirroring.SourceSetting && s.Value != nil && *s.Value != "" {
+				r.Mirrors[name], sources[*s.Value] = true, true
 			}
 		}
 	}
-	return slices.DeleteFunc(gaps, func(g cover.Gap) bool { return g.Cause == cover.Permission })
-}
-
-func isSet(settings []cluster.Setting, name string) bool {
-	return slices.ContainsFunc(settings, func(s cluster.Setting) bool { return s.Name == name && s.Value != nil && *s.Value != "" })
+	lacking := map[int32][]string{}
+	for source := range sources {
+		brokers, unread := cover.Seen(t.Cluster.MirrorSource(ctx, r.Layout.IDs(), source))
+		gaps = append(gaps, unread...)
+		for _, b := range brokers {
+			lacked := lacking[b.Broker]
+			if b.Why != "" {
+				lacked = append(lacked, source)
+			}
+			lacking[b.Broker] = lacked
+		}
+	}
+	r.WithoutSources = mirroring.UnableBrokers(lacking)
+	return slices.DeleteFunc(gaps, func(g cover.Gap) bool {
+		wasDeleted := g.Why == kerr.UnknownTopicOrPartition.Error()
+		return g.Cause == cover.Permission || wasDeleted
+	})
 }

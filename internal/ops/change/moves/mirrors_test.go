@@ -16,13 +16,19 @@ import (
 )
 
 func TestABalanceKeepsMirrorsOffABrokerWithoutSources(t *testing.T) {
+	t.Run("without the setting", func(t *testing.T) { balanceMirrors(t, "") })
+	t.Run("without the client file", func(t *testing.T) { balanceMirrors(t, mirroring.SourcesDirSetting) })
+}
+
+// balanceMirrors plans a balance onto broker 1, which has one setting and no client file.
+func balanceMirrors(t *testing.T, setting string) {
 	fake, err := kfake.NewCluster(kfake.NumBrokers(2))
 	must(t, err)
 	defer fake.Close()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(fake.ListenAddrs()...))
 	must(t, err)
 	defer cl.Close()
-	has := map[string]string{"0": mirroring.SourcesDirSetting, "mirrored": mirroring.SourceSetting}
+	has := map[string]string{"0": mirroring.SourcesDirSetting, "1": setting, "mirrored": mirroring.SourceSetting}
 	fake.ControlKey(int16(kmsg.DescribeConfigs), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		fake.KeepControl()
 		resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
@@ -32,6 +38,12 @@ func TestABalanceKeepsMirrorsOffABrokerWithoutSources(t *testing.T) {
 				Configs: []kmsg.DescribeConfigsResponseResourceConfig{{Name: has[r.ResourceName], Value: kmsg.StringPtr("old")}},
 			})
 		}
+		return resp, nil, true
+	})
+	fake.ControlKey(int16(kmsg.DescribeLogDirs), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		fake.KeepControl()
+		resp := req.ResponseKind().(*kmsg.DescribeLogDirsResponse)
+		resp.UnknownTags.Set(mirroring.SourceTag, []byte([]string{"", "no such file"}[fake.CurrentNode()]))
 		return resp, nil, true
 	})
 	r := &staged.Survey{Dirs: []cluster.Dir{{Broker: 0}, {Broker: 1}}}

@@ -157,7 +157,7 @@ func (p *Plan) place(r *Survey) error {
 	p.Placement.Plan = balance.Make(c, rules.goal(p, r))
 	if len(r.Mirrors) > 0 {
 		for _, id := range r.WithoutSources {
-			p.Placement.Notes = append(p.Placement.Notes, fmt.Sprintf("broker %d gets no mirror partitions, because it has no mirror.sources.dir", id))
+			p.Placement.Notes = append(p.Placement.Notes, fmt.Sprintf("broker %d gets no mirror partitions, because it has no usable client file for the source in mirror.sources.dir", id))
 		}
 	}
 	if why := p.inTheWay(p.Placement.Stuck); why != "" {

@@ -28,8 +28,7 @@ type Survey struct {
 	// the topics that set it. Both are read in the step MinISR.
 	InheritedMinISR int
 	OwnMinISR       map[string]int
-	// WithoutSources are the brokers that have no mirror.sources.dir, and Mirrors the topics that need one. Both are
-	// empty unless only some brokers have one.
+	// WithoutSources are the brokers that cannot run a mirror which others can, and Mirrors the topics that are mirrors.
 	WithoutSources []int32
 	Mirrors        map[string]bool
 	Gaps           cover.Gaps
