@@ -61,7 +61,9 @@ func (b *Broker) fetch(_ context.Context, r *network.Request, req *kmsg.FetchReq
 	if req.SessionEpoch > 0 {
 		call.continues = req.SessionID
 	}
-	for _, p := range session.Partitions() {
+	wanted := session.Partitions()
+	in.Partitions = make([]replica.FetchPartition, 0, len(wanted))
+	for _, p := range wanted {
 		fp := fetchPartition(im, p, in.Version)
 		if in.ReplicaID >= 0 && !follower {
 			fp.Code = kerrors.TopicAuthorizationFailed // as Kafka answers a follower without CLUSTER_ACTION

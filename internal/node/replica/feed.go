@@ -249,11 +249,10 @@ func (f *Feed) keepUnsettled(results []FetchResult) {
 }
 
 // join adds the partitions that have changed meanwhile to the request that waits, and lists them in
-// op.stirred. After an election, thousands change one by one, and each wakes the request.
+// op.changes. After an election, thousands change one by one, and each wakes the request.
 func (f *Feed) join(op *FetchOp) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	op.stirred = op.stirred[:0]
 	for _, e := range f.stirred {
 		e.stirred = false
 		if f.include(e) {
@@ -261,7 +260,7 @@ func (f *Feed) join(op *FetchOp) {
 			op.parts = append(op.parts, fetchTarget{p: e.p, leaderEpoch: e.want.CurrentLeaderEpoch, seenEnd: e.want.FetchOffset})
 		}
 		if e.round == f.round {
-			op.stirred = append(op.stirred, e.part)
+			op.changes.add(e.part)
 		}
 	}
 	f.stirred = f.stirred[:0]

@@ -101,8 +101,8 @@ func TestWaitingFetchLooksOnlyAtThePartitionThatWakesIt(t *testing.T) {
 	op.parts[1].leaderEpoch++ // a look at this one would end the wait
 	for range 3 {
 		r.m.waker.wake(op.parts[0].p)
-		if op.Ready() || len(op.stirred) != 1 {
-			t.Fatalf("it has looked at other partitions; %d have changed", len(op.stirred))
+		if op.Ready() || len(op.checking) != 1 {
+			t.Fatalf("it has looked at other partitions; %d have changed", len(op.checking))
 		}
 	}
 	r.write(1)

@@ -3,12 +3,8 @@ package replica
 import (
 	"errors"
 	"math"
-	"slices"
-	"sync/atomic"
-	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
-	"github.com/tidemark-io/tidemark/internal/node/replica/purgatory"
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
 	"github.com/tidemark-io/tidemark/internal/node/wire"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
@@ -59,41 +55,6 @@ func (in *FetchInput) answer(results []FetchResult, done func([]FetchResult)) {
 		in.Feed.end()
 	}
 	done(results)
-}
-
-// FetchOp is a Fetch request that waits, because there is too little data to answer.
-type FetchOp struct {
-	m     *Manager
-	in    *FetchInput
-	parts []fetchTarget
-	// stirred has the places in parts that Feed.join has found changed, and checked is set once Ready has seen all.
-	stirred []int
-	checked bool
-	tail    bool        // counts among the tailReaders
-	gone    atomic.Bool // the client is gone
-	// results is allocated once. A second read overwrites the released results of the
-	// first.
-	results []FetchResult
-	done    func([]FetchResult)
-}
-
-// Abandon ends the wait, because the client is gone. done is still called, soon
-// afterwards.
-func (op *FetchOp) Abandon() {
-	op.gone.Store(true)
-	if op.in.Feed != nil {
-		op.m.feedFetches.Complete(op.in.Feed)
-		return
-	}
-	op.m.waker.wake(op.parts[0].p)
-}
-
-// fetchTarget is a partition as it was when the fetch began to wait.
-type fetchTarget struct {
-	p           *Partition
-	leaderEpoch int32
-	seenEnd     int64 // the read before the wait could see offsets below this one
-	held        bool  // by a throttle, or by a load from the bucket behind empty batches
 }
 
 func (in *FetchInput) fromFollower() bool { return in.ReplicaID >= 0 }
@@ -407,137 +368,6 @@ func (p *Partition) noteFollower(in *FetchInput, fp *FetchPartition, res *FetchR
 		p.m.waker.wake(p) // the follower's log start may have completed a DeleteRecords
 	}
 	return code
-}
-
-// park registers the fetch on every partition of the request. It returns nil if the fetch
-// has been answered instead.
-func (op *FetchOp) park() *FetchOp {
-	t := op.m.table.Load()
-	op.tail = op.in.ReplicaID != -1 && op.in.Feed == nil
-	waitMs := int64(op.in.MaxWaitMs)
-	op.parts = make([]fetchTarget, len(op.in.Partitions))
-	keys := make([]*Partition, len(op.in.Partitions))
-	for i := range op.in.Partitions {
-		tp := op.in.Partitions[i].TP
-		p := t.get(tp.Topic, tp.Partition)
-		if p == nil {
-			op.respond() // deleted since the read: answer with the error
-			return nil
-		}
-		op.parts[i] = fetchTarget{p: p, leaderEpoch: p.view.Load().LeaderEpoch, seenEnd: op.results[i].visibleEnd}
-		if holdMs := op.results[i].holdMs; holdMs > 0 {
-			op.parts[i].held, waitMs = true, min(waitMs, holdMs)
-		}
-		keys[i] = p
-	}
-	if op.tail {
-		for _, p := range keys {
-			p.tailReaders.Add(1)
-		}
-	}
-	wait := time.Duration(waitMs) * time.Millisecond
-	var answered bool
-	if op.in.Feed != nil {
-		answered = op.m.feedFetches.TryCompleteOrWatch(op, wait, op.in.Feed)
-	} else {
-		answered = op.m.fetches.TryCompleteOrWatch(op, wait, keys...)
-	}
-	if answered {
-		return nil
-	}
-	return op
-}
-
-// Ready reports whether to answer now: there are enough bytes, or something changed that
-// the client must know. It takes no lock of a partition, except that requests with MinBytes above 1 read
-// the log to count the bytes.
-func (op *FetchOp) Ready() bool {
-	if op.gone.Load() {
-		return true
-	}
-	if op.in.Feed != nil {
-		op.in.Feed.join(op)
-	}
-	have := 0
-	if op.checked && op.in.Feed != nil && op.in.MinBytes <= 1 { // the others still have nothing
-		return slices.ContainsFunc(op.stirred, func(i int) bool { return op.readyAt(i, &have) })
-	}
-	op.checked = true
-	for i := range op.parts {
-		if op.readyAt(i, &have) {
-			return true
-		}
-	}
-	return false
-}
-
-// readyAt is Ready for one partition. It adds the bytes that it finds to have.
-func (op *FetchOp) readyAt(i int, have *int) bool {
-	fp, t := &op.in.Partitions[i], &op.parts[i]
-	v := t.p.view.Load()
-	if v.LeaderEpoch != t.leaderEpoch || t.p.serves(v, op.in, fp) != kerrors.None {
-		return true
-	}
-	if fp.FetchOffset < v.log.LogStartOffset() || fp.FetchOffset > v.log.LogEndOffset() {
-		return true
-	}
-	if fp.AwaitsHighWatermark && v.log.HighWatermark() > fp.HighWatermark {
-		return true
-	}
-	if t.held || op.in.visibleEnd(v.log) <= fp.FetchOffset {
-		return false
-	}
-	if fp.FetchOffset < v.log.LocalStartOffset() {
-		return op.in.fromFollower() || t.p.tieredHasRecords(fp.FetchOffset)
-	}
-	*have += op.available(v.log, fp, t.seenEnd)
-	return *have >= int(op.in.MinBytes)
-}
-
-// available returns how many bytes the partition would add to an answer. For a reader in
-// an older segment that is always enough: a read ends with its segment, and more data
-// follows at once (DelayedFetch in Apache Kafka).
-func (op *FetchOp) available(l *log.Log, fp *FetchPartition, seenEnd int64) int {
-	if op.in.MinBytes <= 1 {
-		// Such a request waits only if the first read returned no record. There can be
-		// offsets below the visible end without a record, where compaction or a power cut
-		// left a hole. So look for offsets that the first read could not see.
-		if op.in.visibleEnd(l) > seenEnd {
-			return 1
-		}
-		return 0
-	}
-	got, err := l.Read(log.ReadInput{
-		StartOffset: fp.FetchOffset, MaxBytes: int(fp.MaxBytes), UpperBound: op.in.visibleEnd(l), MinOneBatch: true,
-	})
-	if err != nil {
-		return int(op.in.MinBytes) // the answer will carry the error
-	}
-	defer got.Release()
-	if got.OlderSegment {
-		return int(op.in.MinBytes)
-	}
-	return got.SizeBytes
-}
-
-// Finish reads again and answers. It uses its own goroutine, so that the one that
-// completed the operation can go on.
-func (op *FetchOp) Finish(purgatory.Reason) {
-	if op.tail {
-		for i := range op.parts {
-			op.parts[i].p.tailReaders.Add(-1)
-		}
-	}
-	op.m.responding.Go(op.respond)
-}
-
-func (op *FetchOp) respond() {
-	op.in.waited = true
-	if len(op.results) < len(op.in.Partitions) {
-		op.results = make([]FetchResult, len(op.in.Partitions))
-	}
-	op.m.read(op.in, op.results)
-	op.in.answer(op.results, op.done)
 }
 
 func release(results []FetchResult) {

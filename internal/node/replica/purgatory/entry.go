@@ -50,6 +50,12 @@ type entry[K comparable] struct {
 
 func (e *entry[K]) done() bool { return e.state.Load() == stateDone }
 
+func (e *entry[K]) changed(key int) {
+	if op, ok := e.op.(Incremental); ok {
+		op.Changed(key)
+	}
+}
+
 // beginCheck reports whether the caller must run Ready. If another goroutine is running
 // it, beginCheck tells that one to run it again.
 func (e *entry[K]) beginCheck() bool {

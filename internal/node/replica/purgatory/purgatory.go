@@ -38,6 +38,17 @@ type Operation interface {
 	Finish(why Reason)
 }
 
+// AllKeys is the argument of Incremental.Changed once the watches are in place.
+const AllKeys = -1
+
+// Incremental is an Operation that watches many keys, and rechecks only those that have changed.
+type Incremental interface {
+	Operation
+	// Changed is called before Ready, with the position of a completed key among those that the operation watches. It
+	// must not block or call the purgatory. It may run on any goroutine, also during Ready and after Finish.
+	Changed(key int)
+}
+
 // DefaultMaxOperations limits the operations that wait at once.
 const DefaultMaxOperations = 200_000
 
@@ -103,7 +114,7 @@ func (p *Purgatory[K]) TryCompleteOrWatch(op Operation, timeout time.Duration, k
 		e.watches = make([]watcher[K], len(keys))
 	}
 	for i, k := range keys {
-		e.watches[i] = watcher[K]{entry: e, key: k}
+		e.watches[i] = watcher[K]{entry: e, key: k, position: i}
 	}
 	for i := range e.watches {
 		w := &e.watches[i]
@@ -111,6 +122,7 @@ func (p *Purgatory[K]) TryCompleteOrWatch(op Operation, timeout time.Duration, k
 	}
 	// Check again: a change before the watches were in place called Complete too early
 	// for op (Kafka's DelayedOperationPurgatory does the same).
+	e.changed(AllKeys)
 	if p.check(e) {
 		return true
 	}
@@ -128,10 +140,11 @@ func (p *Purgatory[K]) TryCompleteOrWatch(op Operation, timeout time.Duration, k
 // Complete checks every operation that watches key, finishes those that are ready, and
 // returns how many it finished.
 func (p *Purgatory[K]) Complete(key K) int {
-	var few [8]*entry[K]
+	var few [8]*watcher[K]
 	n := 0
-	for _, e := range p.shard(key).snapshot(key, few[:0]) {
-		if p.check(e) {
+	for _, w := range p.shard(key).snapshot(key, few[:0]) {
+		w.entry.changed(w.position)
+		if p.check(w.entry) {
 			n++
 		}
 	}

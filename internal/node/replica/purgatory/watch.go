@@ -10,6 +10,7 @@ import (
 type watcher[K comparable] struct {
 	entry      *entry[K]
 	key        K
+	position   int         // of key among the keys of the entry
 	prev, next *watcher[K] // guarded by the shard's mu; nil when not linked
 }
 
@@ -56,14 +57,14 @@ func (s *shard[K]) unlink(w *watcher[K]) {
 	w.prev, w.next = nil, nil
 }
 
-// snapshot appends the entries that watch key to dst, oldest first. The caller can then
+// snapshot appends the watchers of key to dst, oldest first. The caller can then
 // check them without the lock.
-func (s *shard[K]) snapshot(key K, dst []*entry[K]) []*entry[K] {
+func (s *shard[K]) snapshot(key K, dst []*watcher[K]) []*watcher[K] {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	first := s.lists[key]
 	for w := first; w != nil; {
-		dst = append(dst, w.entry)
+		dst = append(dst, w)
 		if w = w.next; w == first {
 			break
 		}
