@@ -218,8 +218,8 @@ bench-volume: build ## the rows on models of cloud volumes, as root, in at most 
 	s=0; $(GO) run ./bench/cmd/bench -volume -name volume $(BENCH_FLAGS) || s=$$?; $(GO) run ./bench/cmd/bench readme bench/results/volume.json && exit $$s
 
 .PHONY: bench-tools
-bench-tools: build ## Kafka's own tools on the local disk and on a volume, as root, in about 14 minutes, and their tables
-	$(GO) run ./bench/cmd/bench -only kafka-tools,kafka-tools-volume -pairs 3 -name kafka-tools $(BENCH_FLAGS)
+bench-tools: build ## Kafka's own tools on three replicas and on one node, as root, in about 30 minutes, and their tables
+	$(GO) run ./bench/cmd/bench -only three-zones,kafka-tools,kafka-tools-volume -pairs 3 -name kafka-tools $(BENCH_FLAGS)
 	$(GO) run ./bench/cmd/bench readme bench/results/kafka-tools.json
 
 .PHONY: bench-recovery

@@ -6,6 +6,7 @@
 //	bench render FILE.json   write table and plots of a run again
 //	bench readme FILE.json   put the figures of a run into the pages that quote it
 //	bench ceiling [flags]    the ceiling server, which the bench starts itself
+//	bench floor [flags] FOLLOWER...   a node of the floor, likewise
 //	bench crowd              the clients that connect at once, likewise
 //	bench link DELAY FROM:TO...   the proxy that delays the traffic between nodes, likewise
 package main
@@ -24,6 +25,7 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/bench/internal/ceiling"
+	"github.com/tidemark-io/tidemark/bench/internal/floor"
 	"github.com/tidemark-io/tidemark/bench/internal/link"
 	"github.com/tidemark-io/tidemark/bench/internal/load"
 	"github.com/tidemark-io/tidemark/bench/internal/report"
@@ -41,6 +43,8 @@ func command(args []string) error {
 	switch {
 	case len(args) > 0 && args[0] == "ceiling":
 		return serveCeiling(args[1:])
+	case len(args) > 0 && args[0] == "floor":
+		return serveFloor(args[1:])
 	case len(args) == 1 && args[0] == "crowd":
 		return load.ServeCrowd(os.Stdin, os.Stdout)
 	case len(args) > 2 && args[0] == "link":
@@ -253,6 +257,26 @@ func serveCeiling(args []string) error {
 	go func() { failed <- ceiling.ServeRaw(q, filepath.Join(*dir, "raw.bin")) }()
 	go func() { failed <- (&ceiling.Server{Dir: *dir, Sync: *sync}).Serve(p) }()
 	return errors.Join(<-failed)
+}
+
+func serveFloor(args []string) error {
+	f := flag.NewFlagSet("floor", flag.ContinueOnError)
+	listen := f.String("listen", "127.0.0.1:0", "address for clients and for a leader")
+	dir := f.String("dir", ".", "directory for the journal")
+	writes := f.Int("writes", 1, "journal writes in flight; 0: no journal")
+	err := f.Parse(args)
+	server := &floor.Server{Followers: f.Args()}
+	if err == nil && *writes > 0 {
+		server.Journal, err = floor.OpenJournal(filepath.Join(*dir, "journal"), *writes)
+	}
+	if err != nil {
+		return err
+	}
+	l, err := net.Listen("tcp", *listen)
+	if err != nil {
+		return err
+	}
+	return server.Serve(l)
 }
 
 // serveLinks forwards each route, FROM:TO, from one port on loopback to another.

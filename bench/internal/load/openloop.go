@@ -24,6 +24,8 @@ type OpenLoopOptions struct {
 	Skip time.Duration
 	// InFlight limits the requests in flight, as max.in.flight.requests does.
 	InFlight int
+	// ProduceOnly leaves out the consumer.
+	ProduceOnly bool
 }
 
 // Latencies are the results of OpenLoop, measured from the time when each message was
@@ -57,6 +59,10 @@ func OpenLoop(o OpenLoopOptions) (*Latencies, error) {
 		return nil, err
 	}
 	r := &openLoop{o: o, firstOffset: end[o.Partition], begin: time.Now().Add(10 * time.Millisecond), total: int64(o.For.Seconds() * float64(o.PerSecond))}
+	r.lat.Sent = r.total
+	if o.ProduceOnly {
+		return &r.lat, r.produce(send)
+	}
 	received := make(chan error, 1)
 	go func() { received <- r.consume(recv) }()
 	if err := r.produce(send); err != nil {
@@ -69,7 +75,6 @@ func OpenLoop(o OpenLoopOptions) (*Latencies, error) {
 		recv.Close()
 		err = errors.Join(fmt.Errorf("%d of %d messages arrived", r.lat.Received, r.total), <-received)
 	}
-	r.lat.Sent = r.total
 	return &r.lat, err
 }
 

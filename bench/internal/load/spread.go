@@ -2,7 +2,9 @@ package load
 
 import (
 	"fmt"
+	"net"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -129,4 +131,46 @@ func ActiveController(addr string) (int32, error) {
 		}
 	}
 	return 0, fmt.Errorf("%s knows no active controller", addr)
+}
+
+// Leader returns the address of the leader of a topic's first partition.
+func Leader(addr, topic string) (string, error) {
+	c, err := Dial(addr)
+	if err != nil {
+		return "", err
+	}
+	defer c.Close()
+	resp, err := describeTopic(c, topic)
+	if err != nil {
+		return "", err
+	}
+	for _, b := range resp.Brokers {
+		if len(resp.Topics) == 1 && len(resp.Topics[0].Partitions) > 0 && resp.Topics[0].Partitions[0].Leader == b.NodeID {
+			return net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), nil
+		}
+	}
+	return "", fmt.Errorf("%s has no leader", topic)
+}
+
+// CountRecords returns the sum of a topic's log end offsets, as far as their leaders are among the brokers.
+func CountRecords(addrs []string, t Topic) (records int64, err error) {
+	for _, addr := range addrs {
+		c, err := Dial(addr)
+		if err != nil {
+			return 0, err
+		}
+		resp, err := listOffsets(c, t.Name, firstIDs(t.Partitions), latest)
+		c.Close()
+		if err != nil {
+			return 0, err
+		}
+		for _, topic := range resp.Topics {
+			for _, p := range topic.Partitions {
+				if p.ErrorCode == 0 {
+					records += p.Offset
+				}
+			}
+		}
+	}
+	return records, nil
 }

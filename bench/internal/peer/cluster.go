@@ -89,6 +89,9 @@ func (c Cluster) Addrs() []string {
 // CPUSeconds returns the CPU time of all nodes together.
 func (c Cluster) CPUSeconds() (float64, error) { return c.sum(CPUSeconds) }
 
+// CompilerSeconds returns the part of CPUSeconds that went to just-in-time compilers.
+func (c Cluster) CompilerSeconds() (float64, error) { return c.sum(CompilerSeconds) }
+
 // RSSMiB returns the resident memory of all nodes together.
 func (c Cluster) RSSMiB() (float64, error) { return c.sum(RSSMiB) }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/tidemark-io/tidemark/bench/internal/link"
@@ -22,8 +23,13 @@ type Links struct {
 
 // NewDistantCluster is NewCluster for nodes that reach each other only through Links, both as brokers and as
 // controllers. Clients reach them directly.
-func NewDistantCluster(p Peer) (Cluster, *Links, error) {
+func NewDistantCluster(p Peer, settings ...string) (Cluster, *Links, error) {
+	if f, ok := p.(*floorNode); ok {
+		c, links := f.distant()
+		return c, links, nil
+	}
 	c, err := newCluster(p, "-distant", func(spec *rig.Spec) {
+		spec.Settings = slices.Concat(spec.Settings, settings)
 		spec.Listeners = []rig.Listener{{Protocol: rig.Plaintext}, {Name: rig.InternalListener, Protocol: rig.Plaintext}}
 	})
 	if err != nil {

@@ -10,19 +10,20 @@ import (
 
 // These are the names of the systems in the results.
 const (
-	Strict     = "Tidemark strict"
-	Replicated = "Tidemark replicated"
-	Relaxed    = "Tidemark relaxed"
-	Kafka      = "Apache Kafka"
-	Other      = "the other binary"
-	Open       = "open"
-	Disk       = "the disk"
-	Volume     = "the bare volume"
-	Floor      = "the floor"
-	Ceiling    = "ceiling"
-	CeilingF   = "ceiling, fdatasync"
-	RabbitQ    = "RabbitMQ quorum queue"
-	RabbitS    = "RabbitMQ stream"
+	Strict        = "Tidemark strict"
+	Replicated    = "Tidemark replicated"
+	Relaxed       = "Tidemark relaxed"
+	Kafka         = "Apache Kafka"
+	Other         = "the other binary"
+	Open          = "open"
+	Disk          = "the disk"
+	Volume        = "the bare volume"
+	Floor         = "the floor"
+	FloorInMemory = "the floor without a disk"
+	Ceiling       = "ceiling"
+	CeilingF      = "ceiling, fdatasync"
+	RabbitQ       = "RabbitMQ quorum queue"
+	RabbitS       = "RabbitMQ stream"
 )
 
 // Peer is a system to measure.

@@ -11,6 +11,9 @@ import (
 // Placed returns nodes of the same system as p, one for each of dirs, in which it has all its data. Their other files
 // lie below home.
 func Placed(p Peer, home string, dirs []string, settings ...string) (Cluster, error) {
+	if f, ok := p.(*floorNode); ok {
+		return Cluster{f.placed(filepath.Join(dirs[0], "data"))}, nil
+	}
 	single, ok := p.(*broker)
 	if !ok {
 		return nil, fmt.Errorf("%s has no data directory", p.Name())

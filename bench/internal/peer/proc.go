@@ -67,3 +67,25 @@ func FreesLogs(p Peer) bool {
 	}
 	return false
 }
+
+// CompilerSeconds returns the CPU time of a JVM's just-in-time compiler threads. It is 0 for other processes.
+func CompilerSeconds(pid int) (float64, error) {
+	threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
+	if err != nil {
+		return 0, err
+	}
+	sum := 0.0
+	for _, thread := range threads {
+		dir := fmt.Sprintf("/proc/%d/task/%s/", pid, thread.Name())
+		name, _ := os.ReadFile(dir + "comm")                  // the thread may have ended
+		if !strings.Contains(string(name), " CompilerThre") { // the kernel cuts "C2 CompilerThread0" short
+			continue
+		}
+		var nanoseconds float64
+		times, _ := os.ReadFile(dir + "schedstat")
+		if _, err := fmt.Sscan(string(times), &nanoseconds); err == nil {
+			sum += nanoseconds / 1e9
+		}
+	}
+	return sum, nil
+}

@@ -75,6 +75,14 @@ func (r *Results) leads() (all []goal) {
 		for _, q := range slices.Concat(productionCPUTable.quotes, productionTailTable.quotes) {
 			all = append(all, r.timesKafka(q.metric+" in production, "+q.what, q.key, system, atMost, 1))
 		}
+		for _, what := range []string{LargeToOne, LargeToSix} {
+			zones := key{ToolsZones, what, Produced}
+			all = append(all,
+				r.timesKafka("three zones, "+what, zones, system, atLeast, 1),
+				r.timesKafka("three zones, "+what+BrokerCPU, brokerCPU(zones), system, atMost, 1),
+				r.timesKafka("one node, "+what+BrokerCPU, brokerCPU(key{Tools, what, Produced}), system, atMost, 1),
+			)
+		}
 		for _, rate := range []int{1000, 20_000} {
 			all = append(all, r.timesKafka("p99 of three nodes with distance, "+AtRate(rate), distant(rate, "p99"), system, atMost, 1))
 		}

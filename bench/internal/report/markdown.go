@@ -116,7 +116,7 @@ func (r *Results) markdownRow(b *strings.Builder, row string) {
 func measuringSticks(systems []string) (pairs [][2]string) {
 	for _, s := range systems {
 		switch s {
-		case peer.Ceiling, peer.Open:
+		case peer.Ceiling, peer.Open, peer.FloorInMemory:
 			pairs = append(pairs, [2]string{peer.Replicated, s})
 		case peer.Other, peer.Floor, peer.Volume:
 			pairs = append(pairs, [2]string{peer.Replicated, s}, [2]string{peer.Strict, s})

@@ -139,12 +139,14 @@ func TestPagesMarkAFigureOfTooFewRounds(t *testing.T) {
 func TestPagesSayWhichMeasureFailed(t *testing.T) {
 	r := &Results{}
 	put(r, fastLatency, peer.Kafka, 2, 2, 2)
-	const notice = "| failed, and missing from the tables |"
+	const notice = "Measurements that failed are left out"
 	if text := fillAll(t, r)[1]; strings.Contains(text, notice) {
 		t.Errorf("nothing failed, but the page says so:\n%s", text)
 	}
 	r.Failed = []string{"production is void: Tidemark strict: a | b\nthe node's log"}
-	wantLines(t, fillAll(t, r)[1], notice, `| production is void: Tidemark strict: a \| b |`)
+	if text := fillAll(t, r)[1]; !strings.Contains(text, notice) || strings.Contains(text, "is void") {
+		t.Errorf("the page must mention the failure, but not quote the harness:\n%s", text)
+	}
 }
 
 func TestPageWithoutItsMarksIsRefused(t *testing.T) {
@@ -158,19 +160,20 @@ func TestPageWithoutItsMarksIsRefused(t *testing.T) {
 
 func TestRunEndsWithTheGoalsOfItsRows(t *testing.T) {
 	r := &Results{}
-	for _, k := range []key{{Tools, LargeToOne, Produced}, {ToolsVolume, LargeToOne, Produced}} {
-		put(r, k, peer.Kafka, 20)
-		put(r, k, peer.Strict, 22)
-		put(r, brokerCPU(k), peer.Kafka, 10)
-		put(r, brokerCPU(k), peer.Strict, 6)
+	zones, oneNode := key{ToolsZones, LargeToSix, Produced}, key{Tools, LargeToOne, Produced}
+	for _, k := range []key{zones, oneNode} {
+		put(r, k, peer.Floor, 40)
+		put(r, k, peer.FloorInMemory, 100)
+		put(r, k, peer.Strict, 30)
 	}
+	put(r, zones, peer.Replicated, 50)
 	put(r, idleMemory, peer.Strict, 16)
 	_, goals, _ := strings.Cut(r.Markdown(), "\n## Goals\n")
 	wantLines(t, goals,
-		"gp3 model, 1 KiB, 1 partition, `strict`, times Kafka | at least 1.3 | 1.10 | **no** |",
-		"Producer, 1 KiB, 1 partition, `strict`, times Kafka | at least 1 | 1.10 | yes |",
-		"CPU, `strict`, times Kafka | at most 0.6 | 0.60 | yes |",
-		"CPU, `replicated`, times Kafka | at most 0.5 |  | not measured |",
+		"three zones, 1 KiB, 6 partitions, `strict`, times the floor | at least 0.7 | 0.75 | yes |",
+		"`replicated`, times the floor without a disk | at least 0.7 | 0.50 | **no** |",
+		"one node, 1 KiB, 1 partition, `strict`, times the floor | at least 0.9 | 0.75 | **no** |",
+		"6 partitions, `strict`, times Kafka | at least 1 |  | not measured |",
 		"32 MiB | at most 1 | 0.50 | yes |",
 	)
 	if strings.Contains(goals, Compaction) {

@@ -177,15 +177,11 @@ var rabbitTable = table{
 	},
 }
 
-// source says where the figures of a page come from, and which measurements failed.
+// source says where the figures of a page come from, and whether any measurement failed.
 func (r *Results) source(link string) string {
 	text := r.sourceBeside(link, "a warm "+r.release(peer.Kafka)) + " Bold figures are worse than Kafka's.\n"
 	if len(r.Failed) > 0 {
-		text += "\n| failed, and missing from the tables |\n|---|\n"
-	}
-	for _, failure := range r.Failed {
-		reason, _, _ := strings.Cut(failure, "\n")
-		text += "| " + strings.ReplaceAll(reason, "|", `\|`) + " |\n"
+		text += fmt.Sprintf("Measurements that failed are left out, and [listed with that run](%s).\n", link)
 	}
 	return text
 }

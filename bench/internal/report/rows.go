@@ -5,6 +5,7 @@ import "strings"
 // rows has the title of each row. Stored results and command lines may name a row by its code.
 var rows = map[string]struct{ code, title string }{
 	Tools:             {title: "Kafka's own tools at their defaults, on the local disk"},
+	ToolsZones:        {title: "Kafka's own tools at their defaults, on three replicas in three zones"},
 	ToolsVolume:       {title: "Kafka's own tools at their defaults, on a model of a gp3"},
 	EvenFlow:          {title: "An even flow of single events through three nodes"},
 	Production:        {title: "Production: real clients at a fixed rate, on three secured nodes with three replicas"},

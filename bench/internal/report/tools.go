@@ -1,10 +1,15 @@
 package report
 
-import "github.com/tidemark-io/tidemark/bench/internal/peer"
+import (
+	"fmt"
+
+	"github.com/tidemark-io/tidemark/bench/internal/peer"
+)
 
 // These name the rows of Kafka's own tools, and their cases and metrics.
 const (
 	Tools       = "kafka-tools"
+	ToolsZones  = "three-zones"
 	ToolsVolume = "kafka-tools-volume"
 
 	LargeToOne = "1 KiB, 1 partition"
@@ -12,11 +17,17 @@ const (
 	SmallToOne = "100 B, 1 partition"
 	SmallToSix = "100 B, 6 partitions"
 	EndToEnd   = "end to end"
+	SteadyFlow = "1,000 records per second"
 
 	Produced    = "producer"
 	Consumed    = "consumer"
 	MeanLatency = "mean latency"
-	BrokerCPU   = ", broker CPU" // follows one of the three
+	MedianAck   = "median acknowledgement"
+
+	// These follow the name of a metric.
+	BrokerCPU    = ", broker CPU"
+	BrokerMemory = ", broker memory"
+	DiskWrites   = ", write amplification"
 )
 
 var producerQuotes = []quote{
@@ -58,17 +69,29 @@ func kafkaToolsTables() (speed, cpu table) {
 
 func brokerCPU(k key) key { return key{k.row, k.what, k.metric + BrokerCPU} }
 
-func (r *Results) toolsGoals() (all []goal) {
-	for _, q := range producerQuotes {
-		limit := 1.0
-		if q.row == ToolsVolume {
-			limit = 1.3
-		}
-		all = append(all,
-			r.timesKafka(q.label, q.key, peer.Strict, atLeast, limit),
-			r.timesKafka(q.label+BrokerCPU, brokerCPU(q.key), peer.Replicated, atMost, 0.5),
-			r.timesKafka(q.label+BrokerCPU, brokerCPU(q.key), peer.Strict, atMost, 0.6),
-		)
+// timesFloor is a goal for the ratio of a durability to its floor.
+func (r *Results) timesFloor(what string, k key, system string, b bound, limit float64) goal {
+	floor := peer.Floor
+	if system == peer.Replicated {
+		floor = peer.FloorInMemory
 	}
-	return all
+	label := fmt.Sprintf("%s, %s, times %s", what, shortName(system), floor)
+	return goal{label: label, ours: r.series(k, system), base: r.series(k, floor), bound: b, limit: limit}
+}
+
+func (r *Results) toolsGoals() []goal {
+	six, one := key{ToolsZones, LargeToSix, Produced}, key{ToolsZones, LargeToOne, Produced}
+	diskWrites := r.series(key{six.row, six.what, six.metric + DiskWrites}, peer.Strict)
+	return []goal{
+		r.timesFloor("three zones, "+LargeToSix, six, peer.Strict, atLeast, 0.7),
+		fixedGoal("its write amplification, times 2", diskWrites, atMost, 2),
+		r.timesFloor("three zones, "+LargeToSix, six, peer.Replicated, atLeast, 0.7),
+		r.timesFloor("three zones, "+LargeToOne, one, peer.Strict, atLeast, 0.85),
+		r.timesFloor("three zones, "+LargeToOne, one, peer.Replicated, atLeast, 0.85),
+		r.timesKafka("three zones, mean end-to-end latency", key{ToolsZones, EndToEnd, MeanLatency}, peer.Strict, atMost, 0.7),
+		r.timesFloor("three zones, "+MedianAck+" at "+SteadyFlow, key{ToolsZones, SteadyFlow, MedianAck}, peer.Strict, atMost, 1.3),
+		r.timesFloor("one node, "+LargeToOne, key{Tools, LargeToOne, Produced}, peer.Strict, atLeast, 0.9),
+		r.timesFloor("one node, "+LargeToSix, key{Tools, LargeToSix, Produced}, peer.Strict, atLeast, 0.9),
+		r.timesFloor("one node on a gp3 model, "+LargeToOne, key{ToolsVolume, LargeToOne, Produced}, peer.Strict, atLeast, 0.9),
+	}
 }

@@ -98,7 +98,6 @@ var volumeTable = table{
 	head:    "| on a model of a gp3 | Kafka | `relaxed` | `replicated` | `strict` |",
 	systems: []string{peer.Kafka, peer.Relaxed, peer.Replicated, peer.Strict},
 	// The sentence below the table says how many rounds there were.
-	unmarked: true,
 	quotes: []quote{
 		quoted("overload, at a tenth of the scale: brokers fenced", overloadFencings),
 		quoted("throughput meanwhile, MB/s", key{VolumeOverload, Bulk, "throughput"}),
@@ -119,14 +118,7 @@ var volumeTable = table{
 
 // belowVolumes says where the figures of volumeTable come from.
 func (r *Results) belowVolumes(link string) string {
-	rounds := len(r.Series[0].Values)
-	for _, s := range r.Series {
-		rounds = min(rounds, len(s.Values))
-	}
 	text := r.source(link)
-	if rounds < LeastRounds {
-		text += fmt.Sprintf("They have only %d of the usual %d rounds.\n", rounds, LeastRounds)
-	}
 	text += fmt.Sprintf("The file systems of the volumes have a journal. That of the local disk: %s.\n", r.Box[DiskJournal])
 	if s := r.series(volumeRate, peer.Volume); s != nil {
 		text += fmt.Sprintf("Without a broker, the volume wrote %s MB/s.\n", grouped(Median(s.Values)))

@@ -39,7 +39,7 @@ func (r *Run) compaction() error {
 		}
 		batches = append(batches, b)
 	}
-	nodes, stop := r.startNodes(report.Compaction, r.systems(peer.Strict, peer.Kafka), func(p peer.Peer) (*site, error) {
+	sites, stop := r.startSites(report.Compaction, r.systems(peer.Strict, peer.Kafka), func(p peer.Peer) (*site, error) {
 		s, err := r.newLocalSite(p, cleanerSettings...)
 		for i := 0; err == nil && p.Name() == peer.Kafka && !r.o.Quick && i < compactionWarmUps; i++ {
 			_, err = r.compact(s.Cluster[0], batches)
@@ -47,6 +47,7 @@ func (r *Run) compaction() error {
 		return s, err
 	})
 	defer stop()
+	nodes := firstNodes(sites)
 	r.inTurn(report.Compaction, nodes, func(p peer.Peer) error {
 		w, err := r.compact(p, batches)
 		if err == nil {

@@ -26,7 +26,7 @@ type distantCluster struct {
 func (r *Run) distance() error {
 	r.down()
 	defer r.down()
-	r.Out.Settings["The proxy between the nodes of the row distance"] = []string{linkSettings()}
+	r.Out.Settings["The proxy between the nodes of the row distance"] = []string{linkSettings(linkDelay)}
 	var clusters []distantCluster
 	for _, p := range r.brokers {
 		nodes, links, err := peer.NewDistantCluster(p)
@@ -57,11 +57,11 @@ func (r *Run) distance() error {
 	return nil
 }
 
-func linkSettings() string {
+func linkSettings(delay time.Duration) string {
 	if link.HasPriority() {
-		return fmt.Sprintf("%v each way, with a real-time priority", linkDelay)
+		return fmt.Sprintf("%v each way, with a real-time priority", delay)
 	}
-	return fmt.Sprintf("%v each way, without a real-time priority, so a system that keeps the cores busy gets more", linkDelay)
+	return fmt.Sprintf("%v each way, without a real-time priority, so a system that keeps the cores busy gets more", delay)
 }
 
 // startDistant starts a cluster, whose nodes end with down. Apache Kafka is warmed with the load of the row, because a

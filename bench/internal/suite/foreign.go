@@ -73,7 +73,7 @@ func (r *Run) kcat(p peer.Peer, lines string) error {
 		return fmt.Errorf("%w: %s", err, tail(out))
 	}
 	took := time.Since(at).Seconds()
-	if err := checkArrived(p, topic, r.foreignRecords()); err != nil {
+	if err := checkArrived(peer.Cluster{p}, topic, r.foreignRecords()); err != nil {
 		return err
 	}
 	r.add(report.Series{Row: "other-clients", Case: "kcat (librdkafka), 99 B, batch 64 KiB, 6 p", Metric: "throughput", Unit: "MB/s", System: p.Name()}, float64(r.foreignRecords())*99/1e6/took)

@@ -64,6 +64,7 @@ type Run struct {
 	// and warm, for produce, fetch and latency.
 	brokers  []peer.Peer
 	ceilings []peer.Peer
+	floors   []peer.Peer
 	running  []peer.Peer
 	topics   int
 	// deleting is set while the running systems are those of upDeleting.
@@ -89,6 +90,7 @@ type row struct {
 }
 
 var rows = []row{
+	{report.ToolsZones, false, 12, (*Run).kafkaToolsInZones},
 	{report.Tools, false, 10, (*Run).kafkaTools},
 	{report.ToolsVolume, false, 5, (*Run).kafkaToolsOnVolume},
 	{"production", false, 100, (*Run).production},
@@ -213,6 +215,7 @@ func (r *Run) findSystems() error {
 			r.ceilings = append(r.ceilings, c)
 		}
 	}
+	r.floors = slices.DeleteFunc(peer.NewFloors(o.Self, o.Dir), func(p peer.Peer) bool { return !r.wanted(p.Name()) })
 	if len(r.brokers) == 0 && !r.wanted(peer.Disk) {
 		return errors.New("no system to measure")
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tidemark-io/tidemark/bench/internal/disk"
 	"github.com/tidemark-io/tidemark/bench/internal/load"
 	"github.com/tidemark-io/tidemark/bench/internal/peer"
 	"github.com/tidemark-io/tidemark/bench/internal/report"
@@ -33,24 +34,28 @@ type tool struct {
 	// result matches the tool's summary, and captures the figure.
 	result *regexp.Regexp
 	series report.Series
+	// onlyProduces is set for a tool that a floor can serve.
+	onlyProduces bool
+	// own measures instead, for what Kafka has no tool.
+	own func(s *site, topic string, c toolCase) (float64, error)
 }
 
 // What the tools call MB is MiB.
 var (
 	producerTool = tool{
-		"producer-perf-test", "--record-size SIZE --throughput -1",
-		regexp.MustCompile(`\(([\d.]+) MB/sec\).* 99th`),
-		report.Series{Metric: report.Produced, Unit: "MiB/s"},
+		name: "producer-perf-test", flags: "--record-size SIZE --throughput -1", onlyProduces: true,
+		result: regexp.MustCompile(`\(([\d.]+) MB/sec\).* 99th`),
+		series: report.Series{Metric: report.Produced, Unit: "MiB/s"},
 	}
 	consumerTool = tool{
-		"consumer-perf-test", "",
-		regexp.MustCompile(`(?m)^\d[^,]*(?:, [^,]+){7}, ([\d.]+), [\d.]+$`), // fetch.MB.sec, which excludes the rebalance
-		report.Series{Metric: report.Consumed, Unit: "MiB/s"},
+		name:   "consumer-perf-test",
+		result: regexp.MustCompile(`(?m)^\d[^,]*(?:, [^,]+){7}, ([\d.]+), [\d.]+$`), // fetch.MB.sec, which excludes the rebalance
+		series: report.Series{Metric: report.Consumed, Unit: "MiB/s"},
 	}
 	latencyTool = tool{
-		"e2e-latency", "--record-size SIZE --producer-acks all",
-		regexp.MustCompile(`Avg latency: ([\d.]+) ms`), // its percentiles are whole milliseconds
-		report.Series{Metric: report.MeanLatency, Unit: "ms", Less: true},
+		name: "e2e-latency", flags: "--record-size SIZE --producer-acks all",
+		result: regexp.MustCompile(`Avg latency: ([\d.]+) ms`), // its percentiles are whole milliseconds
+		series: report.Series{Metric: report.MeanLatency, Unit: "ms", Less: true},
 	}
 )
 
@@ -86,7 +91,7 @@ var (
 func (r *Run) kafkaTools() error {
 	return r.toolsRow(report.Tools, localToolCases, func(p peer.Peer) (*site, error) {
 		s, err := r.newLocalSite(p, joinAtOnce)
-		if err != nil {
+		if err != nil || peer.IsFloor(p) {
 			return s, err
 		}
 		return s, r.warm(s.Cluster)
@@ -127,75 +132,123 @@ func (r *Run) toolsRow(row string, cases []toolCase, start func(peer.Peer) (*sit
 		cases[i].records = int(float64(c.records) * r.length(toolTime).Seconds() / toolTime.Seconds())
 		r.Out.Settings[fmt.Sprintf("Each tool of %s (%s)", row, c.name)] = []string{fmt.Sprint("--num-records ", cases[i].records)}
 	}
-	nodes, stop := r.startNodes(row, r.brokers, start)
+	sites, stop := r.startSites(row, slices.Concat(r.brokers, r.floors), start)
 	defer stop()
-	for _, p := range nodes {
-		if p.Name() == peer.Kafka && !r.o.Quick { // idempotence and groups take paths that are not compiled yet
-			for _, c := range cases[:min(2, len(cases))] {
-				r.failIf(row+", warm-up", r.runTools(row, p, c, func(report.Series, float64) { r.stillWorking() }))
-			}
-		}
+	for _, s := range sites {
+		r.failIf(row+", warm-up of "+s.Name(), r.warmTools(row, s, cases[:min(2, len(cases))]))
 	}
 	for range r.rounds(row, r.o.Pairs) {
 		for _, c := range cases {
-			r.onEach(row+", "+c.name, nodes, func(p peer.Peer) error { return r.runTools(row, p, c, r.add) })
+			for _, s := range sites {
+				if what := row + ", " + c.name + " on " + s.Name(); !r.over(what) {
+					r.failIf(what, r.runTools(row, s, c, r.add))
+				}
+			}
 		}
 	}
 	return nil
 }
 
-// runTools runs a case once, and passes its figures to add.
-func (r *Run) runTools(row string, p peer.Peer, c toolCase, add func(report.Series, float64)) error {
+// warmTools runs the cases once, which makes Tidemark allocate its journal, and Apache Kafka compile the paths of
+// idempotence and groups. Three JVMs share the cores with their compilers, so they repeat the first case until they
+// get no faster.
+func (r *Run) warmTools(row string, s *site, cases []toolCase) error {
+	if r.o.Quick || peer.IsFloor(s.Cluster[0]) {
+		return nil
+	}
+	warm := func(c toolCase) (figure float64, err error) {
+		err = r.runTools(row, s, c, func(_ report.Series, value float64) { figure = cmp.Or(figure, value) })
+		r.stillWorking()
+		return figure, err
+	}
+	if s.Name() == peer.Kafka && len(s.Cluster) > 1 {
+		if err := r.untilWarm(s.Cluster[0], jvmWarmTime, func() (float64, error) { return warm(cases[0]) }); err != nil {
+			return err
+		}
+	}
+	for _, c := range cases {
+		if _, err := warm(c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// runTools runs a case once, and passes its figures to add. A floor runs only the producers.
+func (r *Run) runTools(row string, s *site, c toolCase, add func(report.Series, float64)) error {
 	topic := load.Topic{Name: r.topic(), Partitions: c.partitions}
-	if err := load.CreateTopics(p.Addr(), topic); err != nil {
+	if len(s.Cluster) > 1 {
+		topic = replicatedTopic(topic.Name, c.partitions)
+	}
+	if err := s.create(topic); err != nil {
 		return err
 	}
-	defer removeTopic(p, topic.Name)
+	defer awaitRemoval(s.Cluster, c.partitions, topic.Name)
+	defer func() { _ = load.DeleteTopic(s.Addrs()[0], topic.Name) }() // the site is removed at the end anyway
 	for _, t := range c.tools {
+		if peer.IsFloor(s.Cluster[0]) && !t.onlyProduces {
+			continue
+		}
 		r.settle()
-		awaitProfile := r.profileFor(p, row+" "+t.name+" "+c.name, r.length(toolTime))
-		figure, cpuSeconds, err := r.runTool(t, p, topic.Name, c)
+		awaitProfile := r.profileFor(s.Cluster[0], row+" "+t.name+" "+c.name, r.length(toolTime))
+		u, err := r.runTool(t, s, topic, c)
 		awaitProfile()
-		if err = cmp.Or(err, checkArrived(p, topic, c.records)); err != nil {
+		if err = cmp.Or(err, checkArrived(s.Cluster, topic, c.records)); err != nil {
 			return fmt.Errorf("%s: %w", t.name, err)
 		}
-		s := t.series
-		s.Row, s.Case, s.System = row, c.name, p.Name()
-		add(s, figure)
-		s.Metric, s.Unit, s.Less = s.Metric+report.BrokerCPU, "s", true
-		add(s, cpuSeconds)
+		series := t.series
+		series.Row, series.Case, series.System = row, c.name, s.Name()
+		add(series, u.figure)
+		cost := func(suffix, unit string, value float64) {
+			add(report.Series{Row: row, Case: c.name, System: s.Name(), Metric: series.Metric + suffix, Unit: unit, Less: true}, value)
+		}
+		cost(report.BrokerCPU, "s", u.cpuSeconds)
+		if series.Metric == report.Produced && row != report.ToolsVolume {
+			cost(report.BrokerMemory, "MiB", u.rssMiB)
+			cost(report.DiskWrites, "", float64(u.writtenBytes)/float64(c.records*c.recordBytes*len(s.Cluster)))
+		}
 	}
 	return nil
 }
 
-// runTool returns the tool's figure, and the CPU time that the broker used meanwhile.
-func (r *Run) runTool(t tool, p peer.Peer, topic string, c toolCase) (figure, cpuSeconds float64, err error) {
-	cmd := exec.Command("bash", peer.Script(r.o.Root), "run", t.name,
-		"--bootstrap-server", p.Addr(), "--topic", topic, "--num-records", strconv.Itoa(c.records))
+// toolUsage is the figure of a tool, and what all brokers used for it.
+type toolUsage struct {
+	figure, cpuSeconds, rssMiB float64
+	writtenBytes               int64 // to the local disk, including a final sync
+}
+
+func (r *Run) runTool(t tool, s *site, topic load.Topic, c toolCase) (u toolUsage, err error) {
+	diskBefore := disk.StateOf(r.o.Dir)
+	cpuBefore, errBefore := s.CPUSeconds()
+	if t.own != nil {
+		u.figure, err = t.own(s, topic.Name, c)
+	} else {
+		u.figure, err = t.exec(r.o.Root, s.Addrs()[0], topic.Name, c)
+	}
+	cpuAfter, errAfter := s.CPUSeconds()
+	rssMiB, errRSS := s.RSSMiB()
+	r.settle()
+	u.cpuSeconds, u.rssMiB, u.writtenBytes = cpuAfter-cpuBefore, rssMiB, disk.StateOf(r.o.Dir).Written-diskBefore.Written
+	return u, errors.Join(err, errBefore, errAfter, errRSS)
+}
+
+func (t tool) exec(root, addr, topic string, c toolCase) (float64, error) {
+	cmd := exec.Command("bash", peer.Script(root), "run", t.name,
+		"--bootstrap-server", addr, "--topic", topic, "--num-records", strconv.Itoa(c.records))
 	cmd.Args = append(cmd.Args, strings.Fields(strings.Replace(t.flags, "SIZE", strconv.Itoa(c.recordBytes), 1))...)
 	cmd.Env = append(os.Environ(), "LC_ALL=C") // for decimal points
-	before, errBefore := peer.CPUSeconds(p.PID())
 	out, err := outputOf(cmd)
-	after, errAfter := peer.CPUSeconds(p.PID())
-	if err := errors.Join(err, errBefore, errAfter); err != nil {
-		return 0, 0, err
+	if err != nil {
+		return 0, err
 	}
-	figure, err = t.figure(out)
-	return figure, after - before, err
+	return t.figure(out)
 }
 
 // checkArrived returns an error unless the topic has exactly so many records.
-func checkArrived(p peer.Peer, t load.Topic, records int) error {
-	ends, err := load.Ends(p.Addr(), t.Name, t.Partitions)
-	if err != nil {
-		return err
-	}
-	var total int64
-	for _, end := range ends {
-		total += end
-	}
-	if total != int64(records) {
+func checkArrived(c peer.Cluster, t load.Topic, records int) error {
+	total, err := load.CountRecords(c.Addrs(), t)
+	if err == nil && total != int64(records) {
 		return fmt.Errorf("%d of %d records arrived", total, records)
 	}
-	return nil
+	return err
 }

@@ -107,6 +107,7 @@ type site struct {
 	peer.Cluster
 	home    string
 	volumes []*volume.Volume
+	links   *peer.Links // nil without latency between the nodes
 }
 
 // onSite starts nodes on volumes that have no limits yet, calls f, and removes all again.
@@ -151,23 +152,31 @@ func (r *Run) newLocalSite(p peer.Peer, settings ...string) (s *site, err error)
 	return s, s.Start()
 }
 
-// startNodes starts a site of one node for each system, in place of the running ones. It returns those that work.
-func (r *Run) startNodes(row string, systems []peer.Peer, start func(peer.Peer) (*site, error)) (nodes []peer.Peer, stop func()) {
+// startSites starts a site for each system, in place of the running ones. It returns those that work.
+func (r *Run) startSites(row string, systems []peer.Peer, start func(peer.Peer) (*site, error)) (working []*site, stop func()) {
 	r.down()
 	var sites []*site
 	r.onEach("start of "+row, systems, func(p peer.Peer) error {
 		s, err := start(p)
 		sites = append(sites, s)
 		if err == nil {
-			nodes = append(nodes, s.Cluster[0])
+			working = append(working, s)
 		}
 		return err
 	})
-	return nodes, func() {
+	return working, func() {
 		for _, s := range sites {
 			r.failIf("end of "+row, errors.Join(s.Ended(), s.close()))
 		}
 	}
+}
+
+// firstNodes returns the first node of each site.
+func firstNodes(sites []*site) (nodes []peer.Peer) {
+	for _, s := range sites {
+		nodes = append(nodes, s.Cluster[0])
+	}
+	return nodes
 }
 
 func (s *site) close() error {
@@ -176,6 +185,12 @@ func (s *site) close() error {
 	}
 	for _, p := range s.Cluster {
 		p.Kill()
+	}
+	if s.links != nil {
+		s.links.Stop()
+		for _, p := range s.Cluster {
+			peer.Remove(p)
+		}
 	}
 	var g errgroup.Group
 	for _, v := range s.volumes {
@@ -288,6 +303,9 @@ func replicatedTopic(name string, partitions int) load.Topic {
 
 // create creates topics with a replica on each node, unless they name theirs, and waits until all are in sync.
 func (s *site) create(topics ...load.Topic) error {
+	if peer.IsFloor(s.Cluster[0]) {
+		return load.CreateTopics(s.Addrs()[0], topics...)
+	}
 	if err := load.AwaitBrokers(s.Addrs()); err != nil {
 		return err
 	}
