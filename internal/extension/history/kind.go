@@ -49,6 +49,10 @@ const (
 	SettingsChanged Kind = "settings_changed"
 	// StaticSettingsChanged has the Settings of Node that differ from those of its previous start.
 	StaticSettingsChanged Kind = "static_settings_changed"
+	// VersionChanged has one Setting, with the releases that Node ran before and after a restart.
+	VersionChanged Kind = "version_changed"
+	// FeaturesChanged has the cluster's feature levels as Settings.
+	FeaturesChanged Kind = "features_changed"
 	// QuotaChanged has Settings, and the user, client id or address in Text.
 	QuotaChanged Kind = "quota_changed"
 	// AlertLimitChanged has the Settings that "group expect" now states for Group, which may end with *.

@@ -33,6 +33,9 @@ type Query struct {
 	// or no group, passes.
 	Topics []string `json:"topics,omitempty"`
 	Group  string   `json:"group,omitempty"`
+	// GroupTopics is like Topics, but spares the events of a group. It names the topics that Group reads. A node of
+	// release 0.8.0 ignores it.
+	GroupTopics []string `json:"group_topics,omitempty"`
 	// Events asks for the events of Kinds, or of all kinds if that is empty.
 	Events bool   `json:"events,omitempty"`
 	Kinds  []Kind `json:"kinds,omitempty"`
@@ -94,6 +97,9 @@ func (q *Query) Select(e Event) (Event, bool) {
 	ok := true
 	if len(q.Topics) > 0 {
 		e, ok = e.Only(func(topic string) bool { return slices.Contains(q.Topics, topic) })
+	}
+	if ok && len(q.GroupTopics) > 0 && e.Group == "" {
+		e, ok = e.Only(func(topic string) bool { return slices.Contains(q.GroupTopics, topic) })
 	}
 	if q.Brief {
 		e = e.brief()

@@ -30,6 +30,7 @@ type node struct {
 	dir     *logdir.Dir
 	firstMs int64
 	static  map[string]string
+	release string
 }
 
 func withNode(t *testing.T, test func(*node)) {
@@ -49,7 +50,7 @@ func withNode(t *testing.T, test func(*node)) {
 
 func (n *node) start() {
 	n.Log = New(Options{NodeID: 1, RetentionCheckMs: 1000, Static: n.static})
-	n.Open(n.disk, n.dir, "")
+	n.Open(n.disk, n.dir, n.release)
 	synctest.Wait()
 }
 
@@ -231,6 +232,23 @@ func TestAChangedStaticSettingIsAnEventWithoutSecrets(t *testing.T) {
 			}
 			return true
 		})
+	})
+}
+
+func TestAnUpgradeAndARollbackAreEvents(t *testing.T) {
+	withNode(t, func(n *node) {
+		for _, release := range []string{"1.0.0", "1.0.0", "1.1.0", "1.0.0"} {
+			n.end()
+			n.release = release
+			n.start()
+		}
+		var got []string
+		for _, e := range n.Events(&history.Query{Events: true, Kinds: []history.Kind{history.VersionChanged}}, nowMs()).Events {
+			got = append(got, *e.Settings[0].Old+">"+*e.Settings[0].New)
+		}
+		if diff := cmp.Diff([]string{">1.0.0", "1.0.0>1.1.0", "1.1.0>1.0.0"}, got); diff != "" {
+			t.Error(diff)
+		}
 	})
 }
 

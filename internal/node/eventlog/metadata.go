@@ -64,6 +64,8 @@ func (w *MetadataEvents) See(rec recordschema.MetadataRecord, offset, timeMs int
 		w.seeSetting(r, before)
 	case *recordschema.ClientQuotaRecord:
 		w.seeQuota(r, before)
+	case *recordschema.FeatureLevelRecord:
+		w.seeFeature(r, before)
 	}
 }
 

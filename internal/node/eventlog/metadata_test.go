@@ -122,6 +122,20 @@ func TestAQuotaChangeHasItsEntityAndBothValues(t *testing.T) {
 	}
 }
 
+func TestAChangedFeatureLevelIsAnEvent(t *testing.T) {
+	r := newMetadataReader(t, 1, 1)
+	set := func(level int16) []history.Event {
+		return r.batch(1, &recordschema.FeatureLevelRecord{Name: "tidemark.version", FeatureLevel: level})
+	}
+	set(3)
+	if events := set(3); len(events) > 0 {
+		t.Errorf("an unchanged level gives %+v", events)
+	}
+	if e := set(2); len(e) != 1 || e[0].Kind != history.FeaturesChanged || *e[0].Settings[0].Old != "3" || *e[0].Settings[0].New != "2" {
+		t.Errorf("a downgrade gives %+v", e)
+	}
+}
+
 func TestNoSecretOfASettingIsKept(t *testing.T) {
 	r := newMetadataReader(t, 1, 1)
 	for name, value := range map[string]string{

@@ -57,6 +57,7 @@ func (c *Log) run(last pulse) {
 	p := pulse{noted: last.noted}
 	c.write(&p, true)
 	c.loadLosses()
+	c.noteVersion()
 	c.noteStatic()
 	c.closeFindings(min(last.aliveMs, c.startedMs))
 	if !last.stopped { // this finds the lines that were torn, and ends their gaps

@@ -97,7 +97,7 @@ func (b bundle) likeness() likeness {
 		like.detail = fmt.Sprint(h.Node != nil, h.Group != "", len(h.Topics) > 0, changesOf(h.Settings))
 	case history.LeadersChanged:
 		like.detail = fmt.Sprint(h.losesLeader())
-	case history.StaticSettingsChanged, history.QuotaChanged, history.AlertLimitChanged:
+	case history.StaticSettingsChanged, history.VersionChanged, history.FeaturesChanged, history.QuotaChanged, history.AlertLimitChanged:
 		like.detail += changesOf(h.Settings)
 	case history.FindingStarted, history.FindingEnded:
 		if h.Finding != nil {

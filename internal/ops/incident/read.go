@@ -22,6 +22,9 @@ const DefaultSince = "24h"
 // steps is into about how many points the time of a question is cut.
 const steps = 240
 
+// maxGroupTopics keeps a query within its size limit.
+const maxGroupTopics = 500
+
 // Question is about a topic, a group, both, or else the cluster.
 type Question struct {
 	Topic string    `json:"topic,omitempty"`
@@ -88,12 +91,15 @@ func Read(ctx context.Context, from historyclient.Source, q Question) (cover.Rea
 	if q.Topic != "" {
 		query.Topics = []string{q.Topic}
 	}
+	measured, more := readSeries(ctx, from, q)
+	if topics := topicsOf(measured); q.Group != "" && len(topics) <= maxGroupTopics {
+		query.GroupTopics = topics // so that other topics' events do not fill the answer
+	}
 	reading, err := from.Events(ctx, query)
 	if err != nil {
 		return cover.Reading[Story]{}, err
 	}
 	remembered, gaps := cover.Seen(reading)
-	measured, more := readSeries(ctx, from, q)
 	for _, gap := range more {
 		if !slices.ContainsFunc(gaps, func(g cover.Gap) bool { return g.What == gap.What }) {
 			gaps = append(gaps, gap)
@@ -125,6 +131,14 @@ func readSeries(ctx context.Context, from historyclient.Source, q Question) ([]s
 		return nil, cover.Gaps{cluster.GapOf("the rates", err)}
 	}
 	return cover.Seen(reading)
+}
+
+func topicsOf(measured []series.Series) (topics []string) {
+	for _, s := range measured {
+		topics = append(topics, s.Topic)
+	}
+	slices.Sort(topics)
+	return slices.Compact(topics)
 }
 
 // concerning leaves the rebalances out for a topic, and for a group the topics that it is known not to read.

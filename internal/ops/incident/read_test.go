@@ -2,6 +2,7 @@ package incident
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/extension/groupreport"
 	"github.com/tidemark-io/tidemark/internal/extension/history"
+	"github.com/tidemark-io/tidemark/internal/extension/history/store"
 	"github.com/tidemark-io/tidemark/internal/extension/series"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/historyclient"
@@ -24,6 +26,45 @@ type remembering struct {
 
 func (r remembering) Events(context.Context, history.Query) (cover.Reading[historyclient.Events], error) {
 	return cover.Of(historyclient.Events{Events: r.events, Nodes: []history.Answer{{}, {Acknowledged: r.acknowledged}}}, r.gaps...), nil
+}
+
+// stored answers from a store, in which the group of any question reads the topic t0.
+type stored struct{ *store.Store }
+
+func (s stored) Events(_ context.Context, q history.Query) (cover.Reading[historyclient.Events], error) {
+	q.Events = true
+	a := s.Store.Events(&q, 10_000)
+	var gaps cover.Gaps
+	for _, gap := range a.Gaps {
+		gaps = append(gaps, cover.Gap{What: gap.Of, Why: gap.Why})
+	}
+	return cover.Of(historyclient.Events{Events: history.Merge(a.Events), Nodes: []history.Answer{a}}, gaps...), nil
+}
+
+func (stored) Series(context.Context, series.Question) (cover.Reading[[]series.Series], error) {
+	return cover.Of([]series.Series{{Key: series.Key{Topic: "t0"}}}), nil
+}
+
+func TestRestartsOfALargeNodeLeaveAGroupsHistoryComplete(t *testing.T) {
+	const restarts = 6
+	s := stored{store.New(&store.Memory{})}
+	for i := range int64(restarts) {
+		offline := history.Event{AtMs: 1 + i, Kind: history.LeadersChanged, Key: fmt.Sprint(i)}
+		for topic := range 1000 {
+			offline.Topics = append(offline.Topics, history.Topic{Name: fmt.Sprint("t", topic)})
+			for p := range int32(10) {
+				state := &history.State{Leader: -1, FormerLeader: 1, ISR: []int32{1}, FormerISR: []int32{1}}
+				offline.Topics[topic].Partitions = append(offline.Topics[topic].Partitions, history.Partition{Index: p, State: state})
+			}
+		}
+		s.Note(offline)
+		s.Flush()
+	}
+	reading, err := Read(t.Context(), s, Question{Group: "billing", Since: time.UnixMilli(1), Until: time.UnixMilli(10_000), Each: true})
+	story, gaps := cover.Seen(reading)
+	if err != nil || len(gaps) > 0 || len(story.Entries) != restarts {
+		t.Errorf("%d entries, gaps %v, error %v", len(story.Entries), gaps, err)
+	}
 }
 
 func TestALossOutlastsTheSilenceOfItsOnlyWitness(t *testing.T) {

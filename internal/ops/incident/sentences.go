@@ -70,6 +70,10 @@ func (b bundle) clause() (string, line.Level) {
 		return b.settings(), line.Note
 	case history.StaticSettingsChanged:
 		return b.nodes() + " restarted with a new config" + b.often() + ": " + changesOf(h.Settings), line.Note
+	case history.VersionChanged:
+		return b.nodes() + " changed " + changesOf(h.Settings) + b.often(), line.Note
+	case history.FeaturesChanged:
+		return "feature levels changed" + b.often() + ": " + changesOf(h.Settings), line.Note
 	case history.QuotaChanged:
 		return "quota of " + words.Name(h.Text) + " changed" + b.often() + ": " + changesOf(h.Settings), line.Note
 	case history.AlertLimitChanged:

@@ -356,3 +356,14 @@ func TestOnlyFrequentRebalancesOfOneGroupAreAWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestARollingUpgradeNamesBothVersions(t *testing.T) {
+	var events []history.Event
+	for node := int32(1); node <= 3; node++ {
+		second := 20 * int64(node)
+		upgrade := ofNode(second+5, history.VersionChanged, node)
+		upgrade.Settings = []history.Setting{{Name: "version", Old: new("1.0.0"), New: new("1.1.0")}}
+		events = append(append(events, restart(second, second+5, node)...), upgrade)
+	}
+	tells(t, events, "20 note: Rolling restart of nodes 1, 2 and 3 in 45 s.", "25 note: Nodes 1, 2 and 3 changed version from 1.0.0 to 1.1.0.")
+}

@@ -21,7 +21,7 @@ var eventShelves = []eventShelf{
 	{Shelf{Name: "nodes", MaxBytes: 1 << 20}, []history.Kind{history.Started, history.Stopped, history.Crashed, history.Paused, history.Fenced, history.Unfenced}},
 	{Shelf{Name: "changes", MaxBytes: 4 << 20}, []history.Kind{
 		history.TopicCreated, history.TopicGrown, history.TopicDeleted, history.SettingsChanged,
-		history.StaticSettingsChanged, history.QuotaChanged, history.AlertLimitChanged,
+		history.StaticSettingsChanged, history.VersionChanged, history.FeaturesChanged, history.QuotaChanged, history.AlertLimitChanged,
 	}},
 	{Shelf{Name: "leaders", MaxBytes: 16 << 20}, []history.Kind{history.LeadersChanged, history.ISRShrank, history.ISRGrew, history.Reassigned, history.Truncated}},
 	{Shelf{Name: "losses", MaxBytes: 12 << 20, Durable: true}, history.LossKinds()},
@@ -110,7 +110,7 @@ func (s *Store) selected(of Shelf, q *history.Query) (events []history.Event, ga
 		if !ok {
 			return true
 		}
-		if q.Brief || len(q.Topics) > 0 {
+		if q.Brief || len(q.Topics)+len(q.GroupTopics) > 0 {
 			payload, _ = json.Marshal(e) // it has only strings and integers
 		}
 		size := int64(len(payload))
