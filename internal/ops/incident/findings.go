@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/extension/finding"
+	"github.com/tidemark-io/tidemark/internal/extension/grouploss"
 	"github.com/tidemark-io/tidemark/internal/extension/history"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/text/words"
@@ -28,9 +29,10 @@ func (h *happening) findingKind() finding.Kind {
 
 // lossVerbs has the findings about particular records, which are never joined.
 var lossVerbs = map[finding.Kind]string{
-	finding.RecordsExpired:    "lost %s, deleted before the commit",
-	finding.RecordsSkipped:    "skipped %s",
-	finding.RecordsUnfinished: "committed %s without finishing them",
+	finding.RecordsExpired:      "lost %s, deleted before the commit",
+	finding.RecordsSkipped:      "skipped %s",
+	finding.RecordsUnfinished:   "committed %s without finishing them",
+	finding.RecordsPossiblyLost: "may have lost %s",
 }
 
 // pairFindings gives each finding its end, and joins what several nodes or runs recorded about one subject.
@@ -100,6 +102,7 @@ func (h *happening) absorb(other *happening, count int64) {
 	f, o := h.Finding, other.Finding
 	f.Count, f.PeakLag, f.PeakDelayMs = count, max(f.PeakLag, o.PeakLag), max(f.PeakDelayMs, o.PeakDelayMs)
 	f.Cause, f.LimitMs = cmp.Or(f.Cause, o.Cause), cmp.Or(f.LimitMs, o.LimitMs)
+	f.Bound = cmp.Or(o.Bound, f.Bound)
 	h.Topics = slices.Concat(h.Topics, other.Topics)
 }
 
@@ -121,6 +124,7 @@ func (b bundle) finding() (string, line.Level) {
 	for _, h := range b {
 		f.Kind, f.Subject, f.Cause = h.Finding.Kind, h.Finding.Subject, cmp.Or(f.Cause, h.Finding.Cause)
 		f.Count += h.Finding.Count
+		f.Bound = string(grouploss.Bound(f.Bound).Plus(grouploss.Bound(h.Finding.Bound)))
 		f.PeakLag, f.PeakDelayMs = max(f.PeakLag, h.Finding.PeakLag), max(f.PeakDelayMs, h.Finding.PeakDelayMs)
 		f.LimitMs = max(f.LimitMs, h.Finding.LimitMs)
 	}
@@ -152,12 +156,15 @@ func (b bundle) finding() (string, line.Level) {
 func (b bundle) groupLoss(f *history.Finding) string {
 	records := "records"
 	if f.Count > 0 {
-		records = words.Of(f.Count, "record")
+		records = grouploss.Bound(f.Bound).Prefix() + words.Of(f.Count, "record")
 	}
 	if ranges := b.ranges(); len(ranges) == 1 {
 		records += offsetsOf(ranges[0])
 	}
 	text := b.groups() + " " + fmt.Sprintf(lossVerbs[f.Kind], records+after(" of ", b.where())) + b.often()
+	if f.Cause != "" && len(b) == 1 {
+		text += ": " + words.Name(grouploss.Doubt(f.Cause).Why())
+	}
 	if !slices.ContainsFunc(b, func(h *happening) bool { return !h.ended }) {
 		return text + ". Closed after " + took(b.untilMs()-b[0].AtMs) + after(": ", inWords(b[len(b)-1].Reason))
 	}

@@ -367,3 +367,15 @@ func TestARollingUpgradeNamesBothVersions(t *testing.T) {
 	}
 	tells(t, events, "20 note: Rolling restart of nodes 1, 2 and 3 in 45 s.", "25 note: Nodes 1, 2 and 3 changed version from 1.0.0 to 1.1.0.")
 }
+
+func TestALossShowsItsBoundAndItsDoubt(t *testing.T) {
+	billing := ofOrders(0, "", history.Partition{Offsets: &history.Offsets{From: 30, To: 90}})
+	billing.Group = "billing"
+	skipped := lasting(1, 0, billing, history.Finding{Kind: finding.RecordsSkipped, Count: 50, Bound: "at_least"})
+	doubted := lasting(2, 62, billing, history.Finding{Kind: finding.RecordsPossiblyLost, Count: 60, Bound: "exact", Cause: "consumer_gone"})
+	entries := Tell(history.Merge(append(skipped, doubted...)), threeNodes)
+	if len(entries) != 2 || !strings.Contains(entries[0].Text, "at least 50 records") ||
+		entries[1].Level != line.Warning || !strings.Contains(entries[1].Text, "may have lost 60 records") || !strings.Contains(entries[1].Text, "went away") {
+		t.Errorf("%+v", entries)
+	}
+}
