@@ -32,6 +32,21 @@ func CommitsCopiedAtMs(note string) (atMs int64, isNote bool) {
 // MovedSetting is the setting of a group in which the tools note the SourceID of a topic that has moved here.
 const MovedSetting = "mirror.moved.from"
 
+// RolledBack is the value of MovedSetting after a rollback. It matches no SourceID, so it works like no value.
+const RolledBack = "rolled-back"
+
+const movedInfix = "/moved/"
+
+// MovedGroup returns the name of the group whose MovedSetting says that a topic has moved here from a source.
+func MovedGroup(source, topic string) string { return NotesGroup(source) + movedInfix + topic }
+
+// ParseMovedGroup is the inverse of MovedGroup.
+func ParseMovedGroup(group string) (source, topic string, ok bool) {
+	rest, isNotes := strings.CutPrefix(group, notesGroupPrefix)
+	source, topic, found := strings.Cut(rest, movedInfix)
+	return source, topic, isNotes && found
+}
+
 // OffsetHeader is the header that a record gets on its way back to the old cluster, if it cannot have the same offset
 // there. Its value is the offset that the record has here, in decimal digits.
 const OffsetHeader = "tidemark.mirror.offset"

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/extension/groupreport"
 	"github.com/tidemark-io/tidemark/internal/extension/history"
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/protocol/recordschema"
@@ -19,7 +20,7 @@ func (w *MetadataEvents) seeSetting(r *recordschema.ConfigRecord, before *image.
 	switch {
 	case before.Cluster.Len() == 0: // the cluster is being made
 		return
-	case of.Type == image.ResourceTopic && w.created[of.Name]:
+	case of.Type == image.ResourceTopic && w.created[of.Name] && r.Name != mirroring.SourceSetting: // only that shows a new mirror
 		return
 	case of.Type == image.ResourceBroker && of.Name == "-1": // the cluster's own notes
 		return

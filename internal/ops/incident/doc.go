@@ -3,7 +3,7 @@
 //
 // Tell is pure, and has four steps. It joins starts with their ends (pair.go, findings.go), files consequences under
 // their root cause (causes.go), folds repeats (fold.go), and writes the sentences (sentences.go). Read gets its input
-// from package historyclient.
+// from package historyclient. The events of a mirror's start, a cutover or a rollback bypass these steps (migrations.go).
 //
 // Invariants:
 //   - Entries are ordered by their start, which is when they, or the first outage among their details, took effect.

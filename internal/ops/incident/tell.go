@@ -56,7 +56,8 @@ type happening struct {
 
 // Tell returns the incidents in merged events. nodes are the answers that the events came from.
 func Tell(events []history.Event, nodes []history.Answer) []Entry {
-	all := fileUnderCauses(pair(pairFindings(happenings(events, acknowledgedIn(nodes)))), nodes)
+	migrations, rest := foldMigrations(happenings(events, acknowledgedIn(nodes)))
+	all := fileUnderCauses(pair(pairFindings(rest)), nodes)
 	var roots []*happening
 	details := map[*happening][]*happening{}
 	for _, h := range all {
@@ -66,7 +67,7 @@ func Tell(events []history.Event, nodes []history.Answer) []Entry {
 			details[root] = append(details[root], h)
 		}
 	}
-	entries := []Entry{}
+	entries := append([]Entry{}, migrations...)
 	for _, b := range foldRepeats(roots) {
 		var parts bundle
 		for _, root := range b {

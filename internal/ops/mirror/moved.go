@@ -16,11 +16,8 @@ import (
 // and all committed offsets in it are deleted with it. The settings of a group are not, and need no group to exist. So
 // the promotion is noted in a setting of a group that is named after the source and the topic.
 
-// MovedGroup returns the name of the group whose setting says that a topic has moved here from a source.
-func MovedGroup(source, topic string) string { return mirroring.NotesGroup(source) + "/moved/" + topic }
-
 func movedResource(source, topic string) cluster.Resource {
-	return cluster.Resource{Type: kmsg.ConfigResourceTypeGroupConfig, Name: MovedGroup(source, topic)}
+	return cluster.Resource{Type: kmsg.ConfigResourceTypeGroupConfig, Name: mirroring.MovedGroup(source, topic)}
 }
 
 func noteMoved(ctx context.Context, here *cluster.Reader, source, topic string, id mirroring.SourceID, dry bool) error {
@@ -42,6 +39,15 @@ func ForgetMoved(ctx context.Context, here *cluster.Reader, source, topic string
 	return err
 }
 
+// NoteRolledBack has the effect of ForgetMoved, and also lets the history show a rollback.
+func NoteRolledBack(ctx context.Context, here *cluster.Reader, source, topic string) error {
+	change := cluster.Change{Set: values{mirroring.MovedSetting: mirroring.RolledBack}}
+	if err := here.Alter(ctx, movedResource(source, topic), change, false); !refusesNote(err) {
+		return err
+	}
+	return nil
+}
+
 // refusesNote reports whether the user lacks the right for the note, or the controller is of a release without the
 // setting. Neither may block a promotion, which has worked without the note.
 func refusesNote(err error) bool {
@@ -58,7 +64,7 @@ func (p *Pair) hasMoved(ctx context.Context, source *cluster.Layout, t *cluster.
 func movedAdvice(source, topic string) Advice {
 	return Advice{
 		Text: topic + ": it has moved here and was deleted, so it is not copied again",
-		Fix:  fmt.Sprintf("to copy it, run \"tidemark config unset --group %s %s\"", MovedGroup(source, topic), mirroring.MovedSetting),
+		Fix:  fmt.Sprintf("to copy it, run \"tidemark config unset --group %s %s\"", mirroring.MovedGroup(source, topic), mirroring.MovedSetting),
 	}
 }
 

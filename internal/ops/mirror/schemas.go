@@ -145,7 +145,7 @@ func (r registries) advice() Advice {
 func (r registries) replacement() string {
 	var commands []string
 	if r.notedAsMoved {
-		commands = append(commands, "config unset --group "+MovedGroup(r.source, SchemasTopic)+" "+mirroring.MovedSetting)
+		commands = append(commands, "config unset --group "+mirroring.MovedGroup(r.source, SchemasTopic)+" "+mirroring.MovedSetting)
 	}
 	if r.writable {
 		commands = append(commands, fmt.Sprintf("config set --topic %s %s=%s %s=%s %s=%s", SchemasTopic,

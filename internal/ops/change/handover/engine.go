@@ -200,7 +200,7 @@ func (h *Engine) forgetMoves(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, h.t.Timeout)
 	defer cancel()
 	for _, topic := range h.plan.Handover.Names() {
-		if mirror.ForgetMoved(ctx, h.t.Cluster, h.pair.Name, topic) != nil {
+		if mirror.NoteRolledBack(ctx, h.t.Cluster, h.pair.Name, topic) != nil {
 			return
 		}
 	}
