@@ -32,14 +32,14 @@ func renderDocs() string {
 	var w strings.Builder
 	w.WriteString(`# APIs
 
-Every API of Apache Kafka 4.4: the versions it has there, and where this release serves it, at exactly those versions. "-" is a listener on which Kafka
-does not have the API either. Generated from ` + "`internal/node/handlers`" + `.
+Tidemark serves the APIs of Apache Kafka 4.4 at exactly Kafka's versions. "-" means that Kafka does not serve the API on
+that listener either. Generated from ` + "`internal/node/handlers`" + `.
 
-The permission counts where [ACLs](#permissions) are enforced. C is the cluster, T a topic, G the group and X the
-transactional id.
+Permissions apply when [ACLs](#permissions) are enforced. C is the cluster, T a topic, G the group and X the
+transactional ID.
 
-| key | API | versions | flexible from | broker listener | controller listener | permission | if not served |
-|---|---|---|---|---|---|---|---|
+| key | API | versions | flexible from | broker listener | controller listener | permission, or why it is not served |
+|---|---|---|---|---|---|---|
 `)
 	for _, r := range routes {
 		a, _ := apis.ByKey(int16(r.key))
@@ -54,14 +54,14 @@ transactional id.
 		if a.AdvertisedMin != a.Min {
 			versions += fmt.Sprintf(" (advertised from %d)", a.AdvertisedMin)
 		}
-		fmt.Fprintf(&w, "| %d | %s | %s | %s | %s | %s | %s | %s |\n", a.Key, a.Name, versions, flexible, mark(r.broker != nil, a.Broker), mark(r.controller != nil, a.Controller), permissionOf(r), r.unserved)
+		fmt.Fprintf(&w, "| %d | %s | %s | %s | %s | %s | %s |\n", a.Key, a.Name, versions, flexible, mark(r.broker != nil, a.Broker), mark(r.controller != nil, a.Controller), permissionOf(r)+r.unserved)
 	}
 	w.WriteString(`
-Some are served in part:
+Some APIs are only partly supported:
 
 - GetTelemetrySubscriptions and PushTelemetry are served and advertised only with
   [client.telemetry.enable](../operations/telemetry.md).
-- AlterClientQuotas takes addresses, but no host names.
+- AlterClientQuotas accepts IP addresses, but not hostnames.
 ` + permissionNotes)
 	return w.String()
 }
@@ -76,33 +76,31 @@ func permissionOf(r route) string {
 const permissionNotes = `
 ## Permissions
 
-ACLs are enforced when authorizer.class.name is set. Without it, DescribeAcls, CreateAcls and DeleteAcls answer
-SECURITY_DISABLED, as in Kafka.
+ACLs are enforced when authorizer.class.name is set. Without it, DescribeAcls, CreateAcls and DeleteAcls return
+SECURITY_DISABLED, as in Kafka. [Authorization rules](acls.md#authorization-rules) shows how ACLs are matched.
 
-- Read, Write, Delete and Alter include Describe, and AlterConfigs includes DescribeConfigs. A DENY includes nothing.
-- Permission is checked before existence, so a forbidden name gets the same answer whether it exists or not. Lists
-  leave out what is forbidden, and a forbidden topic id never returns a name.
-- A broker checks a request before it forwards it in an Envelope. The controller checks it again, with the client's
-  principal and address. Topics are created on demand in the client's name too, and internal ones in the broker's.
-- Each Fetch is checked for all partitions of its session. A session belongs to one principal.
-- A regular expression of a KIP-848 group matches the topics that one of the members with an expression may describe.
-  It is matched again within about ten seconds of a change of ACLs. Give all members of a group the same rights.
-- A replica's Fetch is taken only on inter.broker.listener.name.
-- Until a node has loaded the ACLs, it serves only super.users, and closes the connections of others. So the nodes'
-  own principals belong in super.users.
+- Authorization is checked before existence, so a forbidden name gets the same response whether or not it exists. Lists
+  omit forbidden resources, and a forbidden topic ID never reveals its name.
+- A broker authorizes a request before forwarding it, and the controller does so again with the client's principal and
+  address. Auto-created topics use the client's principal too, and internal topics the broker's.
+- Each Fetch is authorized for all partitions in its session. A session belongs to one principal.
+- A KIP-848 regex subscription matches the topics that one of the group's regex subscribers may describe, so give all
+  members the same permissions. It is re-evaluated within about ten seconds of an ACL change.
+- Follower fetches are accepted only on inter.broker.listener.name.
+- Until a node has loaded the ACLs, it serves only super.users and closes other connections. So list the nodes' own
+  principals in super.users.
 
-Our own [tagged fields](../formats/wire.md) need this:
+Tidemark's [tagged fields](../formats/wire.md) require these permissions, unless their format page says otherwise:
 
 | field | permission |
 |---|---|
-| readers of a partition, in ListOffsets | Read T or Describe C; otherwise the field is left out |
-| metrics of clients, in DescribeCluster | Describe C |
-| age of a commit, in OffsetFetch; ended epoch, in DescribeTransactions | that of the API |
-| serial and leader epoch, in WriteTxnMarkers | ClusterAction C, on the listener of brokers; otherwise they are ignored |
-| all others, and raft's messages | ClusterAction C, like the APIs that carry them |
+| a partition's readers, in ListOffsets | Read T or Describe C; otherwise the field is omitted |
+| client metrics, in DescribeCluster | Describe C |
+| marker serial and leader epoch, in WriteTxnMarkers | ClusterAction C, on the inter-broker listener; otherwise they are ignored |
+| all others | the same as the API that carries them: ClusterAction C between nodes, including for Raft messages |
 
-One request may create or remove 10,000 ACLs, and a cluster may have a million. The changes of a request come into
-force together, and the broker answers when they are in force on it.
+One request can create or remove 10,000 ACLs, and a cluster can have a million. A request's changes take effect
+together, and the broker responds once it has applied them.
 `
 
 func mark(served, exists bool) string {

@@ -5,16 +5,16 @@ import "time"
 // Restore points. A broker has these series only while backup.enable is on.
 var (
 	backupAge = define("tidemark_backup_age_seconds", gauge,
-		"Age of the newest whole restore point. While none is known, for how long the broker has tried to take one. "+
+		"Age of the latest complete restore point. If there is none, how long the broker has been trying. "+
 			"Reported by the live broker with the lowest id, which takes the points.")
 	backupAgeLimit = define("tidemark_backup_age_limit_seconds", gauge,
-		"The age beyond which the newest whole restore point is too old: ten times backup.interval.ms, and at least five minutes.")
+		"The age beyond which the latest complete restore point is too old: ten times backup.interval.ms, and at least five minutes.")
 	backupHold = define("tidemark_backup_hold_seconds", gauge,
-		"For how long the last attempt at a restore point has held the appends of this broker.")
+		"How long the last restore point attempt paused this broker's appends.")
 	backupUploaded = define("tidemark_backup_uploaded_bytes_total", counter, "Bytes that this broker has written to the bucket for restore points.")
 	backupBacklog  = define("tidemark_backup_backlog_seconds", gauge,
-		"For how long the broker that takes the restore points has been deleting expired ones without getting done.")
-	backupBacklogBytes = define("tidemark_backup_backlog_bytes", gauge, "Size of the expired packs that this broker has found, and has yet to delete.")
+		"How long expired restore points have been awaiting deletion.")
+	backupBacklogBytes = define("tidemark_backup_backlog_bytes", gauge, "Size of the expired packs that this broker has yet to delete.")
 )
 
 var restoreHold = define("tidemark_restore_hold", gauge, "1 while restore.hold stops retention, compaction and mirrors on this broker, and otherwise 0.")

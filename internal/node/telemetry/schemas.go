@@ -9,11 +9,11 @@ import (
 // The schema registry.
 var (
 	schemaVersions = define("tidemark_schema_registry_versions", gauge,
-		"Versions of all subjects, also soft-deleted ones, in this broker's copy of the schema registry.")
+		"Versions of all subjects, including soft-deleted ones, in this broker's copy of the schema registry.")
 	schemaBytes = define("tidemark_schema_registry_size_bytes", gauge,
-		"Size of the schema registry, which takes no new schema beyond 256 MiB.")
+		"Size of the schema registry, which rejects new schemas beyond 256 MiB.")
 	schemaAge = define("tidemark_schema_registry_age_seconds", gauge,
-		"Time since this broker has last read _schemas to its end. It tries every second.")
+		"Time since this broker last read _schemas to its end. It tries every second.")
 	schemaTroubles = define("tidemark_schema_registry_records_not_in_force", gauge,
 		"Records of _schemas that this broker does not apply in full, by kind: unknown_record, ignored_setting or "+
 			"id_conflict. Its log names the first.", "kind")

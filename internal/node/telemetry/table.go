@@ -34,27 +34,27 @@ func define(name string, k kind, help string, labels ...string) *metric {
 
 // The server itself.
 var (
-	buildInfo = define("tidemark_build_info", gauge, "Always 1; the labels say what runs.", "version", "go")
+	buildInfo = define("tidemark_build_info", gauge, "Always 1; the labels give the versions.", "version", "go")
 	startTime = define("tidemark_start_time_seconds", gauge, "When the process started, in seconds since the epoch.")
-	panics    = define("tidemark_panics_total", counter, "Panics that were contained (a connection or operation ended for them). Each is a bug.", "where")
+	panics    = define("tidemark_panics_total", counter, "Recovered panics, which ended a connection or operation. Each is a bug.", "where")
 )
 
 // Network.
 var (
-	receivedBytes = define("tidemark_network_received_bytes_total", counter, "Bytes of whole requests, size prefix included.")
+	receivedBytes = define("tidemark_network_received_bytes_total", counter, "Bytes of complete requests, size prefix included.")
 	sentBytes     = define("tidemark_network_sent_bytes_total", counter, "Bytes of responses handed to the kernel, size prefix included.")
 	connections   = define("tidemark_connections", gauge, "Open connections.", "listener")
 	connOpened    = define("tidemark_connections_opened_total", counter, "Connections accepted.", "listener")
 	connClosed    = define("tidemark_connections_closed_total", counter,
 		"Closed connections, by reason. Connections that were refused at once (max_connections_per_ip, descriptors) count here and not as opened.", "listener", "reason")
 	requests = define("tidemark_requests_total", counter,
-		"Requests, by API and by the error code they were answered with (NONE for success; for answers with several codes, the one the handler names).", "api", "error")
+		"Requests, by API and error code (NONE for success; the handler picks one if a response has several).", "api", "error")
 	requestSeconds = define("tidemark_request_stage_seconds", histogram,
-		"Time of requests by stage: queue (for a slot or memory), handle (the synchronous part), wait (for fsync, replication, bytes or the controller), send (for earlier responses and the socket), throttle (the pause of a client that is above its quota).", "api", "stage")
+		"Request time by stage: queue (for a slot or memory), handle (the synchronous part), wait (for fsync, replication, bytes or the controller), send (for earlier responses and the socket), throttle (the pause of a client that is above its quota).", "api", "stage")
 	requestsInFlight = define("tidemark_requests_in_flight", gauge, "Requests read and not yet answered.", "server")
 	requestMemory    = define("tidemark_request_memory_bytes", gauge, "Memory taken from the request budget.", "server")
 	requestLimit     = define("tidemark_request_memory_limit_bytes", gauge, "The request budget (queued.max.request.bytes).", "server")
-	budgetWaiters    = define("tidemark_request_memory_waiters", gauge, "Connections that wait for memory before they can read their next request.", "server")
+	budgetWaiters    = define("tidemark_request_memory_waiters", gauge, "Connections waiting for memory to read their next request.", "server")
 	tlsExpiry        = define("tidemark_tls_certificate_expiry_seconds", gauge, "When the certificate of a TLS listener expires, in seconds since the epoch.", "listener")
 	tlsDue           = define("tidemark_tls_certificate_due_seconds", gauge, "When the certificate of a TLS listener is due for renewal, in seconds since the epoch: a tenth of its lifetime before it expires, and at most 30 days.", "listener")
 	tlsReloads       = define("tidemark_tls_reloads_total", counter,
@@ -68,9 +68,9 @@ var (
 
 // Storage.
 var (
-	fsyncSeconds = define("tidemark_fsync_seconds", histogram, "Time of fsync calls; log is data or metadata.", "log")
-	fsyncRunning = define("tidemark_fsync_running_seconds", gauge, "How long the slowest fsync or other call to the disk has been running: a disk that hangs. 0 if none runs.", "dir")
-	fsyncSlow    = define("tidemark_fsync_slow_seconds", gauge, "How long a slow disk has taken to make a write durable in most of the last 15 seconds. 0 for one that has not lately taken 0.1 s.", "dir")
+	fsyncSeconds = define("tidemark_fsync_seconds", histogram, "fsync latency; log is data or metadata.", "log")
+	fsyncRunning = define("tidemark_fsync_running_seconds", gauge, "Age of the oldest in-flight fsync or other disk call, or 0. It grows while a disk is hung.", "dir")
+	fsyncSlow    = define("tidemark_fsync_slow_seconds", gauge, "Median latency of a durable write over the last 15 seconds. 0 unless it recently reached 0.1 s.", "dir")
 	diskRead     = define("tidemark_disk_read_bytes_total", counter, "Bytes that the process has read from disks, and not from the page cache. Exact only on Linux.")
 	diskWritten  = define("tidemark_disk_written_bytes_total", counter, "Bytes that the process has caused to be written to disks. Exact only on Linux.")
 	diskSize     = define("tidemark_disk_size_bytes", gauge, "Size of the file system that holds the data directory.", "dir")
@@ -89,20 +89,20 @@ var (
 	txnTorn     = define("tidemark_transactions_torn_total", counter, "Transaction markers that were refused because the partition already has the opposite result (commit or abort) for that transaction. It should stay 0.")
 	txnHanging  = define("tidemark_hanging_transaction_offset", gauge, "First offset of a transaction that no coordinator will end. Consumers with read_committed stop there.", "topic", "partition", "producer")
 
-	stateMax      = define("tidemark_state_memory_max_bytes", gauge, "The budget for what the node must remember. Beyond it, what is new is refused. Only with a limit of memory.")
+	stateMax      = define("tidemark_state_memory_max_bytes", gauge, "Memory budget for long-lived state; new state beyond it is rejected. Only with a memory limit.")
 	stateUsed     = define("tidemark_state_memory_bytes", gauge, "Estimated use of that budget by partitions, groups, transactional_ids, producers and connections.", "use")
-	stateRefusals = define("tidemark_state_memory_refusals_total", counter, "Times that this budget had no room. Partitions are refused by the controller, and not counted.", "use")
+	stateRefusals = define("tidemark_state_memory_refusals_total", counter, "Rejections because this budget was full. Partitions, which the controller rejects, are not counted.", "use")
 
-	setAside = define("tidemark_recovery_set_aside_batches", gauge, "Intact batches that the last start found after a damaged part of a log, and moved to files beside the log. They may have been acknowledged.")
+	setAside = define("tidemark_recovery_set_aside_batches", gauge, "Intact batches that the last startup found after a damaged part of a log, and moved to files beside the log. They may have been acknowledged.")
 
-	cleanerRatio   = define("tidemark_cleaner_dirtiest_ratio", gauge, "Share of the dirtiest compacted partition that could be cleaned, 0 to 1.")
+	cleanerRatio   = define("tidemark_cleaner_dirtiest_ratio", gauge, "Highest dirty ratio of any compacted partition, 0 to 1.")
 	cleanerOverdue = define("tidemark_cleaner_overdue_seconds", gauge, "Longest time by which a record has missed max.compaction.lag.ms.")
 	cleanerLook    = define("tidemark_cleaner_last_look_seconds", gauge, "Time since the cleaner last looked for partitions to clean.")
 	cleanerFailed  = define("tidemark_cleaner_failed_partitions", gauge, "Compacted partitions that could not be cleaned and keep growing. They are tried again; the log says why.")
 	cleanerStuck   = define("tidemark_cleaner_failed_bytes", gauge, "Bytes to clean in partitions that could not be cleaned.")
-	cleanerLongest = define("tidemark_cleaner_longest_run_seconds", gauge, "Longest cleaning of a partition since the start.")
-	cleanerMap     = define("tidemark_cleaner_fullest_map_ratio", gauge, "How full the cleaner's map of keys was at most since the start. At 1, a log needed several runs; see log.cleaner.dedupe.buffer.size.")
-	topicCleanings = define("tidemark_topic_cleanings_total", counter, "Cleanings of partitions of the topic.", "topic")
+	cleanerLongest = define("tidemark_cleaner_longest_run_seconds", gauge, "Longest compaction of a partition since startup.")
+	cleanerMap     = define("tidemark_cleaner_fullest_map_ratio", gauge, "Peak utilization of the cleaner's key map since startup. At 1, a log needed several runs; see log.cleaner.dedupe.buffer.size.")
+	topicCleanings = define("tidemark_topic_cleanings_total", counter, "Compactions of the topic's partitions.", "topic")
 	topicCleaned   = define("tidemark_topic_cleaner_read_bytes_total", counter, "Bytes of old segments that the cleaner replaced.", "topic")
 	topicRecopied  = define("tidemark_topic_cleaner_written_bytes_total", counter, "Bytes of the new segments that took their place.", "topic")
 )
@@ -121,7 +121,7 @@ var (
 		"1 while a partition cannot be copied: connecting, no client file, silent, login refused, denied, unavailable or blocked. Otherwise absent.",
 		"source", "topic", "partition", "link")
 	mirrorCommitsAge = define("tidemark_mirror_commits_age_seconds", gauge,
-		"Time since \"tidemark mirror run\" has last copied the committed offsets of all groups of a mirror. The coordinator of the group tidemark.mirror.SOURCE reports it. Absent until the first copy.",
+		"Time since \"tidemark mirror run\" last copied the committed offsets of all groups of a mirror. The coordinator of the group tidemark.mirror.SOURCE reports it. Absent until the first copy.",
 		"source", "topic")
 	mirrorBytes = define("tidemark_mirror_fetched_bytes_total", counter, "Bytes of record batches that a source has sent. mirror.rate limits their sum.", "source")
 )
@@ -131,8 +131,8 @@ var (
 	topicRecordsIn = define("tidemark_topic_records_in_total", counter, "Records appended by producers.", "topic")
 	topicBytesIn   = define("tidemark_topic_bytes_in_total", counter, "Bytes of record batches appended by producers, as stored.", "topic")
 	topicBytesOut  = define("tidemark_topic_bytes_out_total", counter, "Bytes of record batches sent to consumers.", "topic")
-	topicFailedIn  = define("tidemark_topic_failed_produce_total", counter, "Produce attempts on a partition that were refused.", "topic")
-	topicProduces  = define("tidemark_topic_produce_total", counter, "Produce attempts on a partition, also those that were refused.", "topic")
+	topicFailedIn  = define("tidemark_topic_failed_produce_total", counter, "Rejected produce attempts, counted per partition.", "topic")
+	topicProduces  = define("tidemark_topic_produce_total", counter, "Produce attempts, counted per partition, including rejected ones.", "topic")
 	topicFetches   = define("tidemark_topic_fetch_total", counter, "Fetches from a partition that got records or an error.", "topic")
 	topicFailedOut = define("tidemark_topic_failed_fetch_total", counter, "Fetches from a partition that got an error.", "topic")
 )
@@ -187,10 +187,10 @@ func Markdown() string {
 	var b strings.Builder
 	b.WriteString("# Metrics\n\n" +
 		"Generated from the table in `internal/node/telemetry` by `go test ./internal/node/telemetry -run TestDocs -update`. Do not edit.\n\n" +
-		"`GET /metrics` on the admin listener (`--admin`, default 127.0.0.1:9644) answers in Prometheus' text format. Beside the metrics below it has\n" +
-		"the Go runtime's (`go_*`) and the process's (`process_*`). Names that start with `kafka_` mean what kafka_exporter means by them, so its\n" +
+		"`GET /metrics` on the admin listener (`--admin`, default 127.0.0.1:9644) returns the Prometheus text format. Besides the metrics below, it has\n" +
+		"the Go runtime's (`go_*`) and the process's (`process_*`). Names that start with `kafka_` match kafka_exporter's, so its\n" +
 		"dashboards work; offsets of a partition are reported by the nodes that hold a replica of it.\n\n" +
-		"A node has no metric for consumer lag. \"tidemark exporter\" serves that, split into what is read, done and committed.\n\n" +
+		"A node has no metric for consumer lag. \"tidemark exporter\" serves that.\n\n" +
 		"| name | type | labels | meaning |\n" +
 		"|---|---|---|---|\n")
 	for _, m := range table {

@@ -168,7 +168,7 @@ kafka_topic_partition_under_replicated_partition{partition="1",topic="orders"} 0
 # HELP tidemark_acked_not_durable_bytes Bytes acknowledged that are not fsynced yet, over all partitions here. 0 in durability=strict.
 # TYPE tidemark_acked_not_durable_bytes gauge
 tidemark_acked_not_durable_bytes 5
-# HELP tidemark_requests_total Requests, by API and by the error code they were answered with (NONE for success; for answers with several codes, the one the handler names).
+# HELP tidemark_requests_total Requests, by API and error code (NONE for success; the handler picks one if a response has several).
 # TYPE tidemark_requests_total counter
 tidemark_requests_total{api="Produce",error="NONE"} 1
 tidemark_requests_total{api="Produce",error="NOT_ENOUGH_REPLICAS"} 1

@@ -22,7 +22,7 @@ var (
 	tieredUploaded   = define("tidemark_tiered_uploaded_bytes_total", counter, "Bytes of record batches written to the bucket.")
 	tieredDownloaded = define("tidemark_tiered_downloaded_bytes_total", counter, "Bytes of record batches read from the bucket.")
 	tieredCache      = define("tidemark_tiered_cache_bytes", gauge,
-		"Memory for what was read from the bucket. remote.log.cache.bytes limits it.")
+		"Memory used to cache bucket reads. remote.log.cache.bytes limits it.")
 )
 
 // TieredSample describes a replica of a tiered partition.

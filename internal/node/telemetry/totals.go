@@ -17,9 +17,9 @@ var (
 		"Batches refused because their partition was below min.insync.replicas, by error: NOT_ENOUGH_REPLICAS (not written) or "+
 			"NOT_ENOUGH_REPLICAS_AFTER_APPEND (written, and may still be committed).", "error")
 
-	directoryOffline = define("tidemark_data_directory_offline", gauge, "1 if a data directory of this broker has failed, at the start or since.", "dir")
+	directoryOffline = define("tidemark_data_directory_offline", gauge, "1 if a data directory of this broker has failed, at or since startup.", "dir")
 
-	brokerDifferences = define("tidemark_broker_differing_settings", gauge, "Defaults of this broker, and its clock, that no majority of the brokers shares. It deletes nothing by them.")
+	brokerDifferences = define("tidemark_broker_differing_settings", gauge, "How many of this broker's defaults, including its clock, differ from the majority's. Deletion based on them is paused.")
 )
 
 // Totals of the cluster. As in Kafka, each controller reports them, whether it is active or not.
