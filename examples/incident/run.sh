@@ -94,7 +94,7 @@ say "1. Node 2 dies. Node 1 acknowledges orders alone, because min.insync.replic
 down 2
 await shows 'offline replicas' topic describe orders
 sell 100
-run evidence take before --why "node 2 died" "${ledgers[@]}"
+run snapshot take before --why "node 2 died" "${ledgers[@]}"
 
 say "2. Node 1 dies while orders wait for their acknowledgement. Node 2 returns without the last orders."
 kill -STOP "$(cat nodes/1/pid)" # it hangs first, so that every till has an order under way
@@ -117,8 +117,8 @@ service=
 run topic describe orders
 
 say "5. We compare with the state before, and then order by order."
-run evidence take after "${ledgers[@]}" | sed -n 1p
-run evidence diff before after
+run snapshot take after "${ledgers[@]}" | sed -n 1p
+run snapshot diff before after
 run reconcile orders "${ledgers[@]}" --show 1 | tee report
 
 say "6. The shop sends the missing orders again, with their ids. Billing bills none of them twice."

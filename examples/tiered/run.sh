@@ -53,12 +53,12 @@ start() {
 }
 
 kib() { du -sk "$1" | cut -f1; }
-all_uploaded() { [[ $(tidemark remote list "$URL" --format json) == *"\"offsets\": $records,"* ]]; }
+all_uploaded() { [[ $(tidemark tiered list "$URL" --format json) == *"\"offsets\": $records,"* ]]; }
 # Whole segments are deleted, so one more than the limit may stay. The indexes take a little too.
 disk_is_small() { (($(kib old/clicks-0) < local_kib + 1536)); }
 node_is_gone() { ! kill -0 "$node"; }
 
-show 'tidemark remote check "$URL"'
+show 'tidemark tiered check "$URL"'
 start old
 show "tidemark topic create clicks --partitions 1 --config remote.storage.enable=true \\
   --config local.retention.bytes=$((local_kib * 1024)) --config segment.bytes=1048576"
@@ -71,15 +71,15 @@ await disk_is_small
 printf '\n%s MiB were written. The disk has %s MiB of them, and the bucket %s MiB.\n' \
   $((records * 1000 / 1048576)) $(($(kib old/clicks-0) / 1024)) $(($(kib bucket) / 1024))
 show "tidemark consume clicks --from start -e | cmp - clicks.txt && echo 'every record is there'"
-show 'tidemark remote check "$URL" clicks --full'
+show 'tidemark tiered check "$URL" clicks --full'
 
 printf '\nThe node is killed, and its disk is destroyed. A new one starts with an empty disk.\n'
 kill -9 "$node"
 await node_is_gone
 rm -rf old
 start new
-show 'tidemark remote list "$URL"'
-show 'tidemark remote restore "$URL" clicks --yes'
+show 'tidemark tiered list "$URL"'
+show 'tidemark tiered restore "$URL" clicks --yes'
 show "tidemark consume clicks --from start -e | cmp - clicks.txt && echo 'every record is back'"
 show "echo 'a new click' | tidemark produce clicks"
 show "tidemark consume clicks --from $records -e"

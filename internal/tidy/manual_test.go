@@ -67,21 +67,11 @@ func TestOnlyThePagesOnUpgradingNameReleases(t *testing.T) {
 
 // The help lists these commands under other names, so a reader could not look them up.
 func TestTheManualUsesTheCommandNamesOfTheHelp(t *testing.T) {
-	alias := regexp.MustCompile("tidemark (evidence|remote|quarantine|lines)\\b|`(evidence|remote|quarantine) [a-z]+[ `]")
-	for _, folder := range []string{"start", "operations", "applications"} {
-		pages, err := filepath.Glob(filepath.Join("..", "..", "docs", folder, "*.md"))
-		if err != nil || len(pages) == 0 {
-			t.Fatalf("no pages in %s: %v", folder, err)
-		}
-		for _, name := range pages {
-			text, err := os.ReadFile(name)
-			if err != nil {
-				t.Fatal(err)
-			}
-			for line := range strings.Lines(string(text)) {
-				if alias.MatchString(line) && !strings.Contains(line, "alias") {
-					t.Errorf("%s: %s", name, line)
-				}
+	alias := regexp.MustCompile("tidemark (evidence|remote|quarantine|lines)\\b|`(evidence|remote|quarantine|lines) [a-z-]+[ `]")
+	for name, text := range readManual(t) {
+		for line := range strings.Lines(text) {
+			if alias.MatchString(line) && !strings.Contains(line, "alias") {
+				t.Errorf("%s: %s", name, line)
 			}
 		}
 	}

@@ -53,7 +53,7 @@ func TestToolsReadATieredTopicWholeOrNameTheStore(t *testing.T) {
 	s.must(os.WriteFile(bucket, nil, 0o600)) // so that no upload makes a new directory
 	s.send(cold, ids("late", 1))
 	s.until("tiered storage|KAFKA_STORAGE_ERROR", "reconcile %s --sent %[1]s.sent --timeout 2s", cold).wants(3).lacks("LOST")
-	s.until(`REMOTE \d+ \(unreadable\)`, "why %s -v --no-ages %s", cold, unhurried).wants(0, "(?i)the store fails.*: .+", "remote check")
+	s.until(`REMOTE \d+ \(unreadable\)`, "why %s -v --no-ages %s", cold, unhurried).wants(0, "(?i)the store fails.*: .+", "tiered check")
 	s.tm("lines %s --once --no-ages %s", cold, unhurried).wants(2, "reads from the bucket fail")
 	console := s.serve("console %s", unhurried)
 	console.shows(fmt.Sprintf("/topic?name=%s&tab=partitions", cold), "Tiered size", "Tiered end", "Tiered storage is failing for 1 of 1")

@@ -38,8 +38,8 @@ func (p *position) bind(cmd *cobra.Command) {
 	f.StringVar(&p.save, "save", "", "save the present end as a position in this `FILE`, in place of an earlier position; with --group its offsets, with --effects where the effects end")
 	f.StringVar(&p.from, "from", "", "say whether a replay from `POSITION` is complete: a saved file, the directory of an evidence, or a time as in --at")
 	f.StringVar(&p.group, "group", "", "group whose offsets or effects are the position to save")
-	f.StringArrayVar(&p.effects, "effects", nil, "`SOURCE` of effects, as in \"tidemark lines\"; name the copy of a database, not the running one")
-	f.StringVar(&p.effectsQuery, "effects-query", "", "`SQL` for --effects, as in \"tidemark lines\"")
+	f.StringArrayVar(&p.effects, "effects", nil, "`SOURCE` of effects, as in \"tidemark lag\"; name the copy of a database, not the running one")
+	f.StringVar(&p.effectsQuery, "effects-query", "", "`SQL` for --effects, as in \"tidemark lag\"")
 	f.StringVar(&p.snapshot, "snapshot", "", "`FILE` to which the position belongs: --save notes its SHA-256, and --from checks it")
 }
 

@@ -45,7 +45,7 @@ func ParseRestore(value string) (Restore, error) {
 	id, digits, _ := strings.Cut(value, "/")
 	epoch, err := strconv.ParseInt(digits, 10, 32)
 	if err != nil || epoch < 0 || epoch > maxRestoredEpoch || CheckID(id) != nil {
-		return Restore{}, errors.New("must be ID/EPOCH, as \"tidemark remote restore\" sets it")
+		return Restore{}, errors.New("must be ID/EPOCH, as \"tidemark tiered restore\" sets it")
 	}
 	return Restore{ID: id, Epoch: int32(epoch)}, nil
 }

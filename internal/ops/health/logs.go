@@ -146,5 +146,5 @@ func (j *judge) buckets() {
 		return
 	}
 	f := j.problem(finding.BucketUnavailable, Cluster, "The bucket is unavailable to %s.", named("broker", brokers))
-	f.Details, f.Action = details, `Test it with "tidemark remote check URL".`
+	f.Details, f.Action = details, `Test it with "tidemark tiered check URL".`
 }

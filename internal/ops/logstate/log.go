@@ -120,7 +120,7 @@ func MirrorObstacle(r mirroring.Report) string {
 	_, isRestoring := mirroring.Settings{Source: r.Source, State: r.State}.RestorePointMs()
 	switch {
 	case isRestoring:
-		return "waits for \"tidemark remote restore\" to finish"
+		return "waits for \"tidemark tiered restore\" to finish"
 	case r.Hold != "":
 		return "is held as " + r.HoldText()
 	case r.State == mirroring.Stopped:

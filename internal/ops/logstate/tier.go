@@ -45,8 +45,8 @@ func TierTroubleOf(r *tiering.Report) TierTrouble {
 }
 
 const (
-	checkStore   = "try the store with \"tidemark remote check URL\", and look at the leader's log"
-	checkObjects = "\"tidemark remote check URL TOPIC\" names the objects; put them back, or pass them with \"tidemark topic empty\""
+	checkStore   = "try the store with \"tidemark tiered check URL\", and look at the leader's log"
+	checkObjects = "\"tidemark tiered check URL TOPIC\" names the objects; put them back, or pass them with \"tidemark topic empty\""
 )
 
 func readTrouble(cause tiering.Cause) TierTrouble {
@@ -82,4 +82,4 @@ func uploadTrouble(r *tiering.Report) TierTrouble {
 }
 
 const afterRestore = "if it stays so, as after the cluster came back from a backup: save the records of the bucket with " +
-	"\"tidemark remote restore URL TOPIC --as NAME\", then turn tiering off and on"
+	"\"tidemark tiered restore URL TOPIC --as NAME\", then turn tiering off and on"
