@@ -25,17 +25,17 @@ run tidemark mirror status old
 run tidemark mirror verify old
 
 say "3. Cut over. The producer goes on taking orders, which wait in it until the switch."
-run tidemark change plan cutover orders --mirror old --why "we leave the old cluster" --loss none --quiet 2s --watch 2s
-run tidemark change run change-cutover-orders --until drain
+run tidemark change plan cutover orders --quiet 2s --watch 2s
+run tidemark change run --until drain
 stop producer consumer
 start producer "$PYTHON" shop.py produce "$new"
-run tidemark change run change-cutover-orders --until reconcile
+run tidemark change run --until reconcile
 start consumer "$PYTHON" shop.py consume "$new"
-run tidemark change run change-cutover-orders
+run tidemark change run
 
 say "4. Stop the old registry, and cut its topic over. Then new schemas can be registered here."
-run tidemark change plan cutover _schemas --mirror old --why "we leave the old registry" --loss none --quiet 1s --watch 0s
-run tidemark change run change-cutover-_schemas --all
+run tidemark change plan cutover _schemas --quiet 1s --watch 0s
+run tidemark change run --all
 run tidemark schema register refunds-value order.avsc --schema-registry "$REGISTRY" --yes
 stop mirror
 
@@ -49,16 +49,16 @@ start producer "$PYTHON" shop.py produce "$new"
 await_orders
 
 say "6. Go back. Kafka cannot make producers wait, so they stand still until the switch."
-run tidemark change plan rollback orders --why "this is a rehearsal" --loss none --quiet 2s --watch 2s
-run tidemark change run change-rollback-orders --until drain
+run tidemark change plan rollback orders --quiet 2s --watch 2s
+run tidemark change run --until drain
 stop consumer producer
-run tidemark change run change-rollback-orders --until reconcile
+run tidemark change run --until reconcile
 start producer "$PYTHON" shop.py produce "$old"
 start consumer "$PYTHON" shop.py consume "$old"
-run tidemark change run change-rollback-orders
+run tidemark change run
 stop back
-run tidemark change plan rollback _schemas --why "this is a rehearsal" --loss none --quiet 1s --watch 0s
-run tidemark change run change-rollback-_schemas --all
+run tidemark change plan rollback _schemas --quiet 1s --watch 0s
+run tidemark change run --all
 
 say "7. Kafka has the new schema, and every order was written once and billed once."
 run tidemark consume _schemas --context old --exit-at-end

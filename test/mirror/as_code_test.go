@@ -43,10 +43,10 @@ func TestAMovedTopicHasTheOverridesThatWereDeclared(t *testing.T) {
 		t.Errorf("the mirror has %v, want the declared override and the old retention", got)
 	}
 
-	s.untilCode(0, "change plan cutover orders --mirror old %s", briefly).wants(0, "will stop at DEFAULTS").lacks("KAFKAJS")
-	s.tm("change run change-cutover-orders --all").wants(2, "stop stopped: DEFAULTS: orders: .*"+remedy)
+	s.untilCode(0, "change plan cutover orders --mirror old %s", briefly).wants(0, "DEFAULTS").lacks("KAFKAJS")
+	s.tm("change run change-cutover-orders --all").wants(2, "DEFAULTS", remedy)
 	s.tm(remedy).wants(0)
-	s.tm("change run change-cutover-orders --all --resume set").wants(0)
+	s.tm("change run change-cutover-orders --all").wants(0)
 	if got := s.overrides("orders", "terraform"); !maps.Equal(got, declared) {
 		t.Errorf("the topic has %v, want %v", got, declared)
 	}
@@ -93,5 +93,5 @@ func TestThePlanOfACutoverWarnsOfKafkaJS(t *testing.T) {
 		member := s.old.Client(testkit.Superuser, kgo.ConsumerGroup(group), kgo.ConsumeTopics("orders"), sign)
 		s.must(member.PollFetches(t.Context()).Err())
 	}
-	s.untilCode(0, "change plan cutover orders --mirror old %s", briefly).wants(0, "stop at KAFKAJS: the consumers of by-assignor, by-id look like KafkaJS.*ten seconds.*retries: 0")
+	s.untilCode(0, "change plan cutover orders --mirror old %s", briefly).wants(0, "KAFKAJS: by-assignor, by-id$", "retries: 0")
 }

@@ -27,16 +27,17 @@ func TestAMoveStopsAtSettingsThatWouldRemoveRecords(t *testing.T) {
 	s.tm("config set --topic prices cleanup.policy=compact --context old").wants(0)
 	s.until(`cleanup.policy +compact`, "config describe --topic prices")
 	s.tm("config set --topic prices cleanup.policy=compact,delete --context old").wants(0)
-	s.untilCode(0, "change plan cutover prices --mirror old %s", briefly).wants(0, "will stop at SETTINGS")
+	s.untilCode(0, "change plan cutover prices --mirror old %s", briefly).wants(0, "SETTINGS")
 	s.tm("change run change-cutover-prices --all").
-		wants(2, "stop stopped: SETTINGS: prices has cleanup.policy=compact,delete in old, and compact in this cluster")
+		wants(2, "prices has cleanup.policy=compact,delete in old, but compact in this cluster", "config set --topic prices cleanup.policy=.?compact,delete")
+	s.tm("change run --all").wants(4, "SETTINGS") // running it again accepts nothing
 	s.tm("config set --topic prices cleanup.policy=compact,delete").wants(0)
-	s.tm("change run change-cutover-prices --all --resume mended").wants(0)
+	s.tm("change run --all").wants(0)
 
-	s.tm("change plan rollback prices %s", briefly).wants(0).lacks("will stop")
+	s.tm("change plan rollback prices %s", briefly).wants(0).lacks("OBSTACLE")
 	s.tm("change run change-rollback-prices").wants(0)
 	s.tm("config set --topic prices retention.ms=-1").wants(0)
-	s.tm("change run change-rollback-prices --all").wants(2, "drain stopped: SETTINGS: prices has retention.ms=-1 in this cluster")
+	s.tm("change run change-rollback-prices --all").wants(2, "prices has retention.ms=-1 in this cluster")
 	s.tm("change run change-rollback-prices --all --resume wanted").wants(0)
 }
 
@@ -44,8 +45,8 @@ func TestACutoverStopsAtRecordsThatOnlyTheSourceKeeps(t *testing.T) {
 	t.Parallel()
 	s := mirrorOf(t, "prices")
 	s.tm("topic empty prices --partition 0 --before 6 --yes").wants(0)
-	s.untilCode(0, "change plan cutover prices --mirror old %s", briefly).wants(0, "keeps prices/0 from offset 0 on")
-	s.tm("change run change-cutover-prices --all").wants(2, "stop stopped: EXPIRED 6: ")
+	s.untilCode(0, "change plan cutover prices --mirror old %s", briefly).wants(0, "prices/0 is retained from offset 0")
+	s.tm("change run change-cutover-prices --all").wants(2, "EXPIRED .* 6 offsets")
 	s.tm("change run change-cutover-prices --all --resume seen").wants(0, "miss 6 offsets")
 }
 
@@ -54,7 +55,7 @@ func TestACutoverStopsAtRecordsThatTheSourceHasErased(t *testing.T) {
 	s := mirrorOf(t, "people")
 	s.tm("topic empty people --partition 0 --before 6 --yes --context old").wants(0)
 	s.untilCode(0, "change plan cutover people --mirror old %s", briefly)
-	s.tm("change run change-cutover-people --all").wants(2, "stop stopped: ERASED: .* --partition 0 --before 6")
+	s.tm("change run change-cutover-people --all").wants(2, "ERASED", " --partition 0 --before 6")
 	s.tm("topic empty people --partition 0 --before 6 --yes").wants(0)
 	s.tm("change run change-cutover-people --all --resume erased").wants(0).lacks("ERASED|miss")
 }
@@ -71,7 +72,7 @@ func TestRecordsBeyondTheirRetentionStopNoCutover(t *testing.T) {
 		}
 		return err
 	})
-	s.untilCode(0, "change plan cutover clicks --mirror old %s", briefly).lacks("will stop")
+	s.untilCode(0, "change plan cutover clicks --mirror old %s", briefly).lacks("OBSTACLE")
 	s.tm("change run change-cutover-clicks --all").wants(0)
 }
 
@@ -80,8 +81,8 @@ func TestACutoverStopsAtAShareGroupThatWouldGetAbortedRecords(t *testing.T) {
 	s := mirrorOf(t, "jobs")
 	s.untilCode(0, "queue reset workers --context old --topic jobs --to start --yes")
 	s.tm("config set --group workers share.isolation.level=read_committed --context old").wants(0)
-	s.untilCode(0, "change plan cutover jobs --mirror old %s", briefly).wants(0, "will stop at SETTINGS")
-	s.tm("change run change-cutover-jobs --all").wants(2, `stop stopped: SETTINGS: share group workers has share.isolation.level="read_committed"`)
+	s.untilCode(0, "change plan cutover jobs --mirror old %s", briefly).wants(0, "SETTINGS")
+	s.tm("change run change-cutover-jobs --all").wants(2, `workers has share.isolation.level="read_committed"`)
 	s.tm("config set --group workers share.isolation.level=read_committed").wants(0)
 	s.tm("change run change-cutover-jobs --all --resume copied").wants(0)
 }

@@ -43,8 +43,8 @@ func TestACutoverGivesAGroupACommitInEveryPartition(t *testing.T) {
 	s.awaitFollowing("refunds")
 
 	s.untilCode(0, "change plan cutover refunds --mirror old %s", briefly)
-	s.tm("change run change-cutover-refunds").wants(2, "stop stopped: NO COMMIT: group earliest has no commit in refunds/1",
-		"group idle has no commit in refunds/0", "group latest has no commit in refunds/1")
+	s.tm("change run change-cutover-refunds").wants(2, "NO COMMIT +3 groups", "earliest has none in refunds/1",
+		"idle has none in refunds/0", "latest has none in refunds/1")
 	toSecond() // nobody has read it when the consumers stop
 	idle.Close()
 	s.tm("change run change-cutover-refunds --resume asked --from-start earliest").wants(0)

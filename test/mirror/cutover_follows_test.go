@@ -31,26 +31,25 @@ func TestAMoveFollowsAServiceToItsOutputItsLimitsAndItsLogin(t *testing.T) {
 
 		const connections = "config set --cluster max.connections.per.ip=5000"
 		stops := []string{
-			"CONNECT: .*SASL_SSL in place of SASL_PLAINTEXT, and the authority",
-			"LIMITS: this cluster has transaction.max.timeout.ms=900000, .* with 3600000.* restart", "LIMITS: .*" + connections,
+			"security.protocol=SASL_SSL, this cluster's CA", "transaction.max.timeout.ms=3600000 in old, but 900000", connections,
 		}
 		s.untilCode(0, "mirror check old --topics orders").wants(0, stops...)
 		s.untilCode(0, "change plan cutover orders --mirror old %s", briefly)
-		s.tm("change run change-cutover-orders --all").wants(2, append(stops, "CLIENT: .*: User:billing may write invoices. ")...).
-			lacks("LIMITS.*LIMITS.*LIMITS")
+		s.tm("change run change-cutover-orders --all").wants(2, append(stops, "User:billing can write invoices")...).
+			lacks("LIMITS +[2-9] settings")
 		s.tm("change abort change-cutover-orders --why test").wants(0)
 
 		s.tm(connections).wants(0)
 		s.until("5000", "config describe --broker 1 max.connections.per.ip")
-		s.untilCode(0, "change plan cutover orders,invoices --mirror old --dir both %s", briefly).lacks("CLIENT:|max.connections")
+		s.untilCode(0, "change plan cutover orders,invoices --mirror old --dir both %s", briefly).lacks("CLIENT|max.connections")
 		s.tm("change run both").wants(2)
-		s.tm("change run both --resume prepared").wants(0, "KafkaJS gives up")
-		s.tm("change run both --all").wants(0, "this cluster takes writes")
+		s.tm("change run both --confirm").wants(0, "KafkaJS")
+		s.tm("change run both --all").wants(0, "This cluster accepts writes")
 
 		for _, context := range []string{"old", "new"} { // a mirror has never left the old cluster
 			s.tm("acl allow billing --consume rates --context %s", context).wants(0)
 		}
-		s.untilCode(0, "change plan rollback orders --cutover both %s", briefly).lacks("CLIENT:|CONNECT:")
+		s.untilCode(0, "change plan rollback orders --cutover both %s", briefly).lacks("CLIENT|CONNECT")
 	})
 }
 

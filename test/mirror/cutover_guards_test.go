@@ -64,14 +64,14 @@ func (s *site) shopWrites(ctx context.Context) error {
 }
 
 func (s *site) anAbortTakesAllBack() {
-	s.tm("change plan cutover refunds --mirror old %s", briefly).wants(4, "refunds is no mirror of old")
+	s.tm("change plan cutover refunds --mirror old %s", briefly).wants(4, "refunds is not a mirror of old")
 	s.tm("change plan cutover orders --mirror old --sent x %s", briefly).wants(1, "--sent does not apply")
 	s.tm("change plan cutover orders --mirror old --fence %s", briefly).wants(0, "denies Write to User:shop, but", "User:ops is not fenced")
 	s.tm("change run change-cutover-orders --until switch").wants(0)
-	s.tm("mirror back change-cutover-orders").wants(4, "has not done its switch")
+	s.tm("mirror back change-cutover-orders").wants(4, "has not switched")
 	s.until("^orders +old +switching", "mirror status old")
 	s.tm("acl list --context old").wants(0, `(?i)deny`)
-	s.tm("change abort change-cutover-orders --why test").wants(0, "aborted")
+	s.tm("change abort change-cutover-orders --why test").wants(0, "^Aborted")
 	s.until("^orders +old +following", "mirror status old")
 	testkit.Await(s.t, "a write of the shop", s.shopWrites) // offset 10
 }
@@ -80,21 +80,21 @@ func (s *site) theDrainWaitsAndCopiesCommitsExactly() {
 	s.commit(s.old, "billing", "orders", 6)
 	s.tm("consume orders --group early --count 2").wants(0, "o8", "o9")
 	s.tm("change plan cutover orders --mirror old --fence %s", briefly).wants(0)
-	s.tm("change run change-cutover-orders").wants(0, "the copy is verified")
+	s.tm("change run change-cutover-orders").wants(0, "mirrors are verified")
 	open := s.leaveOpen(s.old, testkit.Superuser, "orders", "in a transaction") // offset 11
 	s.awaitEnd(s.fresh, "orders", 12)
-	s.until("a transaction is open in orders/0", "change run change-cutover-orders --wait 1ms").wants(3)
+	s.until("open transaction in orders/0", "change run change-cutover-orders --wait 1ms").wants(3)
 	s.must(open.EndTransaction(s.t.Context(), kgo.TryCommit))
-	s.until("group early has read further here", "change run change-cutover-orders --wait 1s").wants(3, "--moved")
+	s.until("Group early has consumed further here", "change run change-cutover-orders --wait 1s").wants(3, "--moved")
 	if err := s.shopWrites(s.t.Context()); !errors.Is(err, kerr.TopicAuthorizationFailed) {
 		s.t.Fatalf("behind the fence, the shop gets %v", err)
 	}
-	s.tm("change run change-cutover-orders --moved early").wants(0, "every record, and the commits of 1 group")
+	s.tm("change run change-cutover-orders --moved early").wants(0, "every record, and the offsets of 1 group")
 	s.awaitCommit(s.fresh, "billing", "orders", 6)
 	s.awaitCommit(s.fresh, "early", "orders", 10)
 
 	s.send(s.old, "orders", "just in time") // offset 13
-	s.tm("change run change-cutover-orders").wants(0, "takes writes")
+	s.tm("change run change-cutover-orders").wants(0, "accepts writes")
 	s.awaitEnd(s.fresh, "orders", 14)
 	s.until("looks like the fence of a cut-over: .*User:shop", "mirror check old --topics none").lacks("(?i)^  deny")
 }
@@ -103,10 +103,10 @@ func (s *site) lateWritesAndCommitsStopTheCutover() {
 	s.send(s.old, "orders", "late0", "late1")
 	s.send(s.fresh, "orders", numbered("n", 6)...) // offsets 14 to 19
 	s.commit(s.old, "billing", "orders", 7)
-	s.tm("change run change-cutover-orders").wants(2, "LATE 2: .* orders/0 from offset 14")
+	s.tm("change run change-cutover-orders").wants(2, "LATE 2: .* orders/0 offset 14")
 	s.tm("change run change-cutover-orders").wants(4, "has stopped")
-	s.tm("change run change-cutover-orders --resume seen").wants(2, "LATE: group billing has committed in old")
-	s.tm("change run change-cutover-orders --resume seen").wants(0, "2 records came late", "mirror back change-cutover-orders")
+	s.tm("change run change-cutover-orders --resume seen").wants(2, "LATE: group billing committed offsets in old")
+	s.tm("change run change-cutover-orders --resume seen").wants(0, "2 records written late", "mirror back change-cutover-orders")
 }
 
 func (s *site) theRollbackCountsWhatGroupsWouldMiss() {
@@ -117,18 +117,18 @@ func (s *site) theRollbackCountsWhatGroupsWouldMiss() {
 		return answer{out: back.Log()}.matches("(?s)GONE.*LATE")
 	})
 	s.tm("lines --once").wants(2, "^tidemark.back.old +Lost records", "deleted before the commit")
-	s.tm("change plan rollback orders %s", briefly).wants(0)
+	s.tm("change plan rollback orders %s", briefly).wants(0, "GONE 1", "LATE 2")
 	s.tm("change run change-rollback-orders").wants(2, "GONE 1: .* LATE 2: ")
-	s.tm("change run change-rollback-orders --resume seen").wants(2, "ERASED: this cluster has deleted records of orders")
-	s.tm("change run change-rollback-orders --resume seen --until reconcile").wants(0, "old takes writes")
+	s.tm("change run change-rollback-orders --resume seen").wants(2, "ERASED: orders")
+	s.tm("change run change-rollback-orders --resume seen --until reconcile").wants(0, "old accepts writes")
 	s.awaitCommit(s.old, "billing", "orders", 19) // after n3
 	s.tm("consume orders --context old --from 19 --count 1 --headers").wants(0, `tidemark.mirror.offset.18.*n4`)
 	testkit.Await(s.t, "a write of the shop", s.shopWrites)
 
 	back.Kill()
 	s.send(s.fresh, "orders", "straggler")
-	s.tm("change run change-rollback-orders").wants(2, "LATE 1: this cluster")
-	s.tm("change run change-rollback-orders --resume seen").wants(0, "the same 6 records")
+	s.tm("change run change-rollback-orders").wants(2, "LATE 1: records were written here")
+	s.tm("change run change-rollback-orders --resume seen").wants(0, "Verified 6 records")
 	s.tm("consume orders --context old --from 14 --exit-at-end").
 		wants(0, "^late0\nlate1\nn1\nn2\nn3\nn4\nn5\nshop\nstraggler\n")
 }
@@ -144,7 +144,7 @@ func TestNobodyIsStoppedForADrainThatWouldNotEnd(t *testing.T) {
 		s.run("orders")
 		s.awaitFollowing("orders")
 		s.untilCode(0, "change plan cutover orders --mirror old %s", briefly)
-		s.until("stop is not done: a transaction is open in orders/0 from offset 0", "change run change-cutover-orders --wait 1s")
+		s.until(`^stop .*open transaction in orders/0 \(from offset 0`, "change run change-cutover-orders --wait 1s")
 		s.must(open.EndTransaction(t.Context(), kgo.TryCommit))
 		s.tm("change run change-cutover-orders --all").wants(0)
 
@@ -170,13 +170,13 @@ func TestRightsThatChangeAfterTheFirstStepStopAMove(t *testing.T) {
 	s.untilCode(0, "change plan cutover orders --mirror old --fence %s", briefly)
 	s.tm("change run change-cutover-orders --until switch").wants(0)
 	s.tm("acl deny shop --operation Read --topic orders --yes --context old").wants(0)
-	s.tm("change run change-cutover-orders --all").wants(2, "switch stopped: ACLS: .*DENY User:shop Read").lacks("DENY User:shop Write")
+	s.tm("change run change-cutover-orders --all").wants(2, "Producers that connect here are on hold", "DENY User:shop Read").lacks("DENY User:shop Write")
 	s.tm("acl deny shop --operation Read --topic orders --yes").wants(0)
 	s.tm("change run change-cutover-orders --all --resume copied").wants(0)
 
 	s.untilCode(0, "change plan rollback orders %s", briefly)
 	s.tm("change run change-rollback-orders").wants(0)
 	s.old.Allow("eve", kmsg.ACLResourceTypeTopic, "orders", kadm.OpRead)
-	s.tm("change run change-rollback-orders --all").wants(2, "drain stopped: ACLS: .*ALLOW User:eve Read")
-	s.tm("change run change-rollback-orders --all --resume meant").wants(0, "old takes writes")
+	s.tm("change run change-rollback-orders --all").wants(2, "ALLOW User:eve Read")
+	s.tm("change run change-rollback-orders --all --resume meant").wants(0, "old accepts writes")
 }

@@ -28,14 +28,14 @@ func TestAMoveStopsAtAProducerThatAlsoWritesToATopicThatStays(t *testing.T) {
 	s.run("orders|clicks")
 	s.awaitFollowing("orders", "clicks")
 	s.untilCode(0, "change plan cutover orders,clicks --mirror old --dir both %s", briefly).lacks("PRODUCER")
-	s.tm("change plan cutover orders --mirror old %s", briefly).wants(0, "will stop at PRODUCER")
-	s.tm("change run change-cutover-orders --all").wants(2, "stop stopped: PRODUCER: .* also writes to clicks, which this change leaves in old")
+	s.tm("change plan cutover orders --mirror old %s", briefly).wants(0, "PRODUCER")
+	s.tm("change run change-cutover-orders --all").wants(2, "stay in old", "PRODUCER: clicks")
 	s.tm("change run change-cutover-orders --all --resume split").wants(0)
 	s.cutOver("clicks") // its producer's other topic has moved
 
 	s.tm("change plan rollback orders %s", briefly).wants(0).lacks("PRODUCER") // the producer that was copied does not write here
 	writeBoth(s.fresh)
-	s.tm("change run change-rollback-orders --all").wants(2, "stop stopped: PRODUCER: .* clicks, which this change leaves in this cluster")
+	s.tm("change run change-rollback-orders --all").wants(2, "stay in this cluster", "PRODUCER: clicks")
 	s.tm("change run change-rollback-orders --all --resume split").wants(0)
 	s.tm("topic delete orders --yes").wants(0)
 	s.awaitFollowing("orders") // a topic that has gone back may move again
@@ -65,13 +65,12 @@ func TestACutoverStopsAtQuotasACLsAndGroupSettingsThatStayBehind(t *testing.T) {
 	s.run("orders")
 	s.awaitFollowing("orders")
 
-	s.untilCode(0, "change plan cutover orders --mirror old %s", briefly).wants(0, "will stop at QUOTAS")
-	s.tm("change run change-cutover-orders --all").wants(2, "stop stopped: SETTINGS: group billing .*"+copies[0],
-		"QUOTAS: .*"+copies[1], "ACLS: this cluster lacks 1 ACL .*User:shop Write on topic orders")
+	s.untilCode(0, "change plan cutover orders --mirror old %s", briefly).wants(0, "QUOTAS")
+	s.tm("change run change-cutover-orders --all").wants(2, copies[0], copies[1], "User:shop Write on topic orders")
 	s.tm("%s", copies[0]).wants(0)
 	s.tm("%s --yes", copies[1]).wants(0)
 	s.fresh.Allow("shop", kmsg.ACLResourceTypeTopic, "orders", kadm.OpWrite)
-	s.tm("change plan cutover orders --mirror old --dir again %s", briefly).wants(0).lacks("will stop|not compared|cannot be noted")
+	s.tm("change plan cutover orders --mirror old --dir again %s", briefly).wants(0).lacks("OBSTACLE|not compared|cannot be recorded")
 	s.tm("change run again --all").wants(0)
 }
 
@@ -109,9 +108,9 @@ func TestACutoverGoesOnFromAServiceThatRefusesItsChecksOnceAPersonAccepts(t *tes
 	s.tm("mirror check old --topics orders").wants(0, "the source refuses DescribeProducers")
 	s.run("orders")
 	s.awaitFollowing("orders")
-	s.tm("change plan cutover orders --mirror old %s", briefly).wants(0, "will stop at UNCHECKED")
-	s.tm("change run change-cutover-orders --all").wants(2, "stop stopped: UNCHECKED: old refuses DescribeProducers", "log end offsets")
-	s.tm("change run change-cutover-orders --all --resume checked").wants(0, "this cluster takes writes")
+	s.tm("change plan cutover orders --mirror old %s", briefly).wants(0, "UNCHECKED")
+	s.tm("change run change-cutover-orders --all").wants(2, "old rejects DescribeProducers", "log end offsets")
+	s.tm("change run change-cutover-orders --all --resume checked").wants(0, "This cluster accepts writes")
 }
 
 func TestMessagesFromBeforeKafka011AreNamedWithAWayThatKeepsThem(t *testing.T) {

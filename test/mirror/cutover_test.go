@@ -97,7 +97,7 @@ func (s *site) moveThereAndBack(readers []*reader) {
 	m.consume(s.old, "old")
 	s.awaitFollowing("orders", "payments")
 
-	s.untilCode(0, "change plan cutover orders --mirror old --why test --loss none --quiet 200ms --watch 0s").wants(0, "payments moves too")
+	s.untilCode(0, "change plan cutover orders --mirror old --why test --loss none --quiet 200ms --watch 0s").wants(0, "ties to yours: payments")
 	m.runAmidKills("change-cutover-orders", staged.Drain)
 	m.pause()
 	m.checkCommits(s.old)
@@ -120,8 +120,8 @@ func (s *site) moveThereAndBack(readers []*reader) {
 		back.Kill()
 		back = s.start("mirror back change-cutover-orders")
 	}
-	if s.untilCode(0, "change plan rollback orders --why test --loss none --quiet 200ms --watch 0s").matches("will stop at WEAKER") {
-		s.untilCode(2, "change run change-rollback-orders").wants(2, "WEAKER: orders, payments would go from 3 replicas")
+	if s.untilCode(0, "change plan rollback orders --why test --loss none --quiet 200ms --watch 0s").matches("WEAKER") {
+		s.untilCode(2, "change run change-rollback-orders").wants(2, "WEAKER: orders, payments")
 		s.untilCode(0, "change run change-rollback-orders --until drain --resume known")
 	}
 	m.runAmidKills("change-rollback-orders", staged.Drain)
@@ -295,7 +295,7 @@ func TestTheExampleMovesAShopFromKafkaAndBack(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), filepath.Join(testkit.Root(), "examples/migrate/run.sh"))
 	cmd.Env = append(cmd.Environ(), "TIDEMARK="+testkit.Binary(t), "PYTHON="+python, fmt.Sprint("PORT=", testkit.FreePorts(t, 4)))
 	out, err := cmd.CombinedOutput()
-	story := regexp.MustCompile(`(?s)this cluster takes writes.*old takes writes.*== 7.*refunds-value.*reconcile orders`)
+	story := regexp.MustCompile(`(?s)This cluster accepts writes.*old accepts writes.*== 7.*refunds-value.*reconcile orders`)
 	if err != nil || !story.Match(out) || regexp.MustCompile(`(?m)^TWICE`).Match(out) {
 		t.Errorf("%v", err)
 	}

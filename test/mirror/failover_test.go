@@ -76,9 +76,9 @@ func (s *site) reverseAndReturn() {
 	}
 	s.tm("mirror verify new --context old --full").wants(0, "18 records")
 	s.finishAllButTheFirst("workers", "orders", 9)
-	const again = "share group workers gets up to 8 records again"
+	const again = "share group workers will be redelivered up to 8 records"
 	s.tm("change plan cutover orders,refunds --mirror new --context old %s --dir home", briefly).wants(0, again)
-	s.tm("change run home --all --context old").wants(0, "nothing was written late", again)
+	s.tm("change run home --all --context old").wants(0, "Nothing was written late", again)
 	s.send(s.old, "orders", "home")
 	s.tm("mirror status --context old").wants(0, "no topic is a mirror")
 }

@@ -27,7 +27,7 @@ func TestATopicThatWasCreatedHereHasNotMoved(t *testing.T) {
 	s.run(".*")
 	s.awaitFollowing("orders")
 	s.untilCode(0, "change plan cutover orders --mirror old %s", briefly)
-	s.tm("change run change-cutover-orders --all").wants(2, "stop stopped: PRODUCER: .* stock,", "TOPIC: group billing also uses refunds,")
+	s.tm("change run change-cutover-orders --all").wants(2, "PRODUCER: stock", "group billing also uses refunds")
 }
 
 func TestAMirrorGetsTheReplicasOfItsSourceOrStopsItsCutover(t *testing.T) {
@@ -42,8 +42,9 @@ func TestAMirrorGetsTheReplicasOfItsSourceOrStopsItsCutover(t *testing.T) {
 	s.run("weak")
 	s.start("mirror run old --interval 300ms --topics strong --clients")
 	s.awaitFollowing("weak", "strong")
-	s.untilCode(0, "change plan cutover weak,strong --mirror old --dir both %s", briefly).wants(0, `replicas \(2 of strong\)`)
-	s.untilCode(2, "change run both").wants(2, "WEAKER: weak would go from 2 replicas and min.insync.replicas=2 in old to 1 replica")
+	s.untilCode(0, "change plan cutover weak,strong --mirror old --dir both --verbose %s", briefly).wants(0, `replicas \(2 of strong\)`)
+	s.applyFixes(s.tm("change run both").wants(2, "WEAKER: weak$", "1 replica .* instead of 2 replicas"))
+	s.tm("change run both").wants(0)
 }
 
 func TestAMirrorIsCreatedOnlyOnceItsACLsAreCopied(t *testing.T) {
@@ -96,7 +97,7 @@ func TestTwoUnitsMoveWithTheirUsersAndGoBackTogether(t *testing.T) {
 	s.awaitFollowing("orders", "users")
 	s.tm("acl list").wants(0).lacks("checkout") // only --clients copies them
 	s.untilCode(0, "change plan cutover orders --mirror old --dir early %s", briefly)
-	s.tm("change run early").wants(2, "LOGINS: this cluster lacks the user checkout,", "transactional id till-1", "QUOTAS", "SETTINGS")
+	s.tm("change run early").wants(2, "LOGINS: checkout", "--transactional-id till-1", "QUOTAS", "SETTINGS")
 	plain.Kill()
 
 	run := s.start("mirror run old --interval 300ms --topics .* --clients")
@@ -106,14 +107,14 @@ func TestTwoUnitsMoveWithTheirUsersAndGoBackTogether(t *testing.T) {
 	s.tm("user import checkout.properties profiles.properties intern.properties --mirror old").wants(0, "added user checkout", "added user intern")
 	s.tm("user import checkout.properties").wants(0, "already exists")
 	for _, topic := range []string{"users", "orders"} {
-		s.untilCode(0, "change plan cutover %s --mirror old --fence %s", topic, briefly).lacks("will stop")
+		s.untilCode(0, "change plan cutover %s --mirror old --fence %s", topic, briefly).lacks("OBSTACLE")
 		s.tm("change run change-cutover-%s --all", topic).wants(0)
 	}
 	awaitLog("DENY User:checkout Write on topic orders is not kept in step")
 	s.tm("topic list --command-config checkout.properties -b %s", s.fresh.Bootstrap()).wants(0, "orders")
 	s.tm("acl list --as-file").wants(0, "deny .*intern").lacks("deny .*(checkout|profiles)")
 
-	s.tm("change plan rollback orders,users %s", briefly).wants(0).lacks("will stop")
-	s.tm("change run change-rollback-orders,users --all").wants(0, "old takes writes", "needs --to-new-topic")
+	s.tm("change plan rollback orders,users %s", briefly).wants(0).lacks("OBSTACLE")
+	s.tm("change run change-rollback-orders,users --all").wants(0, "old accepts writes")
 	s.tm("acl list --as-file --context old").wants(0, "deny .*intern").lacks("deny .*(checkout|profiles)")
 }

@@ -44,7 +44,7 @@ func TestARollbackStopsAtKeysWhoseTombstonesHaveExpired(t *testing.T) {
 		s.send(s.fresh, "users", "other")
 		return !s.tm("consume users --keys --exit-at-end").matches("^k[25]")
 	})
-	s.tm("change run change-rollback-users --all").wants(2, `DELETES MISSING: users/0 .* 2 keys .* offsets \[2 5\]`)
+	s.tm("change run change-rollback-users --all").wants(2, "DELETES MISSING", `users/0 has 2 such keys, first at offsets \[2 5\]`)
 	for _, context := range []string{"old", "new"} {
 		s.tm("config set --topic users delete.retention.ms=86400000 --context %s", context).wants(0)
 	}
@@ -62,8 +62,8 @@ func TestARollbackStopsUntilTheStateOfStreamsIsWipedIfOffsetsShift(t *testing.T)
 	s.tm("change plan rollback %s --dir back %s", topic, briefly).wants(0, "Kafka Streams uses these topics")
 	s.tm("change run back --until switch").wants(0).lacks("STREAMS STATE")
 	s.sendInTransaction(topic, "exactly once")
-	s.tm("change run back --all").wants(2, "STREAMS STATE: count-counts-changelog/0 has other offsets in old")
-	s.tm("change run back --all --resume wiped").wants(0, "old takes writes")
+	s.tm("change run back --all").wants(2, "STREAMS STATE: count-counts-changelog/0 has different offsets in old")
+	s.tm("change run back --all --resume wiped").wants(0, "old accepts writes")
 }
 
 func TestWhatStreamsHasPurgedHoldsUpNeitherAMirrorNorARollback(t *testing.T) {
@@ -84,7 +84,7 @@ func TestWhatStreamsHasPurgedHoldsUpNeitherAMirrorNorARollback(t *testing.T) {
 	work(s.fresh, "new", 20)
 	s.send(s.fresh, topic, "unread")
 	s.tm("change plan rollback %s --dir back %s", topic, briefly).wants(0)
-	s.tm("change run back --all").wants(0, "need not go back")
+	s.tm("change run back --all").wants(0, "purged")
 	s.tm("consume %s --context old --group count --count 1", topic).wants(0, "^unread")
 }
 
@@ -105,5 +105,5 @@ func TestTheWayBackMakesRoomForItsHeaderAndForNothingElse(t *testing.T) {
 	s.tm("mirror back change-cutover-docs").wants(1, `offset 13 takes 12\d\d\d bytes.* raise max.message.bytes of the old topic`)
 	s.tm("config set --topic docs max.message.bytes=20000 --context old").wants(0)
 	s.tm("change plan rollback docs %s", briefly).wants(0)
-	s.tm("change run change-rollback-docs --all").wants(0, "the same 3 records")
+	s.tm("change run change-rollback-docs --all").wants(0, "Verified 3 records")
 }

@@ -56,14 +56,14 @@ func TestARegistryThatHasGoneBackIsReadOnlyAndBecomesAMirrorAgain(t *testing.T) 
 	s := movedRegistry(t, rig.Spec{})
 	s.cutOver("orders")
 	s.tm("change plan rollback orders %s", briefly)
-	s.tm("change run change-rollback-orders --all").wants(2, `SCHEMAS: the registry of old lacks id 2 \(version 2 of orders-value\)`)
+	s.tm("change run change-rollback-orders --all").wants(2, "schemas are missing in old", `id 2 \(version 2 of orders-value\)`)
 	s.tm("change plan rollback _schemas %s", briefly).wants(0)
 	s.tm("change run change-rollback-_schemas --all").wants(0)
 	s.tm("change run change-rollback-orders --all --resume mended").wants(0).lacks("SCHEMAS")
 	s.registerSchema("new", "reason").wants(1, "read-only")
 
 	s.tm("mirror status old").wants(3, "After a rollback, leave it so")
-	if again := s.tm("change plan cutover _schemas --mirror old --dir again %s", briefly); !again.matches("_schemas has gone back") {
+	if again := s.tm("change plan cutover _schemas --mirror old --dir again %s", briefly); !again.matches("_schemas was rolled back") {
 		t.Errorf("a second plan says:\n%s", again.out)
 	}
 

@@ -3,8 +3,10 @@ package change
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -14,18 +16,24 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/change"
 	"github.com/tidemark-io/tidemark/internal/ops/change/handover"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	mirrors "github.com/tidemark-io/tidemark/internal/ops/mirror"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror/obstacle"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // handoverOptions are the flags of the kinds that hand topics over between two clusters.
 type handoverOptions struct {
 	handover staged.Handover
 	cutover  string
+	// details are what the plan prints with --verbose.
+	details []string
 }
 
 const movedUsage = "leave the offsets of these `GROUPS` alone, because they have already moved or are staying"
 
 func (o *handoverOptions) bindHandover(f *pflag.FlagSet) {
-	f.StringVar(&o.handover.Mirror, "mirror", "", "context `NAME` of the mirrors' source cluster")
+	f.StringVar(&o.handover.Mirror, "mirror", "", "context `NAME` of the mirrors' source cluster (default: the only one)")
 	f.BoolVar(&o.handover.Fence, "fence", false, "block producers with DENY Write ACLs: from the stop step on for partitions, and in the source cluster from the drain step on for a cutover")
 	f.StringSliceVar(&o.handover.Moved, "moved", nil, movedUsage)
 	f.StringVar(&o.cutover, "cutover", "", "`DIR` of the cutover (default: those in the working directory that moved the topics)")
@@ -33,67 +41,60 @@ func (o *handoverOptions) bindHandover(f *pflag.FlagSet) {
 
 // chooseHandover gives the plan its handover. That of the way back is what the cut-over has left.
 func (o *planOptions) chooseHandover(direction staged.Direction) error {
+	o.handover.All = o.Topic == ""
 	if direction == staged.FromSource {
 		o.Handover = &o.handover
 		return nil
 	}
-	dirs, err := o.cutoverDirs()
+	var named []string
+	if o.Topic != "" {
+		named = strings.Split(o.Topic, ",")
+	}
+	way, err := o.wayBack(named)
 	if err != nil {
-		return err
+		return app.Refused("%w", err).Fix("pass the cutover's directory with --cutover")
 	}
-	for _, dir := range dirs {
-		way, err := change.WayBack(dir)
-		if err != nil {
-			return app.Refused("%w", err).Fix("pass the directory of the cutover with --cutover")
-		}
-		if o.Handover == nil {
-			o.Handover = way
-		} else if err := o.Handover.Join(way); err != nil {
-			return app.Refused("the cutovers in %s cannot be rolled back together: %w", strings.Join(dirs, " and "), err)
+	for _, name := range named {
+		if !slices.Contains(way.Names(), name) {
+			return app.Refused("the cutover did not move %s", name).Fix("choose from %s, or omit the topics", obstacle.Some(way.Names(), ", "))
 		}
 	}
-	way := o.Handover
-	for name := range strings.SplitSeq(o.Topic, ",") {
-		if !slices.Contains(way.Names(), name) || cmp.Or(o.handover.Mirror, way.Mirror) != way.Mirror {
-			return app.Refused("the cutover in %s has moved %s from %s", strings.Join(dirs, " and "), strings.Join(way.Names(), ", "), way.Mirror)
-		}
+	if cmp.Or(o.handover.Mirror, way.Mirror) != way.Mirror {
+		return app.Refused("the cutover moved its topics from %s, not from %s", way.Mirror, o.handover.Mirror)
 	}
-	way.Moved = o.handover.Moved
+	way.Moved, way.All = o.handover.Moved, o.handover.All
+	o.Handover = way
 	return nil
 }
 
-// cutoverDirs returns the directories of the cut-overs that have moved the topics of a rollback.
-func (o *planOptions) cutoverDirs() (dirs []string, err error) {
-	if dir := cmp.Or(o.cutover, defaultDir("cutover", o.Topic)); o.cutover != "" || hasMoved(dir) != nil {
-		return []string{dir}, nil
+func (o *planOptions) wayBack(topics []string) (*staged.Handover, error) {
+	if o.cutover != "" {
+		return change.WayBack(o.cutover)
 	}
-	movedBy := map[string][]string{}
-	for _, dir := range usualDirs("cutover") {
-		for _, name := range hasMoved(dir) {
-			movedBy[name] = append(movedBy[name], dir)
-		}
-	}
-	for name := range strings.SplitSeq(o.Topic, ",") {
-		switch found := movedBy[name]; len(found) {
-		case 0:
-			dirs = append(dirs, defaultDir("cutover", name)) // opening it tells what is wrong
-		case 1:
-			dirs = append(dirs, found[0])
-		default:
-			return nil, app.Refused("%s have each moved %s", strings.Join(found, " and "), name).
-				Fix("move the directories of earlier cutovers away, or name the last one with --cutover")
-		}
-	}
-	return slices.Compact(slices.Sorted(slices.Values(dirs))), nil
+	return change.FindWayBack(".", topics)
 }
 
-// hasMoved returns the topics of the cut-over in a directory, or nil if there is none that has done its switch.
-func hasMoved(dir string) []string {
-	way, err := change.WayBack(dir)
+// chooseSource names the only source that this cluster mirrors. "mirror run" may have just started, so it waits for one.
+func (o *planOptions) chooseSource(ctx context.Context, a *app.App) error {
+	r, err := a.Reader(ctx)
 	if err != nil {
-		return nil
+		return err
 	}
-	return way.Names()
+	defer r.Close()
+	for deadline := time.Now().Add(patience); ; {
+		limited, cancel := context.WithTimeout(ctx, a.Timeout)
+		sources := mirrors.Sources(limited, r)
+		cancel()
+		switch {
+		case len(sources) == 1:
+			o.Handover.Mirror = sources[0]
+			return nil
+		case len(sources) > 1:
+			return app.Refused("this cluster mirrors several sources: %s", strings.Join(sources, ", ")).Fix("choose one with --mirror")
+		case time.Now().After(deadline) || wait.Sleep(ctx, time.Second) != nil:
+			return app.Refused("found no mirrors in this cluster").Fix("start \"tidemark mirror run\" first, and check its log")
+		}
+	}
 }
 
 // toolsOfPair connects to this cluster and to the source of a plan. The caller must call the returned function.
@@ -121,6 +122,17 @@ func (o *planOptions) examineHandover(ctx context.Context, a *app.App, t change.
 	if login := a.File.Password(); login != nil {
 		o.Handover.LoginHere = access.Principal(login.Username())
 	}
-	notes, gaps, err := handover.Plan(ctx, &o.Plan, t.Tools)
-	return vetted(a, notes, gaps, err)
+	// "mirror run" may still be creating mirrors, so a plan for all topics waits as long as their number grows.
+	for most, deadline := 0, time.Now().Add(patience); ; {
+		var gaps cover.Gaps
+		o.details, gaps, err = handover.Plan(ctx, &o.Plan, t.Tools)
+		if n := len(o.Handover.Topics); n > most {
+			most, deadline = n, time.Now().Add(patience)
+		}
+		leftOut := slices.ContainsFunc(o.Handover.Obstacles, func(found obstacle.Obstacle) bool { return found.Kind == handover.LeftOut })
+		early := errors.Is(err, handover.ErrNoMirrors) || err == nil && (leftOut || len(gaps.Failures()) > 0)
+		if !o.Handover.All || !early || time.Now().After(deadline) || wait.Sleep(ctx, time.Second) != nil {
+			return vetted(a, nil, gaps, err)
+		}
+	}
 }

@@ -38,10 +38,11 @@ func kindsWith(test func(*staged.Rules) bool) string {
 // listSubjects returns the lines of help that say what follows each kind.
 func listSubjects() string {
 	of := func(s staged.Subject) string {
-		return kindsWith(func(r *staged.Rules) bool { return r.Subject == s })
+		return kindsWith(func(r *staged.Rules) bool { return r.Subject == s && r.Direction == 0 })
 	}
-	return fmt.Sprintf("  with a topic, --why and --loss:  %s\n  with a node ID:                  %s\n  alone:                           %s\n",
-		of(staged.OfTopic), of(staged.OfNode), of(staged.OfCluster))
+	return fmt.Sprintf("  with a topic, --why and --loss:  %s\n  alone, or with some topics:      %s\n"+
+		"  with a node ID:                  %s\n  alone:                           %s\n",
+		of(staged.OfTopic), kindsWith(func(r *staged.Rules) bool { return r.Direction != 0 }), of(staged.OfNode), of(staged.OfCluster))
 }
 
 // nameKinds begins the help of each flag that is for some kinds only with their names.
@@ -64,7 +65,7 @@ var (
 func checkFlags(rules *staged.Rules, given *pflag.FlagSet) (err error) {
 	allowed := slices.Concat(commonFlags, rules.Flags)
 	if rules.Direction != 0 {
-		allowed = append(allowed, "quiet", "watch")
+		allowed = append(allowed, "quiet", "watch", "verbose")
 	}
 	given.VisitAll(func(f *pflag.Flag) {
 		strict := rules.Subject != staged.OfTopic || rules.Direction != 0 || slices.Contains(strictFlags, f.Name)
@@ -89,10 +90,10 @@ func (o *planOptions) subject(rules *staged.Rules, args []string) error {
 		}
 		o.placement.Node = int32(node)
 	case staged.OfTopic:
-		if len(args) == 0 {
+		// An empty argument is most likely an unset variable, and must not move the whole cluster.
+		if o.Topic = strings.Join(args, ""); o.Topic == "" && (rules.Direction == 0 || len(args) > 0) {
 			return app.Usage("the topic is missing").Fix("run \"tidemark change plan %s TOPIC\"", o.Kind)
 		}
-		o.Topic = args[0]
 	}
 	if rules.Direction != 0 {
 		if err := o.chooseHandover(rules.Direction); err != nil {
@@ -105,7 +106,7 @@ func (o *planOptions) subject(rules *staged.Rules, args []string) error {
 		o.Placement.Replicas = int(o.To)
 		o.To = 0 // in a plan, it is a number of partitions
 	}
-	if o.Kind.OfCluster() {
+	if o.Kind.OfCluster() || rules.Direction != 0 {
 		o.loss = cmp.Or(o.loss, "none")
 	}
 	o.dir = cmp.Or(o.dir, defaultDir(o.Kind, args...))

@@ -26,7 +26,8 @@ func Command(a *app.App) *cobra.Command {
 		Long: "A change runs in steps, and each step checks a condition before the next one starts:\n\n" +
 			listKinds() + "\n" +
 			"The plan and a journal are kept in a directory, so an interrupted change can be resumed. For a topic, the directory\n" +
-			"also gets a snapshot of the cluster after every step.",
+			"also gets a snapshot of the cluster after every step. Commands without DIR use the only unfinished change in the\n" +
+			"working directory.",
 		Example: "  tidemark change plan balance\n  tidemark change run change-balance --all",
 	}
 	cmd.AddCommand(planCommand(a), runCommand(a), statusCommand(a), verifyCommand(a), abortCommand(a))
@@ -39,6 +40,7 @@ type planOptions struct {
 	handoverOptions
 	dir, loss             string
 	dirNamed              bool // by --dir
+	verbose               bool
 	set, stopIf           []string
 	quiet, watch, refresh time.Duration
 }
@@ -59,7 +61,7 @@ func planCommand(a *app.App) *cobra.Command {
 			"  tidemark change plan retention orders --set retention.ms=1d --why \"the disks are full\" --loss none\n" +
 			"  tidemark change plan replicas orders --to 3 --brokers 2,3,4 --why \"broker 4 replaces broker 1\" --loss none\n" +
 			"  tidemark change plan unclean-election orders --sent sends.ndjson --why \"broker 1 is gone for good\" --loss 20\n" +
-			"  tidemark change plan cutover orders --mirror old --why \"we leave the old cluster\" --loss none\n" +
+			"  tidemark change plan cutover\n" +
 			"  tidemark change plan balance\n" +
 			"  tidemark change plan remove-node 4",
 		Args: cobra.RangeArgs(1, 2),
@@ -79,8 +81,8 @@ func planCommand(a *app.App) *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.dir, "dir", "", "`DIR` for the change (default: change-KIND-TOPIC, shortened if that is too long)")
-	f.StringVar(&o.Why, "why", "", "the reason for the change; required for a topic")
-	f.StringVar(&o.loss, "loss", "", "how many records may be lost: a `NUMBER`, none or any; required for a topic")
+	f.StringVar(&o.Why, "why", "", "the reason for the change; required for a topic, except in a cutover or rollback")
+	f.StringVar(&o.loss, "loss", "", "how many records may be lost: a `NUMBER`, none or any; required like --why, and otherwise none")
 	f.Int32Var(&o.To, "to", 0, "the new number of partitions or replicas (3 for grow)")
 	o.bind(f)
 	o.bindHandover(f)
@@ -100,6 +102,7 @@ func planCommand(a *app.App) *cobra.Command {
 	f.DurationVar(&o.watch, "watch", time.Minute, "how long to watch the stop conditions after the switch")
 	f.DurationVar(&o.refresh, "refresh", staged.DefaultRefreshMs*time.Millisecond, "metadata.max.age.ms of the producers; a producer that is not restarted needs this long to learn of new partitions")
 	f.StringArrayVar(&o.stopIf, "stop-if", nil, "also stop at this `VERDICT` of \"tidemark lag\", with a number or an age: \"STALLED 5m\"; may be repeated")
+	f.BoolVar(&o.verbose, "verbose", false, verboseUsage)
 	nameKinds(f)
 	return cmd
 }
@@ -172,6 +175,11 @@ func (o *planOptions) absolute() (err error) {
 }
 
 func plan(ctx context.Context, a *app.App, o planOptions) error {
+	if o.Handover != nil && o.Handover.Mirror == "" {
+		if err := o.chooseSource(ctx, a); err != nil {
+			return err
+		}
+	}
 	if err := o.complete(); err != nil {
 		return err
 	}
@@ -197,7 +205,12 @@ func plan(ctx context.Context, a *app.App, o planOptions) error {
 	if err := o.create(a); err != nil {
 		return err
 	}
-	return status(a, o.dir)
+	if o.verbose && !a.JSON() {
+		for _, line := range o.details {
+			a.Printf("%s\n", line)
+		}
+	}
+	return status(a, o.dir, o.verbose)
 }
 
 // create writes the plan. A finished change gives up the usual directory, but none that --dir has named.

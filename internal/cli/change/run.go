@@ -31,16 +31,18 @@ type runOptions struct {
 	until  string
 	resume string
 	// patient is true if --wait was given. Then the run also waits that long for what it cannot see.
-	patient      bool
-	fromStart    []string
-	sendersEnded bool
-	moved        []string
+	patient          bool
+	fromStart        []string
+	sendersEnded     bool
+	moved            []string
+	fromEnd          []string
+	confirm, verbose bool
 }
 
 func runCommand(a *app.App) *cobra.Command {
 	var o runOptions
 	cmd := &cobra.Command{
-		Use:   "run DIR",
+		Use:   "run [DIR]",
 		Short: "Run the next step of a change",
 		Long: "Waits until the step's condition is met, and shows what comes next. It is safe to interrupt and run again.\n\n" +
 			"A change stops, and needs --resume, when:\n" +
@@ -51,26 +53,29 @@ func runCommand(a *app.App) *cobra.Command {
 			"  - the topic was re-created, or someone else added partitions that received records\n" +
 			"  - a --stop-if condition holds. Its age is that of the oldest affected record. Consumers report every 10 s, so\n" +
 			"    the stop can be that late\n" +
-			"  - in a cutover or rollback: a mirror is on hold, the clusters differ in records, configs or log start offsets,\n" +
-			"    records or commits arrive LATE, or a group has NO COMMIT in a partition\n" +
+			"  - in a cutover or rollback: a mirror is on hold, the records differ, or records or commits arrive LATE. After\n" +
+			"    a stop at the obstacles that the plan lists, fix them and run it again; --resume accepts them unfixed\n" +
 			"  - while moving replicas: a disk fills up, a broker fails, someone else moves a partition, or the moves stall\n\n" +
 			"The exit code is 0 if the step is done, 2 if the change must stop, and 3 if the step is still waiting or could not\n" +
 			"check something. Without --wait, it stops retrying such a check after 15 s.",
-		Example: "  tidemark change run change-partitions-orders --all",
-		Args:    cobra.ExactArgs(1),
+		Example: "  tidemark change run change-partitions-orders --all\n  tidemark change run --all --confirm",
+		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.patient = cmd.Flags().Changed("wait")
-			return run(cmd.Context(), a, args[0], o)
+			return inDir(func(ctx context.Context, dir string) error { return run(ctx, a, dir, o) })(cmd, args)
 		},
 	}
 	f := cmd.Flags()
-	f.DurationVar(&o.wait, "wait", 10*time.Minute, "how long to wait for a step; 0 waits forever. By default, replica moves continue as long as they make progress")
+	f.DurationVar(&o.wait, "wait", 10*time.Minute, "how long to wait for a step; 0 waits forever. By default, replica moves continue as long as they make progress, and a cutover or rollback of all topics waits forever")
 	f.BoolVar(&o.all, "all", false, "run all steps")
 	f.StringVar(&o.until, "until", "", "run all steps before this `STEP`")
 	f.StringVar(&o.resume, "resume", "", "continue after a stop, for this `REASON`")
 	f.StringSliceVar(&o.fromStart, "from-start", nil, "partitions, cutover, rollback: these `GROUPS` have auto.offset.reset=earliest, and need no committed offset in a partition that they have not read")
 	f.BoolVar(&o.sendersEnded, "senders-ended", false, "partitions: all producer processes have exited, so do not wait until a paused producer knows the new partitions")
 	f.StringSliceVar(&o.moved, "moved", nil, "cutover, rollback: "+movedUsage)
+	f.StringSliceVar(&o.fromEnd, "from-end", nil, "cutover, rollback: these `GROUPS` have auto.offset.reset=latest, and start at the current end of each partition without a committed offset")
+	f.BoolVar(&o.confirm, "confirm", false, "cutover, rollback: you have done the manual checks that were listed")
+	f.BoolVar(&o.verbose, "verbose", false, verboseUsage)
 	return cmd
 }
 
@@ -130,6 +135,22 @@ func decodedID(ctx context.Context, a *app.App, place string) (source.ID, error)
 	}), nil
 }
 
+// inDir returns the action of a command whose only argument is the directory of a change, by default the current one.
+func inDir(do func(ctx context.Context, dir string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		if len(args) > 0 {
+			return do(cmd.Context(), args[0])
+		}
+		dir, err := change.Current(".")
+		if errors.Is(err, change.ErrNoChange) {
+			return app.Usage("%w", err).Fix("go to where you ran \"tidemark change plan\", or pass the change's directory")
+		} else if err != nil {
+			return app.Usage("%w", err).Fix("pass the change's directory, as in \"%s DIR\"", cmd.CommandPath())
+		}
+		return do(cmd.Context(), dir)
+	}
+}
+
 func open(dir string, toRun bool) (*change.Change, error) {
 	c, err := change.Open(dir, toRun)
 	if errors.Is(err, change.ErrBusy) {
@@ -165,49 +186,95 @@ func run(ctx context.Context, a *app.App, dir string, o runOptions) error {
 	}
 	defer c.Close()
 	steps := staged.Steps(c.Plan.Kind)
-	switch {
-	case o.until != "" && !slices.Contains(steps, staged.Name(o.until)):
+	if o.until != "" && !slices.Contains(steps, staged.Name(o.until)) {
 		return app.Usage("--until %s: the steps of this change are %v", o.until, steps)
-	case c.State.Over():
-		return app.Refused("%s has already ended", dir).Fix("see \"tidemark change status %s\"", dir)
-	case c.State.Stopped != "" && o.resume == "":
-		return app.Refused("the change has stopped: %s", c.State.Stopped).Fix("fix the cause and continue with --resume REASON, or end it with \"tidemark change abort %s --why REASON\"", dir)
-	case c.State.Stopped != "":
-		if err := c.Resume(o.resume); err != nil {
-			return app.Failed("%w", err)
-		}
+	}
+	r := &runner{a: a, c: c, runOptions: o}
+	if c.Plan.Handover != nil {
+		r.list = newChecklist(a, c, o.verbose)
+	}
+	if err := r.continueAfterStop(); err != nil {
+		return err
 	}
 	t, closeAll, err := tools(ctx, a, &c.Plan)
 	if err != nil {
 		return err
 	}
 	defer closeAll()
-	t.Wait, t.FromStart, t.SendersEnded = o.wait, o.fromStart, o.sendersEnded
-	t.Moved = o.moved
-	if !o.patient {
-		t.Patience, t.WhileMoving = patience, true
-	}
-	if !a.JSON() {
-		t.Say = narrator(a, stepWidth(c.Plan.Kind))
-	}
+	r.configure(&t)
 	if err := c.Begin(ctx, t); err != nil {
 		return explain(err, "the state before the change")
 	}
 	for !c.State.Over() && (o.until == "" || slices.Index(steps, c.State.Step) < slices.Index(steps, staged.Name(o.until))) {
-		if err := step(ctx, a, c, t); err != nil {
+		if err := r.step(ctx, t); err != nil {
 			return err
 		}
 		if !o.all && o.until == "" {
 			break
 		}
 	}
-	if a.JSON() {
+	switch {
+	case a.JSON():
 		out := view(c)
 		out["outcome"], out["gaps"] = cover.Pass, cover.Gaps{}
 		return a.Emit(out)
+	case r.list != nil:
+		r.list.showOutlook()
+	default:
+		showNext(a, c)
 	}
-	showNext(a, c)
 	return nil
+}
+
+// runner is one call of "change run".
+type runner struct {
+	runOptions
+	a *app.App
+	c *change.Change
+	// list is nil unless the change is a cutover or a rollback.
+	list *checklist
+	// rechecking is the step that had stopped at obstacles, if this run looks for them again.
+	rechecking staged.Name
+}
+
+func (r *runner) continueAfterStop() (err error) {
+	switch c := r.c; {
+	case c.State.Over():
+		return app.Refused("%s has already ended", c.Dir).Fix("see \"tidemark change status %s\"", c.Dir)
+	case c.State.Stopped == "":
+	case r.resume != "":
+		err = c.Resume(r.resume)
+	case c.IsAtObstacles():
+		r.rechecking = c.State.Step
+		err = c.Recheck()
+	case r.list != nil:
+		return app.Refused("the %s has stopped: %s", c.Plan.Kind, c.State.Stopped).Fix("%s", r.list.afterStop())
+	default:
+		return app.Refused("the change has stopped: %s", c.State.Stopped).
+			Fix("fix the cause and continue with --resume REASON, or end it with \"tidemark change abort %s --why REASON\"", c.Dir)
+	}
+	if err != nil {
+		return app.Failed("%w", err)
+	}
+	return nil
+}
+
+func (r *runner) configure(t *change.Tools) {
+	t.Wait, t.FromStart, t.SendersEnded = r.wait, r.fromStart, r.sendersEnded
+	t.Moved, t.FromEnd, t.Confirm = r.moved, r.fromEnd, r.confirm
+	if !r.patient {
+		t.Patience, t.WhileMoving = patience, true
+		if r.list != nil && r.c.Plan.Handover.All { // a first copy can take hours
+			t.Wait = 0
+		}
+	}
+	switch {
+	case r.a.JSON():
+	case r.list != nil:
+		t.Say = r.list.narrate
+	default:
+		t.Say = narrator(r.a, stepWidth(r.c.Plan.Kind))
+	}
 }
 
 var numbers = regexp.MustCompile(`\d+`)
@@ -239,8 +306,11 @@ func explain(err error, what string) error {
 }
 
 // step does one step and returns the error for the exit code.
-func step(ctx context.Context, a *app.App, c *change.Change, t change.Tools) error {
-	name := c.State.Step
+func (r *runner) step(ctx context.Context, t change.Tools) error {
+	a, c, name := r.a, r.c, r.c.State.Step
+	if r.list != nil && !a.JSON() {
+		r.list.showCue()
+	}
 	d, err := c.Step(ctx, t)
 	switch {
 	case err != nil:
@@ -259,6 +329,9 @@ func step(ctx context.Context, a *app.App, c *change.Change, t change.Tools) err
 	}
 	if d.Word == staged.Open {
 		return app.Undecided(d.Gaps)
+	}
+	if r.list != nil {
+		return r.list.unfinished(name, d, r.rechecking == name)
 	}
 	if d.Word == staged.Halt {
 		return app.Finding("%s stopped: %s", name, d.Text).

@@ -12,18 +12,22 @@ import (
 	"github.com/tidemark-io/tidemark/internal/extension/balance"
 	"github.com/tidemark-io/tidemark/internal/ops/change"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror/obstacle"
 )
 
 func statusCommand(a *app.App) *cobra.Command {
-	return &cobra.Command{
-		Use:   "status DIR",
+	var verbose bool
+	cmd := &cobra.Command{
+		Use:   "status [DIR]",
 		Short: "Show the current step of a change, and what can still be undone",
-		Args:  cobra.ExactArgs(1),
-		RunE:  func(_ *cobra.Command, args []string) error { return status(a, args[0]) },
+		Args:  cobra.MaximumNArgs(1),
+		RunE:  inDir(func(_ context.Context, dir string) error { return status(a, dir, verbose) }),
 	}
+	cmd.Flags().BoolVar(&verbose, "verbose", false, verboseUsage)
+	return cmd
 }
 
-func status(a *app.App, dir string) error {
+func status(a *app.App, dir string, verbose bool) error {
 	c, err := open(dir, false)
 	if err != nil {
 		return err
@@ -31,6 +35,10 @@ func status(a *app.App, dir string) error {
 	defer c.Close()
 	if a.JSON() {
 		return a.Emit(view(c))
+	}
+	if c.Plan.Handover != nil {
+		newChecklist(a, c, verbose).show()
+		return nil
 	}
 	a.Printf("%s: %s\n", c.Plan.Title(), c.Plan.Why)
 	a.Printf("%s\n", c.Plan.Allowed())
@@ -82,6 +90,7 @@ func view(c *change.Change) map[string]any {
 		out["mirror"] = h.Mirror
 		out["topics"] = h.Names()
 		out["handed"] = c.State.Handed
+		out["obstacles"] = obstacle.Merge(openObstacles(c))
 	}
 	if pl := c.Plan.Placement; pl != nil {
 		out["placement"], out["takes_ms"], out["leftover_settings"] = pl, pl.Takes(pl.Moves).Milliseconds(), append([]string{}, c.Leftovers()...)
@@ -112,9 +121,6 @@ func showNext(a *app.App, c *change.Change) {
 	switch {
 	case c.State.Aborted:
 		a.Printf("aborted\n")
-		if left := c.Plan.AfterAbort(&c.State); left != "" {
-			a.Printf("%s\n", left)
-		}
 		return
 	case c.State.Over() && c.Plan.Kind.OfCluster():
 		a.Printf("done\n")
@@ -149,24 +155,24 @@ func showNext(a *app.App, c *change.Change) {
 func abortCommand(a *app.App) *cobra.Command {
 	var why string
 	cmd := &cobra.Command{
-		Use:   "abort DIR --why TEXT",
+		Use:   "abort [DIR] [--why TEXT]",
 		Short: "Abort a change, and undo the steps that can be undone",
-		Args:  cobra.ExactArgs(1),
-		RunE:  func(cmd *cobra.Command, args []string) error { return abort(cmd.Context(), a, args[0], why) },
+		Args:  cobra.MaximumNArgs(1),
+		RunE:  inDir(func(ctx context.Context, dir string) error { return abort(ctx, a, dir, why) }),
 	}
-	cmd.Flags().StringVar(&why, "why", "", "the reason; required")
+	cmd.Flags().StringVar(&why, "why", "", "the reason; required, except for a cutover or rollback")
 	return cmd
 }
 
 func abort(ctx context.Context, a *app.App, dir, why string) error {
-	if strings.TrimSpace(why) == "" {
-		return app.Refused("the reason is missing").Fix("add --why TEXT")
-	}
 	c, err := open(dir, true)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
+	if strings.TrimSpace(why) == "" && c.Plan.Handover == nil {
+		return app.Refused("the reason is missing").Fix("add --why TEXT")
+	}
 	if c.State.Over() {
 		return app.Refused("%s has already ended", dir)
 	}
@@ -186,5 +192,5 @@ func abort(ctx context.Context, a *app.App, dir, why string) error {
 		a.Note("the abort lifts the write fence early: a running producer may not know the new partitions yet, which can reorder " +
 			"the records of a key. Restart the producers")
 	}
-	return status(a, dir)
+	return status(a, dir, false)
 }

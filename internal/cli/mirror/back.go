@@ -11,6 +11,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/ops/change"
+	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror/back"
 	"github.com/tidemark-io/tidemark/internal/wait"
@@ -21,22 +22,29 @@ const backEvery = 500 * time.Millisecond
 
 func backCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
-		Use:   "back DIR",
-		Short: "After a cut-over, keep copying new records back to the old cluster",
+		Use:   "back [DIR]",
+		Short: "After a cutover, keep copying new records back to the old cluster",
 		Long: "Copies new records back to the source cluster after a cutover, so that a rollback stays possible. DIR is the\n" +
-			"directory of a cutover whose switch step is done. Each record that is committed here goes to the old topic once and\n" +
+			"cutover's directory; by default, all in the working directory. Each committed record goes to the old topic once and\n" +
 			"in order, even if the command is killed or run twice. A record keeps its offset if it can, and otherwise gets the\n" +
 			"header " + mirroring.OffsetHeader + ". \"tidemark change plan rollback\" then moves the clients back.\n\n" +
 			"It needs Read and Write on the old topics, and reads here as the group " + back.Group("SOURCE") + ". If the header\n" +
 			"makes a record too large, it raises max.message.bytes of the old topic, which needs AlterConfigs there.",
-		Example: "  tidemark mirror back change-cutover-orders",
-		Args:    cobra.ExactArgs(1),
-		RunE:    func(cmd *cobra.Command, args []string) error { return goBack(cmd.Context(), a, args[0]) },
+		Example: "  tidemark mirror back",
+		Args:    cobra.MaximumNArgs(1),
+		RunE:    func(cmd *cobra.Command, args []string) error { return goBack(cmd.Context(), a, args) },
 	}
 }
 
-func goBack(ctx context.Context, a *app.App, dir string) error {
-	handover, err := change.WayBack(dir)
+func wayBack(args []string) (*staged.Handover, error) {
+	if len(args) > 0 {
+		return change.WayBack(args[0])
+	}
+	return change.FindWayBack(".", nil)
+}
+
+func goBack(ctx context.Context, a *app.App, args []string) error {
+	handover, err := wayBack(args)
 	if err != nil {
 		return app.Refused("%w", err)
 	}

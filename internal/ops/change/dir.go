@@ -54,13 +54,19 @@ func Create(dir string, p staged.Plan) error {
 const maxSetAside = 10_000
 
 // SetAside renames the directory of a finished change to DIR.1, or the next free number, so that the same change
-// can be planned again. It returns the new name, or "" if dir has no such change.
+// can be planned again. A handover that has written nothing is aborted first. It returns the new name, or "" if dir has
+// no such change.
 func SetAside(dir string) (string, error) {
 	c, err := Open(dir, true)
 	if err != nil {
 		return "", nil //nolint:nilerr // whatever is there stays, and Create refuses it
 	}
 	defer c.Close()
+	if c.Plan.Handover != nil && !c.State.Over() && !c.Plan.HasWritten(&c.State) {
+		if err := c.write(staged.Entry{Step: c.State.Step, Event: staged.Aborted, Note: "replaced by a new plan"}); err != nil {
+			return "", err
+		}
+	}
 	for n := 1; c.finished() && n <= maxSetAside; n++ {
 		name := fmt.Sprintf("%s.%d", dir, n)
 		if _, err := os.Lstat(name); errors.Is(err, os.ErrNotExist) {

@@ -211,9 +211,17 @@ func (c *Change) conclude(ctx context.Context, t Tools, d staged.Decision) error
 	return c.write(staged.Entry{Step: step, Event: staged.Done, Note: d.Text, Facts: d.Cleared().Data()})
 }
 
-// Resume goes on after a stop condition.
+// Resume goes on after a stop condition, and accepts its obstacles.
 func (c *Change) Resume(why string) error {
-	return c.write(staged.Entry{Step: c.State.Step, Event: staged.Resumed, Note: why})
+	return c.write(staged.Entry{Step: c.State.Step, Event: staged.Resumed, Note: why, Facts: staged.Facts{Handed: c.State.Handed.OnResume}})
+}
+
+// IsAtObstacles reports whether the change is stopped at obstacles, which Recheck can look for again.
+func (c *Change) IsAtObstacles() bool { return c.State.Stopped != "" && c.State.Handed.OnResume != nil }
+
+// Recheck goes on after a stop at obstacles, and accepts none of them.
+func (c *Change) Recheck() error {
+	return c.write(staged.Entry{Step: c.State.Step, Event: staged.Resumed, Note: "checking the obstacles again"})
 }
 
 // Abort ends a change, and takes back what can be taken back.
@@ -241,23 +249,4 @@ func (c *Change) Leftovers() (all []string) {
 		all = append(all, fmt.Sprintf("%s of %v", s.Key, s.Of))
 	}
 	return all
-}
-
-// WayBack returns the handover that leads back from the finished switch of the change in a directory.
-func WayBack(dir string) (*staged.Handover, error) {
-	c, err := Open(dir, false)
-	if err != nil {
-		return nil, err
-	}
-	defer c.Close()
-	switch {
-	case c.Plan.Kind.Rules().Direction != staged.FromSource:
-		return nil, fmt.Errorf("%s has a change of the kind %s, and no cutover", dir, c.Plan.Kind)
-	case c.State.SwitchedAtMs == 0:
-		return nil, fmt.Errorf("the cutover in %s has not done its switch", dir)
-	}
-	was := c.Plan.Handover
-	return &staged.Handover{
-		Mirror: was.Mirror, SourceCluster: was.SourceCluster, Topics: handover.Promoted(&c.Plan, &c.State), Denials: c.State.Handed.Denials,
-	}, nil
 }

@@ -1,6 +1,7 @@
 package handover
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -45,8 +46,8 @@ func TestErasedAdvisesAWholeCommandForTheClusterThatTakesOver(t *testing.T) {
 		h.translated[commitAt{l.At, 1}] = 1
 		r := &staged.HandoverReading{Logs: []staged.Log{l}}
 		must(t, h.readErased(t.Context(), r, "orders", 1))
-		want := `"tidemark topic empty orders --partition 0 --before 1 --context ` + target + `"`
-		if got := strings.Join(r.Differences, ""); !strings.Contains(got, want) {
+		want := "tidemark topic empty orders --partition 0 --before 1 --yes --context " + target
+		if got := fmt.Sprint(r.Differences); !strings.Contains(got, want) {
 			t.Errorf("%s: %q lacks %s", kind, got, want)
 		}
 	}

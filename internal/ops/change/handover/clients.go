@@ -13,13 +13,11 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror"
-	"github.com/tidemark-io/tidemark/internal/ops/mirror/needs"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror/obstacle"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // This file finds what clients would meet in the cluster that takes over, apart from records and topic settings.
-
-func someOf(all []string, separator string) string { return needs.Some(all, separator) }
 
 // inTarget returns the flags that let a command work on the cluster that takes over.
 func (h *Engine) inTarget() string {
@@ -41,23 +39,23 @@ func (h *Engine) ofLeft(gaps cover.Gaps) cover.Gaps {
 func (h *Engine) readGroupSettings(ctx context.Context, r *staged.HandoverReading) {
 	left, target := h.names()
 	for _, g := range r.Groups {
-		noun := "group " + g.Name
-		if g.Share {
-			noun = "share " + noun
-		}
 		limited, cancel := context.WithTimeout(ctx, 2*h.t.Timeout)
 		mismatches, err := h.sides().GroupMismatches(limited, g.Name, g.Type)
 		cancel()
 		if errors.Is(err, kerr.GroupAuthorizationFailed) {
-			r.Differences = append(r.Differences, "SETTINGS: those of "+noun+" cannot be compared. "+
-				"Allow your users in both clusters DescribeConfigs on it")
+			r.Differences = append(r.Differences, obstacle.Obstacle{
+				Level: obstacle.Confirm, Kind: "UNCHECKED", Problem: "cannot read the group configs", Noun: "group", Names: []string{g.Name},
+				Advice: "Grant your users in both clusters DescribeConfigs on these groups, or compare the configs yourself.",
+			})
 		} else if err != nil {
-			r.Gaps = append(r.Gaps, cluster.GapOf("the settings of "+noun, err))
+			r.Gaps = append(r.Gaps, cluster.GapOf("the settings of group "+g.Name, err))
 		}
 		for _, m := range mismatches {
-			r.Differences = append(r.Differences, fmt.Sprintf("SETTINGS: %s has %s=%q in %s, and %q in %s. Copy it with "+
-				"\"tidemark config set --group %s %s=%s%s\"",
-				noun, m.Name, m.Left, left, m.Target, target, words.Shell(g.Name), m.Name, words.Shell(m.Left), h.inTarget()))
+			r.Differences = append(r.Differences, obstacle.Obstacle{
+				Level: obstacle.Cutover, Kind: "SETTINGS", Problem: "group configs differ", Noun: "group", Names: []string{g.Name},
+				Details:  []string{fmt.Sprintf("%s has %s=%q in %s, but %q in %s", g.Name, m.Name, m.Left, left, m.Target, target)},
+				Commands: []string{fmt.Sprintf("tidemark config set --group %s %s=%s%s", words.Shell(g.Name), m.Name, words.Shell(m.Left), h.inTarget())},
+			})
 		}
 	}
 }
@@ -71,6 +69,7 @@ func (h *Engine) readPrerequisites(ctx context.Context, r *staged.HandoverReadin
 		found := &staged.HandoverReading{Logs: slices.Clone(r.Logs), Groups: r.Groups}
 		h.readNeeds(ctx, found, true)
 		h.readDefaults(ctx, found)
+		h.readUnmirrored(ctx, found)
 		h.readUnreplicated(ctx, found) // the drain needs it, so a refusal must show before clients stop
 		if len(found.Gaps) > 0 {
 			r.Gaps = append(r.Gaps, found.Gaps...)
@@ -92,7 +91,7 @@ func runsKafkaJS(g *cluster.Group) bool {
 }
 
 // kafkaJSStops warns of the producer of KafkaJS: it does not wait for the switch, and a fast failover brings out a loss.
-func kafkaJSStops(groups []staged.Group) []string {
+func kafkaJSStops(groups []staged.Group) []obstacle.Obstacle {
 	var names []string
 	for _, g := range groups {
 		if g.KafkaJS {
@@ -102,8 +101,9 @@ func kafkaJSStops(groups []staged.Group) []string {
 	if len(names) == 0 {
 		return nil
 	}
-	return []string{"KAFKAJS: the consumers of " + someOf(names, ", ") + " look like KafkaJS. A producer of KafkaJS gives up after " +
-		"about ten seconds, so stop it with the consumers, and start it after the switch. It can also confirm records that were never " +
-		"written when a broker stops or fails. Give each one \"retry: { retries: 0 }\", and retry in the application " +
-		"(docs/reference/compatibility.md)"}
+	return []obstacle.Obstacle{{
+		Level: obstacle.Confirm, Kind: "KAFKAJS", Problem: "KafkaJS producers cannot wait for the switch", Noun: "group", Names: names,
+		Advice: "Stop them along with the consumers. Also set \"retry: { retries: 0 }\" and retry in the application, " +
+			"or a leader change can lose records.",
+	}}
 }

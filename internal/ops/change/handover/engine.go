@@ -18,6 +18,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/mirror"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror/back"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror/needs"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // Engine works on one step of a change between two clusters.
@@ -53,7 +54,8 @@ type Engine struct {
 	still      string
 	stillSince time.Time
 
-	schemas schemaCheck
+	schemas  schemaCheck
+	activity activity
 }
 
 // New returns the engine for the present step. write adds an entry to the journal, and replays it into s.
@@ -65,18 +67,32 @@ func New(p *staged.Plan, s *staged.State, t loop.Tools, write func(staged.Entry)
 	}
 }
 
-// Read reads both clusters. First it notes the groups that this run names with --moved or --from-start.
+// Read reads both clusters. First it notes the groups that this run names with --moved, --from-start or --from-end,
+// and the manual checks that it confirms.
 func (h *Engine) Read(ctx context.Context) (err error) {
 	named := staged.HandoverState{
 		Moved:     unnoted(h.t.Moved, h.state.Handed.Moved),
 		FromStart: unnoted(h.t.FromStart, h.state.Handed.FromStart),
+		FromEnd:   unnoted(h.t.FromEnd, h.state.Handed.FromEnd),
 	}
-	if len(named.Moved)+len(named.FromStart) > 0 {
+	if h.t.Confirm {
+		named.AcceptedDifferences = h.plan.Confirmable(h.state)
+	}
+	if len(named.Moved)+len(named.FromStart)+len(named.FromEnd)+len(named.AcceptedDifferences) > 0 {
 		if err := h.write(staged.Entry{Step: h.state.Step, Event: staged.Begun, Facts: staged.Facts{Handed: &named}}); err != nil {
 			return err
 		}
 	}
+	first := h.reading == nil
 	h.reading, err = h.readClusters(ctx)
+	// It takes two readings to see who writes. While a group has members the drain waits anyway, so the first list of
+	// clients can be complete.
+	hasMembers := func(g staged.Group) bool { return g.Members > 0 }
+	if err == nil && first && h.state.Step == staged.Drain && slices.ContainsFunc(h.reading.Groups, hasMembers) {
+		if err = wait.Sleep(ctx, h.t.Interval()); err == nil {
+			h.reading, err = h.readClusters(ctx)
+		}
+	}
 	return err
 }
 
@@ -225,12 +241,12 @@ func (h *Engine) compare(ctx context.Context) error {
 		return err
 	}
 	found, gaps := cover.Seen(reading)
-	proof := &staged.Proof{Text: "the copy is the same as " + h.pair.Name}
+	proof := &staged.Proof{Text: "All records match " + h.pair.Name}
 	if i := slices.IndexFunc(found.Partitions, mirror.PartitionProof.Faulty); i >= 0 {
 		proof.Fault = fmt.Sprintf("%s. See \"tidemark mirror verify %s %s\"", found.Partitions[i].FirstFault(), h.pair.Name, found.Partitions[i].Topic)
 	}
 	if slices.ContainsFunc(found.Partitions, func(p mirror.PartitionProof) bool { return p.NotCompared != nil }) {
-		proof.Text += ", as far as retention has left both"
+		proof.Text += ", where both clusters still retain them"
 	}
 	h.unproved = gaps
 	if len(gaps) == 0 || proof.Fault != "" {
@@ -240,7 +256,7 @@ func (h *Engine) compare(ctx context.Context) error {
 }
 
 // ErrHalfSwitched means that a change cannot be aborted, because some topics may take writes already.
-var ErrHalfSwitched = errors.New("its switch has begun, and cannot be taken back: run that step to its end")
+var ErrHalfSwitched = errors.New("the switch has started and cannot be undone. Finish it with \"tidemark change run\"")
 
 // Undo lets the mirrors follow again and lifts the fence, unless the topics have been handed over.
 func (h *Engine) Undo(ctx context.Context) error {
@@ -254,7 +270,7 @@ func (h *Engine) Undo(ctx context.Context) error {
 		return err
 	}
 	if len(h.state.Handed.Denials) > 0 && h.t.Source == nil {
-		return fmt.Errorf("the mirrors follow again, but the fence stands, because %s cannot be reached", h.pair.Name)
+		return fmt.Errorf("mirroring has resumed, but the write fence remains because %s is unreachable", h.pair.Name)
 	}
 	return h.changeACLs(ctx, access.Change{Remove: h.state.Handed.Denials})
 }

@@ -58,7 +58,7 @@ func (h *Engine) readGroups(ctx context.Context, r *staged.HandoverReading) {
 		if !g.Share && !h.state.Handed.Final && !slices.Contains(h.state.Handed.FromStart, name) {
 			addUncommitted(&g, &groups[i], r.Logs, h.state.Handed.Begins[name])
 		}
-		if g.Members == 0 && !h.state.Handed.Final && h.state.Step != staged.Stop {
+		if g.Members == 0 && !h.state.Handed.Final && !h.clientsStillRun() {
 			if err := h.complete(ctx, &g, groups[i].Source.Coordinator, logs); err != nil {
 				r.Gaps = append(r.Gaps, cluster.GapOf("the commits of group "+name, err))
 			}
@@ -72,6 +72,7 @@ func groupOf(found *mirror.Group, logs map[cluster.TopicPartition]staged.Log) st
 		Name: found.Name, Type: found.Source.Type, Share: found.Source.Type == cluster.ShareGroup, Members: len(found.Source.Members),
 		TargetMembers: len(found.Here.Members), TargetUsed: found.Here.ProtocolType != "",
 		Streams: dependents.RunsStreams(&found.Source), KafkaJS: runsKafkaJS(&found.Source),
+		Topics: slices.Compact(slices.Sorted(slices.Values(found.Topics()))), Clients: clientsOf(&found.Source),
 	}
 	for _, c := range found.Source.Commits {
 		l, read := logs[c.TopicPartition]

@@ -2,7 +2,6 @@ package handover
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/ops/access"
@@ -11,6 +10,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror/needs"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror/obstacle"
 )
 
 // readNeeds lists all that the moving clients need, and adds a difference for each item that is not proved. Only with
@@ -37,7 +37,7 @@ func (h *Engine) readNeeds(ctx context.Context, r *staged.HandoverReading, whole
 		h.readOtherTopics(ctx, r, &m)
 	}
 	h.needs = needs.List(m)
-	r.Differences = append(r.Differences, needs.Stops(h.needs)...)
+	r.Differences = append(r.Differences, needs.Obstacles(h.needs)...)
 }
 
 // readNeedsAgain finds what has changed since the step "stop": once in each run of the drain, and in each reading of
@@ -73,8 +73,10 @@ func (h *Engine) readOtherTopics(ctx context.Context, r *staged.HandoverReading,
 	gaps, refused := mirror.WithoutRefusals(gaps)
 	r.Gaps = append(r.Gaps, h.ofLeft(slices.Concat(gaps, unread, untold))...)
 	if refused {
-		r.Differences = append(r.Differences, fmt.Sprintf("UNCHECKED: %s refuses DescribeProducers. Make sure yourself that no "+
-			"producer of these topics also writes to a topic that does not move", m.Left.Name))
+		r.Differences = append(r.Differences, obstacle.Obstacle{
+			Level: obstacle.Confirm, Kind: "UNCHECKED", Problem: m.Left.Name + " rejects DescribeProducers",
+			Advice: "Check that no producer of these topics also writes to a topic that stays behind.",
+		})
 	}
 	m.Others = append(read, permitted...)
 	m.Unbounded = unbounded

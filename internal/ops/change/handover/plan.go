@@ -20,11 +20,13 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/mirror"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror/back"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror/needs"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror/obstacle"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
-// Plan completes a new plan that hands topics over, and finds out whether it can be made. The error tells why
-// not, and the gaps what would have to be seen to be sure. The notes are about what does not stand in the way.
-func Plan(ctx context.Context, p *staged.Plan, t loop.Tools) (notes []string, gaps cover.Gaps, err error) {
+// Plan completes a new plan that hands topics over, with all its obstacles. The error tells why it cannot be made, and
+// the gaps what would have to be seen to be sure. The details are for those who ask for them.
+func Plan(ctx context.Context, p *staged.Plan, t loop.Tools) (details []string, gaps cover.Gaps, err error) {
 	h := New(p, &staged.State{Step: staged.Drain}, t, nil)
 	limited, cancel := context.WithTimeout(ctx, 10*t.Timeout)
 	defer cancel()
@@ -34,10 +36,9 @@ func Plan(ctx context.Context, p *staged.Plan, t loop.Tools) (notes []string, ga
 	}
 	p.Cluster = nodes.ID
 	r := &staged.HandoverReading{}
+	var notes []string
 	if h.toSource() {
-		for _, progress := range h.round(ctx, r, p.Handover.Topics, back.Look) {
-			r.Logs = append(r.Logs, staged.Log{At: progress.Place(), End: progress.End})
-		}
+		h.readLogsBack(ctx, r, back.Look)
 		gaps, err = h.mayWrite(limited)
 	} else if notes, gaps, err = h.findUnit(limited); err == nil && len(p.Handover.Topics) > 0 {
 		h.readCopy(ctx, r, false) // despite gaps: a topic that the source has deleted is one, and this says so
@@ -48,46 +49,67 @@ func Plan(ctx context.Context, p *staged.Plan, t loop.Tools) (notes []string, ga
 	if gaps = append(gaps, r.Gaps...); err != nil || len(gaps) > 0 {
 		return nil, gaps, err
 	}
-	h.state.Handed.Final = true // nothing is translated for a plan
 	h.readGroups(ctx, r)
 	if err := h.mayCommit(limited, r); err != nil {
 		return nil, nil, err
-	}
-	if h.toSource() && usesStreams(p.Handover, r) {
-		p.Handover.Streams = true
-		notes = append(notes, "Kafka Streams uses these topics. If records go back with other offsets, the drain stops "+
-			"until you have wiped the state.dir of every instance")
 	}
 	h.readTerms(ctx, r)
 	h.readGroupSettings(ctx, r)
 	h.readSchemas(ctx, r)
 	h.readPrerequisites(ctx, r)
-	if proved := needs.Proved(h.needs); proved != "" {
-		_, target := h.names()
-		notes = append(notes, "the clients will find in "+target+": "+proved)
+	more, err := h.planNotes(limited, r)
+	p.Handover.Obstacles = append(p.Obstacles(r), obstacle.At(r.Differences, obstacle.Note)...)
+	for _, note := range append(notes, more...) {
+		p.Handover.Obstacles = append(p.Handover.Obstacles, obstacle.Obstacle{Level: obstacle.Note, Kind: "NOTE", Problem: note})
 	}
-	notes = append(notes, needs.Unproved(h.needs)...)
-	for _, other := range h.defaults.Others {
-		notes = append(notes, other.String())
+	return h.planDetails(r), r.Gaps, err
+}
+
+// planNotes returns what the operator should know, although it stops nothing yet.
+func (h *Engine) planNotes(ctx context.Context, r *staged.HandoverReading) ([]string, error) {
+	notes := append(h.mayNoteMove(ctx), staged.SayAgain(r.Again())...)
+	if h.toSource() && usesStreams(h.plan.Handover, r) {
+		h.plan.Handover.Streams = true
+		notes = append(notes, "Kafka Streams uses these topics. If offsets shift, the drain stops until you wipe state.dir on every instance")
 	}
+	if !h.plan.Handover.Fence {
+		return notes, nil
+	}
+	more, err := h.tryFence(ctx)
+	return append(notes, more...), err
+}
+
+func (h *Engine) planDetails(r *staged.HandoverReading) []string {
+	details := []string{"Topics: " + strings.Join(h.plan.Handover.Names(), ", ")}
 	if len(r.Groups) > 0 {
-		notes = append(notes, "the committed offsets of "+someOf(groupNames(r), ", ")+" move too, but the groups' generations do not. "+
-			"If a database refuses writes with a lower kafkageneration or Record.GroupGeneration, reset its stored generations "+
-			"before the consumers start again")
+		details = append(details, "Groups: "+strings.Join(groupNames(r), ", "),
+			"Group generations start over. If a database fences writes by generation, reset it before the consumers start.")
 	}
-	notes = append(notes, h.mayNoteMove(limited)...)
-	for _, sentence := range r.Differences {
-		notes = append(notes, "the change will stop at "+sentence)
+	if proved := needs.Proved(h.needs); proved != "" {
+		details = append(details, "Verified: "+proved)
 	}
-	notes = append(notes, staged.SayAgain(r.Again())...)
-	if unread, sentence := r.Unread(); unread > 0 {
-		notes = append(notes, sentence+", which stops the change unless --loss allows it, or a group that lags reads on")
+	for _, o := range h.defaults.Others {
+		details = append(details, o.String())
 	}
-	if p.Handover.Fence {
-		more, err := h.tryFence(limited)
-		return append(notes, more...), r.Gaps, err
+	return details
+}
+
+// Logins are the operator's own principals in both clusters, or "" if they are not known.
+type Logins struct{ Source, Here string }
+
+// Check returns the obstacles and notes that a cutover of some mirrors would have. flags select this cluster in the
+// commands that fix them. It changes nothing.
+func Check(ctx context.Context, pair *mirror.Pair, topics []string, logins Logins, flags string) ([]obstacle.Obstacle, cover.Gaps) {
+	p := &staged.Plan{
+		Kind: staged.Cutover, Topic: strings.Join(topics, ","),
+		Handover: &staged.Handover{Mirror: pair.Name, Login: logins.Source, LoginHere: logins.Here},
 	}
-	return notes, r.Gaps, nil
+	tools := loop.Tools{Cluster: pair.Here, Source: pair.Source, ClientFiles: pair.Files, ClusterFlags: flags, Timeout: pair.Timeout}
+	_, gaps, err := Plan(ctx, p, tools)
+	if err != nil {
+		return []obstacle.Obstacle{{Level: obstacle.Cutover, Kind: "REFUSED", Problem: "a cutover cannot be planned", Details: []string{err.Error()}}}, gaps
+	}
+	return p.Handover.Obstacles, gaps
 }
 
 // mayNoteMove returns a sentence if this cluster would refuse the note that keeps "mirror run" from copying a topic again.
@@ -97,8 +119,8 @@ func (h *Engine) mayNoteMove(ctx context.Context) (notes []string) {
 	}
 	first := h.plan.Handover.Topics[0]
 	if err := mirror.CheckNoteMoved(ctx, h.t.Cluster, h.pair.Name, first.Name, h.sourceID(first)); err != nil {
-		return []string{fmt.Sprintf("take these topics out of --topics of \"tidemark mirror run\" after the move, or it copies "+
-			"one again that is deleted here. The move cannot be noted: %v", err)}
+		return []string{fmt.Sprintf("the cutover cannot be recorded here (%v). Afterwards, exclude these topics from "+
+			"\"tidemark mirror run\", or it mirrors one again if you delete it", err)}
 	}
 	return nil
 }
@@ -113,7 +135,7 @@ func (h *Engine) mayWrite(ctx context.Context) (cover.Gaps, error) {
 	rights, err := h.t.Source.RightsOn(ctx, h.plan.Handover.Names()...)
 	for _, r := range rights {
 		if r.Lacks(kmsg.ACLOperationWrite) {
-			return nil, fmt.Errorf("your user in %s may not write to %s. If the fence denies that to all, use a super user", h.pair.Name, r.Topic)
+			return nil, fmt.Errorf("your user in %s lacks Write on topic %s. If the write fence denies it to everyone, use a superuser", h.pair.Name, r.Topic)
 		}
 	}
 	return mirror.AtSource(cluster.UntoldRights(rights)), err
@@ -127,21 +149,33 @@ func (h *Engine) mayCommit(ctx context.Context, r *staged.HandoverReading) error
 		err := mirror.WriteCommits(ctx, h.sides().Here, g.Name, cluster.Classic, []cluster.Commit{{TopicPartition: nowhere}})
 		if errors.Is(err, kerr.GroupAuthorizationFailed) {
 			_, target := h.names()
-			return fmt.Errorf("your user in %s lacks Read on group %s, which the drain needs to copy its commits", target, g.Name)
+			return fmt.Errorf("your user in %s lacks Read on group %s, which is needed to copy its offsets", target, g.Name)
 		}
 	}
 	return nil
 }
 
+// ErrNoMirrors means that a cutover of all topics has none to move.
+var ErrNoMirrors = errors.New("this cluster has no mirrors")
+
 // findUnit puts the topics that the plan names into it, with the mirrors that must move together with them.
 func (h *Engine) findUnit(ctx context.Context) (notes []string, gaps cover.Gaps, err error) {
 	plan := h.plan.Handover
-	named := strings.Split(h.plan.Topic, ",")
+	plan.Topics = nil
 	reading, err := mirror.Read(ctx, h.t.Cluster, plan.Mirror)
 	if err != nil {
 		return nil, nil, err
 	}
 	mirrors, gaps := cover.Seen(reading)
+	named := strings.Split(h.plan.Topic, ",")
+	if plan.All {
+		if named = mirror.Names(mirrors); len(gaps) > 0 {
+			return nil, gaps, nil
+		}
+	}
+	if len(named) == 0 {
+		return nil, nil, fmt.Errorf("%w of %s", ErrNoMirrors, plan.Mirror)
+	}
 	for _, name := range named {
 		if slices.Contains(mirror.Names(mirrors), name) {
 			continue
@@ -149,14 +183,14 @@ func (h *Engine) findUnit(ctx context.Context) (notes []string, gaps cover.Gaps,
 		if len(gaps) > 0 {
 			return nil, gaps, nil
 		}
-		return nil, nil, fmt.Errorf("%s is no mirror of %s; see \"tidemark mirror status\"", name, plan.Mirror)
+		return nil, nil, fmt.Errorf("%s is not a mirror of %s; see \"tidemark mirror status\"", name, plan.Mirror)
 	}
 	found, err := h.pair.Units(ctx, named, plan.Moved...)
 	if err != nil {
 		return nil, nil, err
 	}
 	units, unseen := cover.Seen(found)
-	var tied []string
+	var tied, added []string
 	for _, u := range units.List {
 		tied = append(tied, u.Topics...)
 	}
@@ -167,10 +201,13 @@ func (h *Engine) findUnit(ctx context.Context) (notes []string, gaps cover.Gaps,
 			continue
 		}
 		if !slices.Contains(named, name) {
-			notes = append(notes, name+" moves too, because a group or a transaction ties it to the others")
+			added = append(added, name)
 		}
 		plan.SourceCluster = mirrors[i].Mirror.ID.ClusterID
 		plan.Topics = append(plan.Topics, back.Topic{Name: name, ID: mirrors[i].ID, OldID: mirrors[i].Mirror.ID.TopicID})
+	}
+	if len(added) > 0 {
+		notes = []string{fmt.Sprintf("added %s that a group or a transaction ties to yours: %s", words.Of(len(added), "topic"), strings.Join(added, ", "))}
 	}
 	return notes, unseen, nil
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/dependents"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror/back"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror/obstacle"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/security/acl"
 	"github.com/tidemark-io/tidemark/internal/text/words"
@@ -57,6 +58,7 @@ func (h *Engine) readClusters(ctx context.Context) (*staged.HandoverReading, err
 		}
 	}
 	h.markStuck(r)
+	h.markActive(ctx, r)
 	r.NowMs = time.Now().UnixMilli()
 	// What was read late in the first reading is known to have stood still only from its end on.
 	if now := fmt.Sprint(r.Ends(), r.Commits()); len(r.Gaps) == 0 && now != h.still {
@@ -89,8 +91,10 @@ func (h *Engine) readUnreplicated(ctx context.Context, r *staged.HandoverReading
 	r.Gaps = append(r.Gaps, h.ofLeft(gaps)...)
 	if refused {
 		left, _ := h.names()
-		r.Differences = append(r.Differences, fmt.Sprintf("UNCHECKED: %s refuses to tell the log end offsets of its leaders. Make "+
-			"sure yourself that its replicas stay in sync during the drain, or records written with acks=1 may stay behind", left))
+		r.Differences = append(r.Differences, obstacle.Obstacle{
+			Level: obstacle.Confirm, Kind: "UNCHECKED", Problem: left + " does not expose its log end offsets",
+			Advice: "Keep all its replicas in sync during the drain, or records written with acks=1 may be left behind.",
+		})
 	}
 	for i, l := range r.Logs {
 		r.Logs[i].Unreplicated = max(0, ends[l.At]-l.End)
@@ -148,13 +152,13 @@ func (h *Engine) readCopy(ctx context.Context, r *staged.HandoverReading, onlyHe
 		switch theirs := source.Topics[t.Name]; {
 		case i < 0: // that is a gap
 		case mirrors[i].ID != t.ID:
-			r.Broken = t.Name + " was deleted and created again: the change is about the old topic, so abort it and plan again"
+			r.Broken = t.Name + " was deleted and re-created after the plan was made. Abort, and plan again"
 		case onlyHere:
 			for _, p := range mirrors[i].Partitions {
 				r.Logs = append(r.Logs, staged.Log{At: p.TopicPartition, Copy: p.Report})
 			}
 		case isOther(theirs, t.OldID):
-			r.Broken = fmt.Sprintf("%s does not have the topic %s that was copied: check its context", h.pair.Name, t.Name)
+			r.Broken = fmt.Sprintf("%s does not have the topic %s that was mirrored. Check that its context points to the right cluster", h.pair.Name, t.Name)
 		default:
 			r.Logs = append(r.Logs, logsOf(mirrors[i], source)...)
 		}
@@ -233,13 +237,8 @@ func Promoted(p *staged.Plan, s *staged.State) []back.Topic {
 	return topics
 }
 
-// readWayBack writes back what is new, and compares it with what the old cluster has got.
-func (h *Engine) readWayBack(ctx context.Context, r *staged.HandoverReading) {
-	mode := back.Write
-	if h.passGone {
-		mode = back.PastGone
-		h.passGone = false
-	}
+// readLogsBack adds the logs of a rollback, after one round of the way back.
+func (h *Engine) readLogsBack(ctx context.Context, r *staged.HandoverReading, mode back.Mode) {
 	for _, p := range h.round(ctx, r, h.plan.Handover.Topics, mode) {
 		kept, err := h.way.Kept(ctx, p.Place())
 		if err != nil {
@@ -250,6 +249,16 @@ func (h *Engine) readWayBack(ctx context.Context, r *staged.HandoverReading) {
 			Repartition: dependents.IsRepartitionTopic(p.Topic),
 		})
 	}
+}
+
+// readWayBack writes back what is new, and compares it with what the old cluster has got.
+func (h *Engine) readWayBack(ctx context.Context, r *staged.HandoverReading) {
+	mode := back.Write
+	if h.passGone {
+		mode = back.PastGone
+		h.passGone = false
+	}
+	h.readLogsBack(ctx, r, mode)
 	if r.Broken != "" || len(r.Gaps) > 0 {
 		return
 	}
@@ -273,22 +282,25 @@ func (h *Engine) readWayBack(ctx context.Context, r *staged.HandoverReading) {
 			r.Proof.Fault = fmt.Sprintf("%v: %s", l.At, proof.Fault)
 		}
 	}
-	r.Proof.Text = fmt.Sprintf("both clusters have the same %s since the cut-over", words.Of(same, "record"))
+	r.Proof.Text = fmt.Sprintf("Verified %s copied back to %s", words.Of(same, "record"), h.pair.Name)
 	if oneSided > 0 {
-		r.Proof.Text += fmt.Sprintf(", and retention or compaction has removed %d from one", oneSided)
+		r.Proof.Text += fmt.Sprintf(" (retention or compaction has removed %d more from one side)", oneSided)
 	}
 	if len(raised) > 0 {
-		r.Proof.Text += fmt.Sprintf("; max.message.bytes of %s was raised by %d in %s, so that a record fits with its header",
+		r.Proof.Text += fmt.Sprintf(". Raised max.message.bytes of %s by %d in %s to fit the offset header",
 			strings.Join(raised, ", "), back.HeaderBytes, h.pair.Name)
 	}
 }
 
-// deletesMissing returns the sentence on keys that would have their values again in the cluster old.
-func deletesMissing(at cluster.TopicPartition, keys *back.Keys, old string) string {
+// deletesMissing returns the obstacle for keys that would have their values again in the cluster old.
+func deletesMissing(at cluster.TopicPartition, keys *back.Keys, old string) obstacle.Obstacle {
 	const shown = 10
-	return fmt.Sprintf("%s: %v has lost the tombstones of %s before they went back, and %s still has values for them, first at "+
-		"the offsets %v. \"tidemark change status DIR --format json\" lists more. Delete those keys here again",
-		mirror.DeletesMissing, at, words.Of(keys.Undeleted, "key"), old, keys.Offsets[:min(len(keys.Offsets), shown)])
+	return obstacle.Obstacle{
+		Level: obstacle.Cutover, Kind: mirror.DeletesMissing, Problem: "deleted keys would reappear in " + old, Noun: "topic", Names: []string{at.Topic},
+		Details: []string{fmt.Sprintf("%v has %s, first at offsets %v in %s",
+			at, words.Of(keys.Undeleted, "such key"), keys.Offsets[:min(len(keys.Offsets), shown)], old)},
+		Advice: "Their tombstones expired here. Delete the keys here again; \"tidemark change status --format json\" lists the offsets.",
+	}
 }
 
 // readFence reads the ACLs of the source, if the change has to add or remove some.

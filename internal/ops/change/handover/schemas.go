@@ -16,6 +16,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror/back"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror/obstacle"
 	"github.com/tidemark-io/tidemark/internal/ops/subjects"
 )
 
@@ -56,7 +57,7 @@ func (h *Engine) readSchemas(ctx context.Context, r *staged.HandoverReading) {
 	leftErr := c.left.ReadOn(ctx, h.sides().Source, h.t.Timeout)
 	targetErr := c.target.ReadOn(ctx, h.sides().Here, h.t.Timeout)
 	mayNotRead := func(name string) string {
-		return fmt.Sprintf("your user in %s may not read %s. Allow it Read on that topic", name, mirror.SchemasTopic)
+		return fmt.Sprintf("Grant your user in %s Read on %s, or compare them yourself.", name, mirror.SchemasTopic)
 	}
 	// A service that hosts Kafka keeps its schemas elsewhere.
 	hosted := !c.left.Exists && !h.toSource()
@@ -73,8 +74,8 @@ func (h *Engine) readSchemas(ctx context.Context, r *staged.HandoverReading) {
 	case !hosted:
 		h.compareSchemas(ctx, r)
 	case !c.target.IsEmpty():
-		h.readUncomparedSchemas(ctx, r, fmt.Sprintf("%s has no topic %s. Before clients use the registry here, let "+
-			"\"tidemark schema copy\" prove that it has the same ids", left, mirror.SchemasTopic))
+		h.readUncomparedSchemas(ctx, r, fmt.Sprintf("%s has no %s topic. Before clients use the registry here, "+
+			"run \"tidemark schema copy\" to verify that the IDs match.", left, mirror.SchemasTopic))
 	}
 }
 
@@ -108,8 +109,9 @@ func (h *Engine) readGoneBack(ctx context.Context, r *staged.HandoverReading, to
 	ctx, cancel := context.WithTimeout(ctx, h.t.Timeout)
 	defer cancel()
 	if mirror.HasGoneBack(h.t.Cluster.Identity(ctx, &cluster.Topic{Name: topic.Name, ID: topic.ID})) {
-		r.Broken = fmt.Sprintf("SCHEMAS: %s has gone back, and must be copied anew. %s", topic.Name, h.checkOfRegistry())
-		r.Differences = append(r.Differences, r.Broken) // for the notes of a plan
+		o := schemaObstacle(topic.Name+" was rolled back, and must be mirrored again", h.checkOfRegistry())
+		r.Broken = o.String()
+		r.Differences = append(r.Differences, o) // for the plan
 	}
 }
 
@@ -118,16 +120,17 @@ func (h *Engine) readRegistrySettings(ctx context.Context, r *staged.HandoverRea
 	ctx, cancel := context.WithTimeout(ctx, h.t.Timeout)
 	defer cancel()
 	if slices.ContainsFunc(r.Logs, func(l staged.Log) bool { return l.At.Topic == mirror.SchemasTopic && l.At.Partition > 0 }) {
-		r.Differences = append(r.Differences, "SCHEMAS: the registry here cannot use "+mirror.SchemasTopic+", which has several "+
-			"partitions. Delete its mirror, take it out of --topics, and use \"tidemark schema copy\"")
+		r.Differences = append(r.Differences, schemaObstacle(mirror.SchemasTopic+" has more than one partition",
+			"The registry here cannot use it. Delete its mirror, exclude it from --topics, and use \"tidemark schema copy\"."))
 	}
 	missing, err := mirror.MissingRegistrySettings(ctx, h.t.Cluster)
 	if err != nil {
 		r.Gaps = append(r.Gaps, cluster.GapOf("the settings of "+mirror.SchemasTopic, err))
 	}
 	if len(missing) > 0 {
-		r.Differences = append(r.Differences, fmt.Sprintf("SCHEMAS: the registry here would refuse every new schema, because "+
-			"its topic could lose one. Run \"tidemark config set --topic %s %s%s\"", mirror.SchemasTopic, strings.Join(missing, " "), h.inTarget()))
+		o := schemaObstacle(mirror.SchemasTopic+" is not durable enough for the registry", "The registry would reject every new schema.")
+		o.Commands = []string{fmt.Sprintf("tidemark config set --topic %s %s%s", mirror.SchemasTopic, strings.Join(missing, " "), h.inTarget())}
+		r.Differences = append(r.Differences, o)
 	}
 }
 
@@ -148,7 +151,7 @@ func recordsOf(logs []staged.Log, newest int64) map[cluster.TopicPartition]logre
 
 // readUncomparedSchemas stops a change whose registries cannot be compared, if its newest records name schemas. It does
 // so only while all clients still run.
-func (h *Engine) readUncomparedSchemas(ctx context.Context, r *staged.HandoverReading, why string) {
+func (h *Engine) readUncomparedSchemas(ctx context.Context, r *staged.HandoverReading, advice string) {
 	if !h.clientsStillRun() {
 		return
 	}
@@ -164,7 +167,9 @@ func (h *Engine) readUncomparedSchemas(ctx context.Context, r *staged.HandoverRe
 		h.schemas.sample = sample
 	}
 	if h.schemas.sample.Any() {
-		r.Differences = append(r.Differences, "SCHEMAS: the records name schemas, which cannot be compared, because "+why)
+		r.Differences = append(r.Differences, obstacle.Obstacle{
+			Level: obstacle.Confirm, Kind: "SCHEMAS", Problem: "records use schemas that cannot be compared", Advice: advice,
+		})
 	}
 }
 
@@ -199,7 +204,7 @@ func (h *Engine) compareSchemas(ctx context.Context, r *staged.HandoverReading) 
 	case len(lacking) == 0:
 	case h.isRegistryBehind(ctx):
 		r.Gaps = append(r.Gaps, cover.Gap{Cause: cover.NotRead, What: "the schemas with " + subjects.Name(lacking),
-			Why: "the mirror of " + mirror.SchemasTopic + " has not got them yet; see \"tidemark mirror status\""})
+			Why: "the mirror of " + mirror.SchemasTopic + " has not copied them yet; see \"tidemark mirror status\""})
 	default:
 		r.Differences = append(r.Differences, h.lackingSchemas(lacking))
 	}
@@ -250,32 +255,42 @@ func (h *Engine) isRegistryBehind(ctx context.Context) bool {
 	return here.Mirror.State.Copies() && here.Mirror.ID.TopicID == c.left.TopicID
 }
 
-const unlessRegistryStays = "Go on as it is only if the clients keep the registry that they use now"
+const unlessRegistryStays = " Accept this only if the clients keep their current registry."
+
+func schemaObstacle(problem, advice string, details ...string) obstacle.Obstacle {
+	return obstacle.Obstacle{Level: obstacle.Cutover, Kind: "SCHEMAS", Problem: problem, Advice: advice, Details: details}
+}
 
 // checkOfRegistry returns the advice for a registry here that is not the source's.
 func (h *Engine) checkOfRegistry() string {
-	return fmt.Sprintf("Let %s be a mirror that follows; \"tidemark mirror check %s --topics %[1]s%[3]s\" shows what is in the way",
+	return fmt.Sprintf("Mirror %s; \"tidemark mirror check %s --topics %[1]s%[3]s\" shows what prevents that.",
 		mirror.SchemasTopic, h.pair.Name, h.inTarget())
 }
 
-func (h *Engine) lackingSchemas(lacking []subjects.Mismatch) string {
-	_, target := h.names()
-	remedy := h.checkOfRegistry()
-	if h.toSource() {
-		remedy = "Roll back " + mirror.SchemasTopic + " first, or copy the schemas with \"tidemark schema copy\""
+// schemaNames names each of some IDs, so that accepting one accepts no other.
+func schemaNames(mismatches []subjects.Mismatch) (names []string) {
+	for i := range mismatches {
+		names = append(names, subjects.Name(mismatches[i:i+1]))
 	}
-	return fmt.Sprintf("SCHEMAS: the registry of %s lacks %s, which clients of these topics need. %s. %s",
-		target, subjects.Name(lacking), remedy, unlessRegistryStays)
+	return names
 }
 
-func (h *Engine) takenSchemas(taken []subjects.Mismatch) string {
+func (h *Engine) lackingSchemas(lacking []subjects.Mismatch) obstacle.Obstacle {
 	_, target := h.names()
 	remedy := h.checkOfRegistry()
 	if h.toSource() {
-		remedy = "No copy of schemas can mend that"
+		remedy = "Roll back " + mirror.SchemasTopic + " first, or copy the schemas with \"tidemark schema copy\"."
 	}
-	return fmt.Sprintf("SCHEMAS: the registry of %s has another schema under %s, so records of these topics would be decoded "+
-		"wrongly. %s. %s", target, subjects.Name(taken), remedy, unlessRegistryStays)
+	return schemaObstacle("schemas are missing in "+target, remedy+unlessRegistryStays, schemaNames(lacking)...)
+}
+
+func (h *Engine) takenSchemas(taken []subjects.Mismatch) obstacle.Obstacle {
+	_, target := h.names()
+	remedy := "Records would be decoded incorrectly. " + h.checkOfRegistry()
+	if h.toSource() {
+		remedy = "Records would be decoded incorrectly, and copying schemas cannot fix that."
+	}
+	return schemaObstacle("IDs map to different schemas in "+target, remedy+unlessRegistryStays, schemaNames(taken)...)
 }
 
 // closeRegistry makes the registry here read-only once it has gone back, because both registries would give the same

@@ -87,7 +87,7 @@ func (s *registrySide) stopsOfSchemas(target *registrySide, kind staged.Kind, st
 	if len(r.Gaps) > 0 {
 		s.t.Fatal(r.Gaps)
 	}
-	return strings.Join(r.Differences, "\n")
+	return strings.Trim(fmt.Sprint(r.Differences), "[]")
 }
 
 func TestAMoveStopsAtSchemaIDsThatItsClientsNeed(t *testing.T) {
@@ -101,10 +101,10 @@ func TestAMoveStopsAtSchemaIDsThatItsClientsNeed(t *testing.T) {
 		{"no registries", "", "", kgo.Record{Value: withSchemaID(1)}, "", ""},
 		{"differences of other topics", "a=int b=int c=int", "a=int b=long", kgo.Record{Value: withSchemaID(1)}, "", ""},
 		{"data that begins with a 0", "a=int b=int", "a=int", kgo.Record{Value: withSchemaID(9)}, "", ""},
-		{"a value", "a=int b=int", "a=int", kgo.Record{Value: withSchemaID(2)}, "this cluster lacks id 2 (version 1 of b)", "old lacks id 2"},
-		{"a key", "a=int", "a=long", kgo.Record{Key: withSchemaID(1)}, "another schema under id 1", "another schema under id 1"},
-		{"a GUID", "a=int", "", kgo.Record{Value: []byte{2}, Headers: []kgo.RecordHeader{byGUID}}, "lacks id 1", "lacks id 1"},
-		{"a subject without records", "orders-value=int", "", kgo.Record{}, "lacks id 1", "lacks id 1"},
+		{"a value", "a=int b=int", "a=int", kgo.Record{Value: withSchemaID(2)}, "missing in this cluster: id 2 (version 1 of b)", "missing in old: id 2"},
+		{"a key", "a=int", "a=long", kgo.Record{Key: withSchemaID(1)}, "different schemas in this cluster: id 1", "different schemas in old: id 1"},
+		{"a GUID", "a=int", "", kgo.Record{Value: []byte{2}, Headers: []kgo.RecordHeader{byGUID}}, "missing in this cluster: id 1", "missing in old: id 1"},
+		{"a subject without records", "orders-value=int", "", kgo.Record{}, "missing in this cluster: id 1", "missing in old: id 1"},
 		{"a registry outside the cluster", "", "a=int", kgo.Record{Value: withSchemaID(1)}, "cannot be compared", ""},
 		{"records without schemas", "", "a=int", kgo.Record{Value: []byte("text")}, "", ""},
 	} {
@@ -125,7 +125,7 @@ func TestARegistryThatMovesAlongBringsItsSchemas(t *testing.T) {
 		t.Errorf("a rollback: %s", got)
 	}
 	got := left.stopsOfSchemas(target, staged.Cutover, &staged.State{Step: staged.Stop}, mirror.SchemasTopic)
-	if !strings.Contains(got, "would refuse every new schema") || !strings.Contains(got, " durability=strict") || strings.Contains(got, "lacks") {
+	if !strings.Contains(got, "would reject every new schema") || !strings.Contains(got, " durability=strict") || strings.Contains(got, "missing") {
 		t.Errorf("a cut-over to a topic with weak settings: %s", got)
 	}
 }

@@ -3,7 +3,6 @@ package handover
 import (
 	"context"
 	"fmt"
-	"strings"
 	"sync"
 	"time"
 
@@ -16,15 +15,12 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/dependents"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror/obstacle"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // names returns what messages call the cluster that is left, and the one that takes over.
-func (h *Engine) names() (left, target string) {
-	if h.toSource() {
-		return "this cluster", h.pair.Name
-	}
-	return h.pair.Name, "this cluster"
-}
+func (h *Engine) names() (left, target string) { return h.plan.Sides() }
 
 // readTerms compares the settings and the log starts of both clusters, in a reading that has all its logs.
 func (h *Engine) readTerms(ctx context.Context, r *staged.HandoverReading) {
@@ -43,8 +39,11 @@ func (h *Engine) readTerms(ctx context.Context, r *staged.HandoverReading) {
 	left, target := h.names()
 	for _, topic := range topics {
 		for _, m := range lefts[topic].Mismatches(targets[topic]) {
-			r.Differences = append(r.Differences, fmt.Sprintf("SETTINGS: %s has %s=%s in %s, and %s in %s. Make them the same",
-				topic, m.Name, m.Left, left, m.Target, target))
+			r.Differences = append(r.Differences, obstacle.Obstacle{
+				Level: obstacle.Cutover, Kind: "SETTINGS", Problem: "topic configs differ", Noun: "topic", Names: []string{topic},
+				Details:  []string{fmt.Sprintf("%s has %s=%s in %s, but %s in %s", topic, m.Name, m.Left, left, m.Target, target)},
+				Commands: []string{fmt.Sprintf("tidemark config set --topic %s %s=%s%s", topic, m.Name, words.Shell(m.Left), h.inTarget())},
+			})
 		}
 		sinceMs, known := lefts[topic].KeepsSinceMs(time.Now().UnixMilli())
 		if !known {
@@ -82,7 +81,7 @@ func (h *Engine) readErased(ctx context.Context, r *staged.HandoverReading, topi
 		return nil
 	}
 	firstSince := firstOffsets(ctx, h.sides().Here, topic, sinceMs)
-	var commands []string
+	var commands, details []string
 	for _, l := range r.Logs {
 		if l.At.Topic != topic || l.Kept >= l.Start {
 			continue
@@ -97,15 +96,17 @@ func (h *Engine) readErased(ctx context.Context, r *staged.HandoverReading, topi
 		}
 		if erased, both := start.Minus(first); both && erased > 0 {
 			before, _ := start.Get()
-			commands = append(commands, fmt.Sprintf("\"tidemark topic empty %s --partition %d --before %d%s\"",
+			commands = append(commands, fmt.Sprintf("tidemark topic empty %s --partition %d --before %d --yes%s",
 				topic, l.At.Partition, before, h.inTarget()))
+			details = append(details, fmt.Sprintf("%v below offset %d", l.At, before))
 		}
 	}
 	if len(commands) > 0 {
 		left, target := h.names()
-		r.Differences = append(r.Differences, fmt.Sprintf("ERASED: %s has deleted records of %s before their retention was over, "+
-			"and %s would serve them again. Delete them in %s with %s",
-			left, topic, target, target, strings.Join(commands, ", then ")))
+		r.Differences = append(r.Differences, obstacle.Obstacle{
+			Level: obstacle.Cutover, Kind: "ERASED", Problem: "deleted records would reappear in " + target, Noun: "topic", Names: []string{topic},
+			Details: details, Advice: "They were deleted in " + left + " before they expired. If that was intended, delete them for good:", Commands: commands,
+		})
 	}
 	return nil
 }

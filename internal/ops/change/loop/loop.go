@@ -53,7 +53,10 @@ type Tools struct {
 	ClusterFlags string
 	// FromStart are the groups that begin a partition without a commit at its start.
 	FromStart []string
-	Timeout   time.Duration
+	// FromEnd are those that begin it at its present end. Confirm accepts the manual checks that were listed.
+	FromEnd []string
+	Confirm bool
+	Timeout time.Duration
 	// Every is the time between two readings (1 s).
 	Every time.Duration
 	// Wait is how long a step waits for its condition, 0 for no limit.

@@ -31,8 +31,8 @@ func (h *Handover) VetFence(entries []acl.Entry, open bool) (notes []string, err
 	for _, topic := range h.Names() {
 		covers := func(e acl.Entry) bool { return e.Covers(acl.Resource{Type: acl.Topic, Name: topic}) }
 		if open && !slices.ContainsFunc(entries, covers) {
-			return nil, fmt.Errorf("%s has no ACL in %s, so a first one would also lock out its readers: give them ACLs, "+
-				"or leave out --fence", topic, h.Mirror)
+			return nil, fmt.Errorf("%s has no ACL in %s, so a fence would also lock out its consumers. Give them ACLs, "+
+				"or omit --fence", topic, h.Mirror)
 		}
 	}
 	var denied []string
@@ -40,14 +40,14 @@ func (h *Handover) VetFence(entries []acl.Entry, open bool) (notes []string, err
 		denied = union(denied, []string{e.Principal})
 	}
 	if len(denied) == 0 {
-		return []string{"the fence stops nobody: no ACL lets others write to these topics, and super users always may"}, nil
+		return []string{"the fence blocks nobody: no ACL grants Write on these topics, and superusers are exempt"}, nil
 	}
-	notes = []string{"the fence denies Write to " + strings.Join(denied, ", ") + ", but not to super users"}
+	notes = []string{"the fence denies Write to " + strings.Join(denied, ", ") + ", but not to superusers"}
 	if slices.Contains(denied, acl.Everybody) {
-		return append(notes, "the way back needs a super user in "+h.Mirror), nil
+		return append(notes, "a rollback will need a superuser in "+h.Mirror), nil
 	}
 	if h.Login == "" {
-		return append(notes, "the way back needs a login in "+h.Mirror+" that is not among them"), nil
+		return append(notes, "a rollback will need a user in "+h.Mirror+" that is not fenced"), nil
 	}
-	return append(notes, "your login "+h.Login+" is not fenced, so that the way back can write"), nil
+	return append(notes, h.Login+" is not fenced, so that it can run a rollback"), nil
 }

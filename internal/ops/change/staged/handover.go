@@ -10,6 +10,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror/back"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror/obstacle"
 	"github.com/tidemark-io/tidemark/internal/ops/subjects"
 	"github.com/tidemark-io/tidemark/internal/security/acl"
 	"github.com/tidemark-io/tidemark/internal/text/words"
@@ -56,6 +57,10 @@ type Handover struct {
 	Streams bool `json:"streams,omitempty"`
 	// Denials are the ACLs that an earlier change has added as its fence.
 	Denials []acl.Entry `json:"denials,omitempty"`
+	// All is true if the plan was made for the whole cluster, and not for named topics.
+	All bool `json:"all,omitempty"`
+	// Obstacles are the obstacles and notes that the plan has listed.
+	Obstacles []obstacle.Obstacle `json:"obstacles,omitempty"`
 }
 
 // Names returns the names of the topics.
@@ -70,11 +75,11 @@ func (h *Handover) Names() []string {
 // Join adds the way back of another cut-over, so that one rollback returns the topics of both.
 func (h *Handover) Join(other *Handover) error {
 	if other.Mirror != h.Mirror || other.SourceCluster != h.SourceCluster {
-		return errors.New("their topics have come from different clusters")
+		return errors.New("their topics came from different clusters")
 	}
 	for _, t := range other.Topics {
 		if slices.Contains(h.Names(), t.Name) {
-			return fmt.Errorf("two of them have moved %s", t.Name)
+			return fmt.Errorf("two of them moved %s", t.Name)
 		}
 		h.Topics = append(h.Topics, t)
 	}
@@ -94,7 +99,22 @@ func (p *Plan) validateHandover() error {
 }
 
 func (p *Plan) titleOfHandover() string {
-	return fmt.Sprintf("%s of %s, with %s", p.Kind, strings.Join(p.Handover.Names(), ", "), p.Handover.Mirror)
+	const maxNamed = 3
+	names := p.Handover.Names()
+	topics := strings.Join(names, ", ")
+	if len(names) > maxNamed {
+		topics = words.Of(len(names), "topic")
+	}
+	left, target := p.Sides()
+	return fmt.Sprintf("%s of %s from %s to %s", p.Kind, topics, left, target)
+}
+
+// Sides returns what messages call the cluster that a handover leaves, and the one that takes over.
+func (p *Plan) Sides() (left, target string) {
+	if p.Kind.Rules().Direction == ToSource {
+		return "this cluster", p.Handover.Mirror
+	}
+	return p.Handover.Mirror, "this cluster"
 }
 
 // HandoverState is what the journal has of a handover. An entry has only the fields that it changes.
@@ -122,10 +142,16 @@ type HandoverState struct {
 	// need none. Both add up.
 	Begins    map[string]map[string]int64 `json:"begins,omitempty"`
 	FromStart []string                    `json:"from_start,omitempty"`
+	// FromEnd are the groups that get the log end offset where they have no commit. It adds up.
+	FromEnd []string `json:"from_end,omitempty"`
 	// ToldToWipe is true once the change has stopped so that the state of Kafka Streams is wiped.
 	ToldToWipe bool `json:"told_to_wipe,omitempty"`
-	// AcceptedDifferences are those of HandoverReading.Differences at which the change has stopped. They add up.
+	// AcceptedDifferences are the keys of the obstacles that the operator has accepted. They add up.
 	AcceptedDifferences []string `json:"accepted_differences,omitempty"`
+	// Obstacles are those of the last stop that had any. OnResume is what resuming accepts, and is nil unless the change
+	// is stopped at them. Until then nothing is accepted, so the change can safely check again.
+	Obstacles []obstacle.Obstacle `json:"obstacles,omitempty"`
+	OnResume  *HandoverState      `json:"on_resume,omitempty"`
 	// Proofs say how far the way back was compared.
 	Proofs back.Proofs `json:"proofs,omitempty"`
 	// SchemaUses says how far the records were searched for schema ids, and which they name.
@@ -150,7 +176,11 @@ func (h *HandoverState) replay(e *HandoverState) {
 	if e.SchemaUses != nil {
 		h.SchemaUses = e.SchemaUses
 	}
+	if e.OnResume != nil {
+		h.Obstacles, h.OnResume = e.Obstacles, e.OnResume
+	}
 	h.Final = h.Final || e.Final
+	h.FromEnd = union(h.FromEnd, e.FromEnd)
 	h.Moved = union(h.Moved, e.Moved)
 	h.Denials = union(h.Denials, e.Denials)
 	h.AcceptedDifferences = union(h.AcceptedDifferences, e.AcceptedDifferences)
@@ -195,9 +225,10 @@ type HandoverReading struct {
 	// partition that has some.
 	Late      int64
 	FirstLate cluster.TopicPartition
-	// Differences has a sentence, with its remedy, for each thing that applications would find changed in the cluster
-	// that takes over. A sentence stays the same for as long as its difference does.
-	Differences []string
+	// Differences are what applications would find changed in the cluster that takes over.
+	Differences []obstacle.Obstacle
+	// Writers have recently written to the cluster that is left. They only explain a wait, and decide nothing.
+	Writers []Writer
 	// Proof is nil until the records were compared.
 	Proof *Proof
 	// Broken tells why the change cannot go on, such as a topic that was created again.
@@ -245,7 +276,7 @@ func NextHandover(p *Plan, s *State, r *HandoverReading) Order {
 		return order(Halt, "%s", r.Broken)
 	}
 	if r.Proof != nil && r.Proof.Fault != "" {
-		return order(Halt, "the two clusters differ: %s", r.Proof.Fault)
+		return order(Halt, "The clusters have different records: %s", r.Proof.Fault)
 	}
 	if len(r.Gaps) > 0 {
 		return Order{Decision: undecided(r.Gaps)}
@@ -287,60 +318,9 @@ func (r *HandoverReading) Grown(h *HandoverState) (offsets int64) {
 	return offsets
 }
 
-// silentIn waits until nothing changes in the cluster that is left, which is called where. Once the journal has its
-// ends and commits, it is enough that they are the same.
-func (p *Plan) silentIn(where string, s *State, r *HandoverReading) (Order, bool) {
-	for _, l := range r.Logs {
-		if l.Open {
-			return order(Waits, "a transaction is open in %v %s: let its producer end it, or wait for its timeout", l.At, where), false
-		}
-	}
-	for _, g := range r.Groups {
-		switch {
-		case g.Members > 0:
-			return order(Waits, "group %s has %s %s: stop them", g.Name, words.Of(g.Members, "member"), where), false
-		case g.Pending:
-			return order(Waits, "group %s has commits in an open transaction %s", g.Name, where), false
-		}
-	}
-	unchanged := s.Handed.Ends != nil && r.Grown(&s.Handed) == 0 && r.committedSince(&s.Handed) == ""
-	if !unchanged && r.StillMs < p.QuietMs {
-		return order(Waits, "the ends and commits %s must stand still for %ds, and have for %ds",
-			where, p.QuietMs/1000, r.StillMs/1000), false
-	}
-	for _, l := range r.Logs {
-		if l.Unreplicated > 0 {
-			return order(Waits, "%v has %s %s that too few replicas have, and that nobody can read: bring its replicas in sync",
-				l.At, words.Of(l.Unreplicated, "offset"), where), false
-		}
-	}
-	return Order{}, true
-}
-
-// alike stops a change at the differences that nobody has accepted yet.
-func alike(s *State, r *HandoverReading) (Order, bool) {
-	fresh := slices.DeleteFunc(slices.Clone(r.Differences), func(sentence string) bool {
-		return slices.Contains(s.Handed.AcceptedDifferences, sentence)
-	})
-	if len(fresh) == 0 {
-		return Order{}, true
-	}
-	noted := HandoverState{AcceptedDifferences: fresh}
-	if r.Proof != nil {
-		noted.Proofs = r.Proof.Back // they have the details
-	}
-	return order(Halt, "%s. --resume accepts what is left as it is", strings.Join(fresh, ". ")).noting(noted), false
-}
-
 // fitToStop checks, before any client is stopped, what would stop the drain and does not pass by itself.
 func (p *Plan) fitToStop(s *State, r *HandoverReading) (Order, bool) {
-	if o, ok := alike(s, r); !ok {
-		return o, false
-	}
-	if o, ok := p.nothingUnread(s, &HandoverReading{Logs: r.Logs, Late: r.Late}); !ok { // a group that lags may still read on
-		return o, false
-	}
-	if o, ok := beginsKnown(s, r); !ok {
+	if o, ok := p.unobstructed(s, r, &HandoverReading{Logs: r.Logs, Late: r.Late}); !ok { // a group that lags may still read on
 		return o, false
 	}
 	inLeft := ""
@@ -349,8 +329,8 @@ func (p *Plan) fitToStop(s *State, r *HandoverReading) (Order, bool) {
 	}
 	for _, l := range r.Logs {
 		if l.Stuck {
-			return order(Waits, "a transaction is open in %v from offset %d on, and the drain would wait for it while producers "+
-				"stand still: let it end, or see \"tidemark txn list%s\"", l.At, l.Stable, inLeft), false
+			return order(Waits, "Waiting for an open transaction in %v (from offset %d), which would block the drain. "+
+				"See \"tidemark txn list%s\"", l.At, l.Stable, inLeft), false
 		}
 	}
 	return Order{}, true
@@ -358,13 +338,7 @@ func (p *Plan) fitToStop(s *State, r *HandoverReading) (Order, bool) {
 
 // fitToTakeOver waits until applications would find in the target, which is called where, what they have left.
 func (p *Plan) fitToTakeOver(where string, s *State, r *HandoverReading) (Order, bool) {
-	if o, ok := alike(s, r); !ok {
-		return o, false
-	}
-	if o, ok := beginsKnown(s, r); !ok {
-		return o, false
-	}
-	if o, ok := p.nothingUnread(s, r); !ok {
+	if o, ok := p.unobstructed(s, r, r); !ok {
 		return o, false
 	}
 	return commitsCopied(where, s, r)
@@ -379,11 +353,11 @@ func (p *Plan) tolerated(s *State, n int64) bool {
 // watched long enough.
 func (p *Plan) watchedSides(where, text string, s *State, r *HandoverReading) Order {
 	if group := r.committedSince(&s.Handed); group != "" {
-		return order(Halt, "LATE: group %s has committed %s after the switch, so records may be processed in both "+
-			"clusters. Stop its members there", group, where).noting(HandoverState{Commits: r.Commits()})
+		return order(Halt, "LATE: group %s committed offsets %s after the switch, so both clusters may process the same records. "+
+			"Stop its consumers there", group, where).noting(HandoverState{Commits: r.Commits()})
 	}
 	if leftMs := p.WatchMs - (r.NowMs - s.SinceMs); leftMs > 0 {
-		return order(Waits, "%s; writes %s are watched for %ds more", text, where, leftMs/1000)
+		return order(Waits, "Watching for late writes %s: %d s left", where, (leftMs+999)/1000)
 	}
 	return order(Holds, "%s", text)
 }

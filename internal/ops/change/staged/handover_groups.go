@@ -18,6 +18,9 @@ type Group struct {
 	Name    string
 	Share   bool
 	Members int
+	// Topics, Clients and Committing only explain a wait: what it reads, who its members are, and whether it has just committed.
+	Topics, Clients []string
+	Committing      bool
 	// Streams is true if it shows that it is a Kafka Streams application.
 	Streams bool
 	// KafkaJS is true if its members look like those of that library.
@@ -103,7 +106,7 @@ func (r *HandoverReading) Again() map[string]int64 {
 // SayAgain puts the result of HandoverReading.Again into words, one sentence for each group.
 func SayAgain(again map[string]int64) (sentences []string) {
 	for _, name := range slices.Sorted(maps.Keys(again)) {
-		sentences = append(sentences, fmt.Sprintf("share group %s gets up to %s again that it has finished",
+		sentences = append(sentences, fmt.Sprintf("share group %s will be redelivered up to %s that it has already finished",
 			name, words.Of(again[name], "record")))
 	}
 	return sentences
@@ -129,8 +132,7 @@ func (r *HandoverReading) Unread() (offsets int64, sentence string) {
 			offsets += missed - most[c.At]
 			most[c.At] = missed
 			if sentence == "" {
-				sentence = fmt.Sprintf("group %s has not read %v from offset %d on, and the cluster that takes over has removed "+
-					"the records below %d", g.Name, c.At, first, l.Kept)
+				sentence = fmt.Sprintf("group %s has not consumed %v from offset %d, but the target starts at %d", g.Name, c.At, first, l.Kept)
 			}
 		}
 	}
@@ -142,36 +144,21 @@ func (r *HandoverReading) Unread() (offsets int64, sentence string) {
 		}
 		offsets += missed - most[l.At]
 		if sentence == "" {
-			sentence = fmt.Sprintf("the cluster that is left keeps %v from offset %d on, and the one that takes over has removed "+
-				"the records below %d", l.At, first, l.Kept)
+			sentence = fmt.Sprintf("%v is retained from offset %d, but the target starts at %d", l.At, first, l.Kept)
 		}
 	}
 	return offsets, sentence
 }
 
-// nothingUnread stops a change after which readers would miss records that they can still read.
-func (p *Plan) nothingUnread(s *State, r *HandoverReading) (Order, bool) {
-	unread, sentence := r.Unread()
-	if unread <= max(p.Loss-s.Handed.Gone-r.Late, s.Handed.AcceptedUnread) {
-		return Order{}, true
-	}
-	remedy := "Let the group read them first, or name it with --moved"
-	if retained, _ := (&HandoverReading{Logs: r.Logs}).Unread(); retained > 0 {
-		remedy = "Only a new copy of the topic brings them back; --resume goes on without them"
-	}
-	return order(Halt, "EXPIRED %d: %s; %s. %s", unread, sentence, p.Allowed(), remedy).
-		noting(HandoverState{AcceptedUnread: unread}), false
-}
-
 // commitsCopied waits until every group has its commits in the target, which is called where, and orders that.
 func commitsCopied(where string, s *State, r *HandoverReading) (Order, bool) {
-	const keep = "If it has moved already, name it with --moved"
+	const keep = "If it has already moved, add --moved"
 	var due []Group
 	for _, g := range r.Groups {
 		var ahead, differs, lacks bool
 		for _, c := range g.Commits {
 			if !c.Want.Present() {
-				return order(Waits, "the commit of group %s in %v is not translated yet", g.Name, c.At), false
+				return order(Waits, "Translating the offset of group %s in %v", g.Name, c.At), false
 			}
 			n, has := c.Has.Minus(c.Want)
 			// A share group that had finished everything falls back to its true start when the log grows.
@@ -184,11 +171,11 @@ func commitsCopied(where string, s *State, r *HandoverReading) (Order, bool) {
 		switch {
 		case handed && (g.TargetMembers > 0 || ahead || !lacks):
 		case g.TargetMembers > 0:
-			return order(Waits, "group %s has %s %s, so it cannot get its commits: stop them. %s",
-				g.Name, words.Of(g.TargetMembers, "member"), where, keep), false
+			return order(Waits, "Group %s already has %s %s, so its offsets cannot be copied. Stop them. %s %s",
+				g.Name, words.Of(g.TargetMembers, "member"), where, keep, words.Shell(g.Name)), false
 		case ahead && g.TargetUsed:
-			return order(Waits, "group %s has read further %s, and would get records again. %s. Otherwise reset it there",
-				g.Name, where, keep), false
+			return order(Waits, "Group %s has consumed further %s, and would get records twice. Reset it there. %s %s",
+				g.Name, where, keep, words.Shell(g.Name)), false
 		case differs:
 			due = append(due, g)
 		}
@@ -196,7 +183,7 @@ func commitsCopied(where string, s *State, r *HandoverReading) (Order, bool) {
 	if len(due) == 0 {
 		return Order{}, true
 	}
-	o := order(Waits, "the commits of %s are copied", words.Of(len(due), "group")).by(CopyCommits)
+	o := order(Waits, "Copying the offsets of %s", words.Of(len(due), "group")).by(CopyCommits)
 	o.Groups = due
 	if still, changed := s.Handed.commitsWithout(due); changed {
 		o = o.noting(HandoverState{Commits: still})
@@ -228,10 +215,10 @@ func (h *HandoverState) commitsWithout(due []Group) (still map[string]map[string
 // handedOver is the decision that the target has all records and commits. It notes them.
 func handedOver(text string, r *HandoverReading) Order {
 	again := r.Again()
-	parts := append([]string{text + ", and the commits of " + words.Of(len(r.Groups), "group")}, SayAgain(again)...)
+	parts := append([]string{text + ", and the offsets of " + words.Of(len(r.Groups), "group")}, SayAgain(again)...)
 	unread, _ := r.Unread()
 	if unread > 0 {
-		parts = append(parts, "but groups miss "+words.Of(unread, "offset")+" that retention has removed")
+		parts = append(parts, "groups miss "+words.Of(unread, "offset")+" that retention has deleted")
 	}
 	o := order(Holds, "%s", strings.Join(parts, "; "))
 	return o.noting(HandoverState{Ends: r.Ends(), Commits: r.Commits(), Again: again, Unread: unread})

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"pgregory.net/rapid"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror/back"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror/obstacle"
 	"github.com/tidemark-io/tidemark/internal/security/acl"
 )
 
@@ -235,38 +235,42 @@ func TestWhatHoldsUpAHandover(t *testing.T) {
 	}{
 		{Cutover, Stop, func(r *HandoverReading) { r.Logs[1].Copy.State = mirroring.Starting }, Waits, "first copy"},
 		{Cutover, Stop, func(r *HandoverReading) { r.Logs[1].Copy = nil }, Waits, "first copy"},
-		{Cutover, Stop, func(r *HandoverReading) { r.Logs[0].Copy.BehindMs = closeMs + 1 }, Waits, "9 records behind"},
+		{Cutover, Stop, func(r *HandoverReading) { r.Logs[0].Copy.BehindMs = closeMs + 1 }, Waits, "Lag 9"},
 		{Cutover, Stop, func(r *HandoverReading) { r.Logs[1].Copy.Link = mirroring.LinkSilent }, Waits, "silent"},
 		{Cutover, Stop, func(r *HandoverReading) { r.Logs[0].Stuck = true }, Waits, `"tidemark txn list --context old"`},
-		{Cutover, Stop, func(r *HandoverReading) { r.Proof.Fault = "a record" }, Halt, "differ"},
+		{Cutover, Stop, func(r *HandoverReading) { r.Proof.Fault = "a record" }, Halt, "different"},
 		{Cutover, Drain, func(r *HandoverReading) { r.Logs[1].Copy.Hold = mirroring.Diverged }, Halt, "DIVERGED"},
-		{Cutover, Drain, func(r *HandoverReading) { r.Logs[1].Copy.State = "" }, Halt, "somebody else"},
+		{Cutover, Drain, func(r *HandoverReading) { r.Logs[1].Copy.State = "" }, Halt, "no longer a mirror"},
 		{Cutover, Drain, func(r *HandoverReading) { r.Gaps = cover.Gaps{{What: "a group"}} }, Open, "a group"},
-		{Cutover, Drain, func(r *HandoverReading) { r.StillMs = 1 }, Waits, "stand still"},
+		{Cutover, Drain, func(r *HandoverReading) { r.StillMs = 1 }, Waits, "nothing is written"},
 		{Cutover, Drain, func(r *HandoverReading) { r.Groups[0].Pending = true }, Waits, "open transaction"},
 		{Cutover, Drain, func(r *HandoverReading) { r.Groups[0].TargetMembers = 1 }, Waits, "--moved"},
-		{Cutover, Drain, further, Waits, "are copied"},
-		{Cutover, Drain, func(r *HandoverReading) { further(r); r.Groups[0].TargetUsed = true }, Waits, "read further"},
-		{Cutover, Switch, func(r *HandoverReading) { further(r); r.Groups[0].TargetMembers = 1 }, Waits, "the copy is ended"},
-		{Cutover, Switch, func(r *HandoverReading) { r.Groups[0].Commits[0].Has = boundary.At(4) }, Waits, "are copied"},
-		{Cutover, Drain, func(r *HandoverReading) { r.Logs[1].Unreplicated = 2 }, Waits, "2 offsets in old that too few replicas"},
-		{Cutover, Switch, func(r *HandoverReading) { r.Logs[1].Unreplicated = 2 }, Waits, "too few replicas"},
-		{Rollback, Switch, func(r *HandoverReading) { r.Logs[1].Unreplicated = 2 }, Waits, "too few replicas"},
-		{Cutover, Drain, func(r *HandoverReading) { r.Logs[0].Kept = 8 }, Halt, "EXPIRED 3: group billing"},
-		{Rollback, Drain, func(r *HandoverReading) { r.Logs[0].Kept = 8 }, Halt, "EXPIRED 3: group billing"},
-		{Cutover, Drain, func(r *HandoverReading) { r.Groups[0].Uncommitted = r.Logs[1:] }, Waits, "a commit in empty partitions"},
-		{Cutover, Switch, func(r *HandoverReading) { r.Groups[0].Uncommitted = r.Logs[:1] }, Halt, "NO COMMIT: group billing"},
-		{Rollback, Stop, func(r *HandoverReading) { r.Groups[0].Uncommitted = r.Logs[:1] }, Halt, "NO COMMIT: group billing"},
+		{Cutover, Drain, func(r *HandoverReading) {
+			r.Groups[0].Members, r.Groups[0].Topics, r.Groups[0].Clients = 1, []string{"0"}, []string{"app at host"}
+			r.Writers = []Writer{{Name: "producer ID 7", Topics: []string{"1"}}}
+		}, Waits, "group billing on 0 (1 member: app at host); producer ID 7 on 1"},
+		{Cutover, Drain, further, Waits, "Copying the offsets"},
+		{Cutover, Drain, func(r *HandoverReading) { further(r); r.Groups[0].TargetUsed = true }, Waits, "consumed further"},
+		{Cutover, Switch, func(r *HandoverReading) { further(r); r.Groups[0].TargetMembers = 1 }, Waits, "Stopping the mirrors"},
+		{Cutover, Switch, func(r *HandoverReading) { r.Groups[0].Commits[0].Has = boundary.At(4) }, Waits, "Copying the offsets"},
+		{Cutover, Drain, func(r *HandoverReading) { r.Logs[1].Unreplicated = 2 }, Waits, "under-replicated in old, with 2 offsets"},
+		{Cutover, Switch, func(r *HandoverReading) { r.Logs[1].Unreplicated = 2 }, Waits, "under-replicated"},
+		{Rollback, Switch, func(r *HandoverReading) { r.Logs[1].Unreplicated = 2 }, Waits, "under-replicated"},
+		{Cutover, Drain, func(r *HandoverReading) { r.Logs[0].Kept = 8 }, Halt, "deleted 3 offsets: group billing"},
+		{Rollback, Drain, func(r *HandoverReading) { r.Logs[0].Kept = 8 }, Halt, "deleted 3 offsets: group billing"},
+		{Cutover, Drain, func(r *HandoverReading) { r.Groups[0].Uncommitted = r.Logs[1:] }, Waits, "start offsets"},
+		{Cutover, Switch, func(r *HandoverReading) { r.Groups[0].Uncommitted = r.Logs[:1] }, Halt, "billing has none in 0/0"},
+		{Rollback, Stop, func(r *HandoverReading) { r.Groups[0].Uncommitted = r.Logs[:1] }, Halt, "billing has none in 0/0"},
 		{Rollback, Stop, func(r *HandoverReading) { r.Groups[0] = Group{Uncommitted: r.Logs[1:]} }, Halt, "NO COMMIT"},
-		{Rollback, Stop, func(r *HandoverReading) { r.Groups[0] = Group{Members: 1, Uncommitted: r.Logs} }, Waits, "1 further partition yet"},
+		{Rollback, Stop, func(r *HandoverReading) { r.Groups[0] = Group{Members: 1, Uncommitted: r.Logs} }, Waits, "first commit"},
 		{Cutover, Reconcile, func(r *HandoverReading) { r.Groups[0].Commits[0].Offset++ }, Halt, "LATE: group billing"},
 		{Rollback, Stop, func(r *HandoverReading) { r.Logs[0].Back.Gone = 3 }, Halt, "GONE 3"},
-		{Rollback, Stop, purgedBelow(5), Waits, "need not go back"},
+		{Rollback, Stop, purgedBelow(5), Waits, "purged"},
 		{Rollback, Stop, purgedBelow(6), Halt, "GONE 6"},
 		{Rollback, Stop, func(r *HandoverReading) { purgedBelow(5)(r); r.Groups = nil }, Halt, "GONE 5"},
 		{Rollback, Drain, func(r *HandoverReading) { r.Late = 2 }, Halt, "LATE 2"},
 		{Rollback, Drain, func(r *HandoverReading) { r.Logs[0].Open = true }, Waits, "transaction"},
-		{Rollback, Switch, func(r *HandoverReading) { r.Logs[1].End++ }, Waits, "must go back"},
+		{Rollback, Switch, func(r *HandoverReading) { r.Logs[1].End++ }, Waits, "back. Lag 1"},
 		{Rollback, Reconcile, func(r *HandoverReading) { r.Logs[1].End++ }, Halt, "LATE 1"},
 	} {
 		w := atStep(c.kind, c.step)
@@ -338,7 +342,7 @@ func TestTheFenceStopsProducersButNeitherReadersNorTheWayBack(t *testing.T) {
 	}
 	h := Handover{Topics: []back.Topic{{Name: "orders"}}, Login: "User:ops"}
 	notes, err := h.VetFence(append(entries, allow(acl.Everybody, "ord", acl.Write)), true)
-	if err != nil || !slices.ContainsFunc(notes, func(note string) bool { return strings.Contains(note, "needs a super user") }) {
+	if err != nil || !slices.ContainsFunc(notes, func(note string) bool { return strings.Contains(note, "need a superuser") }) {
 		t.Errorf("a fence for all: %q, %v", notes, err)
 	}
 	if _, err := h.VetFence(entries[4:], true); err == nil {
@@ -346,10 +350,41 @@ func TestTheFenceStopsProducersButNeitherReadersNorTheWayBack(t *testing.T) {
 	}
 }
 
-func TestARollbackSaysThatMirrorRunCopiesDeletedTopicsAgain(t *testing.T) {
-	p := &Plan{Kind: Rollback, Handover: &Handover{Mirror: "old"}}
-	notes := p.Advice(&State{}, "dir", time.Time{}).Notes
-	if got := strings.Join(notes, "\n"); !strings.Contains(got, `"tidemark mirror run old" copies them again`) {
-		t.Errorf("the advice is %s", got)
+func TestAllObstaclesAreListedAtOnceAndOnlyAResumeAcceptsThem(t *testing.T) {
+	w := atStep(Cutover, Drain)
+	manual := obstacle.Obstacle{Level: obstacle.Confirm, Kind: "ACLS", Noun: "topic", Names: []string{"a", "b"}}
+	next := func() Order {
+		r := w.read()
+		r.Differences = []obstacle.Obstacle{manual, {Level: obstacle.Cutover, Kind: "QUOTAS"}, {Level: obstacle.Note, Kind: "NOTE"}}
+		r.Logs[0].Kept = 8
+		r.Groups[0].Uncommitted = []Log{{At: r.Logs[1].At, End: 3}}
+		return NextHandover(&w.plan, &w.state, r)
 	}
+	wantStop := func(when string, want ...string) {
+		t.Helper()
+		o := next()
+		if o.Word != Halt {
+			t.Fatalf("%s: %s %q", when, o.Word, o.Text)
+		}
+		w.journal(Stopped, o.Facts)
+		var kinds []string
+		for _, found := range w.plan.Listed(&w.state) {
+			kinds = append(kinds, found.Kind)
+		}
+		if !slices.Equal(kinds, want) {
+			t.Errorf("%s: it stops at %v, want %v", when, kinds, want)
+		}
+	}
+	wantStop("at first", "QUOTAS", "EXPIRED", NoCommit, "ACLS")
+	w.journal(Resumed, Facts{})
+	wantStop("checked again", "QUOTAS", "EXPIRED", NoCommit, "ACLS")
+	w.journal(Resumed, Facts{Handed: &HandoverState{AcceptedDifferences: w.plan.Confirmable(&w.state), FromEnd: []string{"billing"}}})
+	manual.Names = []string{"a"}
+	wantStop("confirmed", "QUOTAS", "EXPIRED")
+	w.journal(Resumed, Facts{Handed: w.state.Handed.OnResume})
+	if o := next(); o.Word == Halt {
+		t.Errorf("after a resume: %s", o.Text)
+	}
+	manual.Names = []string{"a", "c"}
+	wantStop("with a topic that was never listed", "ACLS")
 }

@@ -199,7 +199,7 @@ func (s *State) Replay(k Kind, e Entry) {
 		if len(s.Barrier.Points) > 0 && !s.Switched {
 			s.Step, s.Begun = Stop, false
 		}
-		s.Stopped, s.Barrier = "", boundary.Boundary{}
+		s.Stopped, s.Barrier, s.Handed.OnResume = "", boundary.Boundary{}, nil
 	case Aborted:
 		s.Aborted = true
 	case Done:

@@ -29,8 +29,10 @@ type Decision struct {
 	Word Word
 	Text string
 	// Gaps tell why the word is Open.
-	Gaps  cover.Gaps
-	Facts // for the journal
+	Gaps cover.Gaps
+	// Blockers are the clients for which a handover waits.
+	Blockers []Blocker
+	Facts    // for the journal
 
 	cleared cover.Whole[Facts]
 }

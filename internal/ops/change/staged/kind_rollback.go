@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
@@ -21,24 +20,15 @@ func rollbackRules() Rules {
 		Direction: ToSource,
 		steps: []step{
 			{name: Stop, handover: (*Plan).closeAhead},
-			{name: Drain, handover: (*Plan).drainedBack, hint: "stop the producers and the consumers"},
+			{name: Drain, handover: (*Plan).drainedBack},
 			{name: Switch, handover: (*Plan).returned},
-			{name: Reconcile, handover: (*Plan).silentHere, hint: "start producers and consumers against the old cluster"},
+			{name: Reconcile, handover: (*Plan).silentHere},
 		},
-		undo:     says("nothing: producers and consumers come back here only by a new mirror and a new cutover"),
+		undo:     says("nothing: the switch is final. Returning here takes a new mirror and a new cutover"),
+		purpose:  "return to the old cluster",
 		title:    (*Plan).titleOfHandover,
 		validate: (*Plan).validateHandover,
-		advise:   (*Plan).adviseReturned,
 	}
-}
-
-func (p *Plan) adviseReturned(s *State, _ string, _ time.Time) Advice {
-	last := "the topics here still take writes: stop \"tidemark mirror back\", and delete them"
-	again := "a running \"tidemark mirror run " + p.Handover.Mirror + "\" copies them again once they are deleted; " +
-		"if you do not want that, first stop it, or take them out of its --topics"
-	ids := "inbox rows and quarantined records from the time here name topic ids that " + p.Handover.Mirror + " does not know, so " +
-		"\"lines --effects\" says UNKNOWN there, and \"quarantine redrive\" needs --to-new-topic; see docs/reference/moving.md"
-	return Advice{Now: "producers and consumers belong " + p.inSource(), Notes: append(SayAgain(s.Handed.Again), last, again, ids)}
 }
 
 // leftInSource says what neither an abort nor a stop removes from the old cluster.
@@ -46,44 +36,50 @@ func (p *Plan) leftInSource() string {
 	return "Any records and offsets already copied to " + p.Handover.Mirror + " stay there"
 }
 
-// AfterAbort says what an aborted change has left behind, or is "".
-func (p *Plan) AfterAbort(s *State) string {
-	if p.Kind.Rules().Direction == ToSource && s.hasRun() {
-		return p.leftInSource()
-	}
-	return ""
+// HasWritten reports whether a handover may have changed a cluster. A rollback copies records in every reading, without
+// a journal entry.
+func (p *Plan) HasWritten(s *State) bool {
+	return s.Switched || p.Kind.Rules().Direction == ToSource && (s.Begun || s.Step != Stop)
 }
 
-// hasRun reports whether a rollback has begun its first step.
-func (s *State) hasRun() bool { return s.Begun || s.Step != Stop }
-
-// whole checks what groups would miss in the old cluster: records that retention has taken here, and those of other
-// producers there, which a translated commit passes.
-func (p *Plan) whole(s *State, r *HandoverReading) (Order, bool) {
-	var gone, purged int64
+// gone counts the offsets that were deleted here before they went back: those that groups would miss, and those that
+// Kafka Streams has purged after it finished them.
+func (r *HandoverReading) gone() (missed, purged int64) {
 	for _, l := range r.Logs {
 		if l.Repartition && r.passedByAll(l) {
 			purged += l.Back.Gone
 		} else {
-			gone += l.Back.Gone
+			missed += l.Back.Gone
 		}
 	}
-	var losses []string
-	if all := s.Handed.Gone + gone; all > 0 {
-		losses = append(losses, fmt.Sprintf("GONE %d: retention has deleted records here before they went back", all))
+	return missed, purged
+}
+
+// lostOnTheWayBack counts what groups would miss in the old cluster: records that retention has taken here, and those
+// of other producers there, which a translated commit passes.
+func (p *Plan) lostOnTheWayBack(s *State, r *HandoverReading) (lost int64, causes []string) {
+	gone, _ := r.gone()
+	if gone += s.Handed.Gone; gone > 0 {
+		causes = append(causes, fmt.Sprintf("GONE %d: records expired here before they were copied back", gone))
 	}
 	if r.Late > 0 {
-		losses = append(losses, fmt.Sprintf("LATE %d: %s has got records from other producers since the cut-over, first in %v, "+
-			"which groups would pass unread", r.Late, p.Handover.Mirror, r.FirstLate))
+		causes = append(causes, fmt.Sprintf("LATE %d: other producers wrote to %s after the cutover, starting in %v, "+
+			"and groups would skip those records", r.Late, p.Handover.Mirror, r.FirstLate))
 	}
-	if lost := s.Handed.Gone + gone + r.Late; !p.tolerated(s, lost) {
-		return order(Halt, "%s; %s", strings.Join(losses, "; "), p.Allowed()).noting(HandoverState{Accepted: lost}), false
+	return gone + r.Late, causes
+}
+
+// whole stops a rollback that would lose more than allowed, and otherwise lets it continue past the deleted records.
+func (p *Plan) whole(s *State, r *HandoverReading) (Order, bool) {
+	if lost, causes := p.lostOnTheWayBack(s, r); !p.tolerated(s, lost) {
+		return order(Halt, "%s. That exceeds the allowed loss", strings.Join(causes, ". ")).noting(HandoverState{Accepted: lost}), false
 	}
+	gone, purged := r.gone()
 	if gone > 0 {
-		return order(Waits, "GONE %d is passed", gone).by(PassGone).noting(HandoverState{Gone: gone}), false
+		return order(Waits, "Skipping %s that expired here", words.Of(gone, "offset")).by(PassGone).noting(HandoverState{Gone: gone}), false
 	}
 	if purged > 0 {
-		return order(Waits, "Kafka Streams has finished and deleted %s, which need not go back", words.Of(purged, "offset")).by(PassGone), false
+		return order(Waits, "Skipping %s that Kafka Streams has finished and purged", words.Of(purged, "offset")).by(PassGone), false
 	}
 	return Order{}, true
 }
@@ -105,7 +101,7 @@ func (r *HandoverReading) passedByAll(l Log) (passed bool) {
 func wentBack(r *HandoverReading, most int64) (Order, bool) {
 	for _, l := range r.Logs {
 		if left := l.End - l.Back.Next; left > most {
-			return order(Waits, "%v has %s that must go back", l.At, words.Of(left, "offset")), false
+			return order(Waits, "Copying %v back. Lag %s", l.At, words.Count(left)), false
 		}
 	}
 	return Order{}, true
@@ -163,19 +159,18 @@ func (p *Plan) stateWiped(s *State, r *HandoverReading) (Order, bool) {
 	if !p.Handover.Streams || shifted < 0 || s.Handed.ToldToWipe {
 		return Order{}, true
 	}
-	return order(Halt, "STREAMS STATE: %v has other offsets %s, so the local state of Kafka Streams is wrong there. Delete "+
-		"the application's directory in the state.dir of every instance, also of those that do not run now, and then go on "+
-		"with --resume", r.Logs[shifted].At, p.inSource()).noting(HandoverState{ToldToWipe: true}), false
+	return order(Halt, "STREAMS STATE: %v has different offsets %s, which invalidates the local state of Kafka Streams. "+
+		"Delete the application's directory in state.dir on every instance, running or not", r.Logs[shifted].At, p.inSource()).noting(HandoverState{ToldToWipe: true}), false
 }
 
 // returned looks at both clusters for the last time, and lifts the fence.
 func (p *Plan) returned(s *State, r *HandoverReading) Order {
-	lift := order(Waits, "%s is opened to its producers", p.Handover.Mirror).by(LiftFence)
+	lift := order(Waits, "Opening %s to its producers", p.Handover.Mirror).by(LiftFence)
 	switch {
 	case s.Handed.Final && r.Fenced:
 		return lift
 	case s.Handed.Final:
-		return order(Holds, "%s takes writes: start the producers and the consumers there", p.Handover.Mirror)
+		return order(Holds, "%s accepts writes", p.Handover.Mirror)
 	}
 	o := p.drainedBack(s, r) // again, since that step may be hours ago
 	if o.Word != Holds {
@@ -189,15 +184,15 @@ func (p *Plan) returned(s *State, r *HandoverReading) Order {
 func (p *Plan) silentHere(s *State, r *HandoverReading) Order {
 	late := r.Grown(&s.Handed)
 	if late > max(p.Loss, s.Handed.AcceptedHere) {
-		return order(Halt, "LATE %d: this cluster has got records after the switch. They may follow newer ones in %s. "+
-			"Stop their producer; --resume writes the rest back", late, p.Handover.Mirror).noting(HandoverState{AcceptedHere: late})
+		return order(Halt, "LATE %d: records were written here after the switch. They are copied to %s too, but may be out of order. "+
+			"Stop their producer", late, p.Handover.Mirror).noting(HandoverState{AcceptedHere: late})
 	}
 	if o, ok := wentBack(r, 0); !ok {
 		return o
 	}
-	text := r.Proof.Text + "; nothing was written late"
+	text := r.Proof.Text + ". Nothing was written late"
 	if late > 0 {
-		text = fmt.Sprintf("%s, also the %s that came late", r.Proof.Text, words.Of(late, "offset"))
+		text = fmt.Sprintf("%s, including %s written late", r.Proof.Text, words.Of(late, "offset"))
 	}
 	return p.watchedSides("here", text, s, r)
 }

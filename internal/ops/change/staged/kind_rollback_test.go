@@ -7,7 +7,7 @@ import (
 
 func TestARollbackThatHasRunNeverClaimsThatNothingChanged(t *testing.T) {
 	p, s := Plan{Kind: Rollback, Handover: &Handover{Mirror: "old"}}, NewState(Rollback)
-	if undo := p.Undo(&s); !strings.HasSuffix(undo, Unchanged) || p.AfterAbort(&s) != "" {
+	if undo := p.Undo(&s); !strings.HasSuffix(undo, Unchanged) || p.HasWritten(&s) {
 		t.Errorf("before the first step: %s", undo)
 	}
 	for _, e := range []Entry{
@@ -15,7 +15,7 @@ func TestARollbackThatHasRunNeverClaimsThatNothingChanged(t *testing.T) {
 		{Step: Drain, Event: Begun}, {Step: Drain, Event: Acting}, {Step: Drain, Event: Done},
 	} {
 		s.Replay(Rollback, e)
-		if undo := p.Undo(&s); !strings.Contains(undo, "copied to old") || !strings.Contains(p.AfterAbort(&s), "copied to old") {
+		if undo := p.Undo(&s); !strings.Contains(undo, "copied to old") || !p.HasWritten(&s) {
 			t.Errorf("after %s %s: %s", e.Step, e.Event, undo)
 		}
 	}

@@ -38,7 +38,7 @@ type Plan struct {
 	// Placement is set for the kinds that move replicas. Plans of 0.2.0 have none, and move all
 	// partitions of their topic at once.
 	Placement *Placement `json:"placement,omitempty"`
-	// Handover is set for the kinds that hand topics over. Topic is then the one by which the unit was named.
+	// Handover is set for the kinds that hand topics over. Topic then has those that the operator named, if any.
 	Handover *Handover `json:"handover,omitempty"`
 
 	// Groups are the consumers that must not miss anything. None means all that read the
@@ -211,7 +211,7 @@ func (p *Plan) Undo(s *State) string {
 		return "everything: the outbox is paused, and an abort resumes it and lifts any write fence"
 	case p.Fence && len(s.Handed.Denials) > 0 && !s.Over():
 		return "everything: only the write fence has been set, and an abort lifts it"
-	case rules.Direction == ToSource && s.hasRun(): // every reading copies records, without a journal entry
+	case rules.Direction == ToSource && p.HasWritten(s):
 		return "the rollback: until the switch step, clients can stay here. " + p.leftInSource()
 	case s.Switched: // a handover changes the mirrors some steps before its switch
 		return "the move: until the step switch, producers and consumers can go on where they were"

@@ -9,6 +9,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/ops/access"
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror/obstacle"
 	"github.com/tidemark-io/tidemark/internal/security/acl"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
@@ -31,10 +32,13 @@ func (m *Move) logins(clients []string) []Item {
 		}
 	}
 	items := []Item{{Kind: Logins, Names: present}}
-	if len(missing) > 0 {
-		items = append(items, Item{Kind: Logins, Names: missing, Stop: fmt.Sprintf("LOGINS: %s lacks the user %s, or a mechanism "+
-			"of SCRAM that it has in %s. Add users from their client files with \"tidemark user import FILE%s\", and mechanisms "+
-			"with \"tidemark user password\"", m.Target.Name, Some(missing, ", "), m.Left.Name, m.Target.Flags)})
+	// Clients that return to an open cluster without users had no credentials there.
+	anonymous := m.Back && len(m.Target.Users) == 0 && m.Target.Rules.Open && !m.Left.Rules.Open
+	if len(missing) > 0 && !anonymous {
+		items = append(items, blocked(Logins, obstacle.Obstacle{
+			Level: obstacle.Cutover, Kind: "LOGINS", Problem: "SCRAM credentials are missing in " + m.Target.Name, Noun: "user", Names: missing,
+			Advice: "Pass their client config files to \"tidemark user import" + m.Target.Flags + "\".",
+		}))
 	}
 	return items
 }
@@ -51,34 +55,28 @@ func (m *Move) canLogIn(left, target access.User) bool {
 	return shared == len(left.Credentials) || m.Back && shared > 0
 }
 
-// rights puts the differences of the ACLs into words.
-func (m *Move) rights(d access.Difference) (items []Item) {
+// rights turns the differences between the ACLs into obstacles.
+func (m *Move) rights(d access.Difference) []Item {
 	left, target := m.Left.Name, m.Target.Name
-	stop := func(format string, args ...any) {
-		items = append(items, Item{Kind: Rights, Stop: "ACLS: " + fmt.Sprintf(format, args...)})
-	}
-	if n := len(d.MissingAllows); n > 0 {
-		stop("%s lacks %s that clients of these topics have in %s: %s. %s",
-			target, words.Of(n, "ACL"), left, someACLs(d.MissingAllows), m.addThem(d.MissingAllows))
-	}
-	if len(d.MissingDenials) > 0 {
-		stop("%s allows what %s denies: %s. %s", target, left, someACLs(d.MissingDenials), m.addThem(d.MissingDenials))
-	}
-	if len(d.ExtraDenials) > 0 {
-		stop("%s denies what clients of these topics may do in %s: %s. If such an ACL is right, add it in %s too. Otherwise remove "+
-			"or narrow it; \"tidemark acl list%s\" shows them", target, left, someACLs(d.ExtraDenials), left, m.Target.Flags)
-	}
-	if len(d.ExtraAllows) > 0 {
-		stop("%s gives users rights that they lack in %s: %s. Remove each such ACL that is not meant; "+
-			"\"tidemark acl list%s\" shows them", target, left, someACLs(d.ExtraAllows), m.Target.Flags)
-	}
+	items := slices.Concat(
+		m.differingACLs(d.MissingAllows, "ALLOW ACLs are missing in "+target, access.Line),
+		m.differingACLs(d.MissingDenials, "DENY ACLs are missing in "+target, access.Line),
+		m.differingACLs(d.ExtraDenials, "DENY ACLs exist only in "+target, removal),
+		m.differingACLs(d.ExtraAllows, "ALLOW ACLs exist only in "+target, removal),
+	)
 	if len(d.Closed) > 0 {
-		stop("%s lets everybody use %s, and %s does not. Make sure yourself that each client has a login and ACLs there",
-			left, someScopes(d.Closed), target)
+		o := obstacle.Obstacle{Level: obstacle.Confirm, Kind: "ACLS", Problem: fmt.Sprintf("%s is open, but %s requires ACLs", left, target)}
+		items = append(items, blocked(Rights, m.withGrants(onScopes(o, d.Closed))))
 	}
 	if len(d.Opened) > 0 {
-		stop("%s lets everybody use %s, and %s does not. Give it an authorizer, the same ACLs, and the same %s",
-			target, someScopes(d.Opened), left, openSetting)
+		o := obstacle.Obstacle{
+			Level: obstacle.Cutover, Kind: "ACLS", Problem: fmt.Sprintf("%s is open to anyone, unlike %s", target, left),
+			Advice: fmt.Sprintf("Give %s an authorizer, the same ACLs and the same %s.", target, openSetting),
+		}
+		if m.Back { // it was open before the cutover too
+			o.Level, o.Advice = obstacle.Confirm, "Anyone who can reach "+target+" will be able to read all records. Check that this is acceptable."
+		}
+		items = append(items, blocked(Rights, onScopes(o, d.Opened)))
 	}
 	items = append(items, m.authorizers(d)...)
 	if len(items) == 0 && len(m.Left.Rules.Entries) > 0 {
@@ -87,31 +85,100 @@ func (m *Move) rights(d access.Difference) (items []Item) {
 	return items
 }
 
+// differingACLs returns the obstacle for ACLs that only one cluster has. fix returns the arguments of "tidemark acl"
+// that correct one in the target.
+func (m *Move) differingACLs(entries []acl.Entry, problem string, fix func(acl.Entry) (string, bool)) []Item {
+	if len(entries) == 0 {
+		return nil
+	}
+	o := obstacle.Obstacle{Level: obstacle.Cutover, Kind: "ACLS", Problem: problem, Noun: "user"}
+	for _, e := range entries {
+		o.Names = append(o.Names, e.Principal)
+		o.Details = append(o.Details, access.Sentence(e))
+		line, ok := fix(e)
+		if !ok {
+			o.Advice = "Make them the same in both clusters."
+			continue
+		}
+		if !strings.HasPrefix(line, "allow ") { // it takes a permission away
+			line += " --yes"
+		}
+		o.Commands = append(o.Commands, "tidemark acl "+line+m.Target.Flags)
+	}
+	o.Names = sortedSet(o.Names)
+	return []Item{blocked(Rights, o)}
+}
+
+// removal returns the arguments of "tidemark acl" that remove an ACL.
+func removal(e acl.Entry) (string, bool) {
+	line, ok := access.Line(e)
+	_, flags, _ := strings.Cut(line, " ")
+	if e.Host == acl.Wildcard { // without --host, the ACLs of single hosts would go too
+		flags += " --host '*'"
+	}
+	if e.Permission == acl.Deny {
+		flags += " --deny"
+	}
+	return "remove " + flags, ok
+}
+
+// onScopes adds the affected resources to an obstacle. Whoever confirms one for the topics does so for their groups
+// too, which come and go.
+func onScopes(o obstacle.Obstacle, scopes []access.Scope) obstacle.Obstacle {
+	for _, s := range scopes {
+		if s.Type == acl.Topic {
+			o.Noun, o.Names = "topic", append(o.Names, s.Name)
+		} else {
+			o.Details = append(o.Details, s.String())
+		}
+	}
+	if o.Level == obstacle.Confirm && len(o.Names) > 0 {
+		o.Details = nil
+	}
+	return o
+}
+
+// withGrants adds the fix for clients that have had access without ACLs. Brokers do not know who those are.
+func (m *Move) withGrants(o obstacle.Obstacle) obstacle.Obstacle {
+	o.Advice = "Each application needs a user and ACLs. If they have none yet, this creates one for all to share:"
+	o.Commands = []string{
+		"tidemark user add app --generate --client-file app.properties" + m.Target.Flags,
+		"tidemark acl allow app --produce '*' --consume '*' --group '*' --transactional-id '*'" + m.Target.Flags,
+	}
+	return o
+}
+
 const openSetting = "allow.everyone.if.no.acl.found"
 
-// authorizers puts into words the differences that settings of the authorizers make.
+// authorizers returns the obstacles that the settings of the authorizers cause.
 func (m *Move) authorizers(d access.Difference) (items []Item) {
-	stop := func(format string, args ...any) {
-		items = append(items, Item{Kind: Rights, Stop: fmt.Sprintf(format, args...)})
+	stop := func(problem, advice string, users []string) {
+		items = append(items, blocked(Rights, obstacle.Obstacle{
+			Level: obstacle.Cutover, Kind: "ACLS", Problem: problem, Noun: "user", Names: users, Advice: advice,
+		}))
 	}
 	if len(d.ExtraSuperUsers) > 0 {
-		stop("ACLS: super.users of %s has %s, and %s is not known to allow them as much. Take out each one that is not meant",
-			m.Target.Name, Some(d.ExtraSuperUsers, ", "), m.Left.Name)
+		stop("users would become superusers in "+m.Target.Name, "Remove them from its super.users.", d.ExtraSuperUsers)
 	}
 	if len(d.MissingSuperUsers) > 0 {
-		stop("ACLS: super.users of %s has %s, who cannot use these topics in %s. Give ACLs there to each one that is a client",
-			m.Left.Name, Some(d.MissingSuperUsers, ", "), m.Target.Name)
+		stop("superusers would lose access in "+m.Target.Name, "Grant ACLs to each one that an application uses.", d.MissingSuperUsers)
 	}
 	for _, sides := range [][2]*Side{{&m.Left, &m.Target}, {&m.Target, &m.Left}} {
 		one, other := sides[0], sides[1]
 		if one.Rules.Observing && !other.allowsAll() {
-			stop("ACLS: %s has authorizer.mode=observe, so it lets requests pass that %s denies. Let it enforce its ACLs first",
-				one.Name, other.Name)
+			stop(one.Name+" has authorizer.mode=observe", "Enforce its ACLs first, as "+other.Name+" does.", nil)
 		}
-		if one.Rules.Unsure && len(d.Unsure) > 0 {
-			stop("UNCHECKED: %s does not tell its %s, which decides who may use %s. Make sure yourself that it is the same in %s",
-				one.Name, openSetting, someScopes(d.Unsure), other.Name)
+		if !one.Rules.Unsure || len(d.Unsure) == 0 {
+			continue
 		}
+		o := obstacle.Obstacle{
+			Level: obstacle.Confirm, Kind: "UNCHECKED", Problem: one.Name + " may allow clients that have no ACL",
+			Advice: fmt.Sprintf("Check %s there, which its brokers do not expose. It should be the same in %s.", openSetting, other.Name),
+		}
+		if one == &m.Left && !other.Rules.Open {
+			o = m.withGrants(o)
+		}
+		items = append(items, blocked(Rights, onScopes(o, d.Unsure)))
 	}
 	return items
 }
@@ -123,31 +190,18 @@ func (s *Side) allowsAll() bool {
 
 // unproved names a cluster that hides its super users, as Apache Kafka does.
 func (m *Move) unproved(d access.Difference) (items []Item) {
-	const hides = "super users are not proved to be the same, because %s does not tell its super.users. Make sure yourself that %s"
+	const hidden = "superusers were not compared, because %s does not expose its super.users"
 	if !m.Left.Rules.SuperUsersKnown && !m.Left.allowsAll() {
-		text := fmt.Sprintf(hides, m.Left.Name, "no client of these topics is one of them")
+		advice := "An application that is a superuser there needs ACLs in " + m.Target.Name + "."
 		if len(d.UnprovedSuperUsers) > 0 {
-			text += ", and that those of " + m.Target.Name + " may use the topics: " + Some(d.UnprovedSuperUsers, ", ")
+			advice += " These will have full access: " + Some(d.UnprovedSuperUsers, ", ") + "."
 		}
-		items = append(items, Item{Kind: Rights, Unproved: text})
+		items = append(items, noted(Rights, fmt.Sprintf(hidden, m.Left.Name), advice))
 	}
 	if !m.Target.Rules.SuperUsersKnown && !m.Target.allowsAll() {
-		items = append(items, Item{Kind: Rights, Unproved: fmt.Sprintf(hides, m.Target.Name, "each of them may use these topics")})
+		items = append(items, noted(Rights, fmt.Sprintf(hidden, m.Target.Name), "They will have full access to these topics."))
 	}
 	return items
-}
-
-// addThem returns the remedy for ACLs that the target lacks.
-func (m *Move) addThem(entries []acl.Entry) string {
-	var commands []string
-	for _, e := range entries {
-		line, ok := access.Line(e)
-		if !ok {
-			return "Add them there"
-		}
-		commands = append(commands, "\"tidemark acl "+line+m.Target.Flags+"\"")
-	}
-	return "Add them with " + Some(commands, ", ")
 }
 
 func someACLs(entries []acl.Entry) string {
@@ -156,14 +210,6 @@ func someACLs(entries []acl.Entry) string {
 		sentences = append(sentences, access.Sentence(e))
 	}
 	return Some(sentences, "; ")
-}
-
-func someScopes(scopes []access.Scope) string {
-	var names []string
-	for _, s := range scopes {
-		names = append(names, s.String())
-	}
-	return Some(names, ", ")
 }
 
 // quotas compares the quotas that may apply to the clients. That of a user without any ACL may be a super user's.
@@ -175,12 +221,13 @@ func (m *Move) quotas(clients []string) []Item {
 	}
 	left := slices.DeleteFunc(slices.Clone(m.Left.Quotas), func(q admin.Quota) bool { return ofOthers[userOf(q.Entity)] })
 	missing := QuotasWithout(left, m.Target.Quotas)
-	var equal, commands, further []string
+	var equal, commands, differing, further []string
 	for _, q := range QuotasWithout(left, missing) {
 		equal = append(equal, q.String())
 	}
 	for _, q := range missing {
-		commands = append(commands, "\"tidemark quota set "+QuotaArguments(q)+m.Target.Flags+"\"")
+		differing = append(differing, QuotaArguments(q))
+		commands = append(commands, "tidemark quota set "+QuotaArguments(q)+" --yes"+m.Target.Flags)
 	}
 	limitsLeft := limitsByEntity(m.Left.Quotas)
 	for _, q := range m.Target.Quotas {
@@ -193,12 +240,16 @@ func (m *Move) quotas(clients []string) []Item {
 	}
 	items := []Item{{Kind: Quotas, Names: equal}}
 	if len(missing) > 0 {
-		items = append(items, Item{Kind: Quotas, Stop: fmt.Sprintf("QUOTAS: %s lacks %s of %s, or has other limits. Copy them with %s",
-			m.Target.Name, words.Of(len(missing), "quota"), m.Left.Name, Some(commands, ", "))})
+		items = append(items, blocked(Quotas, obstacle.Obstacle{
+			Level: obstacle.Cutover, Kind: "QUOTAS", Problem: "quotas are missing or different in " + m.Target.Name,
+			Noun: "quota", Names: differing, Commands: commands,
+		}))
 	}
 	if len(further) > 0 {
-		items = append(items, Item{Kind: Quotas, Stop: fmt.Sprintf("QUOTAS: only %s limits %s. Remove each limit that is not meant; "+
-			"\"tidemark quota list%s\" shows them", m.Target.Name, Some(further, ", "), m.Target.Flags)})
+		items = append(items, blocked(Quotas, obstacle.Obstacle{
+			Level: obstacle.Cutover, Kind: "QUOTAS", Problem: "quotas exist only in " + m.Target.Name, Noun: "quota", Names: further,
+			Advice: "Remove them there, or add them in " + m.Left.Name + " too.",
+		}))
 	}
 	return items
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/tidemark-io/tidemark/internal/ops/mirror/obstacle"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
@@ -99,8 +100,8 @@ func (m *Move) limits() (items []Item) {
 		if len(lefts) == 0 || len(targets) == 0 || !m.Left.obeys(l.name) || !m.Target.obeys(l.name) {
 			continue
 		}
-		if stop := m.refusal(l, lefts, targets); stop != "" {
-			items = append(items, Item{Kind: Limits, Names: []string{l.name}, Stop: stop})
+		if o, found := m.refusal(l, lefts, targets); found {
+			items = append(items, blocked(Limits, o))
 		} else {
 			proved++
 		}
@@ -111,48 +112,53 @@ func (m *Move) limits() (items []Item) {
 	return items
 }
 
-// refusal returns a stop if any broker of the target can refuse a client that any broker of the other cluster serves.
-func (m *Move) refusal(l brokerLimit, lefts, targets []brokerSetting) string {
+// refusal returns an obstacle if any broker of the target can refuse a client that any broker of the other cluster serves.
+func (m *Move) refusal(l brokerLimit, lefts, targets []brokerSetting) (obstacle.Obstacle, bool) {
+	o := obstacle.Obstacle{Level: obstacle.Confirm, Kind: "LIMITS", Noun: "setting", Names: []string{l.name}}
 	for _, left := range lefts {
 		if l.remedy == notServed && !m.Back && l.isStricter("", left.value) {
-			return fmt.Sprintf("LIMITS: %s has %s=%s, which Tidemark does not serve. Make sure that no client of these topics needs it",
-				m.Left.Name, left.name, words.Shell(left.value))
+			o.Problem, o.Advice = "Tidemark does not support a broker setting", "Check that no client needs it."
+			o.Details = []string{fmt.Sprintf("%s=%s in %s", left.name, words.Shell(left.value), m.Left.Name)}
+			return o, true
 		}
 		for _, target := range targets {
-			if l.isStricter(target.value, left.value) {
-				return fmt.Sprintf("LIMITS: %s has %s=%s, and can refuse a client that %s serves with %s. Unless no client needs that, %s",
-					m.Target.Name, target.name, words.Shell(target.value), m.Left.Name, words.Shell(left.value),
-					m.remedyOf(l, brokerSetting{target.name, left.value}))
+			if !l.isStricter(target.value, left.value) {
+				continue
 			}
+			o.Problem = "brokers are stricter in " + m.Target.Name
+			o.Details = []string{fmt.Sprintf("%s=%s in %s, but %s in %s",
+				target.name, words.Shell(left.value), m.Left.Name, words.Shell(target.value), m.Target.Name)}
+			// Only the operator knows whether a restart is worth it. What Apache Kafka can change at runtime is not known.
+			if l.remedy != atRunTime || m.Back {
+				o.Advice = "If a client depends on it, use the same value on each broker, and restart them."
+				return o, true
+			}
+			o.Level = obstacle.Cutover
+			o.Commands = []string{fmt.Sprintf("tidemark config set --cluster %s=%s%s", target.name, words.Shell(left.value), m.Target.Flags)}
+			return o, true
 		}
 	}
-	return ""
-}
-
-// remedyOf says how the target gets a value. The table does not know what Apache Kafka can change while it runs.
-func (m *Move) remedyOf(l brokerLimit, want brokerSetting) string {
-	if l.remedy == atRunTime && !m.Back {
-		return fmt.Sprintf("run \"tidemark config set --cluster %s=%s%s\"", want.name, words.Shell(want.value), m.Target.Flags)
-	}
-	return "put that value into the file of each of its brokers, and restart them"
+	return o, false
 }
 
 // entrance names what a client file needs beside another address. Clients that go back still have their old files.
 func (m *Move) entrance() []Item {
 	var changes []string
 	if want := m.Target.protocol(); want != m.Left.protocol() {
-		changes = append(changes, "security.protocol="+want+" in place of "+m.Left.protocol())
+		changes = append(changes, "security.protocol="+want)
 	}
 	if m.Target.Untrusted {
-		changes = append(changes, "the authority of its certificates in the trust store (ca.pem, if \"tidemark cluster init\" has made them)")
+		changes = append(changes, "this cluster's CA certificate (ca.pem)")
 	}
 	if m.Target.SASL && !m.Left.SASL {
-		changes = append(changes, "a login")
+		changes = append(changes, "a username and password")
 	}
 	if len(changes) == 0 || m.Back {
 		return nil
 	}
-	return []Item{{Kind: Logins, Stop: fmt.Sprintf("CONNECT: a client file that works in %s needs more than another bootstrap.servers "+
-		"in %s: %s. Prepare such a file for each client, and try it with \"tidemark topic list --command-config FILE\"",
-		m.Left.Name, m.Target.Name, strings.Join(changes, ", and "))}}
+	return []Item{blocked(Logins, obstacle.Obstacle{
+		Level: obstacle.Confirm, Kind: "CONNECT", Problem: "clients need new security settings",
+		Details: []string{"Besides bootstrap.servers: " + strings.Join(changes, ", ")},
+		Advice:  "Have each application's new config ready before you start.",
+	})}
 }

@@ -1,7 +1,6 @@
 package needs
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
@@ -34,17 +33,17 @@ func TestAMoveStopsAtBrokersThatRefuseMore(t *testing.T) {
 		scram         = "sasl.enabled.mechanisms=SCRAM-SHA-512"
 	)
 	for name, c := range map[string]struct{ left, target, want string }{
-		"lower":                {hour, quarter, "LIMITS: new has " + quarter + ", and can refuse a client that old serves with 3600000"},
+		"lower":                {hour, quarter, hour + " in old, but 900000 in new"},
 		"one broker is lower":  {hour, hour + ";" + quarter, "restart them"},
 		"higher":               {quarter, hour, ""},
 		"unknown to one":       {hour, "", ""},
-		"at run time":          {"max.connections=9", "max.connections=8", `"tidemark config set --cluster max.connections=9 --context new"`},
+		"at run time":          {"max.connections=9", "max.connections=8", "tidemark config set --cluster max.connections=9 --context new"},
 		"a lower bound":        {"group.min.session.timeout.ms=10", "group.min.session.timeout.ms=6000", "LIMITS"},
 		"off":                  {"auto.create.topics.enable=true", "auto.create.topics.enable=false", "LIMITS"},
-		"only stored":          {"transaction.two.phase.commit.enable=true", "transaction.two.phase.commit.enable=true", "does not serve"},
+		"only stored":          {"transaction.two.phase.commit.enable=true", "transaction.two.phase.commit.enable=true", "does not support"},
 		"classes of Kafka 3":   {"group.consumer.assignors=org.apache.kafka.coordinator.group.assignor.RangeAssignor", "group.consumer.assignors=uniform,range", ""},
 		"of the listener":      {scram, "sasl.enabled.mechanisms=GSSAPI listener.name.clients." + scram, ""},
-		"the listener lacks":   {scram, scram + " listener.name.clients.sasl.enabled.mechanisms=PLAIN", "listener.name.clients.sasl.enabled.mechanisms=PLAIN"},
+		"the listener lacks":   {scram, scram + " listener.name.clients.sasl.enabled.mechanisms=PLAIN", "listener.name.clients." + scram + " in old, but PLAIN"},
 		"of another listener":  {"ssl.client.auth=none", "ssl.client.auth=none listener.name.internal.ssl.client.auth=required", ""},
 		"of an idle mechanism": {scram + " sasl.oauthbearer.sub.claim.name=a", scram + " sasl.oauthbearer.sub.claim.name=b", ""},
 	} {
@@ -56,7 +55,7 @@ func TestAMoveStopsAtBrokersThatRefuseMore(t *testing.T) {
 	m.Left.Brokers, m.Target.Brokers = brokersWith(scram), brokersWith("sasl.enabled.mechanisms=GSSAPI")
 	wantStop(t, "without SASL", m, "")
 	m.Left.Refused = []Kind{Limits}
-	wantStop(t, "not told", m, "UNCHECKED: old does not tell its limits of brokers")
+	wantStop(t, "not told", m, "UNCHECKED: cannot read the broker limits of old")
 }
 
 // mechanisms are those that have settings of their own.
@@ -88,11 +87,11 @@ func TestNoSettingStopsAtItsOwnValue(t *testing.T) {
 func TestACutoverNamesWhatAClientFileNeedsBesideTheAddress(t *testing.T) {
 	m := moveOfOrders()
 	m.Target.Entrance = Entrance{TLS: true, SASL: true, Untrusted: true}
-	for _, want := range []string{"security.protocol=SASL_SSL in place of PLAINTEXT", "trust store", "and a login"} {
+	for _, want := range []string{"security.protocol=SASL_SSL", "ca.pem", "password"} {
 		wantStop(t, "from an open cluster", m, want)
 	}
 	m.Left.Entrance = Entrance{TLS: true, SASL: true}
-	wantStop(t, "another authority", m, "bootstrap.servers in new: the authority")
+	wantStop(t, "another authority", m, "bootstrap.servers: this cluster's CA")
 	m.Back = true
 	wantStop(t, "back", m, "")
 }
@@ -103,14 +102,11 @@ func TestAMoveNamesTheTopicsThatOnlyACLsShow(t *testing.T) {
 		{Name: "invoices", Principal: "User:billing", Writes: true}, {Name: "rates", Principal: "User:billing"},
 		{Name: "users", Principal: "User:billing", Moved: true},
 	}
-	wantStop(t, "behind", m, "leaves in old: User:billing may read rates; User:billing may write invoices. ")
+	wantStop(t, "behind", m, "stay in old: User:billing can read rates; User:billing can write invoices. ")
 	m.Others = m.Others[2:]
 	wantStop(t, "moved", m, "")
 	m.Groups, m.Unbounded = []string{"billing"}, []string{"User:*"}
-	isAboutOutput := func(sentence string) bool {
-		return strings.Contains(sentence, "consumers of billing write is not proved")
-	}
-	if unproved := Unproved(List(m)); !slices.ContainsFunc(unproved, isAboutOutput) {
-		t.Errorf("an open cluster leaves only %q unproved", unproved)
+	if notes := notesOf(m); !strings.Contains(notes, "an output of these groups: billing") {
+		t.Errorf("an open cluster has only the notes %q", notes)
 	}
 }

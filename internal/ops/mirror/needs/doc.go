@@ -3,7 +3,7 @@
 // List starts from the clients, and is the same for a cut-over and for a rollback. It has an Item for each thing that
 // they need: the topics that they read or write, the replicas of those, their logins, their rights, their quotas, a
 // listener that fits their client files, and brokers that refuse no more than before (limits_table.go lists how).
-// An item is proved, or has a sentence that stops the move. What a cluster will not tell is a stop too. Only
+// An item is proved, or has an obstacle that stops the move. What a cluster will not tell is a stop too. Only
 // what would stop every move is not, such as the super users that Apache Kafka hides: an item then says so.
 //
 // Follower says which ACLs and quotas "mirror run --clients" copies. The source decides only about what has not come

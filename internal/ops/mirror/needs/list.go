@@ -8,6 +8,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/ops/access"
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror/obstacle"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
@@ -63,7 +64,7 @@ func (r Replicas) Weaker(than Replicas) bool {
 
 // String returns both numbers for a sentence.
 func (r Replicas) String() string {
-	return fmt.Sprintf("%s and min.insync.replicas=%d", words.Of(r.Factor, "replica"), r.MinISR)
+	return fmt.Sprintf("%s (min ISR %d)", words.Of(r.Factor, "replica"), r.MinISR)
 }
 
 // Kind is a kind of thing that clients need.
@@ -76,7 +77,7 @@ const (
 	Logins      Kind = "users"
 	Rights      Kind = "ACLs"
 	Quotas      Kind = "quotas"
-	Limits      Kind = "limits of brokers"
+	Limits      Kind = "broker limits"
 )
 
 // Item is something that the clients need.
@@ -84,12 +85,18 @@ type Item struct {
 	Kind Kind
 	// Names say which topics, principals or quotas it is about.
 	Names []string
-	// Stop is a sentence with a remedy, or "" if the target is proved to have the item. It stays the same for as long as
-	// the difference does, because a person accepts it by its text.
-	Stop string
-	// Unproved is a sentence on what a cluster never tells, so that a stop would come in every move.
-	Unproved string
+	// Obstacle is nil if the target is proved to have the item. It is only a note if a cluster never exposes what the
+	// proof needs, because that would stop every move.
+	Obstacle *obstacle.Obstacle
 }
+
+func blocked(kind Kind, o obstacle.Obstacle) Item { return Item{Kind: kind, Obstacle: &o} }
+
+func noted(kind Kind, problem, advice string) Item {
+	return blocked(kind, obstacle.Obstacle{Level: obstacle.Note, Kind: "UNVERIFIED", Problem: problem, Advice: advice})
+}
+
+func sortedSet(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
 
 // List returns all that the clients of a move need.
 func List(m Move) []Item {
@@ -119,24 +126,22 @@ func List(m Move) []Item {
 
 const schemasTopic = "_schemas"
 
-// Stops returns the sentences of the items that are not proved.
-func Stops(items []Item) (sentences []string) {
+// Obstacles returns the obstacles and notes of some items.
+func Obstacles(items []Item) (all []obstacle.Obstacle) {
 	for _, item := range items {
-		if item.Stop != "" {
-			sentences = append(sentences, item.Stop)
+		if item.Obstacle != nil {
+			all = append(all, *item.Obstacle)
 		}
 	}
-	return sentences
+	return all
 }
 
-// Unproved returns the sentences on what is neither proved nor a stop.
-func Unproved(items []Item) (sentences []string) {
-	for _, item := range items {
-		if item.Unproved != "" {
-			sentences = append(sentences, item.Unproved)
-		}
+// Stops returns one line for each obstacle that stops a move.
+func Stops(items []Item) (lines []string) {
+	for _, o := range obstacle.At(Obstacles(items), obstacle.Cutover, obstacle.Confirm) {
+		lines = append(lines, o.String())
 	}
-	return sentences
+	return lines
 }
 
 // Proved says in a few words which items are proved, or returns "".
@@ -145,7 +150,7 @@ func Proved(items []Item) string {
 	for _, kind := range []Kind{Topics, Replication, Logins, Rights, Quotas, Limits} {
 		var names []string
 		for _, item := range items {
-			if item.Kind == kind && item.Stop == "" {
+			if item.Kind == kind && item.Obstacle == nil {
 				names = append(names, item.Names...)
 			}
 		}
@@ -171,8 +176,10 @@ func Some(all []string, separator string) string {
 func (m *Move) unlessRefused(kind Kind, items []Item) []Item {
 	for _, side := range []*Side{&m.Left, &m.Target} {
 		if slices.Contains(side.Refused, kind) {
-			return []Item{{Kind: kind, Stop: fmt.Sprintf("UNCHECKED: %s does not tell its %s. Allow your user there Describe and "+
-				"DescribeConfigs on the cluster, or compare them yourself", side.Name, kind)}}
+			return []Item{blocked(kind, obstacle.Obstacle{
+				Level: obstacle.Confirm, Kind: "UNCHECKED", Problem: fmt.Sprintf("cannot read the %s of %s", kind, side.Name),
+				Advice: "Grant your user Describe and DescribeConfigs on that cluster, or compare them yourself.",
+			})}
 		}
 	}
 	return items
@@ -195,46 +202,47 @@ func (m *Move) topics() []Item {
 			behind[o.Group] = append(behind[o.Group], o.Name)
 		}
 	}
-	items := []Item{{Kind: Topics, Names: slices.Compact(slices.Sorted(slices.Values(present)))}}
-	remedy := "Abort, and name all of them in one plan"
-	if !m.Back {
-		remedy += ". Each must be a mirror here, so first delete an ordinary topic of that name if nobody needs its records"
-	}
+	items := []Item{{Kind: Topics, Names: sortedSet(present)}}
 	for _, group := range slices.Sorted(maps.Keys(behind)) {
-		names := behind[group]
-		stop := fmt.Sprintf("TOPIC: group %s also uses %s, which this change leaves in %s. In %s the group would miss those records. %s",
-			group, Some(names, ", "), m.Left.Name, m.Target.Name, remedy)
-		if group == "" {
-			stop = fmt.Sprintf("PRODUCER: a producer of these topics also writes to %s, which this change leaves in %s. After its "+
-				"restart it sends those records to %s, where they are refused, or parted from the earlier ones. %s",
-				Some(names, ", "), m.Left.Name, m.Target.Name, remedy)
+		o := m.leftBehind("PRODUCER", "a producer's other topics", behind[group])
+		if group != "" {
+			o = m.leftBehind("TOPIC", "a group's other topics", behind[group])
+			o.Details = []string{fmt.Sprintf("group %s also uses %s", group, strings.Join(o.Names, ", "))}
 		}
-		items = append(items, Item{Kind: Topics, Names: names, Stop: stop})
+		items = append(items, blocked(Topics, o))
 	}
-	return slices.Concat(items, m.permittedTopics(permitted, remedy), m.unknownOutputs())
+	return slices.Concat(items, m.permittedTopics(permitted), m.unknownOutputs())
+}
+
+// leftBehind returns the obstacle for topics that moving clients use, and that are not in the plan.
+func (m *Move) leftBehind(kind, what string, topics []string) obstacle.Obstacle {
+	advice := "Plan again with these topics. Each must be a mirror, and an ordinary topic of the same name here prevents that."
+	if m.Back {
+		advice = "Abort, and plan again with these topics."
+	}
+	return obstacle.Obstacle{
+		Level: obstacle.Cutover, Kind: kind, Problem: what + " would stay in " + m.Left.Name, Noun: "topic", Names: sortedSet(topics), Advice: advice,
+	}
 }
 
 // permittedTopics names the topics that stay behind, and that only the ACLs of a client show. Brokers do not tell which
 // producer belongs to a group, so nothing else ties the output of a service to its input.
-func (m *Move) permittedTopics(others []Other, remedy string) []Item {
-	topicsBy := map[string][]string{}
-	for _, o := range others {
-		who := o.Principal + " may read "
-		if o.Writes {
-			who = o.Principal + " may write "
-		}
-		topicsBy[who] = append(topicsBy[who], o.Name)
-	}
-	var uses []string
-	for _, who := range slices.Sorted(maps.Keys(topicsBy)) {
-		uses = append(uses, who+Some(topicsBy[who], ", "))
-	}
-	if len(uses) == 0 {
+func (m *Move) permittedTopics(others []Other) []Item {
+	if len(others) == 0 {
 		return nil
 	}
-	return []Item{{Kind: Topics, Stop: fmt.Sprintf("CLIENT: the ACLs of clients of these topics name others, which this change leaves "+
-		"in %s: %s. In %s such a client would miss those records, or have its own refused while it commits their input. %s",
-		m.Left.Name, Some(uses, "; "), m.Target.Name, remedy)}}
+	var topics, uses []string
+	for _, o := range others {
+		verb := " can read "
+		if o.Writes {
+			verb = " can write "
+		}
+		topics = append(topics, o.Name)
+		uses = append(uses, o.Principal+verb+o.Name)
+	}
+	o := m.leftBehind("CLIENT", "topics in a client's ACLs", topics)
+	o.Details = sortedSet(uses)
+	return []Item{blocked(Topics, o)}
 }
 
 // unknownOutputs says that the consumers may write to topics which nothing shows. That is so in every open cluster.
@@ -242,31 +250,41 @@ func (m *Move) unknownOutputs() []Item {
 	if len(m.Unbounded) == 0 || len(m.Groups) == 0 {
 		return nil
 	}
-	return []Item{{Kind: Topics, Unproved: fmt.Sprintf("what the consumers of %s write is not proved to move too, because %s lets %s "+
-		"write any topic. Make sure yourself that the plan has the output of each service that reads these topics",
-		Some(m.Groups, ", "), m.Left.Name, Some(m.Unbounded, ", "))}}
+	return []Item{noted(Topics, "some topics stay in "+m.Left.Name+", and its ACLs do not show who writes to them",
+		"Check that none is an output of these groups: "+Some(m.Groups, ", ")+".")}
 }
 
-// replicas has one stop for all topics that are weaker in the same way.
+// replicas has one obstacle for each topic that would be less durable.
 func (m *Move) replicas() (items []Item) {
-	type change struct{ left, target Replicas }
-	var changes []change
-	weaker := map[change][]string{}
 	for _, topic := range m.Topics {
-		c := change{m.Left.Replicas[topic], m.Target.Replicas[topic]}
-		if !c.target.Weaker(c.left) {
-			items = append(items, Item{Kind: Replication, Names: []string{fmt.Sprintf("%d of %s", c.target.Factor, topic)}})
-			continue
+		if left, target := m.Left.Replicas[topic], m.Target.Replicas[topic]; target.Weaker(left) {
+			items = append(items, blocked(Replication, m.weaker(topic, left, target)))
+		} else {
+			items = append(items, Item{Kind: Replication, Names: []string{fmt.Sprintf("%d of %s", target.Factor, topic)}})
 		}
-		if weaker[c] == nil {
-			changes = append(changes, c)
-		}
-		weaker[c] = append(weaker[c], topic)
-	}
-	for _, c := range changes {
-		items = append(items, Item{Kind: Replication, Names: weaker[c], Stop: fmt.Sprintf(
-			"WEAKER: %s would go from %v in %s to %v in %s. Raise them there with \"tidemark change plan replicas\" and "+
-				"\"tidemark config set\"", Some(weaker[c], ", "), c.left, m.Left.Name, c.target, m.Target.Name)})
 	}
 	return items
+}
+
+func (m *Move) weaker(topic string, left, target Replicas) obstacle.Obstacle {
+	o := obstacle.Obstacle{
+		Level: obstacle.Cutover, Kind: "WEAKER", Problem: fmt.Sprintf("%v instead of %v", target, left), Noun: "topic", Names: []string{topic},
+	}
+	switch brokers := len(m.Target.Brokers); {
+	case m.Back: // the old topics are as durable as they were before the cutover
+		o.Level, o.Advice = obstacle.Confirm, "Check that this is durable enough, or raise it in "+m.Target.Name+"."
+		return o
+	case brokers > 0 && brokers < left.Factor:
+		o.Advice = "Add brokers, then raise the replication factor."
+		return o
+	case target.Factor < left.Factor:
+		o.Commands = []string{
+			fmt.Sprintf("tidemark change plan replicas %s --to %d --why migration --loss none%s", topic, left.Factor, m.Target.Flags),
+			fmt.Sprintf("tidemark change run change-replicas-%s --all%s", topic, m.Target.Flags),
+		}
+	}
+	if target.MinISR < left.MinISR {
+		o.Commands = append(o.Commands, fmt.Sprintf("tidemark config set --topic %s min.insync.replicas=%d%s", topic, left.MinISR, m.Target.Flags))
+	}
+	return o
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/ops/access"
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror/obstacle"
 	"github.com/tidemark-io/tidemark/internal/security/acl"
 )
 
@@ -37,17 +38,24 @@ func wantStop(t *testing.T, name string, m Move, want string) {
 	}
 }
 
+func notesOf(m Move) (text string) {
+	for _, o := range obstacle.At(Obstacles(List(m)), obstacle.Note) {
+		text += o.String()
+	}
+	return text
+}
+
 func TestAMoveStopsAtEachRightThatIsLostOrGained(t *testing.T) {
 	const (
 		shop   = "allow shop --produce orders;"
 		all    = "allow '*' --produce orders;"
 		intern = "allow intern --consume '*';"
-		denies = "ACLS: new denies"
+		denies = "ACLS: DENY ACLs exist only in new"
 	)
 	for name, c := range map[string]struct{ left, target, want string }{
 		"the same":                 {shop, shop, ""},
 		"written otherwise":        {shop, "allow shop --produce ord --prefix", ""},
-		"no ALLOW":                 {shop, "", `"tidemark acl allow User:shop --produce orders --context new"`},
+		"no ALLOW":                 {shop, "", "tidemark acl allow User:shop --produce orders --context new"},
 		"a transactional id":       {shop + "allow shop --transactional-id till-1", shop, "Write on transactional id till-1"},
 		"a group that is stopped":  {shop + "allow shop --group night", shop, "Read on group night"},
 		"the cluster":              {shop + "allow shop --operation Create --cluster", shop, "Create on the cluster"},
@@ -55,9 +63,9 @@ func TestAMoveStopsAtEachRightThatIsLostOrGained(t *testing.T) {
 		"a topic that stays":       {shop + "allow shop --produce pay", shop, ""},
 		"a user who stays":         {shop + "allow eve --produce pay --transactional-id x", shop, ""},
 		"the login of the copy":    {shop + "allow mirror --admin", shop, ""},
-		"a DENY is gone":           {intern + "deny intern --consume orders", intern, "new allows what old denies: DENY User:intern Read on topic orders"},
+		"a DENY is gone":           {intern + "deny intern --consume orders", intern, "DENY ACLs are missing in new: DENY User:intern Read on topic orders"},
 		"a DENY of a group":        {shop + "allow shop --group '*';deny shop --group pay", shop + "allow shop --group '*'", "DENY User:shop Read on group pay"},
-		"a further reader":         {shop, shop + intern, "that they lack in old: ALLOW User:intern Read on all topics"},
+		"a further reader":         {shop, shop + intern, "only in new: ALLOW User:intern Read on all topics"},
 		"a wide DENY of Write":     {all + "deny eve --operation Write --topic ord --prefix", all, "DENY User:eve Write on topics that begin with ord"},
 		"a wide DENY of Delete":    {"allow '*' --operation Delete --topic '*';deny eve --operation Delete --topic '*'", "allow '*' --operation Delete --topic '*'", "DENY User:eve Delete"},
 		"a revoked wide ALLOW":     {shop, shop + "allow eve --operation Delete --topic '*'", "ALLOW User:eve Delete on all topics"},
@@ -83,15 +91,15 @@ func TestAMoveStopsAtEachRightThatIsLostOrGained(t *testing.T) {
 func TestAMoveStopsBetweenAnOpenAndAClosedCluster(t *testing.T) {
 	m := moveOfOrders()
 	m.Left.Rules.Open = true
-	wantStop(t, "from open", m, "old lets everybody use topic orders, all groups, all transactional ids, and new does not")
+	wantStop(t, "from open", m, "old is open, but new requires ACLs: orders")
 	m.Target.Rules.Open = true
 	wantStop(t, "both open", m, "")
 	m.Left.Rules = access.Rules{Entries: entries(t, "allow shop --produce orders")}
-	wantStop(t, "to open", m, "new lets everybody use topic orders, all groups, the cluster, all transactional ids, and old does not")
+	wantStop(t, "to open", m, "new is open to anyone, unlike old: all groups; the cluster; all transactional ids")
 	m.Target.Rules.Entries = m.Left.Rules.Entries
 	wantStop(t, "the same ACLs, to open", m, "and the same allow.everyone.if.no.acl.found")
 	m.Left.Rules.Open, m.Target.Rules.Open = true, false
-	wantStop(t, "the same ACLs, from open", m, "old lets everybody use all groups, all transactional ids,")
+	wantStop(t, "the same ACLs, from open", m, "requires ACLs: all groups; all transactional ids")
 }
 
 func TestAMoveStopsAtAClientThatCannotLogIn(t *testing.T) {
@@ -102,18 +110,22 @@ func TestAMoveStopsAtAClientThatCannotLogIn(t *testing.T) {
 	m.Left.Rules.Entries = entries(t, "allow checkout --produce orders;allow eve --produce pay")
 	m.Target.Rules = m.Left.Rules
 	m.Left.Users = []access.User{user("checkout", 2), user("eve", 2)}
-	wantStop(t, "no user", m, "LOGINS: new lacks the user checkout, or")
+	wantStop(t, "no user", m, "LOGINS: SCRAM credentials are missing in new: checkout.")
 	m.Target.Users = []access.User{user("checkout", 1)}
 	wantStop(t, "one mechanism of two", m, "LOGINS")
 	m.Back = true
 	wantStop(t, "back to that mechanism", m, "")
 	m.Left.Rules, m.Target.Rules = access.Rules{Open: true}, access.Rules{Open: true}
-	wantStop(t, "without ACLs, each user may be a client", m, "lacks the user eve")
+	wantStop(t, "without ACLs, each user may be a client", m, "missing in new: eve")
+	m.Left.Rules, m.Target.Users = access.Rules{Entries: entries(t, "allow checkout --produce orders")}, nil
+	if all := Obstacles(List(m)); len(obstacle.At(all, obstacle.Cutover)) > 0 || len(obstacle.At(all, obstacle.Confirm)) != 1 {
+		t.Errorf("a rollback to an open cluster has %v, want one check", all)
+	}
 }
 
 func TestAMoveStopsAtFewerReplicas(t *testing.T) {
 	for target, want := range map[Replicas]string{
-		{1, 1}: "WEAKER: orders would go from 3 replicas and min.insync.replicas=2 in old to 1 replica and",
+		{1, 1}: "WEAKER: 1 replica (min ISR 1) instead of 3 replicas (min ISR 2): orders",
 		{3, 1}: "WEAKER", {2, 2}: "WEAKER", {3, 2}: "", {5, 3}: "",
 	} {
 		m := moveOfOrders()
@@ -124,8 +136,8 @@ func TestAMoveStopsAtFewerReplicas(t *testing.T) {
 
 func TestAMoveStopsAtTopicsOfItsClientsThatHaveNotMoved(t *testing.T) {
 	for other, want := range map[Other]string{
-		{Name: "refunds", Group: "billing"}:              "TOPIC: group billing also uses refunds, which this change leaves in old",
-		{Name: "stock"}:                                  "PRODUCER: a producer of these topics also writes to stock",
+		{Name: "refunds", Group: "billing"}:              "would stay in old: group billing also uses refunds",
+		{Name: "stock"}:                                  "PRODUCER: a producer's other topics would stay in old: stock",
 		{Name: "refunds", Group: "billing", Moved: true}: "",
 		{Name: "_schemas", Group: "billing"}:             "",
 	} {
@@ -144,21 +156,21 @@ func TestAMoveStopsAtQuotasOfItsClients(t *testing.T) {
 	m.Left.Rules.Entries = entries(t, "allow shop --produce orders;allow eve --produce pay")
 	m.Target.Rules = m.Left.Rules
 	m.Left.Quotas = []admin.Quota{quota("eve", 5), quota("shop", 7)}
-	wantStop(t, "missing", m, `lacks 1 quota of old, or has other limits. Copy them with "tidemark quota set --user shop producer_byte_rate=7 --context new"`)
+	wantStop(t, "missing", m, "tidemark quota set --user shop producer_byte_rate=7 --yes --context new")
 	m.Target.Quotas = []admin.Quota{quota("shop", 7), quota("stranger", 1)}
 	wantStop(t, "equal", m, "")
 	if got := Proved(List(m)); !strings.Contains(got, "ACLs (User:shop); quotas (user shop)") {
 		t.Errorf("it has proved %q", got)
 	}
 	m.Target.Quotas = append(m.Target.Quotas, quota(admin.Default, 1))
-	wantStop(t, "a further one", m, "only new limits producer_byte_rate of each user")
+	wantStop(t, "a further one", m, "only in new: producer_byte_rate of each user")
 }
 
 func TestWhatAClusterDoesNotTellStopsAMove(t *testing.T) {
 	for _, kind := range []Kind{Logins, Rights, Quotas} {
 		m := moveOfOrders()
 		m.Target.Refused = []Kind{kind}
-		wantStop(t, string(kind), m, "UNCHECKED: new does not tell its "+string(kind))
+		wantStop(t, string(kind), m, "UNCHECKED: cannot read the "+string(kind)+" of new")
 	}
 }
 
@@ -204,21 +216,21 @@ func TestAMoveComparesTheSettingsOfTheAuthorizers(t *testing.T) {
 	}{
 		"the same":          {left: supers("User:root"), target: supers("User:root")},
 		"your own logins":   {left: supers("User:mirror"), target: supers("User:ops")},
-		"one more":          {left: supers(), target: supers("User:eve"), stop: "super.users of new has User:eve"},
-		"one less":          {left: supers("User:app"), target: supers(), stop: "super.users of old has User:app"},
-		"a client is one":   {left: hidden, target: supers("User:shop"), stop: "super.users of new has User:shop", unproved: "old does not tell"},
-		"hidden":            {left: hidden, target: supers("User:node", "User:ops"), unproved: "may use the topics: User:node"},
-		"hidden on return":  {left: supers("User:node"), target: hidden, unproved: "new does not tell its super.users"},
+		"one more":          {left: supers(), target: supers("User:eve"), stop: "superusers in new: User:eve"},
+		"one less":          {left: supers("User:app"), target: supers(), stop: "lose access in new: User:app"},
+		"a client is one":   {left: hidden, target: supers("User:shop"), stop: "superusers in new: User:shop", unproved: "old does not expose"},
+		"hidden":            {left: hidden, target: supers("User:node", "User:ops"), unproved: "full access: User:node"},
+		"hidden on return":  {left: supers("User:node"), target: hidden, unproved: "new does not expose its super.users"},
 		"only observed":     {left: supers(), target: access.Rules{SuperUsersKnown: true, Observing: true}, stop: "new has authorizer.mode=observe"},
-		"both may be open":  {left: access.Rules{SuperUsersKnown: true, Open: true, Unsure: true}, target: access.Rules{SuperUsersKnown: true, Open: true}, stop: "UNCHECKED: old does not tell its allow.everyone"},
-		"a hidden way back": {left: supers(), target: access.Rules{SuperUsersKnown: true, Open: true, Unsure: true}, stop: "UNCHECKED: new does not tell its allow.everyone"},
+		"both may be open":  {left: access.Rules{SuperUsersKnown: true, Open: true, Unsure: true}, target: access.Rules{SuperUsersKnown: true, Open: true}, stop: "UNCHECKED: old may allow clients"},
+		"a hidden way back": {left: supers(), target: access.Rules{SuperUsersKnown: true, Open: true, Unsure: true}, stop: "UNCHECKED: new may allow clients"},
 	} {
 		m := moveOfOrders()
 		m.Left.Rules, m.Target.Rules = c.left, c.target
 		m.Left.Rules.Entries = entries(t, "allow shop --produce orders")
 		m.Target.Rules.Entries = m.Left.Rules.Entries
 		wantStop(t, name, m, c.stop)
-		if got := strings.Join(Unproved(List(m)), ". "); (got == "") != (c.unproved == "") || !strings.Contains(got, c.unproved) {
+		if got := notesOf(m); (got == "") != (c.unproved == "") || !strings.Contains(got, c.unproved) {
 			t.Errorf("%s: it has not proved %q, want %q", name, got, c.unproved)
 		}
 	}

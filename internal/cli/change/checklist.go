@@ -1,0 +1,308 @@
+package change
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/cli/mirror"
+	"github.com/tidemark-io/tidemark/internal/ops/change"
+	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror/obstacle"
+	"github.com/tidemark-io/tidemark/internal/text/words"
+)
+
+const verboseUsage = "cutover, rollback: list all topics, and every detail of the obstacles"
+
+// checklist prints a cutover or a rollback: what is done, what is next, and what can be undone.
+type checklist struct {
+	a             *app.App
+	c             *change.Change
+	back, verbose bool
+	// old is the name of the other cluster.
+	old string
+	// lastShape is the last line of progress without its numbers, and lastAt when it was printed.
+	lastShape string
+	lastAt    time.Time
+}
+
+func newChecklist(a *app.App, c *change.Change, verbose bool) *checklist {
+	return &checklist{a: a, c: c, back: c.Plan.Kind.Rules().Direction == staged.ToSource, verbose: verbose, old: c.Plan.Handover.Mirror}
+}
+
+// openObstacles returns the obstacles that were listed, as long as no run has got past them.
+func openObstacles(c *change.Change) []obstacle.Obstacle {
+	if !c.State.Over() && (c.IsAtObstacles() || len(c.Journal) == 0) {
+		return c.Plan.Listed(&c.State)
+	}
+	return nil
+}
+
+func (l *checklist) show() {
+	p := &l.c.Plan
+	title := p.Title()
+	loss := map[int64]string{0: "none", staged.AnyLoss: "any"}[p.Loss]
+	if loss == "" {
+		loss = words.Of(p.Loss, "record")
+	}
+	l.a.Printf("%s%s\n", strings.ToUpper(title[:1]), title[1:])
+	l.a.Printf("Plan: %s. Reason: %s. Allowed loss: %s.\n\n", l.c.Dir, p.Why, loss)
+	for _, name := range staged.Steps(p.Kind) {
+		mark, note := l.progress(name)
+		l.a.Printf("[%s] %-9s  %s%s\n", mark, name, l.task(name), note)
+	}
+	if open := openObstacles(l.c); len(open) > 0 {
+		l.a.Printf("\n")
+		mirror.ShowObstacles(l.a, open, l.verbose)
+	} else if l.c.State.Stopped != "" && !l.c.State.Over() {
+		l.a.Printf("\nStopped: %s.\n", l.c.State.Stopped)
+	}
+	l.showOutlook()
+}
+
+// task says what a step does.
+func (l *checklist) task(name staged.Name) string {
+	left, target := l.c.Plan.Sides()
+	switch {
+	case name == staged.Stop && l.back:
+		return "Copy new records back to " + l.old + " while all clients keep running"
+	case name == staged.Stop:
+		return "Verify the mirrors while all clients keep running"
+	case name == staged.Drain:
+		return "Wait for clients to leave " + left + ", then copy their offsets"
+	case name == staged.Switch:
+		return "Hand the topics over to " + target + " (cannot be undone)"
+	}
+	return "Watch " + left + " for late writes"
+}
+
+// progress returns the mark in a step's box, and what follows its task.
+func (l *checklist) progress(name staged.Name) (mark, note string) {
+	mark = " "
+	for _, e := range l.c.Journal {
+		at := time.UnixMilli(e.AtMs).UTC().Format("15:04:05 MST")
+		switch {
+		case e.Step != name:
+		case e.Event == staged.Done:
+			mark, note = "x", ": done "+at
+		case e.Event == staged.Stopped, e.Event == staged.Aborted:
+			mark, note = "!", fmt.Sprintf(": %s %s", e.Event, at)
+		case mark != ">":
+			mark, note = ">", ": started "+at
+		}
+	}
+	return mark, note
+}
+
+// showOutlook prints what has been written, whether it can be undone, and what to do next.
+func (l *checklist) showOutlook() {
+	s := &l.c.State
+	l.a.Printf("\n%s\n", l.written())
+	switch {
+	case s.Aborted:
+	case s.Over():
+		l.showFinished()
+	case s.Stopped != "" && !l.c.IsAtObstacles():
+		l.a.Printf("Next: %s\n", l.afterStop())
+	default:
+		if cue := l.cue(); cue != "" && s.Stopped == "" {
+			l.a.PrintLines(cue + "\n")
+		}
+		l.showNextRun()
+	}
+}
+
+// written says what the change has done to the clusters so far, and whether that can be undone.
+func (l *checklist) written() string {
+	p, s := &l.c.Plan, &l.c.State
+	_, target := p.Sides()
+	undo := "To undo: " + l.command("abort")
+	switch {
+	case s.Aborted && !p.HasWritten(s):
+		return "Aborted. Nothing was changed."
+	case !p.HasWritten(s):
+		return "Nothing has been changed yet."
+	case s.Handed.Final && s.SwitchedAtMs == 0 && s.Aborted:
+		return "Aborted during the switch. Some topics may already accept writes in " + target + "."
+	case s.Handed.Final && s.SwitchedAtMs == 0:
+		return "The switch has started and cannot be undone. Run the change again to finish it."
+	case s.Handed.Final && s.Aborted:
+		return "Aborted after the switch, which was not undone. Clients belong on " + target + "."
+	case s.Over() && !s.Aborted:
+		return fmt.Sprintf("The %s is complete. Clients belong on %s.", p.Kind, target)
+	case s.Handed.Final:
+		return "The switch is done and cannot be undone."
+	case l.back && s.Aborted:
+		return "Aborted. Clients belong on this cluster. Records and offsets already copied to " + l.old + " stay there."
+	case l.back:
+		return "Records and offsets already copied to " + l.old + " stay there, but clients can still remain here. To cancel: " + l.command("abort")
+	case s.Aborted:
+		return "Aborted. Clients belong on " + l.old + ", and the topics here are read-only mirrors again."
+	case len(s.Handed.Denials) > 0:
+		return "Producers that connect here are on hold, and " + l.old + " has a write fence. " + undo
+	}
+	return "Producers that connect here are on hold. No records were written to " + l.old + ". " + undo
+}
+
+// cue says what the operator has to do for the present step, or is "".
+func (l *checklist) cue() string {
+	registry := ""
+	if slices.Contains(l.c.Plan.Handover.Names(), "_schemas") {
+		registry = " and the old schema registry"
+	}
+	switch step := l.c.State.Step; {
+	case step == staged.Drain && l.back:
+		return "Now stop the producers and consumers."
+	case step == staged.Drain: // no request reveals a producer's library, so KafkaJS is always named
+		return "Now stop the consumers" + registry + ", and restart the producers against this cluster.\n" +
+			"They wait for the switch (Java: up to 2 min). KafkaJS producers cannot wait, so keep those stopped."
+	case step == staged.Reconcile && l.back:
+		return "Now start all clients" + registry + " against " + words.Name(l.old) + "."
+	case step == staged.Reconcile:
+		return "Now start the consumers, and any stopped producers, against this cluster."
+	}
+	return ""
+}
+
+// showCue prints the cue of a step that begins, so that it stands out from the progress.
+func (l *checklist) showCue() {
+	if cue := l.cue(); cue != "" && !l.c.State.Begun {
+		l.a.PrintLines("\n" + cue + "\n\n")
+	}
+}
+
+// showNextRun prints the command that continues the change, with the flags that its obstacles call for.
+func (l *checklist) showNextRun() {
+	open := openObstacles(l.c)
+	run, when := "run --all", []string{}
+	if l.c.Plan.Handover.Fence && l.c.State.Step == staged.Stop { // the drain would fence producers that have had no time to move
+		run = "run"
+	}
+	var groups []string
+	for _, o := range obstacle.At(open, obstacle.Cutover) {
+		if o.Kind == staged.NoCommit {
+			groups = append(groups, o.Names...)
+		} else if len(when) == 0 {
+			when = append(when, "applied the fixes")
+		}
+	}
+	if len(obstacle.At(open, obstacle.Confirm)) > 0 {
+		run, when = run+" --confirm", append(when, "done the checks")
+	}
+	switch {
+	case len(when) > 0:
+		l.a.Printf("Next, once you have %s above:\n", strings.Join(when, " and "))
+	case l.c.State.Begun && l.c.State.Stopped == "":
+		l.a.Printf("If \"change run\" is no longer running, continue with:\n")
+	default:
+		l.a.Printf("Next:\n")
+	}
+	if len(groups) == 0 {
+		l.a.Printf("  %s\n", l.command(run))
+		return
+	}
+	list := words.Shell(strings.Join(groups, ","))
+	l.a.Printf("  %s   # if auto.offset.reset=earliest\n", l.command(run+" --from-start "+list))
+	l.a.Printf("  %s     # if auto.offset.reset=latest\n", l.command(run+" --from-end "+list))
+}
+
+func (l *checklist) showFinished() {
+	for _, sentence := range staged.SayAgain(l.c.State.Handed.Again) {
+		l.a.Printf("Note: %s.\n", sentence)
+	}
+	if l.back {
+		l.a.Printf("The topics here still accept writes. Stop \"mirror run\" and \"mirror back\", then delete those topics.\n")
+		return
+	}
+	if l.c.Plan.Handover.All {
+		l.a.Printf("You can stop \"mirror run\". ")
+	}
+	l.a.Printf("To keep %s up to date for a rollback, leave this running:\n  tidemark mirror back %s%s\n", l.old, words.Shell(l.c.Dir), l.a.ClusterFlags())
+}
+
+// command returns a complete "tidemark change" command for this change. It names the directory only if it has to.
+func (l *checklist) command(args string) string {
+	if current, err := change.Current("."); err != nil || current != l.c.Dir {
+		verb, flags, _ := strings.Cut(args, " ")
+		args = strings.TrimSpace(verb + " " + words.Shell(l.c.Dir) + " " + flags)
+	}
+	return "tidemark change " + args + l.a.ClusterFlags()
+}
+
+// afterStop says how to continue after a stop that needs --resume.
+func (l *checklist) afterStop() string {
+	return "once you have dealt with it, continue with: " + l.command("run --all --resume resolved")
+}
+
+// narrate prints the progress of a step. While only numbers change, it prints a line every 15 seconds. A stop is left
+// to unfinished.
+func (l *checklist) narrate(step staged.Name, d staged.Decision) {
+	shape, every := string(step)+numbers.ReplaceAllString(d.Text, ""), 15*time.Second
+	if len(d.Blockers) > 0 { // their topics change all the time
+		shape, every = "", time.Minute
+		for _, b := range d.Blockers {
+			shape += b.Client + "\n"
+		}
+	}
+	if d.Word == staged.Halt || shape == l.lastShape && time.Since(l.lastAt) < every {
+		return
+	}
+	l.lastShape, l.lastAt = shape, time.Now()
+	switch {
+	case d.Word == staged.Holds:
+		l.a.Printf("%-9s  Done. %s.\n", step, d.Text)
+	case len(d.Blockers) > 0:
+		l.showBlockers(step, d.Blockers)
+	default:
+		l.a.Printf("%-9s  %s\n", step, d.Text)
+	}
+}
+
+// maxBlockers bounds the rows of the table of clients, unless the output is verbose.
+const maxBlockers = 20
+
+func (l *checklist) showBlockers(step staged.Name, all []staged.Blocker) {
+	left, _ := l.c.Plan.Sides()
+	l.a.Printf("%-9s  Waiting for %s to leave %s:\n", step, words.Of(len(all), "client"), left)
+	indent := strings.Repeat(" ", len(staged.Reconcile))
+	table := app.NewTable(indent, "CLIENT", "ACTIVITY", "TOPICS")
+	for i, b := range all {
+		if l.verbose {
+			table.Row("", b.Client, b.Activity, strings.Join(b.Topics, ", "))
+		} else if i < maxBlockers {
+			table.Row("", b.Client, b.Activity, obstacle.Some(b.Topics, ", "))
+		}
+	}
+	l.a.Print(table)
+}
+
+// unfinished returns the error of a step that has stopped, or still waits. again is true if it was already stopped
+// when this run began.
+func (l *checklist) unfinished(step staged.Name, d staged.Decision, again bool) error {
+	kind := l.c.Plan.Kind
+	switch {
+	case d.Word != staged.Halt && l.a.JSON():
+		return app.Inconclusive("the %s step is not done: %s", step, d.Text)
+	case d.Word != staged.Halt:
+		return app.Inconclusive("the %s step is not done yet", step).Fix("keep waiting with: %s", l.command("run --all"))
+	case !l.c.IsAtObstacles():
+		return app.Finding("the %s stopped in the %s step: %s", kind, step, d.Text).Fix("%s", l.afterStop())
+	}
+	open := openObstacles(l.c)
+	if !l.a.JSON() {
+		l.a.Printf("\n")
+		mirror.ShowObstacles(l.a, open, l.verbose)
+		l.showOutlook()
+	}
+	stop := app.Finding
+	if again {
+		stop = app.Refused
+	}
+	e := stop("the %s is blocked by %s", kind, words.Of(len(open), "obstacle"))
+	if len(obstacle.At(open, obstacle.Cutover)) > 0 {
+		return e.Fix("resolve them and run it again, or accept them unfixed by adding --resume with a reason")
+	}
+	return e
+}

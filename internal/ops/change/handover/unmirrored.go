@@ -1,0 +1,56 @@
+package handover
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror/obstacle"
+)
+
+// LeftOut is the kind of obstacle for the source's topics that a cutover of the whole cluster does not have.
+const LeftOut = "LEFT OUT"
+
+// readUnmirrored finds the topics that a cutover of the whole cluster would leave behind: those without a mirror, and
+// those created since the plan.
+func (h *Engine) readUnmirrored(ctx context.Context, r *staged.HandoverReading) {
+	if h.toSource() || !h.plan.Handover.All {
+		return
+	}
+	reading, err := h.t.Source.Layout(ctx, nil)
+	if err != nil {
+		r.Gaps = append(r.Gaps, h.ofLeft(cover.Gaps{cluster.GapOf("the topics", err)})...)
+		return
+	}
+	layout, gaps := cover.Seen(reading)
+	r.Gaps = append(r.Gaps, h.ofLeft(gaps.Failures())...)
+	if len(gaps.Forbidden()) > 0 {
+		r.Differences = append(r.Differences, obstacle.Obstacle{
+			Level: obstacle.Confirm, Kind: "UNCHECKED", Problem: "your user may not see all topics in " + h.pair.Name,
+			Advice: "Grant it Describe on all topics there, or check that the plan has them all.",
+		})
+	}
+	everything, _ := mirror.Select([]string{".*"}) // the pattern is valid
+	planned := h.plan.Handover.Names()
+	var others []string
+	for i := range layout.Topics {
+		if t := &layout.Topics[i]; everything.Has(t) && !slices.Contains(planned, t.Name) {
+			others = append(others, t.Name)
+		}
+	}
+	moved, err := h.pair.MovedHere(ctx, others)
+	if err != nil {
+		r.Gaps = append(r.Gaps, cluster.GapOf("which topics have moved", err))
+	}
+	if others = slices.DeleteFunc(others, func(name string) bool { return slices.Contains(moved, name) }); len(others) > 0 {
+		r.Differences = append(r.Differences, obstacle.Obstacle{
+			Level: obstacle.Cutover, Kind: LeftOut, Problem: "topics of " + h.pair.Name + " are not in the plan", Noun: "topic",
+			Names:  slices.Sorted(slices.Values(others)),
+			Advice: fmt.Sprintf("Mirror them with \"tidemark mirror run %s --all%s\", then plan again.", h.pair.Name, h.inTarget()),
+		})
+	}
+}

@@ -1,0 +1,104 @@
+package staged
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/ops/mirror/obstacle"
+	"github.com/tidemark-io/tidemark/internal/text/words"
+)
+
+// Obstacles returns everything in a reading at which a new handover would stop.
+func (p *Plan) Obstacles(r *HandoverReading) []obstacle.Obstacle {
+	found, _ := p.obstacles(&State{}, r, r)
+	if lost, details := p.lostOnTheWayBack(&State{}, r); lost > p.Loss {
+		found = append(found, obstacle.Obstacle{
+			Level: obstacle.Cutover, Kind: "LOSS", Problem: "groups would miss " + words.Of(lost, "record"), Details: details,
+			Advice: fmt.Sprintf("To accept that, plan again with --loss %d.", lost),
+		})
+	}
+	return found
+}
+
+// obstacles returns those that nobody has accepted yet, and the facts that would accept them. The records that readers
+// would miss are counted in retained.
+func (p *Plan) obstacles(s *State, r, retained *HandoverReading) (found []obstacle.Obstacle, accept HandoverState) {
+	accepted := map[string]bool{}
+	for _, key := range s.Handed.AcceptedDifferences {
+		accepted[key] = true
+	}
+	for _, o := range obstacle.At(r.Differences, obstacle.Cutover, obstacle.Confirm) {
+		if fresh := slices.DeleteFunc(o.Keys(), func(key string) bool { return accepted[key] }); len(fresh) > 0 {
+			found = append(found, o)
+			accept.AcceptedDifferences = append(accept.AcceptedDifferences, fresh...)
+		}
+	}
+	if unread, first := retained.Unread(); unread > max(p.Loss-s.Handed.Gone-r.Late, s.Handed.AcceptedUnread) {
+		found = append(found, p.expiredInTarget(retained, unread, first))
+		accept.AcceptedUnread = unread
+	}
+	for _, g := range r.Groups {
+		for _, l := range g.Uncommitted {
+			accept.addBegins(g.Name, map[string]int64{l.At.String(): l.End})
+		}
+		if needsStart(s, g) {
+			found = append(found, noCommit(g))
+		}
+	}
+	return obstacle.Merge(found), accept
+}
+
+func (p *Plan) expiredInTarget(r *HandoverReading, unread int64, first string) obstacle.Obstacle {
+	_, target := p.Sides()
+	advice := "Let the group consume them first, or exclude it with --moved."
+	if retained, _ := (&HandoverReading{Logs: r.Logs}).Unread(); retained > 0 {
+		advice = "Only mirroring the topic again brings them back."
+	}
+	return obstacle.Obstacle{
+		Level: obstacle.Cutover, Kind: "EXPIRED", Problem: fmt.Sprintf("%s has already deleted %s", target, words.Of(unread, "offset")),
+		Details: []string{first}, Advice: advice,
+	}
+}
+
+// unobstructed stops a change at all its obstacles at once.
+func (p *Plan) unobstructed(s *State, r, retained *HandoverReading) (Order, bool) {
+	for _, g := range r.Groups {
+		if needsStart(s, g) && g.Members > 0 && r.NowMs-s.SinceMs < firstCommitMs {
+			return order(Waits, "Waiting for the first commit of group %s in %v", g.Name, g.Uncommitted[0].At), false
+		}
+	}
+	found, accept := p.obstacles(s, r, retained)
+	switch {
+	case len(found) > 0:
+		var lines []string
+		for _, o := range found {
+			lines = append(lines, o.String())
+		}
+		noted := HandoverState{Obstacles: found, OnResume: &accept}
+		if r.Proof != nil {
+			noted.Proofs = r.Proof.Back // they have the details
+		}
+		return order(Halt, "%s", strings.Join(lines, " ")).noting(noted), false
+	case len(accept.Begins) > 0:
+		return order(Waits, "Recording start offsets for %s with uncommitted partitions", words.Of(len(accept.Begins), "group")).
+			by(NoteBegins).noting(accept), false
+	}
+	return Order{}, true
+}
+
+// Listed returns the obstacles that the operator was last shown: those of the last stop, or else those of the plan.
+func (p *Plan) Listed(s *State) []obstacle.Obstacle {
+	if s.Handed.Obstacles != nil {
+		return s.Handed.Obstacles
+	}
+	return p.Handover.Obstacles
+}
+
+// Confirmable returns the keys of the manual checks that were listed, and are not accepted yet.
+func (p *Plan) Confirmable(s *State) (keys []string) {
+	for _, o := range obstacle.At(slices.Concat(p.Handover.Obstacles, s.Handed.Obstacles), obstacle.Confirm) {
+		keys = union(keys, o.Keys())
+	}
+	return slices.DeleteFunc(keys, func(key string) bool { return slices.Contains(s.Handed.AcceptedDifferences, key) })
+}
