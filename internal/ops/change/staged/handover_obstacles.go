@@ -29,6 +29,9 @@ func (p *Plan) obstacles(s *State, r, retained *HandoverReading) (found []obstac
 		accepted[key] = true
 	}
 	for _, o := range obstacle.At(r.Differences, obstacle.Cutover, obstacle.Confirm) {
+		if o.Level == obstacle.Confirm && slices.Contains(s.ConfirmedKinds, o.Kind) {
+			continue
+		}
 		if fresh := slices.DeleteFunc(o.Keys(), func(key string) bool { return accepted[key] }); len(fresh) > 0 {
 			found = append(found, o)
 			accept.AcceptedDifferences = append(accept.AcceptedDifferences, fresh...)
@@ -47,6 +50,19 @@ func (p *Plan) obstacles(s *State, r, retained *HandoverReading) (found []obstac
 		}
 	}
 	return obstacle.Merge(found), accept
+}
+
+// kindsAcceptedByText returns the kinds of the differences in a stop of release 0.8.0 or earlier. Those noted whole
+// sentences, which match no key. Only a resume continues from such a stop, and it accepts them.
+func kindsAcceptedByText(stop *HandoverState) (kinds []string) {
+	if stop == nil {
+		return nil
+	}
+	for _, sentence := range stop.AcceptedDifferences {
+		kind, _, _ := strings.Cut(sentence, ":")
+		kinds = append(kinds, kind)
+	}
+	return kinds
 }
 
 func (p *Plan) expiredInTarget(r *HandoverReading, unread int64, first string) obstacle.Obstacle {

@@ -388,3 +388,16 @@ func TestAllObstaclesAreListedAtOnceAndOnlyAResumeAcceptsThem(t *testing.T) {
 	manual.Names = []string{"a", "c"}
 	wantStop("with a topic that was never listed", "ACLS")
 }
+
+func TestManualChecksThatAnEarlierReleaseAcceptedStayAccepted(t *testing.T) {
+	w := atStep(Cutover, Drain)
+	w.journal(Stopped, Facts{Handed: &HandoverState{AcceptedDifferences: []string{"ACLS: old lets everybody use topic orders"}}})
+	w.journal(Resumed, Facts{})
+	for level, stops := range map[obstacle.Level]bool{obstacle.Confirm: false, obstacle.Cutover: true} {
+		r := w.read()
+		r.Differences = []obstacle.Obstacle{{Level: level, Kind: "ACLS"}}
+		if o := NextHandover(&w.plan, &w.state, r); (o.Word == Halt) != stops {
+			t.Errorf("%s: %s %q", level, o.Word, o.Text)
+		}
+	}
+}

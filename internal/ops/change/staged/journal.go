@@ -91,6 +91,8 @@ type State struct {
 	Generation   *Generation
 	NewTopicID   types.UUID
 	Handed       HandoverState
+	// ConfirmedKinds are the kinds of obstacle whose manual checks a journal of an earlier release has accepted.
+	ConfirmedKinds []string
 	Moving
 }
 
@@ -193,6 +195,7 @@ func (s *State) Replay(k Kind, e Entry) {
 		s.Switched = true
 	case Stopped:
 		s.Stopped = e.Note
+		s.ConfirmedKinds = union(s.ConfirmedKinds, kindsAcceptedByText(e.Handed))
 	case Resumed:
 		// The senders may have written while the change stood still. Before the switch, they
 		// must stop again. After it, a new barrier would protect nothing.

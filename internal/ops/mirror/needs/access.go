@@ -177,6 +177,8 @@ func (m *Move) authorizers(d access.Difference) (items []Item) {
 		}
 		if one == &m.Left && !other.Rules.Open {
 			o = m.withGrants(o)
+		} else if one == &m.Target && !other.Rules.Open {
+			o.Advice = "If " + openSetting + " is true there, anyone will be able to read all records. Check that this is acceptable."
 		}
 		items = append(items, blocked(Rights, onScopes(o, d.Unsure)))
 	}
@@ -190,16 +192,16 @@ func (s *Side) allowsAll() bool {
 
 // unproved names a cluster that hides its super users, as Apache Kafka does.
 func (m *Move) unproved(d access.Difference) (items []Item) {
-	const hidden = "superusers were not compared, because %s does not expose its super.users"
+	const hidden = "%s does not expose its super.users, so they were not compared"
 	if !m.Left.Rules.SuperUsersKnown && !m.Left.allowsAll() {
-		advice := "An application that is a superuser there needs ACLs in " + m.Target.Name + "."
+		advice := "If an application is a superuser there, give it ACLs in " + m.Target.Name + "."
 		if len(d.UnprovedSuperUsers) > 0 {
-			advice += " These will have full access: " + Some(d.UnprovedSuperUsers, ", ") + "."
+			advice += " The superusers of " + m.Target.Name + " include " + Some(d.UnprovedSuperUsers, ", ") + "."
 		}
 		items = append(items, noted(Rights, fmt.Sprintf(hidden, m.Left.Name), advice))
 	}
 	if !m.Target.Rules.SuperUsersKnown && !m.Target.allowsAll() {
-		items = append(items, noted(Rights, fmt.Sprintf(hidden, m.Target.Name), "They will have full access to these topics."))
+		items = append(items, noted(Rights, fmt.Sprintf(hidden, m.Target.Name), "Its superusers will be able to read all records."))
 	}
 	return items
 }

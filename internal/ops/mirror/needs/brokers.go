@@ -100,6 +100,9 @@ func (m *Move) limits() (items []Item) {
 		if len(lefts) == 0 || len(targets) == 0 || !m.Left.obeys(l.name) || !m.Target.obeys(l.name) {
 			continue
 		}
+		if m.Back && l.name == "sasl.enabled.mechanisms" { // clients return with the mechanism that they had
+			continue
+		}
 		if o, found := m.refusal(l, lefts, targets); found {
 			items = append(items, blocked(Limits, o))
 		} else {
