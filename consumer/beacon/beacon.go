@@ -127,6 +127,9 @@ type Beacon struct {
 	// Untracked is why the reporter cannot tell when the application has finished a record, or "" if it can. Position and
 	// Effect then only follow the commit.
 	Untracked string
+	// Left is true if the consumer has closed, or has lost the partition. It goes on reporting for as long as it has
+	// committed records to finish, so those in its last report were never finished.
+	Left bool
 }
 
 // HomeOf returns a number that stands for the name of a topic on a cluster.
@@ -231,6 +234,9 @@ func (b Beacon) head(full bool) string {
 	if b.Untracked != "" {
 		s = append(s, " untracked="...)
 		s = strconv.AppendQuoteToASCII(s, clip(b.Untracked, maxErrorBytes))
+	}
+	if b.Left {
+		s = append(s, " left=1"...)
 	}
 	if b.Paused != "" {
 		s = append(s, " paused="+field(b.Paused)...)
@@ -415,6 +421,8 @@ func (b *Beacon) set(key, value string) (err error) {
 		b.GivenUpError = value
 	case "untracked":
 		b.Untracked = value
+	case "left":
+		b.Left = value == "1"
 	}
 	return err
 }

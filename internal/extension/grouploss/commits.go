@@ -6,201 +6,269 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/extension/companion"
 	"github.com/tidemark-io/tidemark/internal/extension/finding"
-	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/extension/series"
 )
 
-// This file finds expired and skipped records, from the commits of a group and the deliveries of the leaders.
+// This file verifies commits: every offset that a consumer commits past must have been sent to it.
 
-const (
-	// commitGraceMs is how long a consumer that joins no group counts as running after it has moved its commit.
-	commitGraceMs = 15_000
-	// longIdleMs is the age from which a commit cannot be racing with a deletion, so that one sample is proof.
-	longIdleMs = 15 * 60_000
-	// leftAfterMs is how long the members must leave a partition unassigned before it counts as no longer read.
-	leftAfterMs = 60_000
-)
+// leftAfterMs is how long the members must leave a partition unassigned before it counts as no longer read.
+const leftAfterMs = 60_000
 
-// FirstTerm is the series.Committers.Term of a group that had no offsets, and in which only members have committed
-// since. It continues whatever the group had committed before it was deleted.
-const FirstTerm = -1
-
-// commitMark is one partition of a group at the last sample.
+// commitMark is one partition of a group at the last sample. It outlasts the deletion of the offset, after which
+// auto.offset.reset may skip records.
 type commitMark struct {
-	partition int32
-	seen      bool
+	seen bool
 	// left is true if the group has stopped reading the partition. Its commit is then a leftover.
-	left  bool
-	owner uint32 // a member hash, or 0
+	left bool
+	// moves is true if the commit has advanced since the detector first saw it.
+	moves bool
+	// holder is the member hash of the owner that may have fetched the records at the commit, or 0.
+	holder uint32
 	// logStart was read after committed, and before the next sample's commit.
 	committed, logStart int64
-	// base is the first offset that the group can still lose. It is above a commit that was set below the log start.
+	// seq and to name the last series.Commit that was verified.
+	seq, to int64
+	// base is the first offset that the group can still lose. It is below the commit while the fetch that explains the
+	// commit is outstanding, and above a commit that was reset to below the log start.
 	base               int64
 	movedMs, unownedMs int64
 }
 
-// commitStep is the way of one partition from its mark to a sample.
-type commitStep struct {
-	*lossScope
-	was    commitMark
-	now    *series.Offsets
-	sample *series.Sample
+// partitionCheck is the examination of one partition of a sample.
+type partitionCheck struct {
+	*check
+	fetches
+	*series.Offsets
+	// was is the mark of the last sample, and m becomes that of this one.
+	was, m commitMark
 }
 
-func (tr *track) seeCommits(scope *lossScope, s *series.Sample, assigned bool) {
-	tr.commits = alignMarks(tr.commits, s.Partitions, func(m *commitMark) int32 { return m.partition })
-	onlyMembers := s.Committers.ByMember && (s.Committers.Term == tr.committers.Term || s.Committers.Term == FirstTerm)
-	for i := range s.Partitions {
-		o, m := &s.Partitions[i], &tr.commits[i]
-		if o.Committed < 0 {
-			m.partition = o.Partition // the mark outlasts a deletion, after which auto.offset.reset may skip records
+func (c *check) seeCommits(assigned bool) {
+	c.joins = c.joins || c.Members > 0
+	var expired []Range
+	for i := range c.Partitions {
+		o := &c.Partitions[i]
+		if o.Committed < 0 || o.Start < 0 { // the events wait until the leader answers
 			continue
 		}
-		step := commitStep{scope, *m, o, s}
-		*m = step.mark(assigned)
-		step.followReplay()
-		if step.was.seen && onlyMembers && o.Committed > step.was.committed {
-			step.findSkipped(tr.committers.ByMember)
+		if c.commits[o.Partition] == nil {
+			c.commits[o.Partition] = &commitMark{}
 		}
-		if !s.Mirrored && !m.left && m.base < o.Start {
-			step.findExpired(m)
+		mark := c.commits[o.Partition]
+		p := partitionCheck{c, fetchesOf(c.Sample, o), o, *mark, *mark}
+		c.refused = false
+		p.verifyCommits()
+		p.noteOwner(assigned)
+		p.noteBlindSpots()
+		if !c.Mirrored && !p.m.left && (o.Owner != nil || !assigned) {
+			expired = append(expired, p.findExpired()...)
+		}
+		if !c.refused { // otherwise the next round finds the same records
+			*mark = p.m
 		}
 	}
-	tr.committers = series.Committers{Term: s.Committers.Term, ByMember: s.Committers.ByMember}
+	c.claimExpired(expired)
 }
 
-func (c *commitStep) mark(assigned bool) commitMark {
-	o, m := c.now, c.was
-	m.partition, m.seen, m.committed, m.logStart, m.owner = o.Partition, true, o.Committed, o.Start, 0
-	if !c.was.seen || o.Committed != c.was.committed {
-		m.base, m.movedMs = o.Committed, cmp.Or(o.MovedMs, c.nowMs)
-		// A reset or a mirror may set a commit below the log start. The group never had those records.
+// events returns the commits that are not verified yet. Where the coordinator has none, the samples stand in for them.
+func (p *partitionCheck) events() []series.Commit {
+	if n := len(p.Commits); n > 0 && p.Commits[n-1].To == p.Committed {
+		return slices.DeleteFunc(slices.Clone(p.Commits), func(c series.Commit) bool {
+			return c.Seq < p.was.seq || c.Seq == p.was.seq && c.To == p.was.to && p.was.base >= c.To
+		})
+	}
+	if p.was.seen && p.was.committed == p.Committed {
+		return nil
+	}
+	c := series.Commit{Seq: p.was.seq, From: series.Unknown, To: p.Committed, AtMs: cmp.Or(p.MovedMs, p.nowMs)}
+	if p.was.seen {
+		c.From, c.AtMs = p.was.committed, p.nowMs
+	}
+	return []series.Commit{c}
+}
+
+func (p *partitionCheck) verifyCommits() {
+	m := &p.m
+	for _, c := range p.events() {
+		isNew := c.Seq != m.seq
 		switch {
-		case c.sample.Members > 0:
-		case c.was.seen && !c.sample.Committers.ByMember && c.was.owner == 0:
-			m.base = max(m.base, c.was.logStart)
-		case !c.was.seen && c.nowMs-o.MovedMs < commitGraceMs && !c.sample.Committers.ByMember:
-			m.base = max(m.base, o.Start)
+		case !p.byConsumer(&c), p.Mirrored && !c.Member:
+			p.rewind(&c, true)
+			p.reset(&c)
+		case c.To < c.From:
+			p.rewind(&c, false)
+			m.base = c.To
+		case c.From < 0 && (!m.seen || isNew && m.base > c.To):
+			m.base = min(c.To, max(0, p.firstSince(c.Client, 0, p.Start))) // a new group starts wherever it likes
+			p.verify(&c, false)
+		default:
+			if isNew && c.From >= 0 && (!m.seen || c.From != m.committed) {
+				m.base = c.From
+			}
+			p.verify(&c, isNew)
 		}
+		m.moves = m.moves || c.Repeated || m.seen && c.Client == 0 && c.To > c.From
+		m.seen, m.seq, m.to, m.committed = true, c.Seq, c.To, c.To
+		m.movedMs = cmp.Or(p.MovedMs, c.AtMs)
 	}
-	switch {
-	case o.Owner != nil:
-		m.owner, m.left, m.unownedMs = companion.MemberHash(o.Owner.MemberID), false, 0
-	case assigned:
-		m.unownedMs = cmp.Or(m.unownedMs, c.nowMs)
-		m.left = m.left || c.nowMs-m.unownedMs >= leftAfterMs
-	default:
-		m.unownedMs = 0
-	}
-	return m
-}
-
-// followReplay ends the ranges that the group has gone back to, and has passed again.
-func (c *commitStep) followReplay() {
-	o := c.now
-	c.ledger.update(&c.of, o.Partition, func(l *Loss, r *Range) {
-		if l.Kind == finding.RecordsExpired {
-			return
-		}
-		if o.Reset.AtMs > r.AtMs {
-			r.AtMs, r.Rewound = o.Reset.AtMs, o.Reset.To <= r.From
-		}
-		if c.was.seen && o.Committed < c.was.committed && o.Committed <= r.From {
-			r.Rewound = true
-		}
+	m.committed, m.logStart = p.Committed, p.Start
+	p.ledger.update(&p.of, p.Partition, func(_ *Loss, r *Range) {
 		if r.Holder == 0 { // otherwise a commit has passed these records unfinished before, and only a report counts
-			r.Done = r.Rewound && o.Committed >= r.To
+			r.Done = r.Rewound && p.Committed >= r.To && m.base >= r.To
 		}
 	})
 }
 
-// findSkipped claims the offsets that members have committed past, and that the leader has sent to none of them.
-// Unless the coordinator knows who made the earlier commit, any consumer may have been a member.
-func (c *commitStep) findSkipped(knowsFormer bool) {
-	gaps, _ := c.unsent(knowsFormer)
-	for _, gap := range gaps {
-		from, to := max(gap.From, c.was.base), min(gap.To, c.now.Committed)
-		c.expire(from, min(to, c.now.Start))
-		from = max(from, c.now.Start)
-		c.claim(finding.RecordsSkipped, c.lost(from, to))
-	}
-}
-
-// findExpired claims the offsets from the commit to the log start, unless a running consumer may have fetched them.
-func (c *commitStep) findExpired(m *commitMark) {
-	o := c.now
-	// The log start is read after the commit, so a consumer that commits and then deletes seems to be below it. Only a
-	// log start from the sample before proves that the commit was.
-	proven := int64(series.Unknown)
+// reset follows a commit that is not known to be a consumer's. The group never had what was already deleted then.
+func (p *partitionCheck) reset(c *series.Commit) {
+	p.m.base = c.To
 	switch {
-	case o.CommitMs > 0 && c.nowMs-o.CommitMs >= longIdleMs && c.sample.Members == 0:
-		proven = o.Start
-	case c.was.seen && c.was.committed == o.Committed:
-		proven = c.was.logStart
+	case p.Members > 0 && c.Client == 0, p.was.holder != 0 && c.Client == 0:
+	case p.was.seen:
+		p.m.base = max(c.To, p.was.logStart)
+	case p.nowMs-c.AtMs < graceMs && (p.MovedMs > 0 || c.Client != 0) && (c.Client != 0 || !p.Committers.Joins):
+		p.m.base = max(c.To, p.Start)
 	}
-	stopped := c.sample.Members == 0 && (c.sample.Committers.ByMember || c.nowMs-m.movedMs >= commitGraceMs)
-	replaced := m.owner != 0 && c.was.owner != 0 && m.owner != c.was.owner
-	writesOff := func(e *ledgerEntry) bool {
-		return e.Topic == c.of.Topic && e.TopicID == c.of.TopicID && e.WritesOff(o.Partition, o.Committed)
+}
+
+// rewind notes that the group has gone back to lost records. Only a reset calls that off.
+func (p *partitionCheck) rewind(c *series.Commit, isReset bool) {
+	p.ledger.update(&p.of, p.Partition, func(l *Loss, r *Range) {
+		switch {
+		case l.Kind == finding.RecordsExpired || r.From < p.Start || c.AtMs < r.AtMs:
+		case c.To <= r.From:
+			r.AtMs, r.Rewound = c.AtMs, true
+		case isReset && c.Client != 0 && !c.Repeated:
+			r.Rewound = false
+		}
+	})
+}
+
+// verify checks the offsets from the base up to a consumer's commit, as far as the group has fetched.
+func (p *partitionCheck) verify(c *series.Commit, isNew bool) {
+	from, to := p.m.base, min(c.To, p.end())
+	if len(p.own) == 0 {
+		if p.m.base = max(from, c.To); from < c.To && p.known && c.AtMs < p.All.SinceMs+lingerMs {
+			p.cannotSee(BrokerRestarted)
+		}
+		return
 	}
+	p.m.base = max(from, to)
+	// The offsets [from, doubtful) were perhaps sent, but nothing shows that they were processed.
+	doubtful, doubt := from, StartedAhead
+	if isNew && c.TookOverMs > 0 && c.TookOverMs >= p.All.SinceMs {
+		doubtful = min(p.firstSince(c.Client, c.TookOverMs, p.Start), to)
+	}
+	if isNew && c.Aborted > from && c.AbortedMs >= p.All.SinceMs {
+		if again := p.firstSince(c.Client, c.AbortedMs, p.Start); again < 0 || again > from {
+			doubtful, doubt = min(c.Aborted, to), Aborted
+		}
+	}
+	for _, g := range p.gaps(from, to) {
+		switch {
+		case !g.proven && g.to > doubtful:
+			p.cannotSee(BrokerRestarted)
+		case !g.proven:
+		case p.filledByOther(from, g):
+			p.suspect(from, g.to, OtherClient)
+			from = g.to
+		default:
+			p.claimGap(from, g, g.to <= doubtful)
+			from = g.to
+		}
+	}
+	p.suspect(from, doubtful, doubt)
+	if !isNew {
+		p.ledger.update(&p.of, p.Partition, func(_ *Loss, r *Range) {
+			r.Done = r.Doubt == DeletedUncommitted && c.To >= r.To // the consumer was only disconnected
+		})
+	}
+}
+
+// claimGap claims offsets that the group has passed. The offsets from sent up to them were in its prefetch buffer. A
+// consumer discards that when it seeks or stops, but works it off before it finds that the next records are deleted.
+func (p *partitionCheck) claimGap(sent int64, g gap, wasReplaced bool) {
+	if g.from < p.Start {
+		if !wasReplaced {
+			sent = g.from
+		}
+		deleted := g
+		deleted.to = min(g.to, p.Start)
+		p.claim(finding.RecordsExpired, p.dataIn(p.lost(sent, deleted)))
+		sent, g.from, g.cut = deleted.to, deleted.to, false
+	}
+	skipped := p.lost(max(sent, p.Start), g)
+	p.endReplay(skipped)
+	p.claim(finding.RecordsSkipped, skipped)
+}
+
+// lost returns the range of a gap, and of the sent offsets before it, which may be lost too.
+func (p *partitionCheck) lost(sent int64, g gap) Range {
+	r := Range{Partition: p.Partition, From: sent, To: g.to, Count: g.to - g.from, AtMs: p.nowMs, Bound: Exact}
 	switch {
-	case stopped && slices.ContainsFunc(c.ledger.byGroup[c.of.Group], writesOff):
-	case stopped && proven > m.base:
-		c.expire(m.base, o.Start)
-	case replaced:
-		c.expire(m.base, proven)
-	case m.owner != 0 && c.sample.Committers.ByMember:
-		if _, sentEnd := c.unsent(true); sentEnd >= 0 {
-			c.expire(max(m.base, sentEnd), proven)
-		}
+	case r.Count <= 0:
+	case p.Sparse || !g.proven:
+		r.Count, r.Bound = r.To-r.From, AtMost
+	case sent < g.from || g.cut:
+		r.Bound = AtLeast
 	}
-	if d := o.Delivery; d != nil && d.DataEnd >= 0 && d.DataEnd <= o.Committed {
-		noData := c.of
-		noData.Kind, noData.Outcome, noData.EndedMs = finding.RecordsExpired, NoData, c.nowMs
-		c.ledger.claim(noData, c.lost(o.Committed, o.Start))
+	return r
+}
+
+func (p *partitionCheck) suspect(from, to int64, why Doubt) {
+	r := Range{Partition: p.Partition, From: from, To: to, Count: to - from, AtMs: p.nowMs, Bound: AtMost, Doubt: why}
+	if to <= p.Start {
+		r = p.dataIn(r)
+	} else if p.Sparse && r.Count == 1 {
+		return // it is probably the marker after the last record
+	}
+	p.endReplay(r)
+	p.claim(finding.RecordsPossiblyLost, r)
+}
+
+// endReplay keeps the records from counting as reprocessed, since the group has passed them over again.
+func (p *partitionCheck) endReplay(passed Range) {
+	p.ledger.update(&p.of, p.Partition, func(_ *Loss, r *Range) {
+		r.Rewound = r.Rewound && (passed.isEmpty() || !r.overlaps(&passed))
+	})
+}
+
+func (p *partitionCheck) noteOwner(assigned bool) {
+	m := &p.m
+	switch {
+	case p.Owner != nil:
+		m.left, m.unownedMs = false, 0
+	case assigned:
+		m.unownedMs = cmp.Or(m.unownedMs, p.nowMs)
+		m.left = m.left || p.nowMs-m.unownedMs >= leftAfterMs
+	default:
+		m.unownedMs = 0
+	}
+	if m.base >= p.Start || !p.was.seen || p.was.committed != p.Committed {
+		m.holder = p.ownerHash()
 	}
 }
 
-// expire claims the data records among the deleted offsets [from, to).
-func (c *commitStep) expire(from, to int64) {
-	if d := c.now.Delivery; d != nil && d.DataEnd >= 0 {
-		to = min(to, d.DataEnd)
-	} else if to-from == 1 {
-		return // it may have been a transaction marker
+func (p *partitionCheck) ownerHash() uint32 {
+	if p.Owner == nil {
+		return 0
 	}
-	c.claim(finding.RecordsExpired, c.lost(from, to))
+	return companion.MemberHash(p.Owner.MemberID)
 }
 
-func (c *commitStep) lost(from, to int64) Range {
-	return Range{Partition: c.now.Partition, From: from, To: to, Count: to - from, AtMs: c.nowMs}
-}
-
-// unsent returns the gaps between what the leader has sent to the group, and where the last span ends, or -1. What lies
-// before the first span is no gap, because the group may have fetched it from another broker.
-func (c *commitStep) unsent(onlyMembers bool) (gaps []readerreport.Span, sentEnd int64) {
-	d := c.now.Delivery
-	if d == nil {
-		return nil, series.Unknown
+func (p *partitionCheck) noteBlindSpots() {
+	if len(p.Commits) == 0 || p.of.Idle && !p.shared(p.nowMs) {
+		return
 	}
-	isMember := func(s readerreport.Span) bool { return slices.Contains(c.sample.Committers.Clients, s.Client) }
-	var spans []readerreport.Span
-	for _, s := range d.Spans {
-		if !onlyMembers || isMember(s) {
-			spans = append(spans, s)
-		}
+	last := &p.Commits[len(p.Commits)-1]
+	switch {
+	case !p.known:
+		p.cannotSee(OldBroker)
+	case p.Crowded:
+		p.cannotSee(TooManyReaders)
+	case p.shared(p.nowMs):
+		p.cannotSee(SharedClientID)
+	case len(p.own) == 0 && (last.Repeated || last.Member && last.From >= 0) && last.To > last.From && last.AtMs > p.Own.SinceMs:
+		p.cannotSee(CommitterDoesNotFetch)
 	}
-	if len(spans) == 0 {
-		return nil, series.Unknown
-	}
-	slices.SortStableFunc(spans, func(a, b readerreport.Span) int { return cmp.Compare(a.From, b.From) })
-	sentEnd = max(spans[0].To, d.Floor)
-	// Another consumer's fetch from this leader does not show that the group was here too.
-	arrived := isMember(spans[0])
-	for _, s := range spans[1:] {
-		if s.From > sentEnd && arrived && isMember(s) {
-			gaps = append(gaps, readerreport.Span{From: sentEnd, To: s.From})
-		}
-		sentEnd, arrived = max(sentEnd, s.To), arrived || isMember(s)
-	}
-	return gaps, sentEnd
 }

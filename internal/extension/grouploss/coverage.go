@@ -22,7 +22,7 @@ const (
 
 var causeTexts = map[Cause]string{
 	Unread:                "the group's coordinator did not report on lost records",
-	MonitorFull:           "the coordinator has too little memory to monitor the group; raise node.memory.bytes",
+	MonitorFull:           "the coordinator has more groups than it can monitor; raise node.memory.bytes, or add brokers",
 	LedgerFull:            "the ledger of lost records is full; acknowledge open losses, or delete unused groups",
 	TooManyReaders:        "the partition has more consumers than its leader tracks",
 	ApacheKafka:           "these brokers do not report what they have sent, so skipped records cannot be detected",

@@ -1,7 +1,9 @@
 package grouploss
 
 import (
+	"cmp"
 	"maps"
+	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/extension/companion"
 	"github.com/tidemark-io/tidemark/internal/extension/finding"
@@ -13,96 +15,92 @@ import (
 const (
 	// forgetMs is how long a group may be missing from the samples. Idle groups are sampled every five minutes.
 	forgetMs = 12 * 60_000
+	// blindMs is how long the blind spot of an active group outlasts its last sample, and restartedMs how long a commit
+	// that could not be verified is mentioned.
+	blindMs, restartedMs = 2 * 60_000, 3600_000
+	maxBlindSpots        = 10_000
 	// These estimate the memory of a Detector.
-	trackBytes, markBytes = 200, 130
+	trackBytes, commitMarkBytes, reportMarkBytes = 200, 80, 400
 )
 
-// Detector finds lost records by comparing each sample of a group with the one before, and enters them in a Ledger.
-// It claims only what the samples prove. What it remembers may be dropped at any time: that can hide a loss, but never
-// invents one.
+// Detector finds lost records, and enters them in a Ledger.
 type Detector struct {
-	// MaxBytes limits its memory. Groups that find no room are not watched.
+	// MaxBytes limits its memory. Idle groups get half of it, and are still checked for expiry without any.
 	MaxBytes  int
 	sizeBytes int
-	tracks    map[trackKey]*track
+	tracks    map[series.Key]*track
+	blind     map[BlindSpot]int64 // until when
 }
 
-type trackKey struct {
-	group, topic string
-	topicID      types.UUID
-}
-
-// track has the last sample of a group in a topic. Its marks are in the order of that sample's partitions.
+// track is what the detector remembers about a group in a topic.
 type track struct {
-	seenMs     int64
-	sizeBytes  int
-	committers series.Committers
-	commits    []commitMark
-	reports    []reportMark // instead of commits, for a companion
+	topicID         types.UUID
+	firstMs, seenMs int64
+	sizeBytes       int
+	joins           bool // it has had members
+	commits         map[int32]*commitMark
+	reporters       map[int32][]*reporter // instead of commits, for a companion
 }
 
-// lossScope is where the samples of one group and topic enter their findings.
-type lossScope struct {
-	ledger *Ledger
-	nowMs  int64
-	of     Loss
-	skips  func(group string) bool
-}
-
-func (s *lossScope) claim(kind finding.Kind, r Range) {
-	if r.isEmpty() || kind == finding.RecordsSkipped && s.skips(s.of.Group) {
-		return
-	}
-	of := s.of
-	of.Kind = kind
-	s.ledger.claim(of, r)
+// check is the examination of one sample.
+type check struct {
+	*series.Sample
+	*track
+	detector *Detector
+	ledger   *Ledger
+	nowMs    int64
+	of       Loss // names the losses, except for their kind
+	skips    bool
+	// refused is set when the ledger has no room for a claim.
+	refused bool
 }
 
 // Observe takes the samples of one round. skips reports whether a group skips records on purpose.
 func (d *Detector) Observe(lg *Ledger, nowMs int64, samples []series.Sample, skips func(group string) bool) {
-	lg.End(nowMs, func(l *Loss) (outcome string) {
-		if l.Kind == finding.RecordsSkipped && skips(l.Group) {
-			outcome = Expected
+	lg.End(nowMs, func(l *Loss) string {
+		switch {
+		case l.isSkip() && skips(l.Group):
+			return Expected
+		case l.Kind == finding.RecordsPossiblyLost && nowMs-l.ChangedMs > warnMs && l.ChangedMs > 0:
+			return Lapsed
 		}
-		return outcome
+		return ""
 	})
 	assigned := map[string]bool{}
-	busy := map[reporterKey]bool{}
-	var companions []reportedTopic
 	for i := range samples {
-		for j := range samples[i].Partitions {
-			if samples[i].Partitions[j].Owner != nil {
-				assigned[samples[i].Group] = true
-				break
-			}
+		if slices.ContainsFunc(samples[i].Partitions, func(o series.Offsets) bool { return o.Owner != nil }) {
+			assigned[samples[i].Group] = true
 		}
 	}
+	busy := map[reporterKey]bool{}
+	var companions []*check
 	for i := range samples {
 		s := &samples[i]
 		group, isCompanion := companion.GroupOf(s.Group)
 		if group == "" || mirroring.IsNotesGroup(s.Group) {
 			continue
 		}
-		tr := d.trackOf(s)
-		if tr == nil {
-			continue
+		c := d.begin(lg, nowMs, s)
+		c.skips = skips(group)
+		switch {
+		case s.Share:
+			c.seeQueues()
+		case isCompanion:
+			c.seeReports(busy)
+			companions = append(companions, c)
+		default:
+			c.seeCommits(assigned[s.Group])
 		}
-		scope := lossScope{lg, nowMs, Loss{Group: group, Topic: s.Topic, StartedMs: nowMs}, skips}
-		if !s.TopicID.IsZero() {
-			scope.of.TopicID = s.TopicID.String()
-		}
-		if isCompanion {
-			tr.seeReports(&scope, s, busy)
-			companions = append(companions, reportedTopic{scope, tr})
-		} else {
-			tr.seeCommits(&scope, s, assigned[s.Group])
-		}
-		tr.seenMs = nowMs
 	}
 	for _, c := range companions {
-		c.track.findUnfinished(&c.scope, busy)
+		c.findUnfinished(busy)
 	}
-	maps.DeleteFunc(d.tracks, func(_ trackKey, tr *track) bool {
+	d.forget(nowMs)
+}
+
+func (d *Detector) forget(nowMs int64) {
+	maps.DeleteFunc(d.blind, func(_ BlindSpot, untilMs int64) bool { return untilMs < nowMs })
+	maps.DeleteFunc(d.tracks, func(_ series.Key, tr *track) bool {
 		forget := nowMs-tr.seenMs > forgetMs || nowMs < tr.seenMs
 		if forget {
 			d.sizeBytes -= tr.sizeBytes
@@ -111,48 +109,104 @@ func (d *Detector) Observe(lg *Ledger, nowMs int64, samples []series.Sample, ski
 	})
 }
 
-type reportedTopic struct {
-	scope lossScope
-	track *track
+// begin returns the check of a sample. If there is no room for its track, that lasts only for this round.
+func (d *Detector) begin(lg *Ledger, nowMs int64, s *series.Sample) *check {
+	key := series.Key{Topic: s.Topic}
+	key.Group, key.Companion = companion.GroupOf(s.Group)
+	c := &check{Sample: s, track: d.tracks[key], detector: d, ledger: lg, nowMs: nowMs}
+	c.of = Loss{Group: key.Group, Topic: s.Topic, StartedMs: nowMs, Idle: s.IsIdle(nowMs)}
+	if !s.TopicID.IsZero() {
+		c.of.TopicID = s.TopicID.String()
+	}
+	if c.track == nil {
+		c.track = &track{firstMs: nowMs, commits: map[int32]*commitMark{}}
+	}
+	if !s.TopicID.IsZero() {
+		if !c.topicID.IsZero() && c.topicID != s.TopicID {
+			c.startOver()
+		}
+		c.topicID = s.TopicID
+	}
+	c.seenMs = nowMs
+	for _, cause := range []Cause{MonitorFull, LedgerFull, TooManyReaders, OldBroker, SharedClientID, CommitterDoesNotFetch} {
+		if !key.Companion {
+			delete(d.blind, BlindSpot{key.Group, s.Topic, cause})
+		}
+	}
+	if !d.keep(key, c) && !c.of.Idle {
+		c.cannotSee(MonitorFull)
+	}
+	return c
 }
 
-// trackOf returns nil if there is no room.
-func (d *Detector) trackOf(s *series.Sample) *track {
-	key := trackKey{s.Group, s.Topic, s.TopicID}
-	tr := d.tracks[key]
-	if tr == nil {
-		tr = &track{}
+func (d *Detector) keep(key series.Key, c *check) bool {
+	markBytes, maxBytes := commitMarkBytes, d.MaxBytes
+	if key.Companion {
+		markBytes = reportMarkBytes
 	}
-	growth := trackBytes + len(s.Group) + len(s.Topic) + len(s.Partitions)*markBytes - tr.sizeBytes
-	if growth > 0 && d.sizeBytes+growth > d.MaxBytes {
-		return nil
+	if c.of.Idle {
+		maxBytes /= 2
+	}
+	sizeBytes := trackBytes + len(key.Group) + len(key.Topic) + max(len(c.commits), len(c.Partitions))*markBytes
+	d.sizeBytes -= c.sizeBytes
+	if d.sizeBytes+sizeBytes > maxBytes {
+		delete(d.tracks, key)
+		return false
 	}
 	if d.tracks == nil {
-		d.tracks = map[trackKey]*track{}
+		d.tracks = map[series.Key]*track{}
 	}
-	d.tracks[key] = tr
-	d.sizeBytes += growth
-	tr.sizeBytes += growth
-	return tr
+	d.tracks[key], c.sizeBytes = c.track, sizeBytes
+	d.sizeBytes += sizeBytes
+	return true
 }
 
-// alignMarks returns a mark for each partition: the old one, or else a zero one. Both lists are sorted.
-func alignMarks[M any](old []M, partitions []series.Offsets, partitionOf func(*M) int32) []M {
-	same := len(old) == len(partitions)
-	for i := 0; same && i < len(old); i++ {
-		same = partitionOf(&old[i]) == partitions[i].Partition
+// startOver is called for a topic that was re-created. The group still has to read all of it, so a consumer that goes
+// on at its old position skips records.
+func (tr *track) startOver() {
+	tr.reporters = nil
+	for _, m := range tr.commits {
+		*m = commitMark{seen: true}
 	}
-	if same {
-		return old
+}
+
+// claim enters records in the ledger.
+func (c *check) claim(kind finding.Kind, r Range) {
+	of := c.of
+	of.Kind, of.Ranges = kind, []Range{r}
+	if r.isEmpty() || c.skips && of.isSkip() {
+		return
 	}
-	marks := make([]M, len(partitions))
-	for i := range partitions {
-		for len(old) > 0 && partitionOf(&old[0]) < partitions[i].Partition {
-			old = old[1:]
-		}
-		if len(old) > 0 && partitionOf(&old[0]) == partitions[i].Partition {
-			marks[i] = old[0]
-		}
+	if of.Ranges = nil; !c.ledger.claim(of, r) {
+		c.refused = true
+		c.cannotSee(LedgerFull)
 	}
-	return marks
+}
+
+func (c *check) cannotSee(cause Cause) {
+	forMs := int64(blindMs)
+	if cause == BrokerRestarted {
+		forMs = restartedMs
+	} else if c.of.Idle {
+		forMs = forgetMs
+	}
+	c.detector.CannotSee(BlindSpot{c.of.Group, c.Topic, cause}, c.nowMs+forMs)
+}
+
+// CannotSee adds a blind spot. If there are too many, it concerns all groups.
+func (d *Detector) CannotSee(spot BlindSpot, untilMs int64) {
+	if d.blind == nil {
+		d.blind = map[BlindSpot]int64{}
+	}
+	if _, known := d.blind[spot]; !known && len(d.blind) >= maxBlindSpots {
+		spot = BlindSpot{Cause: spot.Cause}
+	}
+	d.blind[spot] = untilMs
+}
+
+// BlindSpots returns them in order.
+func (d *Detector) BlindSpots() []BlindSpot {
+	return slices.SortedFunc(maps.Keys(d.blind), func(a, b BlindSpot) int {
+		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Cause, b.Cause))
+	})
 }

@@ -1,11 +1,14 @@
 // Package grouploss answers one question about a consumer group: did it lose records? The node and the recorder for
 // Apache Kafka both call it. It is pure. Package grouphealth answers whether a group is late.
 //
-// A Detector compares samples of commits, reports and the leaders' deliveries. It enters the records that have expired,
-// were skipped or stayed unfinished in a Ledger, which brokers copy from each other.
+// A Detector compares three kinds of events: the commits that a coordinator has accepted, the runs of fetches that the
+// replicas have served, and the reports of applications. Samples only carry them. It enters lost and possibly lost
+// records in a Ledger, which brokers copy from each other, and keeps a BlindSpot wherever it could miss some.
 //
 // Invariants:
-//   - Without proof there is no loss. Missing samples and lost state can hide a loss, but never invent one.
+//   - A record is lost only with proof. Evidence that admits a harmless explanation makes it possibly lost, and missing
+//     evidence is a blind spot.
 //   - A loss ends only when it is reprocessed, acknowledged or expected, or when its group or topic is deleted.
 //   - An ended loss never opens again, in whatever order ledgers are merged.
+//   - Idle groups have their own share of the detector and of the ledger, so they never displace an active one.
 package grouploss

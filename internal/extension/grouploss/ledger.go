@@ -5,16 +5,22 @@ import (
 	"cmp"
 	"encoding/json"
 	"hash/crc32"
+	"iter"
 	"maps"
 	"slices"
 
+	"github.com/tidemark-io/tidemark/internal/extension/finding"
 	"github.com/tidemark-io/tidemark/internal/extension/history"
 )
 
 const (
-	// MaxLedgerBytes limits the JSON of all losses, which is a few thousand of them. Ended losses make room, the oldest
-	// first. While the open ones fill it, no further loss is recorded.
-	MaxLedgerBytes = 1 << 20
+	// activeBytes and idleBytes limit the JSON of the losses of active and of idle groups, which is several thousand
+	// each. Ended losses make room, the oldest first. A claim that finds none is a blind spot.
+	activeBytes, idleBytes = 2 << 20, 3 << 20
+	// detailBytes is the share of idleBytes from which the expiry of an idle group is only a summary.
+	detailBytes = 256 << 10
+	// maxChangeBytes limits what one call of Changes returns.
+	maxChangeBytes = 2 << 20
 	// keepEndedMs is how long an ended loss is remembered, so that the same evidence does not open it again.
 	keepEndedMs = 30 * 24 * 3600_000
 	// maxNotePauseMs is the longest time for which the history lacks the growth of a loss.
@@ -26,7 +32,14 @@ const (
 // Ledger has the losses of a cluster. Each broker keeps one, adds what it finds, and merges those of its peers, so a
 // loss outlives the broker that found it. Merging is commutative and idempotent. The zero value is empty.
 type Ledger struct {
-	byGroup   map[string][]*ledgerEntry
+	// Unbounded is true for the copy that a tool makes, which keeps all that the brokers have.
+	Unbounded bool
+
+	byGroup      map[string][]*ledgerEntry
+	active, idle ledgerShare
+}
+
+type ledgerShare struct {
 	sizeBytes int
 	// allOpen is true from a search for room that has found nothing to drop, until the next call of Changes.
 	allOpen bool
@@ -36,6 +49,9 @@ type ledgerEntry struct {
 	Loss
 	json []byte // as of the last seal
 	sum  uint32
+	// share has been charged sizeBytes for the entry.
+	share     *ledgerShare
+	sizeBytes int
 	// changed is true if json is out of date, and unsaved if the caller has not got it yet.
 	changed, unsaved bool
 	// unnoted is true if this ledger has made a change that has no event yet.
@@ -69,20 +85,37 @@ func (lg *Ledger) insert(l Loss) *ledgerEntry {
 	return e
 }
 
+// charge counts an entry at a size, in the share that it belongs to now.
+func (lg *Ledger) charge(e *ledgerEntry, sizeBytes int) {
+	if e.share != nil {
+		e.share.sizeBytes -= e.sizeBytes
+	}
+	e.share, _ = lg.shareOf(&e.Loss)
+	e.share.sizeBytes += sizeBytes
+	e.sizeBytes = sizeBytes
+}
+
+func (lg *Ledger) shareOf(l *Loss) (share *ledgerShare, maxBytes int) {
+	if l.Idle {
+		return &lg.idle, idleBytes
+	}
+	return &lg.active, activeBytes
+}
+
 func (lg *Ledger) seal(e *ledgerEntry) {
-	lg.sizeBytes -= len(e.json)
 	e.json, _ = json.Marshal(e.Loss) // it has only strings, integers and flags
-	lg.sizeBytes += len(e.json)
+	lg.charge(e, len(e.json))
 	e.sum, e.changed, e.unsaved = crc32.ChecksumIEEE(e.json), false, true
 }
 
 // Merge takes in a loss of another ledger, or of an earlier run. Of two versions, an ended one wins, and then the newer.
+// It never refuses an open loss.
 func (lg *Ledger) Merge(l Loss) {
 	known := lg.byGroup[l.Group]
 	i := slices.IndexFunc(known, func(e *ledgerEntry) bool { return e.StartedMs == l.StartedMs && e.Key() == l.Key() })
 	l.Ranges = slices.Clone(l.Ranges)
 	switch {
-	case i < 0 && lg.makeRoom(lossBytes, l.EndedMs):
+	case i < 0 && (l.IsOpen() || lg.Unbounded || lg.makeRoom(&l, lossBytes)):
 		lg.seal(lg.insert(l))
 	case i >= 0 && known[i].isOlderThan(&l):
 		known[i].Loss, known[i].unnoted = l, known[i].unnoted && l.IsOpen()
@@ -98,85 +131,141 @@ func (e *ledgerEntry) isOlderThan(l *Loss) bool {
 		return order < 0
 	}
 	other, _ := json.Marshal(l) // it has only strings, integers and flags
-	return bytes.Compare(e.json, other) < 0
+	// The longer one wins, because an earlier release drops the fields that it does not know.
+	return cmp.Or(cmp.Compare(len(e.json), len(other)), bytes.Compare(e.json, other)) < 0
 }
 
-// makeRoom drops ended losses, the oldest first. For a loss that has ended itself, at endedMs, it drops only older ones.
-func (lg *Ledger) makeRoom(sizeBytes int, endedMs int64) bool {
-	if fits := lg.sizeBytes+sizeBytes <= MaxLedgerBytes; fits || lg.allOpen {
+// makeRoom drops ended losses from the share of l, the oldest first. If l has ended itself, it drops only older ones.
+func (lg *Ledger) makeRoom(l *Loss, sizeBytes int) bool {
+	share, maxBytes := lg.shareOf(l)
+	if fits := share.sizeBytes+sizeBytes <= maxBytes; fits || share.allOpen {
 		return fits
 	}
 	var ended []*ledgerEntry
 	for _, entries := range lg.byGroup {
 		for _, e := range entries {
-			if !e.IsOpen() && !e.unnoted && (endedMs == 0 || e.EndedMs < endedMs) {
+			if e.share == share && !e.IsOpen() && !e.unnoted && (l.IsOpen() || e.EndedMs < l.EndedMs) {
 				ended = append(ended, e)
 			}
 		}
 	}
-	lg.allOpen = len(ended) == 0 && endedMs == 0
+	share.allOpen = len(ended) == 0 && l.IsOpen()
 	slices.SortFunc(ended, func(a, b *ledgerEntry) int {
 		return cmp.Or(cmp.Compare(a.EndedMs, b.EndedMs), cmp.Compare(a.sum, b.sum))
 	})
-	for ; len(ended) > 0 && lg.sizeBytes+sizeBytes > MaxLedgerBytes; ended = ended[1:] {
+	for ; len(ended) > 0 && share.sizeBytes+sizeBytes > maxBytes; ended = ended[1:] {
 		lg.remove(ended[0])
 	}
-	return lg.sizeBytes+sizeBytes <= MaxLedgerBytes
+	return share.sizeBytes+sizeBytes <= maxBytes
 }
 
 func (lg *Ledger) remove(e *ledgerEntry) {
-	lg.sizeBytes -= len(e.json)
+	lg.charge(e, 0)
 	lg.byGroup[e.Group] = slices.DeleteFunc(lg.byGroup[e.Group], func(o *ledgerEntry) bool { return o == e })
 	if len(lg.byGroup[e.Group]) == 0 {
 		delete(lg.byGroup, e.Group)
 	}
 }
 
-// claim records lost records, unless a loss that has ended covers them. of names the loss, and its StartedMs is now.
-// claim.AtMs is the time of the evidence, so a group that was deleted and created again starts with a clean slate.
-func (lg *Ledger) claim(of Loss, claim Range) {
+// claim records lost records, unless a loss that has ended covers them. It returns false if there is no room. of names
+// the loss, and its StartedMs is now. claim.AtMs is the time of the evidence, so a group that was deleted and created
+// again starts with a clean slate.
+func (lg *Ledger) claim(of Loss, claim Range) bool {
 	claim.Count = min(claim.Count, claim.To-claim.From, maxLostCount)
 	var into *ledgerEntry
-	for _, e := range lg.byGroup[of.Group] {
+	for e := range lg.inTopic(&of) {
 		switch {
-		case e.Kind != of.Kind || e.Topic != of.Topic || e.TopicID != of.TopicID:
-		case e.Outcome == of.Outcome:
+		case e.Kind == of.Kind && e.Outcome == of.Outcome:
 			into = cmp.Or(into, e)
-		case e.Outcome == Acknowledged, e.Outcome == NoData, !e.IsOpen() && claim.AtMs <= e.EndedMs:
+		case e.Kind != of.Kind && of.Kind != finding.RecordsPossiblyLost:
+		case e.IsOpen(), e.Outcome == Acknowledged, e.Outcome == NoData, e.Outcome == Lapsed, claim.AtMs <= e.EndedMs:
 			claim = e.excuse(claim)
 		}
 	}
 	if claim.isEmpty() || claim.From < 0 {
-		return
+		return true
+	}
+	growth := lostRangeBytes
+	if into == nil {
+		growth += lossBytes + len(of.Group)
+	} else if !into.IsOpen() || slices.ContainsFunc(into.Ranges, func(r Range) bool { return r.overlaps(&claim) }) {
+		growth = 0
+	}
+	if growth > 0 && !lg.makeRoom(&of, growth) {
+		return false
 	}
 	if into == nil {
-		if !lg.makeRoom(lossBytes+lostRangeBytes+len(of.Group), of.EndedMs) {
-			return
-		}
 		into = lg.insert(of)
-		lg.seal(into)
 	}
 	claim.AtMs = of.StartedMs
-	grows := !slices.ContainsFunc(into.Ranges, func(r Range) bool { return r.overlaps(&claim) })
-	if grows && len(into.Ranges) > 0 && into.IsOpen() && !lg.makeRoom(lostRangeBytes, 0) {
-		return
-	}
 	if into.add(claim) {
 		into.changed, into.unnoted = true, into.IsOpen()
 	}
+	into.changed, into.Idle = into.changed || into.Idle != of.Idle, of.Idle
+	lg.charge(into, into.sizeBytes+growth)
+	if of.Kind != finding.RecordsPossiblyLost {
+		lg.confirm(&of, claim)
+	}
+	return true
+}
+
+// confirm ends the warnings about records that are now known to be lost.
+func (lg *Ledger) confirm(of *Loss, lost Range) {
+	lg.update(of, lost.Partition, func(l *Loss, r *Range) {
+		if r.Done = r.Doubt != "" && lost.From <= r.From && r.To <= lost.To; r.Done && l.Count() == 0 {
+			l.Outcome, l.EndedMs = Confirmed, of.StartedMs
+		}
+	})
+}
+
+func (lg *Ledger) inTopic(of *Loss) iter.Seq[*ledgerEntry] {
+	return func(yield func(*ledgerEntry) bool) {
+		for _, e := range lg.byGroup[of.Group] {
+			if e.Topic == of.Topic && e.TopicID == of.TopicID && !yield(e) {
+				return
+			}
+		}
+	}
+}
+
+// has reports whether any loss of a group in a topic matches.
+func (lg *Ledger) has(of *Loss, matches func(*Loss) bool) bool {
+	for e := range lg.inTopic(of) {
+		if matches(&e.Loss) {
+			return true
+		}
+	}
+	return false
+}
+
+// wantsSummary reports whether the expiry of an idle group is to be recorded without its offsets.
+func (lg *Ledger) wantsSummary(of *Loss) bool {
+	hasOffsets := func(l *Loss) bool {
+		return l.Kind == finding.RecordsExpired && slices.ContainsFunc(l.Ranges, func(r Range) bool { return r.Partition != AllPartitions })
+	}
+	return lg.idle.sizeBytes > detailBytes && !lg.has(of, hasOffsets)
+}
+
+// pastDoubt returns the first offset from one on that was not found to be only possibly lost.
+func (lg *Ledger) pastDoubt(of *Loss, partition int32, from int64) int64 {
+	for e := range lg.inTopic(of) {
+		for _, r := range e.Ranges {
+			if r.Doubt == DeletedUncommitted && r.Partition == partition && r.From <= from {
+				from = max(from, r.To)
+			}
+		}
+	}
+	return from
 }
 
 // update calls change for each open range of a partition, and notices what it changes.
 func (lg *Ledger) update(of *Loss, partition int32, change func(*Loss, *Range)) {
-	for _, e := range lg.byGroup[of.Group] {
-		if !e.IsOpen() || e.Topic != of.Topic || e.TopicID != of.TopicID {
-			continue
-		}
+	for e := range lg.inTopic(of) {
 		for i := range e.Ranges {
-			if r := &e.Ranges[i]; r.Partition == partition && !r.Done {
+			if r := &e.Ranges[i]; e.IsOpen() && r.Partition == partition && !r.Done {
 				before := *r
 				change(&e.Loss, r)
-				e.changed = e.changed || *r != before
+				e.changed, e.unnoted = e.changed || *r != before, e.unnoted || !e.IsOpen()
 			}
 		}
 	}
@@ -198,7 +287,8 @@ func (lg *Ledger) End(nowMs int64, outcome func(*Loss) string) {
 // Changes returns the JSON of the losses that have changed since the last call, and the events for the history. A loss
 // that keeps growing gets its event again, at intervals that grow with its age.
 func (lg *Ledger) Changes(nowMs int64) (changed [][]byte, events []history.Event) {
-	lg.allOpen = false
+	lg.active.allOpen, lg.idle.allOpen = false, false
+	sizeBytes := 0
 	for _, e := range lg.entries() {
 		if e.changed {
 			e.ChangedMs = max(nowMs, e.ChangedMs+1)
@@ -214,18 +304,27 @@ func (lg *Ledger) Changes(nowMs int64) (changed [][]byte, events []history.Event
 		switch {
 		case !e.IsOpen() && nowMs-max(e.EndedMs, e.ChangedMs) > keepEndedMs:
 			lg.remove(e)
-		case e.unsaved:
+		case e.unsaved && sizeBytes < maxChangeBytes:
 			e.unsaved = false
+			sizeBytes += len(e.json)
 			changed = append(changed, e.json)
 		}
 	}
 	return changed, events
 }
 
-// Encoded returns the JSON of the losses for which visible returns true, and a digest of them.
-func (lg *Ledger) Encoded(visible func(group, topic string) bool) (losses [][]byte, digest uint32) {
+// Resave makes Changes return every loss again. It returns their size.
+func (lg *Ledger) Resave() (sizeBytes int) {
 	for _, e := range lg.entries() {
-		if visible(e.Group, e.Topic) {
+		e.unsaved = true
+	}
+	return lg.active.sizeBytes + lg.idle.sizeBytes
+}
+
+// Encoded returns the JSON of the losses for which visible returns true, and a digest of them.
+func (lg *Ledger) Encoded(visible func(*Loss) bool) (losses [][]byte, digest uint32) {
+	for _, e := range lg.entries() {
+		if visible(&e.Loss) {
 			losses, digest = append(losses, e.json), digest+e.sum
 		}
 	}

@@ -19,6 +19,8 @@ const (
 	Deleted = "deleted"
 	// Lapsed ends the warning about possibly lost records after a day.
 	Lapsed = "lapsed"
+	// Confirmed ends that warning because the records are now known to be lost.
+	Confirmed = "confirmed"
 	// NoData marks expired offsets that had only transaction markers and aborted records. That is no finding and has no
 	// events. It is kept because the leader forgets it when it restarts.
 	NoData = "no_data"
@@ -30,6 +32,8 @@ const (
 	maxRangesPerPartition = 4
 	// maxLostCount keeps sums from overflowing, whatever a client commits or reports.
 	maxLostCount = 1 << 44
+	// warnMs is how long records stay possibly lost.
+	warnMs = 24 * 3600_000
 )
 
 // AllPartitions is the Partition of a summary, which has the count of an idle group's expired records, but no offsets.
@@ -48,6 +52,8 @@ type Loss struct {
 	EndedMs   int64   `json:"ended_ms,omitempty"`
 	Outcome   string  `json:"outcome,omitempty"`
 	Ranges    []Range `json:"ranges"`
+	// Idle is true if the group had no consumers when it last lost records.
+	Idle bool `json:"idle,omitempty"`
 }
 
 // Range says that Count of the offsets [From, To) of a partition are lost.
@@ -76,6 +82,12 @@ func (r *Range) CountBound() Bound { return cmp.Or(r.Bound, AtMost) }
 
 // IsOpen reports whether somebody still has to reprocess or acknowledge the records.
 func (l *Loss) IsOpen() bool { return l.Outcome == "" }
+
+// isSkip reports whether a group that skips records on purpose is expected to have this loss.
+func (l *Loss) isSkip() bool {
+	isOther := func(r Range) bool { return r.Doubt != StartedAhead && r.Doubt != OtherClient }
+	return l.Kind == finding.RecordsSkipped || l.Kind == finding.RecordsPossiblyLost && !slices.ContainsFunc(l.Ranges, isOther)
+}
 
 // Key identifies the loss on all nodes, and in its events.
 func (l *Loss) Key() string {
@@ -152,13 +164,25 @@ func (r *Range) isEmpty() bool { return r.Count <= 0 || r.From >= r.To }
 // add records a claim, and reports whether that has changed the loss. A claim that overlaps a range is a newer view of
 // the same records, so their counts do not add up.
 func (l *Loss) add(claim Range) bool {
+	if claim.Partition != AllPartitions { // the offsets of a group that is back replace its summary
+		l.Ranges = slices.DeleteFunc(l.Ranges, func(r Range) bool { return r.Partition == AllPartitions })
+	}
 	var same []int
 	for i := range l.Ranges {
 		r := &l.Ranges[i]
 		switch {
 		case r.Done || r.Partition != claim.Partition:
+		case r.Partition == AllPartitions && claim.Count < 2*r.Count: // thousands of summaries must change rarely
+			grown := claim.Count > r.Count && r.Bound == Exact
+			if grown {
+				r.Bound = AtLeast
+			}
+			return grown
 		case r.overlaps(&claim):
 			before := *r
+			if claim.Count >= r.Count {
+				r.Bound = claim.Bound
+			}
 			r.From, r.To, r.Count = min(r.From, claim.From), max(r.To, claim.To), max(r.Count, claim.Count)
 			l.absorb(i)
 			return l.Ranges[min(i, len(l.Ranges)-1)] != before
@@ -175,7 +199,10 @@ func (l *Loss) add(claim Range) bool {
 	}
 	// The two oldest become one, so that the newest can still be compared with its next claim.
 	a, b := &l.Ranges[same[0]], l.Ranges[same[1]]
-	*a = Range{Partition: a.Partition, From: min(a.From, b.From), To: max(a.To, b.To), Count: min(a.Count+b.Count, maxLostCount), AtMs: claim.AtMs, GivenUp: a.GivenUp && b.GivenUp}
+	*a = Range{
+		Partition: a.Partition, From: min(a.From, b.From), To: max(a.To, b.To), Count: min(a.Count+b.Count, maxLostCount),
+		AtMs: claim.AtMs, GivenUp: a.GivenUp && b.GivenUp, Bound: a.CountBound().Plus(b.CountBound()), Doubt: b.Doubt,
+	}
 	l.Ranges = append(slices.Delete(l.Ranges, same[1], same[1]+1), claim)
 	return true
 }

@@ -2,6 +2,7 @@ package grouploss
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
@@ -10,10 +11,8 @@ import (
 )
 
 // This file finds unfinished records, from the reports in a companion group. With auto-commit the commit is always a
-// little ahead of the work, so an unfinished record below it counts only once nobody is going to finish it:
-//   - the application has given it up,
-//   - it was stuck when its reporter fell silent or was replaced, or
-//   - its reporter has shown for minutes that it does not move.
+// little ahead of the work, so an unfinished record below it counts only once nobody is going to finish it: the
+// application has given it up, its reporter has fallen silent, or its reporter has shown for minutes that it is stuck.
 
 const (
 	// stuckMs is the age from which the last report of a consumer proves that a record was more than in flight.
@@ -24,6 +23,8 @@ const (
 	idleWorkerMs = 2 * 60_000
 	// hungMs is how long a live consumer may work on one committed record. It is the default of max.poll.interval.ms.
 	hungMs = 5 * 60_000
+	// maxReporters limits the consumers that are remembered for a partition. It is above what a coordinator keeps.
+	maxReporters = 8
 )
 
 // reporterKey names one consumer of a group.
@@ -32,156 +33,205 @@ type reporterKey struct {
 	by    uint32
 }
 
-// reportMark is the last report about one partition. Its times are by the detector's clock.
-type reportMark struct {
+// reporter has the last report of one consumer about one partition. Its own times are by the detector's clock.
+type reporter struct {
+	beacon.Beacon
 	partition int32
-	by        uint32
-	seen      bool
-	// working is true if the first unfinished record may be in a handler, or has failed.
-	working bool
-	// stuck is true if that record was more than in flight. settled is true once the silence after it is judged.
-	stuck, settled bool
-
-	atMs                                   int64 // by the consumer's clock
-	effect, delivered, succeeded, givenUps int64
-	// reportedMs is when the report was new, effectMs when its effect was, and succeededMs when a record last succeeded.
+	// restarted is true if a new process reports under the same number, as consumers do that join no group.
+	restarted bool
+	// settled is true once the silence after the report is judged.
+	settled bool
+	// next is where the consumer after it began to read, or -1.
+	next int64
+	// reportedMs is when the report was new, effectMs when its Effect was, and succeededMs when a record last succeeded.
 	reportedMs, effectMs, succeededMs int64
-	// passed has the unfinished records below the commit. givenUp has those of the reporter's present tally.
-	passed, givenUp offsetTally
+	// givenUp has the records of the reporter's tally that the group has not committed yet.
+	givenUp Range
 }
 
-type offsetTally struct{ from, to, count int64 }
+func (r *reporter) holder() int64 { return 1 + int64(r.By) }
 
-func (m *reportMark) lost(t offsetTally, holder int64) Range {
-	return Range{Partition: m.partition, From: t.from, To: t.to, Count: t.count, AtMs: m.reportedMs, Holder: holder}
+// working reports whether the first unfinished record may be in a handler, or has failed.
+func (r *reporter) working() bool { return r.Running > 0 || r.Attempts > 0 }
+
+// stuck reports whether that record was more than in flight.
+func (r *reporter) stuck() bool {
+	return r.OldestAgeMs >= stuckMs && (r.RunningAgeMs >= stuckMs || r.Attempts > 0 || r.reportedMs-r.effectMs >= silentMs)
 }
 
-func (m *reportMark) holder() int64 { return 1 + int64(m.by) }
+// passed returns the unfinished records that the group has committed.
+func (r *reporter) passed() Range {
+	to := min(r.Committed, r.Position)
+	if r.OldestOffset < 0 || r.OldestOffset >= to {
+		return Range{}
+	}
+	unfinished := int64(r.Running + r.Queued + r.RetryWait)
+	lost := Range{Partition: r.partition, From: r.OldestOffset, To: to, AtMs: r.reportedMs, Holder: r.holder(), Bound: AtLeast}
+	lost.Count = max(1, unfinished-(r.Position-to))
+	if lost.Count >= unfinished || lost.Count == to-lost.From {
+		lost.Bound = Exact
+	}
+	if unfinished <= 1 {
+		lost.To = lost.From + 1
+	}
+	return lost
+}
 
-// seeReports moves the marks to new reports, and adds the consumers that are at work to busy.
-func (tr *track) seeReports(scope *lossScope, s *series.Sample, busy map[reporterKey]bool) {
-	tr.reports = alignMarks(tr.reports, s.Partitions, func(m *reportMark) int32 { return m.partition })
-	for i := range s.Partitions {
-		o, m := &s.Partitions[i], &tr.reports[i]
-		m.partition = o.Partition
-		b, err := beacon.Decode(strings.ReplaceAll(o.Metadata, "done=", "skip=")) // that set would have to be unpacked
-		if err == nil && (!m.seen || b.AtMs != m.atMs || b.By != m.by) {
-			m.advance(scope, &b, min(cmp.Or(o.CommitMs, scope.nowMs), scope.nowMs))
+// seeReports reads the new reports, and adds the consumers that are at work to busy.
+func (c *check) seeReports(busy map[reporterKey]bool) {
+	if c.reporters == nil {
+		c.reporters = map[int32][]*reporter{}
+	}
+	for i := range c.Partitions {
+		o := &c.Partitions[i]
+		reports := o.Commits // it has the last report of each consumer, which its successor has overwritten
+		if len(reports) == 0 {
+			reports = []series.Commit{{AtMs: o.CommitMs, Metadata: o.Metadata}}
 		}
-		if m.seen && scope.nowMs-m.reportedMs < silentMs && (m.working || scope.nowMs-m.succeededMs < idleWorkerMs) {
-			busy[reporterKey{scope.of.Group, m.by}] = true
+		for _, report := range reports {
+			if b, err := ReadReport(report.Metadata); err == nil {
+				c.seeReport(o.Partition, &b, min(cmp.Or(report.AtMs, c.nowMs), c.nowMs))
+			}
+		}
+		for _, r := range c.reporters[o.Partition] {
+			if c.nowMs-r.reportedMs < silentMs && (r.working() || c.nowMs-r.succeededMs < idleWorkerMs) {
+				busy[reporterKey{c.of.Group, r.By}] = true
+			}
 		}
 	}
 }
 
-func (m *reportMark) advance(scope *lossScope, b *beacon.Beacon, reportedMs int64) {
-	was := *m
-	restarted := was.seen && b.By == was.by && b.Delivered < was.delivered // a consumer that joins no group
-	replaced := restarted || was.seen && b.By != was.by
-	if replaced {
-		was.handOver(scope, b)
-	}
-	if !was.seen || replaced {
-		*m = reportMark{partition: was.partition, seen: true, by: b.By, effectMs: reportedMs, succeededMs: reportedMs}
-		m.effect, m.succeeded = b.Effect, b.Succeeded
-		was.effect = firstHeld(b)
-	}
-	if b.Effect != m.effect || b.OldestOffset < 0 {
-		m.effectMs = reportedMs
-	}
-	if b.Succeeded != m.succeeded {
-		m.succeededMs = reportedMs
-	}
-	m.atMs, m.reportedMs, m.settled = b.AtMs, reportedMs, false
-	m.effect, m.delivered, m.succeeded = b.Effect, b.Delivered, b.Succeeded
-	m.working = b.Running > 0 || b.Attempts > 0
-	m.passed = passedBy(b)
-	m.stuck = b.OldestAgeMs >= stuckMs && (b.RunningAgeMs >= stuckMs || b.Attempts > 0 || reportedMs-m.effectMs >= silentMs)
+// ReadReport decodes a report without its set of finished records, which would have to be unpacked.
+func ReadReport(metadata string) (beacon.Beacon, error) {
+	head, _, _ := strings.Cut(metadata, " | done=")
+	return beacon.Decode(head)
+}
 
-	scope.ledger.update(&scope.of, m.partition, func(_ *Loss, r *Range) {
-		switch {
-		case r.Holder == 0, b.Untracked != "":
-		case restarted && firstHeld(b) > r.From:
-			r.Holder = 0
-		case r.Holder == m.holder(), replaced && firstHeld(b) <= r.From:
-			r.Holder, r.Done = m.holder(), b.Effect >= r.To
+func (c *check) seeReport(partition int32, b *beacon.Beacon, reportedMs int64) {
+	all := c.reporters[partition]
+	if slices.ContainsFunc(all, func(r *reporter) bool { return r.By == b.By && (r.AtMs == b.AtMs || r.reportedMs > reportedMs) }) {
+		return
+	}
+	i := slices.IndexFunc(all, func(r *reporter) bool { return r.By == b.By && !r.restarted })
+	if i >= 0 && b.Delivered < all[i].Delivered {
+		all[i].restarted, i = true, -1
+	}
+	isNew, began := i < 0, firstHeld(b)
+	if isNew {
+		for _, former := range all {
+			if former.next < 0 {
+				former.next, former.settled = began, false
+			}
+			if began > former.givenUp.From {
+				c.claimGivenUp(former)
+			}
 		}
-	})
-	m.followGivenUp(scope, b, was.effect)
+		fresh := &reporter{partition: partition, next: series.Unknown, effectMs: reportedMs, succeededMs: reportedMs}
+		fresh.Effect = began
+		all = append(all[max(0, len(all)+1-maxReporters):], fresh)
+		c.reporters[partition], i = all, len(all)-1
+	}
+	r := all[i]
+	was := r.Beacon
+	if b.Effect != was.Effect || b.OldestOffset < 0 {
+		r.effectMs = reportedMs
+	}
+	if b.Succeeded != was.Succeeded {
+		r.succeededMs = reportedMs
+	}
+	if b.Delivered > was.Delivered { // it has the partition again
+		r.next = series.Unknown
+	}
+	r.Beacon, r.reportedMs, r.settled = *b, reportedMs, false
+	r.LastError, r.GivenUpError = "", ""
+	c.followHeld(r, isNew, began)
+	c.followGivenUp(r, &was)
 }
 
 // firstHeld returns where a consumer began to read, by its first report. A process that has rejoined its group keeps
 // counting, so that is before the records that it held under its former member id.
 func firstHeld(b *beacon.Beacon) int64 { return max(0, min(b.Effect, b.Position-b.Delivered)) }
 
-// passedBy returns the unfinished records of a report that the group has committed.
-func passedBy(b *beacon.Beacon) offsetTally {
-	to := min(b.Committed, b.Position)
-	if b.OldestOffset < 0 || b.OldestOffset >= to {
-		return offsetTally{}
-	}
-	count := int64(b.Running+b.Queued+b.RetryWait) - (b.Position - to)
-	if count <= 1 {
-		return offsetTally{b.OldestOffset, b.OldestOffset + 1, 1}
-	}
-	return offsetTally{b.OldestOffset, to, count}
-}
-
-// handOver claims what the last report has left, unless next shows that the new consumer has those records.
-func (m *reportMark) handOver(scope *lossScope, next *beacon.Beacon) {
-	began := firstHeld(next)
-	if m.stuck && !m.settled && began > m.passed.from {
-		scope.claim(finding.RecordsUnfinished, m.lost(m.passed, m.holder())) // its workers may still report
-	}
-	if began > m.givenUp.from {
-		m.claimGivenUp(scope)
-	}
+// followHeld ends the ranges that a reporter has finished after all, or has read again and finished.
+func (c *check) followHeld(by *reporter, isNew bool, began int64) {
+	c.ledger.update(&c.of, by.partition, func(_ *Loss, r *Range) {
+		switch {
+		case r.Holder == 0, by.Untracked != "", by.reportedMs < r.AtMs && !isNew:
+		case isNew && began > r.From && r.Holder == by.holder() && by.By == 0:
+			r.Holder = 0 // the process that held them is gone
+		case r.Holder == by.holder(), isNew && began <= r.From:
+			r.Holder, r.Done = by.holder(), by.Effect >= r.To || r.Doubt != "" && by.Left && by.OldestOffset < 0
+		}
+	})
 }
 
 // followGivenUp claims the records that were given up, once the group has committed them. A report names only the last
-// of them. The others are at or above formerEffect.
-func (m *reportMark) followGivenUp(scope *lossScope, b *beacon.Beacon, formerEffect int64) {
-	count, last := b.GivenUp.Count, b.GivenUpOffset
-	if count < m.givenUps { // the tally has started again
-		m.givenUps = 0
+// of them. The others are at or above the Effect of the report before.
+func (c *check) followGivenUp(r *reporter, was *beacon.Beacon) {
+	more, last := r.GivenUp.Count, r.GivenUpOffset
+	if more >= was.GivenUp.Count { // otherwise the tally has started again
+		more -= was.GivenUp.Count
 	}
-	if more := count - m.givenUps; more > 0 && last >= 0 {
+	if more > 0 && last >= 0 {
 		from := last
 		if more > 1 {
-			from = max(0, min(formerEffect, last+1-more))
+			from = max(0, min(was.Effect, last+1-more))
 		}
-		if m.givenUp.count > 0 {
-			from, last = min(from, m.givenUp.from), max(last, m.givenUp.to-1)
+		if r.givenUp.Count > 0 {
+			from, last = min(from, r.givenUp.From), max(last, r.givenUp.To-1)
 		}
-		m.givenUp = offsetTally{from, last + 1, m.givenUp.count + more}
+		r.givenUp = Range{Partition: r.partition, From: from, To: last + 1, Count: r.givenUp.Count + more, GivenUp: true, Bound: Exact}
 	}
-	m.givenUps = count
-	if m.givenUp.count > 0 && b.Committed > m.givenUp.from {
-		m.claimGivenUp(scope)
+	if r.Committed > r.givenUp.From {
+		c.claimGivenUp(r)
 	}
 }
 
-func (m *reportMark) claimGivenUp(scope *lossScope) {
-	r := m.lost(m.givenUp, 0)
-	r.GivenUp, m.givenUp = true, offsetTally{}
-	scope.claim(finding.RecordsUnfinished, r)
+func (c *check) claimGivenUp(r *reporter) {
+	r.givenUp.AtMs = r.reportedMs
+	c.claim(finding.RecordsUnfinished, r.givenUp)
+	r.givenUp = Range{}
 }
 
-// findUnfinished claims the records that the present reporters hold, and do not finish.
-func (tr *track) findUnfinished(scope *lossScope, busy map[reporterKey]bool) {
-	for i := range tr.reports {
-		m := &tr.reports[i]
-		stillMs := m.reportedMs - m.effectMs
-		switch {
-		case m.passed.count == 0 || m.settled:
-		case scope.nowMs-m.reportedMs >= silentMs:
-			if m.settled = m.stuck; m.stuck {
-				scope.claim(finding.RecordsUnfinished, m.lost(m.passed, m.holder()))
+// findUnfinished claims the records that reporters hold and do not finish, or have left behind.
+func (c *check) findUnfinished(busy map[reporterKey]bool) {
+	for i := range c.Partitions {
+		for _, r := range c.reporters[c.Partitions[i].Partition] {
+			passed, stillMs := r.passed(), r.reportedMs-r.effectMs
+			switch {
+			case r.settled || r.Untracked != "" || r.next >= 0 && r.next <= r.Effect: // its successor has all the records
+			case r.restarted || c.nowMs-max(r.reportedMs, c.firstMs) >= silentMs:
+				c.refused = false
+				c.judgeSilence(r)
+				r.settled = !c.refused
+			case passed.isEmpty():
+			case stillMs >= hungMs && r.reportedMs-r.succeededMs < idleWorkerMs: // later records succeed, and some are in flight
+				passed.To, passed.Count, passed.Bound = passed.From+1, 1, Exact
+				c.claim(finding.RecordsUnfinished, passed)
+			case stillMs >= hungMs && r.working(), stillMs >= idleWorkerMs && !busy[reporterKey{c.of.Group, r.By}]:
+				c.claim(finding.RecordsUnfinished, passed)
 			}
-		case stillMs >= hungMs && m.reportedMs-m.succeededMs < idleWorkerMs: // later records succeed, and some are in flight
-			scope.claim(finding.RecordsUnfinished, m.lost(offsetTally{m.passed.from, m.passed.from + 1, 1}, m.holder()))
-		case stillMs >= hungMs && m.working, stillMs >= idleWorkerMs && !busy[reporterKey{scope.of.Group, m.by}]:
-			scope.claim(finding.RecordsUnfinished, m.lost(m.passed, m.holder()))
 		}
+	}
+}
+
+// judgeSilence claims what a consumer has left behind. One that has left the partition keeps reporting while it has
+// committed records to finish, so its last report is final. A crashed one may have finished more after its last report.
+func (c *check) judgeSilence(r *reporter) {
+	passed := r.passed()
+	doubtful := Range{Partition: r.partition, From: r.Effect, To: max(passed.To, r.next), AtMs: r.reportedMs, Holder: r.holder()}
+	if r.Left {
+		doubtful.To = min(doubtful.To, r.Position)
+	}
+	if r.restarted {
+		passed.Holder, doubtful.Holder = 0, 0
+	}
+	if (r.Left || r.stuck()) && !passed.isEmpty() {
+		c.claim(finding.RecordsUnfinished, passed)
+		doubtful.From = max(passed.To, min(r.Committed, r.Position))
+	}
+	doubtful.Count, doubtful.Bound, doubtful.Doubt = doubtful.To-doubtful.From, AtMost, ConsumerGone
+	if c.nowMs-r.reportedMs < warnMs {
+		c.claim(finding.RecordsPossiblyLost, doubtful)
 	}
 }

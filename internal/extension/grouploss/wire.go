@@ -20,7 +20,11 @@ const LossesTag = 10_151
 // earlier releases would take for lost ones.
 const CoverageTag = 10_152
 
-const digestBytes = 4
+const (
+	digestBytes = 4
+	// maxResponseBytes allows for brokers that have filled their ledgers while they could not reach each other.
+	maxResponseBytes = 32 << 20
+)
 
 var (
 	// ErrNoLedger is the error of a broker that does not know LossesTag.
@@ -61,7 +65,7 @@ func LossesIn(resp *kmsg.DescribeClusterResponse) (losses []Loss, digest uint32,
 	switch {
 	case !found:
 		return nil, 0, ErrNoLedger
-	case len(b) < digestBytes || len(b) > 8*MaxLedgerBytes:
+	case len(b) < digestBytes || len(b) > maxResponseBytes:
 		return nil, 0, fmt.Errorf("the list of losses has %d bytes", len(b))
 	}
 	for line := range bytes.Lines(b[digestBytes:]) {

@@ -2,44 +2,41 @@ package readerreport
 
 import (
 	"encoding/hex"
-	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	"pgregory.net/rapid"
 )
 
+var delivery = &Delivery{LogStart: 6, DataEnd: -1, Sent: &Sent{
+	Runs: []Run{{Client: 1, From: 3, To: 64, BeganMs: -9, LastMs: -1, Cut: true}},
+	Own:  Horizon{Offset: 2, SinceMs: -10}, All: Horizon{Offset: 4, SinceMs: -5}, Sparse: true,
+}}
+
 func TestTheFormatOfADelivery(t *testing.T) {
-	d := &Delivery{LogStart: 6, DataEnd: -1, Sent: Sent{Floor: 2, Spans: []Span{{Client: 1, From: 3, To: 64}}}}
-	if got := hex.EncodeToString(d.Encode()); got != "0c01040202068001" {
+	if got := hex.EncodeToString(delivery.Encode()); got != "0c01000002041308090202068001110104" {
 		t.Errorf("it is written as %s", got)
 	}
-	if got, err := ParseDelivery(append(d.Encode(), "later"...)); err != nil || !cmp.Equal(got, d) {
+	if got, err := ParseDelivery(append(delivery.Encode(), "later"...)); err != nil || !cmp.Equal(got, delivery) {
 		t.Errorf("it is read as %+v, %v", got, err)
+	}
+	released, _ := hex.DecodeString("0c01040202068001")
+	if got, err := ParseDelivery(released); err != nil || !cmp.Equal(got, &Delivery{LogStart: 6, DataEnd: -1}) {
+		t.Errorf("that of an earlier release is read as %+v, %v", got, err)
 	}
 }
 
-func TestWhatWasSentIsNeverForgotten(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		var sent Sent
-		var all []Span
-		for range rapid.IntRange(0, 4*MaxSpans).Draw(t, "fetches") {
-			s := Span{Client: rapid.Uint32Range(0, MaxSpans).Draw(t, "client"), From: rapid.Int64Range(0, 500).Draw(t, "from")}
-			s.To = s.From + rapid.Int64Range(0, 20).Draw(t, "length")
-			sent.Add(s)
-			all = append(all, s)
+func TestFollowersExtendTheHorizonOnlyIfAllAnswer(t *testing.T) {
+	follower := &Sent{Runs: []Run{{To: 5}}, Own: Horizon{Offset: 1, SinceMs: 20}}
+	for want, followers := range map[Horizon][]*Sent{{3, 20}: {follower}, {9, 90}: {follower, nil}} {
+		leader := Sent{Own: Horizon{Offset: 3, SinceMs: 10}, All: Horizon{Offset: 9, SinceMs: 90}}
+		if leader.Join(followers); leader.All != want || len(leader.Runs) != 1 {
+			t.Errorf("got %+v, want the horizon %v", leader, want)
 		}
-		for _, s := range all {
-			covers := func(known Span) bool { return known.Client == s.Client && known.From <= s.From && s.To <= known.To }
-			if len(sent.Spans) > MaxSpans || s.To > sent.Floor && !slices.ContainsFunc(sent.Spans, covers) {
-				t.Fatalf("%+v is not in %+v", s, sent)
-			}
-		}
-	})
+	}
 }
 
 func FuzzParseDelivery(f *testing.F) {
-	f.Add((&Delivery{LogStart: 6, DataEnd: 5, Sent: Sent{Spans: []Span{{Client: 1, From: 3, To: 64}}}}).Encode())
+	f.Add(delivery.Encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		d, err := ParseDelivery(b)
 		if err != nil {

@@ -1,7 +1,10 @@
 package series
 
 import (
+	"slices"
+
 	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
@@ -15,8 +18,21 @@ type Sample struct {
 	Committers Committers
 	// Mirrored is true if the topic is a mirror, whose commits are copies.
 	Mirrored bool
+	// Share is true for a share group, of which only Offsets.Expired is known.
+	Share bool
 	// Partitions are in the order of their numbers.
 	Partitions []Offsets
+}
+
+// DormantAfterMs is how long after its last commit a group without members is dormant.
+const DormantAfterMs = 15 * 60_000
+
+// IsIdle reports whether a group has no consumers. One that joins no group counts until the group is dormant.
+func (s *Sample) IsIdle(nowMs int64) bool {
+	isRecent := func(o Offsets) bool {
+		return o.Committed >= 0 && (o.CommitMs == 0 || nowMs-o.CommitMs < DormantAfterMs)
+	}
+	return s.Members == 0 && (s.Committers.Joins || !slices.ContainsFunc(s.Partitions, isRecent))
 }
 
 // Offsets is one partition of a Sample.
@@ -37,20 +53,40 @@ type Offsets struct {
 	Start int64
 	// Delivery is nil unless the leader is a Tidemark broker.
 	Delivery *readerreport.Delivery
-	Reset    Reset
+	// Commits has the latest events behind Committed, the oldest first. Only a Tidemark coordinator knows them.
+	Commits []Commit
+	// Expired has the offsets that were deleted before a share group had finished them.
+	Expired []sharereport.Loss
 }
 
-// Reset is the last time that somebody other than the consumers moved a commit. It is zero if none is known.
-type Reset struct{ To, AtMs int64 }
+// Commit says that one committer has moved an offset: once, or forward several times in a row.
+type Commit struct {
+	// Seq rises with each Commit of a partition.
+	Seq int64
+	// From is Unknown if there was no offset.
+	From, To int64
+	// AtMs and Metadata are those of the last commit.
+	AtMs     int64
+	Metadata string
+	// Client is the readerreport.ClientHash of the member, or else of whoever sent the request.
+	Client           uint32
+	Member, Repeated bool
+	// TookOverMs is 0, or else the committer has replaced another, and did not fetch the partition before that time.
+	TookOverMs int64
+	// Aborted is 0, or else the offset that the committer had put into a transaction at AbortedMs, which was aborted.
+	Aborted, AbortedMs int64
+}
 
-// Committers says who has moved the offsets of a group.
+// Committers says who commits for a group.
 type Committers struct {
-	// Term is the same in two samples only if one coordinator has seen all commits between them, and members made them all.
-	Term int64
-	// ByMember is true if a member made the last commit.
-	ByMember bool
 	// Clients has the readerreport.ClientHash of each member that has committed or has owned a partition.
 	Clients []uint32
+	// Joins is true if the group's consumers are members, as opposed to those that use assign().
+	Joins bool
+	// EmptyMs is since when such a group is known to have no members, or 0.
+	EmptyMs int64
+	// Closed is true if its last member left by itself, and so had the chance to commit all that it had processed.
+	Closed bool
 }
 
 // Client is a member of a group, as the leader of its partition can know it.

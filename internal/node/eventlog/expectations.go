@@ -28,7 +28,7 @@ func (s *Sampler) followExpectations(ctx context.Context) {
 	topic, exists := s.Image().Topics.ByName(grouphealth.ExpectationsTopic)
 	if !exists || topic.ID != e.topicID {
 		*e = expectations{}
-		s.Keeper.Expect(nil)
+		s.Monitor.Expect(nil)
 	}
 	if !exists || len(topic.Partitions) == 0 || topic.Partitions[0] == nil || topic.Partitions[0].Leader < 0 {
 		return
@@ -46,7 +46,7 @@ func (s *Sampler) followExpectations(ctx context.Context) {
 		}
 	}
 	e.stated = stated
-	s.Keeper.Expect(stated)
+	s.Monitor.Expect(stated)
 }
 
 func (s *Sampler) fetchExpectations(ctx context.Context, leader int32) []*kgo.Record {

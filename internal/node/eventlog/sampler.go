@@ -22,27 +22,31 @@ type Replicas interface {
 	ListOffsets(*replica.ListOffsetsInput) []replica.ListOffsetsResult
 }
 
-// Sampler feeds a keeper.
+// Sampler feeds a monitor.
 type Sampler struct {
 	NodeID   int32
-	Keeper   *store.Monitor
+	Monitor  *store.Monitor
 	Replicas Replicas
 	// Groups is groupservice.Progress.Samples.
-	Groups func(ctx context.Context, nowMs int64, all bool) []series.Sample
+	Groups func(ctx context.Context, nowMs int64, all bool) (samples []series.Sample, complete bool)
 	// GroupIsGone is groupservice.Progress.IsGone.
 	GroupIsGone func(ctx context.Context, group string) bool
 	Image       func() *image.Image
 	Send        func(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error)
 
 	expected expectations
+	// incomplete counts the last rounds that have lacked active groups.
+	incomplete int
+	// settled counts the rounds of KeepLosses.
+	settled int
 }
 
 // Begin takes the first sample of the replicas. Call it before clients are served.
-func (s *Sampler) Begin() { s.Keeper.Round(time.Now().UnixMilli(), s.Replicas.Ends()) }
+func (s *Sampler) Begin() { s.Monitor.Round(time.Now().UnixMilli(), s.Replicas.Ends()) }
 
 // Run samples until ctx ends.
 func (s *Sampler) Run(ctx context.Context) {
-	defer s.Keeper.End()
+	defer s.Monitor.End()
 	intervalMs := int64(store.IntervalMs)
 	var lastMs int64
 	for wait.Sleep(ctx, untilNext(intervalMs)) == nil {
@@ -54,10 +58,7 @@ func (s *Sampler) Run(ctx context.Context) {
 		if ctx.Err() != nil {
 			break
 		}
-		affordableMs := s.Keeper.Round(nowMs, append(topics, groups...))
-		if !all { // groups that rest do not slow the others down
-			intervalMs = affordableMs
-		}
+		intervalMs = s.Monitor.Round(nowMs, append(topics, groups...))
 		s.followExpectations(ctx)
 		if !s.coarsen(ctx, nowMs) {
 			return
@@ -65,7 +66,7 @@ func (s *Sampler) Run(ctx context.Context) {
 	}
 	// What has come in since the last round would be counted by nobody.
 	if nowMs := time.Now().UnixMilli(); nowMs > lastMs {
-		s.Keeper.Round(nowMs, s.Replicas.Ends())
+		s.Monitor.Round(nowMs, s.Replicas.Ends())
 	}
 }
 
@@ -81,7 +82,12 @@ func untilNext(intervalMs int64) time.Duration {
 func (s *Sampler) sampleGroups(ctx context.Context, nowMs int64, all bool) []series.Sample {
 	limited, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	samples := s.Groups(limited, nowMs, all)
+	samples, complete := s.Groups(limited, nowMs, all)
+	if s.incomplete++; complete {
+		s.incomplete = 0
+	} else if s.incomplete > 1 { // the commits wait for one more round
+		s.Monitor.Losses.Overloaded(nowMs)
+	}
 	s.addEnds(ctx, samples)
 	return samples
 }
@@ -91,7 +97,7 @@ func (s *Sampler) coarsen(ctx context.Context, nowMs int64) (ended bool) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		s.Keeper.Coarsen(nowMs)
+		s.Monitor.Coarsen(nowMs)
 	}()
 	select {
 	case <-done:

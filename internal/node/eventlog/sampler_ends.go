@@ -13,6 +13,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/extension/series"
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/replica"
 	"github.com/tidemark-io/tidemark/internal/protocol/apis"
@@ -20,26 +21,130 @@ import (
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
-// partitionsPerRequest limits one ListOffsets.
-const partitionsPerRequest = 2000
+const (
+	// partitionsPerRequest limits one ListOffsets.
+	partitionsPerRequest = 2000
+	// A consumer gets the high watermark, and only from the leader. Any replica answers a debugger.
+	asConsumer, asDebugger = -1, -2
+)
 
-// wanted has the partitions of one leader, each with its places in the samples.
-type wanted map[types.TopicPartition][]*series.Offsets
+// question is what one broker is asked about some partitions. With shareGroup, it is also asked for that group's queues.
+type question struct {
+	broker, replicaID int32
+	shareGroup        string
+}
+
+// answers has the result for each partition of each question, or nil while there is none.
+type answers map[question]map[types.TopicPartition]*answer
+
+type answer struct {
+	replica.ListOffsetsResult
+	queue *sharereport.Report
+}
+
+func (a answers) want(q question, tp types.TopicPartition) {
+	if a[q] == nil {
+		a[q] = map[types.TopicPartition]*answer{}
+	}
+	a[q][tp] = nil
+}
 
 // addEnds adds the topic ids to samples, and what the leaders know.
 func (s *Sampler) addEnds(ctx context.Context, samples []series.Sample) {
+	im := s.Image()
+	questionFor := func(sample *series.Sample, state *image.Partition) question {
+		q := question{broker: state.Leader, replicaID: asConsumer}
+		if sample.Share {
+			q.shareGroup = sample.Group
+		}
+		return q
+	}
+	got := answers{}
+	eachLed(im, samples, func(sample *series.Sample, _ *series.Offsets, tp types.TopicPartition, state *image.Partition) {
+		got.want(questionFor(sample, state), tp)
+	})
+	s.askAll(ctx, got)
+	unexplained := map[types.TopicPartition]*readerreport.Sent{}
+	eachLed(im, samples, func(sample *series.Sample, o *series.Offsets, tp types.TopicPartition, state *image.Partition) {
+		if a := got[questionFor(sample, state)][tp]; a != nil {
+			a.addTo(o)
+		}
+		if len(state.Replicas) > 1 && s.Monitor.Losses.NeedsFollowers(sample, o) {
+			unexplained[tp] = o.Delivery.Sent // the groups of a partition share it
+		}
+	})
+	s.addFollowers(ctx, im, unexplained)
+}
+
+// addFollowers adds what the followers have sent, which includes former leaders.
+func (s *Sampler) addFollowers(ctx context.Context, im *image.Image, partitions map[types.TopicPartition]*readerreport.Sent) {
+	followersOf := func(tp types.TopicPartition) (questions []question) {
+		topic, _ := im.Topics.ByName(tp.Topic)
+		for _, id := range topic.Partitions[tp.Partition].Replicas {
+			if id != topic.Partitions[tp.Partition].Leader {
+				questions = append(questions, question{broker: id, replicaID: asDebugger})
+			}
+		}
+		return questions
+	}
+	got := answers{}
+	for tp := range partitions {
+		for _, q := range followersOf(tp) {
+			if b, registered := im.Cluster.Broker(q.broker); registered && !b.Fenced {
+				got.want(q, tp)
+			}
+		}
+	}
+	s.askAll(ctx, got)
+	for tp, sent := range partitions {
+		var others []*readerreport.Sent
+		for _, q := range followersOf(tp) {
+			others = append(others, nil)
+			if a := got[q][tp]; a != nil && a.Delivery != nil {
+				others[len(others)-1] = a.Delivery.Sent
+			}
+		}
+		sent.Join(others)
+	}
+}
+
+// eachLed calls do for each partition of the samples that has a leader.
+func eachLed(im *image.Image, samples []series.Sample, do func(*series.Sample, *series.Offsets, types.TopicPartition, *image.Partition)) {
+	for i := range samples {
+		sample := &samples[i]
+		topic, exists := im.Topics.ByName(sample.Topic)
+		if !exists {
+			continue
+		}
+		source, _ := im.Configs.Value(image.ResourceTopic, topic.Name, mirroring.SourceSetting)
+		sample.TopicID, sample.Mirrored = topic.ID, source != ""
+		for j := range sample.Partitions {
+			o := &sample.Partitions[j]
+			if o.Partition < 0 || int(o.Partition) >= len(topic.Partitions) {
+				continue
+			}
+			if state := topic.Partitions[o.Partition]; state != nil && state.Leader >= 0 {
+				do(sample, o, types.TopicPartition{Topic: topic.Name, Partition: o.Partition}, state)
+			}
+		}
+	}
+}
+
+// askAll asks the brokers side by side.
+func (s *Sampler) askAll(ctx context.Context, all answers) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	leaders := s.byLeader(samples)
+	byBroker := map[int32][]question{}
+	for q := range all {
+		byBroker[q.broker] = append(byBroker[q.broker], q)
+	}
 	var asking sync.WaitGroup
-	for _, leader := range slices.Sorted(maps.Keys(leaders)) {
+	for _, broker := range slices.Sorted(maps.Keys(byBroker)) {
 		asking.Go(func() {
-			w := leaders[leader]
-			for some := range slices.Chunk(slices.SortedFunc(maps.Keys(w), comparePartitions), partitionsPerRequest) {
-				if leader == s.NodeID {
-					s.askSelf(some, w)
-				} else {
-					s.ask(ctx, leader, some, w)
+			slices.SortFunc(byBroker[broker], func(a, b question) int { return cmp.Compare(a.shareGroup, b.shareGroup) })
+			for _, q := range byBroker[broker] {
+				for some := range slices.Chunk(slices.SortedFunc(maps.Keys(all[q]), comparePartitions), partitionsPerRequest) {
+					s.ask(ctx, q, some, all[q])
 				}
 			}
 		})
@@ -51,50 +156,40 @@ func comparePartitions(a, b types.TopicPartition) int {
 	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 }
 
-func (s *Sampler) byLeader(samples []series.Sample) map[int32]wanted {
-	im := s.Image()
-	leaders := map[int32]wanted{}
-	for i := range samples {
-		topic, exists := im.Topics.ByName(samples[i].Topic)
-		if !exists {
+func (s *Sampler) ask(ctx context.Context, q question, partitions []types.TopicPartition, into map[types.TopicPartition]*answer) {
+	var got []answer
+	if q.broker == s.NodeID && q.shareGroup == "" {
+		got = s.askSelf(q, partitions)
+	} else {
+		got = s.askPeer(ctx, q, partitions)
+	}
+	atMs := nowMs()
+	for i := range got {
+		a := &got[i]
+		if a.Code != kerrors.None {
 			continue
 		}
-		source, _ := im.Configs.Value(image.ResourceTopic, topic.Name, mirroring.SourceSetting)
-		samples[i].TopicID, samples[i].Mirrored = topic.ID, source != ""
-		for j := range samples[i].Partitions {
-			o := &samples[i].Partitions[j]
-			if o.Partition < 0 || int(o.Partition) >= len(topic.Partitions) {
-				continue
-			}
-			state := topic.Partitions[o.Partition]
-			if state == nil || state.Leader < 0 {
-				continue
-			}
-			if leaders[state.Leader] == nil {
-				leaders[state.Leader] = wanted{}
-			}
-			tp := types.TopicPartition{Topic: topic.Name, Partition: o.Partition}
-			leaders[state.Leader][tp] = append(leaders[state.Leader][tp], o)
+		if a.Delivery != nil && a.Delivery.Sent != nil {
+			a.Delivery.Sent.Shift(atMs)
 		}
+		into[a.TP] = a
 	}
-	return leaders
 }
 
-func (s *Sampler) askSelf(partitions []types.TopicPartition, w wanted) {
-	in := replica.ListOffsetsInput{ReplicaID: -1, Version: 1, Readers: true, Delivery: true}
+func (s *Sampler) askSelf(q question, partitions []types.TopicPartition) (got []answer) {
+	in := replica.ListOffsetsInput{ReplicaID: q.replicaID, Version: 1, Readers: true, Delivery: true}
 	for _, tp := range partitions {
 		in.Partitions = append(in.Partitions, replica.ListOffsetsPartition{TP: tp, CurrentLeaderEpoch: -1, Timestamp: replica.TimestampLatest})
 	}
 	for _, res := range s.Replicas.ListOffsets(&in) {
-		if res.Code == kerrors.None {
-			w.set(res.TP, res.Offset, res.Readers, res.Delivery)
-		}
+		got = append(got, answer{ListOffsetsResult: res})
 	}
+	return got
 }
 
-func (s *Sampler) ask(ctx context.Context, leader int32, partitions []types.TopicPartition, w wanted) {
+func (s *Sampler) askPeer(ctx context.Context, q question, partitions []types.TopicPartition) (got []answer) {
 	req := kmsg.NewPtrListOffsetsRequest()
-	req.ReplicaID = -1 // a replica would get the log end
+	req.ReplicaID = q.replicaID
 	for _, tp := range partitions {
 		if len(req.Topics) == 0 || req.Topics[len(req.Topics)-1].Topic != tp.Topic {
 			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: tp.Topic})
@@ -103,35 +198,43 @@ func (s *Sampler) ask(ctx context.Context, leader int32, partitions []types.Topi
 		p.Partition, p.Timestamp = tp.Partition, replica.TimestampLatest
 		p.UnknownTags.Set(readerreport.Tag, nil)
 		p.UnknownTags.Set(readerreport.DeliveryTag, nil)
+		if q.shareGroup != "" {
+			p.UnknownTags.Set(sharereport.Tag, []byte(q.shareGroup))
+		}
 		last := &req.Topics[len(req.Topics)-1]
 		last.Partitions = append(last.Partitions, p)
 	}
-	resp, err := s.Send(ctx, leader, req)
+	resp, err := s.Send(ctx, q.broker, req)
 	if err != nil {
-		return
+		return nil
 	}
 	for _, t := range resp.(*kmsg.ListOffsetsResponse).Topics {
 		for _, p := range t.Partitions {
-			if p.ErrorCode == 0 {
-				report, _ := apis.FindTag(&p.UnknownTags, readerreport.Tag)
-				readers, _ := readerreport.Parse(report) // without them, the positions are unknown
-				report, _ = apis.FindTag(&p.UnknownTags, readerreport.DeliveryTag)
-				delivery, _ := readerreport.ParseDelivery(report) // an earlier release sends none
-				w.set(types.TopicPartition{Topic: t.Topic, Partition: p.Partition}, p.Offset, readers, delivery)
+			var a answer
+			a.TP, a.Code, a.Offset = types.TopicPartition{Topic: t.Topic, Partition: p.Partition}, kerrors.Code(p.ErrorCode), p.Offset
+			report, _ := apis.FindTag(&p.UnknownTags, readerreport.Tag)
+			a.Readers, _ = readerreport.Parse(report) // without them, the positions are unknown
+			report, _ = apis.FindTag(&p.UnknownTags, readerreport.DeliveryTag)
+			a.Delivery, _ = readerreport.ParseDelivery(report) // an earlier release sends none
+			if report, found := apis.FindTag(&p.UnknownTags, sharereport.Tag); found {
+				a.queue, _ = sharereport.Parse(report) // the next round asks again
 			}
+			got = append(got, a)
 		}
 	}
+	return got
 }
 
-func (w wanted) set(tp types.TopicPartition, end int64, readers []readerreport.Reader, delivery *readerreport.Delivery) {
-	for _, o := range w[tp] {
-		o.End, o.Delivery = end, delivery
-		if delivery != nil {
-			o.Start = delivery.LogStart
-		}
-		if o.Owner != nil {
-			o.Fetched = positionOf(o.Owner, readers)
-		}
+func (a *answer) addTo(o *series.Offsets) {
+	o.End, o.Delivery = a.Offset, a.Delivery
+	if a.Delivery != nil {
+		o.Start = a.Delivery.LogStart
+	}
+	if o.Owner != nil {
+		o.Fetched = positionOf(o.Owner, a.Readers)
+	}
+	if a.queue != nil && a.queue.Notes != nil {
+		o.Expired = slices.DeleteFunc(a.queue.Notes.Losses, func(l sharereport.Loss) bool { return l.Reason != sharereport.LossExpired })
 	}
 }
 

@@ -18,18 +18,22 @@ import (
 // metadataLagMs is how far this broker's metadata may be behind that of the broker that found a loss.
 const metadataLagMs = 60_000
 
+// roundsPerPass is over how many rounds the search for deleted groups is spread, if there are many.
+const roundsPerPass = 12
+
 // KeepLosses loads the ledger of lost records. Until ctx ends, it then merges the ledger of one peer in each interval,
 // and ends the losses that are acknowledged or deleted. So every broker has all losses, and any may be down.
 func (s *Sampler) KeepLosses(ctx context.Context) {
-	losses := s.Keeper.Losses
+	losses := s.Monitor.Losses
 	go losses.Load() // a disk that hangs must not hold up a stop
 	select {
 	case <-losses.Loaded():
 	case <-ctx.Done():
 	}
+	merged := map[int32]uint32{} // the digest of each peer's last answer
 	for peer := s.NodeID; ctx.Err() == nil; _ = wait.Sleep(ctx, store.IntervalMs*time.Millisecond) {
 		if peer = s.peerAfter(peer); peer != s.NodeID {
-			s.mergeLosses(ctx, peer)
+			merged[peer] = s.mergeLosses(ctx, peer, merged[peer])
 		}
 		s.settleLosses(ctx)
 	}
@@ -51,17 +55,20 @@ func (s *Sampler) peerAfter(last int32) int32 {
 	return peers[next%len(peers)]
 }
 
-func (s *Sampler) mergeLosses(ctx context.Context, peer int32) {
+// mergeLosses fetches a peer's ledger unless it still has the known digest, and returns the digest that is merged now.
+func (s *Sampler) mergeLosses(ctx context.Context, peer int32, known uint32) uint32 {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	_, digest := s.Keeper.Losses.Encoded(nil)
-	resp, err := s.Send(ctx, peer, grouploss.LossesRequest(digest))
+	resp, err := s.Send(ctx, peer, grouploss.LossesRequest(known))
 	if err != nil {
-		return
+		return known
 	}
-	if losses, _, err := grouploss.LossesIn(resp.(*kmsg.DescribeClusterResponse)); err == nil {
-		s.Keeper.Losses.Merge(losses...)
+	losses, digest, err := grouploss.LossesIn(resp.(*kmsg.DescribeClusterResponse))
+	if err != nil {
+		return known
 	}
+	s.Monitor.Losses.Merge(losses...)
+	return digest
 }
 
 func (s *Sampler) settleLosses(ctx context.Context) {
@@ -69,14 +76,13 @@ func (s *Sampler) settleLosses(ctx context.Context) {
 	defer cancel()
 	atMs := nowMs()
 	deleted := map[string]bool{}
-	for _, l := range s.Keeper.Losses.All() {
-		if _, asked := deleted[l.Group]; l.IsOpen() && !asked {
-			deleted[l.Group] = s.GroupIsGone(ctx, l.Group)
-		}
+	s.settled++
+	for _, group := range s.Monitor.Losses.Groups(s.settled%roundsPerPass, roundsPerPass) {
+		deleted[group] = s.GroupIsGone(ctx, group)
 	}
 	im := s.Image()
 	acknowledged, _ := im.Configs.Value(image.ResourceBroker, "", history.AcknowledgedSetting)
-	s.Keeper.Losses.Settle(atMs, config.SplitList(acknowledged), func(l *grouploss.Loss) bool {
+	s.Monitor.Losses.Settle(atMs, config.SplitList(acknowledged), func(l *grouploss.Loss) bool {
 		topic, exists := im.Topics.ByName(l.Topic)
 		topicIsGone := !exists || topic.ID.String() != l.TopicID
 		return deleted[l.Group] && l.StartedMs < atMs || topicIsGone && atMs-l.StartedMs > metadataLagMs

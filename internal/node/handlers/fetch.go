@@ -133,7 +133,6 @@ func (b *Broker) fetchInput(r *network.Request, req *kmsg.FetchRequest) replica.
 		in.Health = replicahealth.In(&req.UnknownTags)
 	} else {
 		in.Client = replica.Client{ID: r.Header.ClientID, Host: r.Conn.RemoteHost(), Conn: r.Conn.ID(), Gone: r.Conn.Done()}
-		in.Client.Hash = readerreport.ClientHash(in.Client.ID)
 		in.Client.Unlisted = apis.HasTag(&req.UnknownTags, readerreport.Tag)
 		in.MaxBytes = min(in.MaxBytes, int32(b.d.Config.Requests.FetchMaxBytes))
 		if b.dispatcher.limits(r) {

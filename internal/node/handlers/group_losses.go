@@ -2,12 +2,15 @@ package handlers
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/finding"
 	"github.com/tidemark-io/tidemark/internal/extension/grouploss"
 	"github.com/tidemark-io/tidemark/internal/node/network"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/security/acl"
 )
@@ -33,9 +36,17 @@ func (b *Broker) tellGroupLosses(ctx context.Context, r *network.Request, req *k
 	b.d.GroupLosses.Settle(time.Now().UnixMilli(), AcknowledgedLosses(b.d.Image()), nil) // an acknowledgement counts at once
 	who := b.dispatcher.caller(r)
 	isBroker := who.mayEverywhere(acl.ClusterAction)
-	losses, digest := b.d.GroupLosses.Encoded(func(group, topic string) bool {
-		return isBroker || who.sees(acl.Describe, acl.Group.Named(group)) && who.sees(acl.Describe, acl.Topic.Named(topic))
+	sees := func(group, topic string) bool {
+		seesGroup := isBroker || group == "" || who.sees(acl.Describe, acl.Group.Named(group))
+		return seesGroup && (isBroker || topic == "" || who.sees(acl.Describe, acl.Topic.Named(topic)))
+	}
+	isCurrent := apis.HasTag(&req.UnknownTags, grouploss.CoverageTag)
+	losses, digest := b.d.GroupLosses.Encoded(func(l *grouploss.Loss) bool {
+		return (isCurrent || l.Kind != finding.RecordsPossiblyLost) && sees(l.Group, l.Topic)
 	})
 	grouploss.AddLosses(resp, known, losses, digest)
-	grouploss.AddBlindSpots(resp, nil)
+	if isCurrent {
+		spots := b.d.GroupLosses.BlindSpots(time.Now().UnixMilli())
+		grouploss.AddBlindSpots(resp, slices.DeleteFunc(spots, func(s grouploss.BlindSpot) bool { return !sees(s.Group, s.Topic) }))
+	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/extension/groupreport"
+	"github.com/tidemark-io/tidemark/internal/node/coordinator/groupservice"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/network"
 	"github.com/tidemark-io/tidemark/internal/protocol/apis"
@@ -22,6 +23,7 @@ import (
 // Version notes: v2 to v4 have a retention time; v9 allows members of KIP-848; v10 has topic
 // ids.
 func (b *Broker) offsetCommit(ctx context.Context, r *network.Request, req *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse {
+	ctx = sentBy(ctx, r)
 	return b.commitKnown(r, req, r.Header.Version >= 10, func(known *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse {
 		if req.Generation >= 0 || req.MemberID != "" { // a member's commit is no reset
 			return b.d.Groups.Commit(ctx, known)
@@ -30,6 +32,10 @@ func (b *Broker) offsetCommit(ctx context.Context, r *network.Request, req *kmsg
 		b.dispatcher.auth.changed(r, known, resp)
 		return resp
 	})
+}
+
+func sentBy(ctx context.Context, r *network.Request) context.Context {
+	return groupservice.SentBy(ctx, r.Header.ClientID, r.Conn.RemoteHost(), r.Conn.ID())
 }
 
 // commitKnown refuses the offsets of partitions that the client may not read or that do not exist, and

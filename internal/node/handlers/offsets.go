@@ -90,7 +90,7 @@ func (b *Broker) listOffsets(ctx context.Context, r *network.Request, req *kmsg.
 			}
 			op.UnknownTags.Set(readerreport.Tag, report)
 		} else if res.Delivery != nil {
-			res.Delivery.Sent = readerreport.Sent{}
+			res.Delivery.Sent = nil
 		}
 		if res.Delivery != nil {
 			op.UnknownTags.Set(readerreport.DeliveryTag, res.Delivery.Encode())

@@ -227,7 +227,7 @@ func (b *Broker) txnOffsetCommit(ctx context.Context, r *network.Request, req *k
 		plain.Topics = append(plain.Topics, topic)
 	}
 	committed := b.commitKnown(r, plain, byID, func(known *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse {
-		return b.d.Groups.CommitInTransaction(ctx, known, func(tp types.TopicPartition) (runtime.Transaction, error) {
+		return b.d.Groups.CommitInTransaction(sentBy(ctx, r), known, func(tp types.TopicPartition) (runtime.Transaction, error) {
 			p, a := record.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}, replica.Admission{}
 			b.d.Transactions.Admit(ctx, req.TransactionalID, p, dialectOf(r.Header.Version, abortableOffsetCommit), []txnservice.Write{{TP: tp, Admission: &a}})
 			return runtime.Transaction{Producer: p, Guard: a.Guard}, a.Err

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"errors"
-	"math"
 
 	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
@@ -180,6 +179,9 @@ func (p *Partition) read(in *FetchInput, fp *FetchPartition, res *FetchResult, m
 		if in.ReplicaID == consumerReplica && p.confirm(v) != kerrors.None {
 			return kerrors.NotLeaderOrFollower // on either answer the consumer would give up its position
 		}
+		if in.ReplicaID == consumerReplica && fp.FetchOffset < res.LogStartOffset { // it shows how far the consumer had got
+			p.served.note(&in.Client, response{from: fp.FetchOffset, nowMs: in.nowMs, again: in.waited})
+		}
 		return c
 	}
 	switch {
@@ -192,19 +194,17 @@ func (p *Partition) read(in *FetchInput, fp *FetchPartition, res *FetchResult, m
 	case v.Role == partition.RoleFollower:
 		p.noteConsumer(l)
 	default:
-		if p.mayReadFromFollower(in, fp) { // this leader cannot know what a follower sends
-			p.readers.noteSent(v.LeaderEpoch, &in.Client, 0, math.MaxInt64)
-		}
 		if res.PreferredReadReplica = p.nearReplica(in, fp.FetchOffset); res.PreferredReadReplica != noReplica {
 			p.readers.forget(&in.Client)
+			p.served.noteRedirect()
 			return kerrors.None
 		}
 	}
 	code := p.readLog(l, in, fp, res, maxBytes, minOne)
 	if code == kerrors.None {
 		p.readers.note(v.LeaderEpoch, &in.Client, fp.FetchOffset, res.next(fp, maxBytes), in.nowMs)
-		// The previous leader may have sent all that was in the log.
-		p.readers.noteSent(v.LeaderEpoch, &in.Client, fp.FetchOffset, max(res.sentEnd, v.EpochStart))
+		cut := res.Records.SizeBytes() >= maxBytes
+		p.served.note(&in.Client, response{from: fp.FetchOffset, to: res.sentEnd, nowMs: in.nowMs, cut: cut, again: in.waited})
 	}
 	return code
 }

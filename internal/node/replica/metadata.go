@@ -290,7 +290,9 @@ func (p *Partition) takeRole(l *log.Log, st partition.State) (fx partition.Effec
 		p.outflows = nil
 		p.refused.Store(false)
 	}
-	p.view.Store(&view{View: p.core.View(), p: p, log: l})
+	v := &view{View: p.core.View(), p: p, log: l}
+	p.served.takeRole(&st, &v.View, p.m.opts.SteadyMs(), l.LogEndOffset())
+	p.view.Store(v)
 	p.settle(l, fx)
 	return fx
 }

@@ -128,7 +128,8 @@ func (p *Partition) listOffset(in *ListOffsetsInput, q *ListOffsetsPartition, re
 		start := l.LogStartOffset()
 		res.Delivery = &readerreport.Delivery{LogStart: start, DataEnd: l.DeletedDataEnd(start)}
 		if in.Readers {
-			res.Delivery.Sent = p.readers.sentIn(v.LeaderEpoch)
+			res.Delivery.Sent = p.served.report(p.m.opts.SteadyMs(), p.followerConsumed.Load())
+			res.Delivery.Sent.Sparse = l.MayLackDeletions() || l.HasTransactions()
 		}
 	}
 	client := in.ReplicaID == consumerReplica

@@ -102,8 +102,9 @@ type Partition struct {
 	following sync.Mutex
 	move      atomic.Pointer[dirMove] // nil unless it is on its way to another data directory
 	consumed  atomic.Bool             // see noteConsumer
-	// followerConsumed is set once a follower has shown that it has consumers; see mayReadFromFollower.
+	// followerConsumed is set once a follower has shown that it has consumers.
 	followerConsumed atomic.Bool
+	served           sentLog
 
 	// announceMu is held while a LeadershipListener is called. It guards announced, the
 	// leader epoch that the listener knows of, or -1.

@@ -66,9 +66,3 @@ func (p *Partition) noteConsumer(l *log.Log) {
 func (p *Partition) mayRedirect(in *FetchInput) bool {
 	return in.RackID != "" && p.m.opts.Config.Selector == rackAwareSelector
 }
-
-// mayReadFromFollower reports whether a consumer, or another with its client.id, may have got records from a follower.
-// One that sends no leader epoch needs no redirect for that: a former leader serves it until it refreshes its metadata.
-func (p *Partition) mayReadFromFollower(in *FetchInput, fp *FetchPartition) bool {
-	return p.mayRedirect(in) || fp.CurrentLeaderEpoch < 0 && !in.leaderOnly() && p.followerConsumed.Load()
-}

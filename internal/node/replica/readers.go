@@ -10,7 +10,6 @@ import (
 // Client is the connection of a consumer.
 type Client struct {
 	ID   string // client.id
-	Hash uint32 // readerreport.ClientHash of ID
 	Host string // the IP address
 	Conn uint64 // unique in this process
 	// Gone is closed when the connection has ended.
@@ -29,7 +28,6 @@ type readers struct {
 	// the list, because consumers may have read further from another leader meanwhile.
 	epoch int32
 	list  []reader // at most readerreport.MaxReaders
-	sent  readerreport.Sent
 }
 
 type reader struct {
@@ -96,7 +94,9 @@ func (r *readers) note(epoch int32, c *Client, from, position, nowMs int64) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.enter(epoch)
+	if r.epoch != epoch {
+		r.epoch, r.list = epoch, r.list[:0]
+	}
 	for i := range r.list {
 		if r.list[i].client.Conn == c.Conn {
 			r.list[i].fetch(from, position, nowMs)
@@ -109,33 +109,6 @@ func (r *readers) note(epoch int32, c *Client, from, position, nowMs int64) {
 	}
 	known.client = *c
 	known.fetch(from, position, nowMs)
-}
-
-func (r *readers) enter(epoch int32) {
-	if r.epoch != epoch {
-		r.epoch, r.list, r.sent = epoch, r.list[:0], readerreport.Sent{}
-	}
-}
-
-// noteSent remembers that a consumer may get the offsets [from, to). A fetch that outlasts its connection gets nothing.
-func (r *readers) noteSent(epoch int32, c *Client, from, to int64) {
-	if c.Unlisted || c.isGone() {
-		return
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.enter(epoch)
-	r.sent.Add(readerreport.Span{Client: c.Hash, From: from, To: max(from, to)})
-}
-
-// sentIn returns a copy of what was sent in a leader epoch.
-func (r *readers) sentIn(epoch int32) readerreport.Sent {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.epoch != epoch {
-		return readerreport.Sent{}
-	}
-	return readerreport.Sent{Floor: r.sent.Floor, Spans: slices.Clone(r.sent.Spans)}
 }
 
 // forget removes a consumer that reads from a follower from now on.

@@ -2,14 +2,9 @@ package replica
 
 import (
 	"fmt"
-	"strings"
 	"testing"
-	"testing/synctest"
-
-	"pgregory.net/rapid"
 
 	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
-	"github.com/tidemark-io/tidemark/internal/node/config"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 )
 
@@ -133,61 +128,6 @@ func TestFetchLeavesPosition(t *testing.T) {
 	}
 }
 
-// Otherwise a consumer that continues from the previous leader would seem to have skipped the offsets in between.
-func TestWhatThePreviousLeaderHadCountsAsSent(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := newLeaderRig(t, func(*rig) {})
-		r.apply(sharedPartition(0, self, true, false))
-		r.write(3) // the follower does not fetch, so the high watermark stays at 0
-		r.changeLeader(topicID(1), 0, self)
-		in := consumerFetch(0, fetchPart(first, 0))
-		c, _ := client("app", "h", 1)
-		in.Client = *c
-		r.m.Fetch(in, release)
-		got := r.m.ListOffsets(&ListOffsetsInput{ReplicaID: -1, Version: 8, Readers: true, Delivery: true, Partitions: []ListOffsetsPartition{
-			{TP: first.TopicPartition(), CurrentLeaderEpoch: -1, Timestamp: TimestampEarliest},
-		}})
-		if d := got[0].Delivery; d == nil || len(d.Spans) != 1 || d.Spans[0].To != 3 {
-			t.Errorf("%+v: %+v", got[0], d)
-		}
-	})
-}
-
-// After a leader change, aiokafka reads from the former leader until it refreshes its metadata, which is not a skip.
-func TestWhatAFollowerMayHaveServedCountsAsSent(t *testing.T) {
-	for _, c := range []struct {
-		name                             string
-		followerHasConsumers, sendsEpoch bool
-		wantFrom                         int64
-	}{
-		{"no follower has consumers", false, false, 2},
-		{"a follower would fence this client", true, true, 2},
-		{"a follower would serve this client", true, false, 0},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			r := newLeaderRig(t, func(*rig) {})
-			r.apply(sharedPartition(0, self, true, false))
-			r.write(3)
-			replicated := fetchPart(first, 3)
-			replicated.AwaitsHighWatermark = c.followerHasConsumers
-			r.m.Fetch(followerFetch(0, replicated), release)
-			in := consumerFetch(0, fetchPart(first, 2))
-			if c.sendsEpoch {
-				in.Partitions[0].CurrentLeaderEpoch = r.m.table.Load().get(first.Topic, first.Partition).view.Load().LeaderEpoch
-			}
-			app, _ := client("app", "h", 1)
-			in.Client = *app
-			r.m.Fetch(in, release)
-			got := r.m.ListOffsets(&ListOffsetsInput{ReplicaID: -1, Version: 8, Readers: true, Delivery: true, Partitions: []ListOffsetsPartition{
-				{TP: first.TopicPartition(), CurrentLeaderEpoch: -1, Timestamp: TimestampEarliest},
-			}})
-			if d := got[0].Delivery; d == nil || len(d.Spans) != 1 || d.Spans[0].From != c.wantFrom {
-				t.Errorf("got %+v, want one span from %d", d, c.wantFrom)
-			}
-		})
-	}
-}
-
 func TestAReaderKeepsItsBeginningOnlyIfItGoesOnWhereItWas(t *testing.T) {
 	var r readers
 	for i, c := range []struct{ from, position, began int64 }{{10, 20, 10}, {20, 30, 10}, {50, 50, 50}, {0, 50, 0}} {
@@ -213,36 +153,4 @@ func TestAReaderRepeatsOnlyWhileItGoesBackToOneOffset(t *testing.T) {
 			t.Errorf("with steps of %d: %+v, and later %+v", step, now, later)
 		}
 	}
-}
-
-// The oracle is the response itself. The span must cover its records, and may exceed them only by the index's granularity.
-func TestOnlyWhatAFetchCarriesCountsAsSent(t *testing.T) {
-	const records, valueBytes, slack = 200, 1000, 8
-	r := newRig(t, vfs.NewMem())
-	cfg := config.DefaultTopicConfig()
-	cfg.SegmentBytes = 50 * valueBytes
-	r.cfg["t"] = cfg
-	r.start()
-	defer r.stop(true)
-	r.topic("t", topicID(1), 1, 0)
-	tp := tpID("t", topicID(1), 0)
-	for range records {
-		r.mustProduce(-1, tp, batchOf(t, 1, strings.Repeat("v", valueBytes)))
-	}
-	batchBytes := len(batchOf(t, 1, strings.Repeat("v", valueBytes)))
-	p, _ := r.m.local(tp.TopicPartition())
-	rapid.Check(t, func(rt *rapid.T) {
-		part := fetchPart(tp, rapid.Int64Range(0, records).Draw(rt, "offset"))
-		part.MaxBytes = rapid.Int32Range(1, 80*valueBytes).Draw(rt, "max bytes")
-		in := consumerFetch(0, part)
-		c, _ := client("app", "h", 1)
-		in.Client = *c
-		p.readers.sent = readerreport.Sent{}
-		res := r.fetchAll(in)
-		end := part.FetchOffset + int64(res[0].Records.SizeBytes()/batchBytes) // the last batch may be cut short
-		release(res)
-		if span := p.readers.sentIn(0).Spans[0]; span.From != part.FetchOffset || span.To < end || span.To > end+slack {
-			rt.Fatalf("the response ends at offset %d, and the span is %+v", end, span)
-		}
-	})
 }

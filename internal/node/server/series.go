@@ -11,15 +11,15 @@ func (b *brokerRole) keepSeries() {
 	if limit := b.cfg.Memory.LimitBytes; limit > 0 {
 		trackedBytes = int(min(limit/64, store.MaxTrackedBytes))
 	}
-	groups := b.groups.Progress(2 * trackedBytes) // more than the keeper follows, so that it notices and says so
+	groups := b.groups.Progress(2 * trackedBytes) // more than the monitor follows, so that it notices and says so
 	s := &eventlog.Sampler{
-		NodeID: b.cfg.NodeID, Keeper: store.NewMonitor(b.history.Store), Replicas: b.replicas,
+		NodeID: b.cfg.NodeID, Monitor: store.NewMonitor(b.history.Store), Replicas: b.replicas,
 		Groups: groups.Samples, GroupIsGone: groups.IsGone, Image: b.loader.Image, Send: b.brokers.Try,
 	}
-	s.Keeper.LimitTo(trackedBytes)
+	s.Monitor.LimitTo(trackedBytes)
 	s.Begin()
-	b.series = eventlog.NewSeriesReader(s.Keeper)
-	b.groupLosses = s.Keeper.Losses
+	b.series = eventlog.NewSeriesReader(s.Monitor)
+	b.groupLosses = s.Monitor.Losses
 	b.whileServing(s.Run)
 	b.whileServing(s.KeepLosses)
 }

@@ -67,7 +67,7 @@ class Progress:
         self._resumes_at_commit = False
         # The next commit that is read is this consumer's own, although it has lost the partition.
         self._owns_next_commit = False
-        # How many records were unfinished at the last report, or -1 if the partition was lost since.
+        # How many records were unfinished at the last report, or -1 if another report is due anyway.
         self._reported_unfinished = 0
         # Records that found no room are only counted. None is below _blind_from.
         self._unfollowed = 0
@@ -193,6 +193,8 @@ class Progress:
         first = min((o for o in self._open if o < self._position), default=None)  # the others lie ahead of a seek
         if untracked:
             first = None
+        if not is_owner and first is not None and first < self._committed and now_ms - self._reported_ms < _PATIENCE_MS:
+            self._reported_unfinished = -1  # silence would mean that the committed records are lost
         effect = read if first is None else min(read, first)
         is_blind = self._unfollowed > 0 and self._blind_from <= effect and not untracked
         if self._delivered == 0 or is_blind:
@@ -210,7 +212,7 @@ class Progress:
             text += f" last={self._given_up_offset} cause={quote(self._given_up_error)}"
         if untracked:
             text += f" untracked={quote(clip(untracked))}"
-        return Report(effect, text)
+        return Report(effect, text if is_owner else text + " left=1")
 
     def _stages(self, now_ms: int) -> str:
         queued, running, failed = ([e.since_ms for e in self._open.values() if e.stage is stage] for stage in _Stage)

@@ -13,6 +13,13 @@ import (
 // again, so no loss is pushed out.
 var ledgerShelf = Shelf{Name: "ledger", MaxBytes: 16 << 20}
 
+const (
+	// stalledMs is the time without a round after which no group counts as monitored.
+	stalledMs = 3 * maxIntervalMs
+	// fewGroups is how many groups Groups returns without dividing them.
+	fewGroups = 200
+)
+
 // Losses finds and stores the records that consumer groups have lost. Any goroutine may call it.
 type Losses struct {
 	store  *Store
@@ -22,8 +29,9 @@ type Losses struct {
 	ledger   grouploss.Ledger
 	detector grouploss.Detector
 	stated   grouphealth.Expectations
-	// writtenBytes counts the entries since the whole ledger was last written.
+	// writtenBytes counts the changes since the whole ledger was last written.
 	writtenBytes int64
+	observedMs   int64
 }
 
 func newLosses(st *Store) *Losses {
@@ -62,6 +70,7 @@ func (l *Losses) expect(stated grouphealth.Expectations) {
 func (l *Losses) observe(nowMs int64, samples []series.Sample) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.observedMs = nowMs
 	l.detector.Observe(&l.ledger, nowMs, samples, func(group string) bool { return l.stated.Of(group).Skips })
 	l.save(nowMs)
 }
@@ -91,17 +100,52 @@ func (l *Losses) save(nowMs int64) {
 	for _, e := range events {
 		l.store.Note(e)
 	}
-	if l.writtenBytes > ledgerShelf.fileBytes() {
-		changed, _ = l.ledger.Encoded(everyLoss)
-		l.writtenBytes = 0
-	}
 	for _, entry := range changed {
 		l.store.Append(ledgerShelf, nowMs, entry)
 		l.writtenBytes += int64(len(entry))
 	}
+	if l.writtenBytes > ledgerShelf.fileBytes() {
+		l.writtenBytes = -int64(l.ledger.Resave()) // the next rounds write it, which must not cause another
+	}
 }
 
-func everyLoss(_, _ string) bool { return true }
+// NeedsFollowers is Detector.NeedsFollowers.
+func (l *Losses) NeedsFollowers(s *series.Sample, o *series.Offsets) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.detector.NeedsFollowers(s, o)
+}
+
+// Overloaded notes that a round has left out active groups.
+func (l *Losses) Overloaded(nowMs int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.detector.CannotSee(grouploss.BlindSpot{Cause: grouploss.MonitorFull}, nowMs+IntervalMs)
+}
+
+// BlindSpots returns where a loss could go unnoticed.
+func (l *Losses) BlindSpots(nowMs int64) []grouploss.BlindSpot {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.observedMs > 0 && nowMs-l.observedMs > stalledMs {
+		return []grouploss.BlindSpot{{Cause: grouploss.Unread}}
+	}
+	return l.detector.BlindSpots()
+}
+
+// Groups returns the groups with open losses. Of many, it returns only one of several parts.
+func (l *Losses) Groups(part, parts int) (groups []string) {
+	l.Encoded(func(loss *grouploss.Loss) bool {
+		if loss.IsOpen() {
+			groups = append(groups, loss.Group)
+		}
+		return false
+	})
+	if groups = slices.Compact(groups); len(groups) <= fewGroups {
+		return groups
+	}
+	return groups[len(groups)*part/parts : len(groups)*(part+1)/parts]
+}
 
 // All returns a copy of the losses, including those that have ended.
 func (l *Losses) All() []grouploss.Loss {
@@ -110,11 +154,8 @@ func (l *Losses) All() []grouploss.Loss {
 	return l.ledger.Losses()
 }
 
-// Encoded is Ledger.Encoded. A nil visible selects all.
-func (l *Losses) Encoded(visible func(group, topic string) bool) (losses [][]byte, digest uint32) {
-	if visible == nil {
-		visible = everyLoss
-	}
+// Encoded is Ledger.Encoded.
+func (l *Losses) Encoded(visible func(*grouploss.Loss) bool) (losses [][]byte, digest uint32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.ledger.Encoded(visible)

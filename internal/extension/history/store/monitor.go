@@ -33,9 +33,9 @@ type Monitor struct {
 	tracker tracker
 }
 
-// NewMonitor returns a keeper that writes to st. The caller flushes that.
+// NewMonitor returns a monitor that writes to st. The caller flushes that.
 func NewMonitor(st *Store) *Monitor {
-	return &Monitor{Losses: newLosses(st), store: st, tracker: tracker{tracks: map[series.Key]*track{}, maxBytes: MaxTrackedBytes}}
+	return &Monitor{Losses: newLosses(st), store: st, tracker: tracker{tracks: map[series.Key]*track{}, refused: map[series.Key]int64{}, maxBytes: MaxTrackedBytes}}
 }
 
 // LimitTo replaces MaxTrackedBytes. Call it before the first round.
@@ -54,11 +54,14 @@ func (k *Monitor) Round(nowMs int64, samples []series.Sample) (intervalMs int64)
 	for _, e := range out.events {
 		k.store.Note(e)
 	}
-	offsets := len(samples)
+	// Idle groups are sampled less often if they are many, so they do not slow the others down.
+	rows, offsets := 0, 0
 	for i := range samples {
-		offsets += len(samples[i].Partitions)
+		if s := &samples[i]; s.Group == "" || !s.IsIdle(nowMs) {
+			rows, offsets = rows+1, offsets+1+len(s.Partitions)
+		}
 	}
-	load := max(len(out.rows)/rowsPerInterval, offsets/offsetsPerInterval)
+	load := max(min(len(out.rows), rows)/rowsPerInterval, offsets/offsetsPerInterval)
 	return min(int64(1+load)*IntervalMs, maxIntervalMs)
 }
 
@@ -109,5 +112,10 @@ func (k *Monitor) unwritten(wants func(series.Key) bool) (idle []series.Row, ref
 		}
 	}
 	out.sortRows()
-	return out.rows, k.tracker.refusedMs
+	for key, atMs := range k.tracker.refused {
+		if key == (series.Key{}) || wants(key) {
+			refusedMs = max(refusedMs, atMs)
+		}
+	}
+	return out.rows, refusedMs
 }

@@ -185,8 +185,11 @@ func TestDamageAndOverloadAreNamed(t *testing.T) {
 		many = append(many, sample(fmt.Sprint(i, strings.Repeat("x", 30_000)), 0, 0))
 	}
 	n.after(5000, many...)
-	if a := n.ask("g"); n.tracker.sizeBytes > MaxTrackedBytes || !strings.Contains(a.Problem, "more groups") {
+	if a := n.ask(many[len(many)-1].Group); n.tracker.sizeBytes > MaxTrackedBytes || !strings.Contains(a.Problem, "more groups") {
 		t.Errorf("%d bytes, and %+v", n.tracker.sizeBytes, a)
+	}
+	if a := n.ask(many[0].Group); a.Problem != "" {
+		t.Errorf("a group that is followed has the problem %q", a.Problem)
 	}
 	n.after(forgetMs + 1)
 	if n.tracker.sizeBytes != 0 {

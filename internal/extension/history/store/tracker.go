@@ -2,10 +2,10 @@ package store
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/internal/extension/companion"
+	"github.com/tidemark-io/tidemark/internal/extension/grouploss"
 	"github.com/tidemark-io/tidemark/internal/extension/history"
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/extension/series"
@@ -17,6 +17,8 @@ const (
 	MaxTrackedBytes = 16 << 20
 	trackBytes      = 700
 	markBytes       = 200
+
+	maxRefused = 20_000
 
 	// maxIdleMs is how much of an idle time a crash can turn into one that nobody has watched.
 	maxIdleMs = 3600_000
@@ -32,8 +34,9 @@ type tracker struct {
 	sizeBytes int
 	maxBytes  int
 	roundMs   int64 // of the last round
-	refusedMs int64 // when a sample last found no room
-	late      lateGroups
+	// refused says when each series last found no room. The zero key stands for those beyond maxRefused.
+	refused map[series.Key]int64
+	late    lateGroups
 }
 
 // track is what the tracker remembers of one series.
@@ -110,12 +113,15 @@ func (t *tracker) forget(key series.Key, out *output) {
 func (t *tracker) see(nowMs int64, s *series.Sample, out *output) {
 	key := series.Key{Topic: s.Topic}
 	key.Group, key.Companion = companion.GroupOf(s.Group)
-	if mirroring.IsNotesGroup(s.Group) || key.Companion && key.Group == "" {
+	if s.Share || mirroring.IsNotesGroup(s.Group) || key.Companion && key.Group == "" {
 		return
 	}
 	tr := t.trackFor(key, s, out)
 	if tr == nil {
-		t.refusedMs = nowMs
+		if _, known := t.refused[key]; !known && len(t.refused) >= maxRefused {
+			key = series.Key{}
+		}
+		t.refused[key] = nowMs
 		return
 	}
 	p, suspect := tr.advance(nowMs, key, s)
@@ -234,9 +240,8 @@ func (tr *track) advance(nowMs int64, key series.Key, s *series.Sample) (p serie
 	return p, oldest
 }
 
-// reportIn reads a report without its set of finished records, which would have to be unpacked.
 func reportIn(metadata string) (beacon.Beacon, error) {
-	b, err := beacon.Decode(strings.ReplaceAll(metadata, "done=", "skip="))
+	b, err := grouploss.ReadReport(metadata)
 	if b.Untracked != "" {
 		err = beacon.ErrForeign // it does not say what is done
 	}

@@ -88,8 +88,6 @@ func (s *Shard) commitOffsets(now coordinator.Now, req *kmsg.OffsetCommitRequest
 	// else is committed in the shard, and the next expiry removes it.
 	if len(out.Records) == 0 {
 		s.ensure(s.next, req.Group)
-	} else {
-		s.noteCommit(nowMs, req)
 	}
 	out.Response = resp
 	return out, nil

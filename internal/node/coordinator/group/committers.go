@@ -1,90 +1,177 @@
 package group
 
 import (
-	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/extension/grouploss"
+	"github.com/tidemark-io/tidemark/internal/extension/companion"
 	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/extension/series"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
-// maxCommitters limits the client ids that a group remembers. One more starts a new term.
-const maxCommitters = 1024
+const (
+	// maxCommitters limits the members' clients that a group remembers. The oldest makes room.
+	maxCommitters = 1024
+	// maxCommits limits the events of a partition. Each stays for keepCommitsMs, or for as long as it is the last.
+	maxCommits    = 6
+	keepCommitsMs = 3 * 60_000
+)
+
+// Sender is the connection on which a commit has arrived.
+type Sender struct {
+	// Client is the readerreport.ClientHash of its client.id and host.
+	Client uint32
+	Conn   uint64
+}
 
 // committers remembers who has moved the offsets of a group, for the rule on lost records. It is soft state.
 type committers struct {
 	series.Committers
-	// resets has the last reset of each partition that has an offset.
-	resets map[types.TopicPartition]series.Reset
+	// lastMs is the time of the last commit, also of one that was loaded.
+	lastMs int64
+	// vacantMs is when the group was last seen without members, or 0.
+	vacantMs int64
+	// conns has the connections on which members have last committed.
+	conns      []uint64
+	partitions map[types.TopicPartition]*commitLog
 }
 
-func (c *committers) add(clientID string) {
-	hash := readerreport.ClientHash(clientID)
-	if slices.Contains(c.Clients, hash) {
-		return
-	}
-	if len(c.Clients) == maxCommitters {
-		c.Committers = series.Committers{}
-	}
-	c.Clients = append(c.Clients, hash) // samples share the array, and never see the new element
+// commitLog has the recent commits of one partition.
+type commitLog struct {
+	commits []series.Commit
+	// by made the last commit, and was known to have the partition at heldMs. next has sent one that is not applied yet.
+	by, next           committer
+	heldMs             int64
+	aborted, abortedMs int64
 }
 
-// noteCommit is called for a commit that is accepted, before its records are applied.
-func (s *Shard) noteCommit(nowMs int64, req *kmsg.OffsetCommitRequest) {
-	g, ok := s.group(req.Group, latest)
-	if !ok {
-		return
+type committer struct {
+	Sender
+	// member is a member hash, or 0. A sender that is no member is told from others by its connection.
+	member          uint32
+	valid, reporter bool
+}
+
+func (c committer) is(other committer) bool {
+	return c.member == other.member && (c.member != 0 || c.Conn == other.Conn)
+}
+
+func (c *committers) add(client uint32) { c.Clients = remember(c.Clients, client) }
+
+// remember adds a value that is new. Samples share the array, and never see the new element.
+func remember[T comparable](known []T, value T) []T {
+	if slices.Contains(known, value) {
+		return known
 	}
-	c := &g.committers
-	if clientID, isMember := s.clientOf(req.Group, req.MemberID); isMember {
-		c.add(clientID)
-		if c.ByMember = true; !g.hasCommittedSince(math.MinInt64) {
-			c.Term = grouploss.FirstTerm
-		}
-		return
+	return append(known[max(0, len(known)+1-maxCommitters):], value)
+}
+
+// NoteCommit must be called for a commit that was accepted, before its records are applied.
+func (s *Shard) NoteCommit(from Sender, req *kmsg.OffsetCommitRequest) {
+	c := &s.ensure(s.next, req.Group).committers
+	by := committer{Sender: from, valid: true, reporter: companion.Is(req.Group)}
+	if client, isMember := s.clientOf(req.Group, req.MemberID); isMember {
+		by.Client, by.member = client, companion.MemberHash(req.MemberID)
+		c.add(client)
+		c.conns = remember(c.conns, from.Conn)
+		c.EmptyMs, c.Closed = 0, false
+	} else if !by.reporter {
+		c.Closed = false
 	}
-	c.Term, c.ByMember = 0, false
-	for _, t := range s.ResetBy(req) {
-		if c.resets == nil {
-			c.resets = map[types.TopicPartition]series.Reset{}
-		}
+	if c.partitions == nil {
+		c.partitions = map[types.TopicPartition]*commitLog{}
+	}
+	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			c.resets[types.TopicPartition{Topic: t.Name, Partition: p.Index}] = series.Reset{To: p.Offsets.To, AtMs: nowMs}
+			tp := types.TopicPartition{Topic: t.Topic, Partition: p.Partition}
+			if c.partitions[tp] == nil {
+				c.partitions[tp] = &commitLog{}
+			}
+			c.partitions[tp].next = by
 		}
 	}
 }
 
-// forget is called when an offset is deleted. The next one does not continue it.
-func (c *committers) forget(tp types.TopicPartition) {
-	c.Term = 0
-	delete(c.resets, tp)
+// record is called when the offset of a partition changes from old, which is zero if there was none.
+func (c *committers) record(tp types.TopicPartition, old, o *Offset) {
+	c.lastMs = max(c.lastMs, o.CommitTimeMs)
+	l := c.partitions[tp]
+	if l == nil || !l.next.valid {
+		return
+	}
+	by, isSame := l.next, l.by.valid && l.by.is(l.next)
+	event := series.Commit{
+		Seq: o.RecordOffset + 1, From: series.Unknown, To: o.Offset, AtMs: o.CommitTimeMs, Client: by.Client, Member: by.member != 0,
+		Aborted: l.aborted, AbortedMs: l.abortedMs,
+	}
+	if old.CommitTimeMs != 0 && old.of(o.TopicID) {
+		event.From = old.Offset
+	}
+	switch {
+	case by.reporter:
+		event.Metadata = o.Metadata
+	case l.by.valid && !isSame:
+		event.TookOverMs = l.heldMs
+	case !l.by.valid && event.Member:
+		event.TookOverMs = c.vacantMs
+	}
+	l.add(event, isSame)
+	*l = commitLog{commits: l.commits, by: by, heldMs: o.CommitTimeMs}
 }
 
-func (s *Shard) clientOf(group, memberID string) (clientID string, isMember bool) {
+// add appends an event, or extends the last one. Of reports, it keeps the last one of each client.
+func (l *commitLog) add(event series.Commit, isSame bool) {
+	if n := len(l.commits); isSame && n > 0 {
+		last := &l.commits[n-1]
+		if event.Metadata != "" || event.Aborted == 0 && last.From <= last.To && event.From == last.To && last.To <= event.To {
+			last.Repeated = last.Repeated || event.To > last.To
+			last.To, last.AtMs, last.Metadata = event.To, event.AtMs, event.Metadata
+			return
+		}
+	}
+	l.commits = append(l.commits, event)
+	l.commits = slices.Delete(l.commits, 0, max(0, len(l.commits)-maxCommits))
+}
+
+// noteAbort is called for an offset whose transaction was aborted.
+func (c *committers) noteAbort(tp types.TopicPartition, o *Offset) {
+	if l := c.partitions[tp]; l != nil {
+		l.aborted, l.abortedMs = o.Offset, o.CommitTimeMs
+	}
+}
+
+// noteLeave is called when a member leaves by itself.
+func (s *Shard) noteLeave(id, memberID string, nowMs int64) {
+	if _, isMember := s.clientOf(id, memberID); !isMember || s.membersOf(id) > 1 {
+		return
+	}
+	if g, ok := s.group(id, latest); ok {
+		g.committers.Closed, g.committers.EmptyMs = true, nowMs
+	}
+}
+
+// recent returns a copy of the events of a partition.
+func (l *commitLog) recent(nowMs int64) []series.Commit {
+	for len(l.commits) > 1 && nowMs-l.commits[0].AtMs > keepCommitsMs {
+		l.commits = slices.Delete(l.commits, 0, 1)
+	}
+	return slices.Clone(l.commits)
+}
+
+func (s *Shard) clientOf(group, memberID string) (client uint32, isMember bool) {
 	if g := s.consumerGroup(group, latest); g != nil {
 		if m, ok := g.Member(memberID, latest); ok {
-			return m.ClientID, true
+			return readerreport.ClientHash(m.ClientID, m.ClientHost), true
 		}
+	} else if g := s.streamsGroup(group, latest); g != nil {
+		id, host, ok := g.ClientOf(memberID)
+		return readerreport.ClientHash(id, host), ok
 	} else if c := s.live[group]; c != nil {
 		if m, ok := c.Member(memberID); ok {
-			return m.ClientID, true
+			return readerreport.ClientHash(m.ClientID, m.ClientHost), true
 		}
 	}
-	return "", false
-}
-
-// Committers returns who has moved the offsets of a group. Call it after Progress, which adds the owners.
-func (s *Shard) Committers(id string) series.Committers {
-	g, ok := s.group(id, latest)
-	if !ok {
-		return series.Committers{}
-	}
-	if g.committers.Term == 0 {
-		g.committers.Term = s.next + 1 // whatever ends a term also writes a record
-	}
-	return g.committers.Committers
+	return 0, false
 }

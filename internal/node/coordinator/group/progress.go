@@ -1,37 +1,65 @@
 package group
 
 import (
+	"cmp"
 	"slices"
 
+	"github.com/tidemark-io/tidemark/internal/extension/companion"
+	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/extension/series"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/group/classic"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
-// RestsAfterMs is how long after its last commit a group without members begins to rest.
-const RestsAfterMs = 15 * 60_000
+// Activity says how often a group is worth sampling.
+type Activity int
 
-// NextOffset changes with every record of the shard. While it does not, no group that rests wakes up.
-func (s *Shard) NextOffset() int64 { return s.next }
+// A group is Active while it has consumers. It is Idle without, and Dormant once it has not committed for long either.
+// A consumer that joins no group is known only by its commits.
+const (
+	Active Activity = iota
+	Idle
+	Dormant
+)
 
-// ActiveSince returns, by name, the groups that have members, or have committed at sinceMs or later.
-func (s *Shard) ActiveSince(sinceMs int64) (ids []string) {
-	for id, g := range s.groups.All(latest) {
-		active := s.membersOf(id) > 0 || g.hasCommittedSince(sinceMs)
-		if active && id != "" && !s.isStray(id) {
-			ids = append(ids, id)
+// ByActivity returns, by name, the active groups, and the others up to some activity.
+func (s *Shard) ByActivity(nowMs int64, upTo Activity) (active, others []string) {
+	add := func(id string, a Activity) {
+		switch {
+		case id == "" || a > upTo || s.isStray(id):
+		case a == Active:
+			active = append(active, id)
+		default:
+			others = append(others, id)
 		}
 	}
-	slices.Sort(ids)
-	return ids
+	for id, g := range s.groups.All(latest) {
+		isRecent := nowMs-g.committers.lastMs < series.DormantAfterMs
+		switch {
+		case s.membersOf(id) > 0 || isRecent && !s.joins(id, g):
+			add(id, Active)
+		case isRecent:
+			add(id, Idle)
+		default:
+			add(id, Dormant)
+		}
+	}
+	for _, id := range s.shares.IDs(latest) {
+		if s.shares.State(id, latest) == "Empty" {
+			add(id, Idle)
+		} else {
+			add(id, Active)
+		}
+	}
+	slices.Sort(active)
+	slices.Sort(others)
+	return active, others
 }
 
-func (g *groupState) hasCommittedSince(sinceMs int64) bool {
-	for _, o := range g.offsets.All(latest) {
-		if o.CommitTimeMs >= sinceMs {
-			return true
-		}
-	}
-	return false
+// joins reports whether a group has had members.
+func (s *Shard) joins(id string, g *groupState) bool {
+	_, isClassic := g.classic.Get(struct{}{}, latest)
+	return isClassic || s.assignedGroup(id, latest) != nil
 }
 
 func (s *Shard) membersOf(id string) int {
@@ -44,13 +72,27 @@ func (s *Shard) membersOf(id string) int {
 	return 0
 }
 
-// Progress returns the commits and owners of a group's partitions, for the series of the history, and its size.
-func (s *Shard) Progress(id string) (partitions series.Partitions, members int) {
+// Progress returns the commits and owners of a group's partitions, with one sample for each topic.
+func (s *Shard) Progress(id string, nowMs int64) []series.Sample {
+	if s.shares.Has(id, latest) {
+		return s.queueSamples(id)
+	}
 	g, ok := s.group(id, latest)
 	if !ok {
-		return nil, 0
+		return nil
 	}
-	partitions = series.Partitions{}
+	c, members := &g.committers, s.membersOf(id)
+	c.Joins = members > 0 || s.joins(id, g)
+	switch {
+	case members > 0:
+		c.EmptyMs, c.Closed = 0, false
+	case c.Joins:
+		c.EmptyMs, c.vacantMs = cmp.Or(c.EmptyMs, nowMs), nowMs
+	}
+	if members == 0 && nowMs-c.lastMs >= series.DormantAfterMs {
+		c.partitions = nil
+	}
+	partitions := series.Partitions{}
 	for tp, o := range g.offsets.All(latest) {
 		if t, exists := s.env.Metadata.Topic(tp.Topic); o.Offset < 0 || exists && !o.of(t.ID) {
 			continue
@@ -58,19 +100,43 @@ func (s *Shard) Progress(id string) (partitions series.Partitions, members int) 
 		at := partitions.At(tp.Topic, tp.Partition)
 		at.Committed, at.Metadata = o.Offset, o.Metadata
 		at.CommitMs, at.MovedMs = o.CommitTimeMs, o.SinceMs
-		at.Reset = g.committers.resets[tp]
+		if l := c.partitions[tp]; l != nil {
+			at.Commits = l.recent(nowMs)
+		}
 	}
-	s.addOwners(id, partitions, &g.committers)
-	return partitions, s.membersOf(id)
+	s.addOwners(id, nowMs, partitions, c)
+	samples := partitions.Samples(id, int64(members))
+	for i := range samples {
+		samples[i].Committers = c.Committers
+	}
+	return samples
 }
 
-func (s *Shard) addOwners(id string, to series.Partitions, known *committers) {
+func (s *Shard) queueSamples(id string) (samples []series.Sample) {
+	for _, t := range s.shares.Queues(id, latest) {
+		sample := series.Sample{Group: id, Topic: t.Name, Share: true}
+		if s.shares.State(id, latest) != "Empty" {
+			sample.Members = 1
+		}
+		for _, p := range t.Partitions {
+			sample.Partitions = append(sample.Partitions, series.OffsetsOf(p))
+		}
+		samples = append(samples, sample)
+	}
+	return samples
+}
+
+func (s *Shard) addOwners(id string, nowMs int64, to series.Partitions, known *committers) {
 	own := func(owner *series.Client, topic string, partitions []int32) {
-		known.add(owner.ID)
+		known.add(readerreport.ClientHash(owner.ID, owner.Host))
+		member := companion.MemberHash(owner.MemberID)
 		t, _ := s.env.Metadata.Topic(topic)
 		for _, p := range partitions {
 			if 0 <= p && p < t.Partitions { // the leader of a classic group may assign anything
 				to.At(topic, p).Owner = owner
+			}
+			if l := known.partitions[types.TopicPartition{Topic: topic, Partition: p}]; l != nil && l.by.member == member {
+				l.heldMs = max(l.heldMs, nowMs)
 			}
 		}
 	}
@@ -94,5 +160,5 @@ func (s *Shard) addOwners(id string, to series.Partitions, known *committers) {
 // Has reports whether the shard has a group.
 func (s *Shard) Has(id string) bool {
 	_, ok := s.group(id, latest)
-	return ok
+	return ok || s.shares.Has(id, latest)
 }

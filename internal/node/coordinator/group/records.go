@@ -147,7 +147,7 @@ func (s *Shard) removeOffset(offset int64, group string, tp types.TopicPartition
 		return // compaction has removed the record that this tombstone deletes
 	}
 	g.offsets.Delete(offset, tp)
-	g.committers.forget(tp)
+	delete(g.committers.partitions, tp)
 	s.dropPending(offset, g, group, tp)
 }
 

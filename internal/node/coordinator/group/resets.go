@@ -1,6 +1,8 @@
 package group
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/extension/companion"
@@ -10,7 +12,8 @@ import (
 
 // ResetBy returns the commits that a request would move, if it is a reset: it is from no member, and the group has had
 // members or a commit goes back. Consumers that choose their partitions themselves are no members either, and only go on.
-func (s *Shard) ResetBy(req *kmsg.OffsetCommitRequest) (moved []history.Topic) {
+// Nor is it a reset if an evicted member commits its last work, which it does on the connection that it had as a member.
+func (s *Shard) ResetBy(from Sender, req *kmsg.OffsetCommitRequest) (moved []history.Topic) {
 	if req.Generation >= 0 || companion.Is(req.Group) {
 		return nil
 	}
@@ -18,8 +21,8 @@ func (s *Shard) ResetBy(req *kmsg.OffsetCommitRequest) (moved []history.Topic) {
 	if !ok {
 		return nil
 	}
-	_, isClassic := g.classic.Get(struct{}{}, latest)
-	isReset := isClassic || s.assignedGroup(req.Group, latest) != nil
+	wasMember := from.Conn != 0 && slices.Contains(g.committers.conns, from.Conn)
+	isReset := s.joins(req.Group, g) && !wasMember
 	for _, t := range req.Topics {
 		topic := history.Topic{Name: t.Topic}
 		for _, p := range t.Partitions {

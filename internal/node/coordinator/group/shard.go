@@ -108,9 +108,11 @@ func (o Offset) of(id types.UUID) bool { return o.TopicID.IsZero() || id.IsZero(
 // commit sets the committed offset of a partition.
 func (g *groupState) commit(offset int64, tp types.TopicPartition, o Offset) {
 	o.SinceMs = o.CommitTimeMs
-	if old, ok := g.offsets.Get(tp, latest); ok && old.Offset == o.Offset && old.TopicID == o.TopicID {
+	old, ok := g.offsets.Get(tp, latest)
+	if ok && old.Offset == o.Offset && old.TopicID == o.TopicID {
 		o.SinceMs = old.SinceMs
 	}
+	g.committers.record(tp, &old, &o)
 	g.offsets.Set(offset, tp, o)
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/extension/history"
+	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/group"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/runtime"
@@ -15,6 +16,18 @@ import (
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
+
+type senderKey struct{}
+
+// SentBy returns a context in which Commit and CommitInTransaction know who has sent the request.
+func SentBy(ctx context.Context, clientID, host string, conn uint64) context.Context {
+	return context.WithValue(ctx, senderKey{}, group.Sender{Client: readerreport.ClientHash(clientID, host), Conn: conn})
+}
+
+func senderIn(ctx context.Context) group.Sender {
+	from, _ := ctx.Value(senderKey{}).(group.Sender)
+	return from
+}
 
 // Commit handles an OffsetCommit request. The caller must set the topic names in every
 // version; topic ids are stored if they are set. The response lists every partition of
@@ -25,8 +38,12 @@ func (s *Service) Commit(ctx context.Context, req *kmsg.OffsetCommitRequest) *km
 		if err := s.admitOffsets(g, req); err != nil {
 			return coordinator.Result[*kmsg.OffsetCommitResponse]{}, err
 		}
-		moved = g.ResetBy(req)
-		return g.CommitOffsets(s.runtime.Now(), req)
+		moved = g.ResetBy(senderIn(ctx), req)
+		out, err := g.CommitOffsets(s.runtime.Now(), req)
+		if len(out.Records) > 0 && err == nil {
+			g.NoteCommit(senderIn(ctx), req)
+		}
+		return out, err
 	})
 	if err != nil {
 		return refuseCommit(req, err)
@@ -51,7 +68,11 @@ func (s *Service) CommitInTransaction(ctx context.Context, req *kmsg.OffsetCommi
 			if err := s.admitOffsets(g, req); err != nil {
 				return coordinator.Result[*kmsg.OffsetCommitResponse]{}, err
 			}
-			return g.CommitOffsetsInTransaction(s.runtime.Now(), req)
+			out, err := g.CommitOffsetsInTransaction(s.runtime.Now(), req)
+			if len(out.Records) > 0 && err == nil {
+				g.NoteCommit(senderIn(ctx), req)
+			}
+			return out, err
 		}, done)
 	})
 	if err != nil {

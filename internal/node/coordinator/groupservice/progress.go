@@ -14,67 +14,106 @@ const (
 	partitionsPerTurn = 128
 	// These estimate the memory of a round.
 	sampleBytes  = 300
-	offsetsBytes = 120
+	offsetsBytes = 200
+	// Each megabyte that a pass over the idle groups takes adds pauseMsPerMB before the next, up to maxPauseMs.
+	pauseMsPerMB, maxPauseMs = 5000, 2 * 60_000
 )
 
-// Progress samples the groups of a Service for the series of the history. One goroutine uses it.
+// Progress samples the groups of a Service for the monitor: the active ones in every round, and the others in passes that
+// take what memory is left. One goroutine uses it.
 type Progress struct {
 	s        *Service
 	maxBytes int
-	// resting has the next offset of each shard in which all groups rested at the last round.
-	resting map[types.TopicPartition]int64
+	// pass has the groups that the present pass has yet to sample, and passBytes is what it has taken so far.
+	pass       []shardGroups
+	passBytes  int
+	nextPassMs int64
+	wantsAll   bool
+}
+
+type shardGroups struct {
+	shard types.TopicPartition
+	ids   []string
 }
 
 // Progress returns a sampler whose rounds end when they have taken maxBytes.
-func (s *Service) Progress(maxBytes int) *Progress {
-	return &Progress{s, maxBytes, map[types.TopicPartition]int64{}}
-}
+func (s *Service) Progress(maxBytes int) *Progress { return &Progress{s: s, maxBytes: maxBytes} }
 
-// Samples returns the commits and owners of the groups. It includes those that rest only if all is true. It leaves out
-// a shard that is loading, or does not answer before ctx ends.
-func (p *Progress) Samples(ctx context.Context, nowMs int64, all bool) (samples []series.Sample) {
-	sinceMs := nowMs - group.RestsAfterMs
-	if all {
-		sinceMs = 0
-		clear(p.resting)
+// Samples returns the commits and owners of the groups. With all, the next pass includes the dormant ones. It leaves out
+// a shard that is loading. complete is false if memory or time ran out before it had all active groups.
+func (p *Progress) Samples(ctx context.Context, nowMs int64, all bool) (samples []series.Sample, complete bool) {
+	p.wantsAll = p.wantsAll || all
+	upTo := group.Active
+	switch {
+	case len(p.pass) > 0:
+	case p.wantsAll:
+		upTo, p.wantsAll = group.Dormant, false
+	case nowMs >= p.nextPassMs:
+		upTo = group.Idle
 	}
-	sizeBytes := 0
+	var active []shardGroups
 	for _, tp := range p.s.runtime.Shards() {
-		for ids := p.active(ctx, tp, sinceMs); len(ids) > 0 && sizeBytes < p.maxBytes; {
-			turn, err := p.turn(ctx, tp, ids)
-			if err != nil {
-				break
-			}
-			for i, g := range turn {
-				own := g.partitions.Samples(ids[i], int64(g.members))
-				for j := range own {
-					own[j].Committers = g.committers
-				}
-				samples = append(samples, own...)
-				sizeBytes += len(own)*sampleBytes + len(g.partitions)*offsetsBytes
-			}
-			ids = ids[len(turn):]
+		ids, _ := peek(ctx, p.s, tp, func(g *group.Shard) [2][]string {
+			first, others := g.ByActivity(nowMs, upTo)
+			return [2][]string{first, others}
+		})
+		active = append(active, shardGroups{tp, ids[0]})
+		if len(ids[1]) > 0 {
+			p.pass = append(p.pass, shardGroups{tp, ids[1]})
 		}
 	}
-	return samples
+	r := round{p: p, nowMs: nowMs}
+	complete = len(r.take(ctx, active)) == 0 && ctx.Err() == nil
+	activeBytes, inPass := r.sizeBytes, len(p.pass) > 0
+	p.pass = r.take(ctx, p.pass)
+	p.passBytes += r.sizeBytes - activeBytes
+	if inPass && len(p.pass) == 0 {
+		p.nextPassMs, p.passBytes = nowMs+min(int64(p.passBytes>>20)*pauseMsPerMB, maxPauseMs), 0
+	}
+	return r.samples, complete
 }
 
-func (p *Progress) active(ctx context.Context, tp types.TopicPartition, sinceMs int64) []string {
-	type listing struct {
-		ids  []string
-		next int64
+type round struct {
+	p         *Progress
+	nowMs     int64
+	samples   []series.Sample
+	sizeBytes int
+}
+
+// take samples groups while there is memory and time, and returns the rest.
+func (r *round) take(ctx context.Context, groups []shardGroups) []shardGroups {
+	type turn struct {
+		samples []series.Sample
+		groups  int
 	}
-	restingAt := p.resting[tp]
-	got, err := peek(ctx, p.s, tp, func(g *group.Shard) listing {
-		if g.NextOffset() == restingAt {
-			return listing{next: restingAt}
+	for len(groups) > 0 {
+		next := &groups[0]
+		if len(next.ids) == 0 {
+			groups = groups[1:]
+			continue
 		}
-		return listing{g.ActiveSince(sinceMs), g.NextOffset()}
-	})
-	if err == nil && len(got.ids) == 0 {
-		p.resting[tp] = got.next
+		if r.sizeBytes >= r.p.maxBytes || ctx.Err() != nil {
+			break
+		}
+		ids := next.ids
+		got, err := peek(ctx, r.p.s, next.shard, func(g *group.Shard) (t turn) {
+			for work := 0; t.groups < len(ids) && work < partitionsPerTurn; t.groups++ {
+				work++
+				for _, s := range g.Progress(ids[t.groups], r.nowMs) {
+					t.samples, work = append(t.samples, s), work+len(s.Partitions)
+				}
+			}
+			return t
+		})
+		if next.ids = ids[got.groups:]; err != nil && ctx.Err() == nil { // the shard has moved
+			next.ids = nil
+		}
+		for i := range got.samples {
+			r.sizeBytes += sampleBytes + len(got.samples[i].Partitions)*offsetsBytes
+		}
+		r.samples = append(r.samples, got.samples...)
 	}
-	return got.ids
+	return groups
 }
 
 // IsGone reports whether this broker is the coordinator of a group, and knows that it does not exist. Any goroutine
@@ -86,24 +125,6 @@ func (p *Progress) IsGone(ctx context.Context, id string) bool {
 	}
 	has, err := peek(ctx, p.s, tp, func(g *group.Shard) bool { return g.Has(id) })
 	return err == nil && !has
-}
-
-type sampledGroup struct {
-	partitions series.Partitions
-	members    int
-	committers series.Committers
-}
-
-// turn samples the first of some groups, and as many more as take little time.
-func (p *Progress) turn(ctx context.Context, tp types.TopicPartition, ids []string) ([]sampledGroup, error) {
-	return peek(ctx, p.s, tp, func(g *group.Shard) (turn []sampledGroup) {
-		for work := 0; len(turn) < len(ids) && work < partitionsPerTurn; {
-			partitions, members := g.Progress(ids[len(turn)])
-			turn = append(turn, sampledGroup{partitions, members, g.Committers(ids[len(turn)])})
-			work += 1 + len(partitions)
-		}
-		return turn
-	})
 }
 
 func peek[T any](ctx context.Context, s *Service, tp types.TopicPartition, op func(*group.Shard) T) (T, error) {

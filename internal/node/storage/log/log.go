@@ -89,12 +89,13 @@ type Log struct {
 
 	// The offsets, as explained above. Anyone may read them. Changing one takes mu,
 	// except in SetHighWatermark while no transaction is open.
-	ranges   atomic.Pointer[ranges.Set] // has start, local and the gaps; see apply
-	end      atomic.Int64
-	hw       atomic.Int64
-	unstable atomic.Int64 // none if no transaction is undecided
-	durable  atomic.Int64
-	synced   atomic.Int64
+	ranges        atomic.Pointer[ranges.Set] // has start, local and the gaps; see apply
+	end           atomic.Int64
+	hw            atomic.Int64
+	unstable      atomic.Int64 // none if no transaction is undecided
+	transactional atomic.Bool  // see HasTransactions
+	durable       atomic.Int64
+	synced        atomic.Int64
 	// savedStart is the log start in the checkpoint file. Changing it takes dataDir.checkpointMu.
 	savedStart atomic.Int64
 	// cleaned is the offset up to which compaction has cleaned the log.
@@ -269,7 +270,13 @@ func (l *Log) updateUnstable() {
 		u = l.LogStartOffset()
 	}
 	l.unstable.Store(u)
+	if l.producers.HasTransactions() && !l.transactional.Load() {
+		l.transactional.Store(true)
+	}
 }
+
+// HasTransactions reports whether the log is known to have transaction markers, which take offsets but are no records.
+func (l *Log) HasTransactions() bool { return l.transactional.Load() }
 
 // AssignLeaderEpoch records that this replica became leader at epoch. The epoch begins at
 // the log end, before any record is appended in it (KIP-101). A follower records its leader's

@@ -296,6 +296,9 @@ func (s *State) Undecided() []Entry {
 	return out
 }
 
+// HasTransactions reports whether a producer that it has known uses transactions.
+func (s *State) HasTransactions() bool { return s.producers.transactional }
+
 // EndOffset returns the end of the part of the log that the state covers, exclusive.
 func (s *State) EndOffset() int64 { return s.endOffset }
 

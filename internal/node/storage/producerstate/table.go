@@ -21,6 +21,8 @@ const (
 type table struct {
 	blocks []block
 	count  int
+	// transactional is set once it has had a producer that uses transactions.
+	transactional bool
 }
 
 // block has the packed entries from firstID up to that of the next block. The first block also has all lower ones.
@@ -68,6 +70,7 @@ func (t *table) set(e *Entry) {
 	if t.count == 0 {
 		t.blocks = make([]block, 1)
 	}
+	t.transactional = t.transactional || e.CoordinatorEpoch >= 0 || e.InTransaction()
 	i := t.blockOf(e.ProducerID)
 	b := &t.blocks[i]
 	from, to := b.find(e.ProducerID)

@@ -96,3 +96,9 @@ func describeMember(m *member, target tasks, s *softMember) kmsg.StreamsGroupDes
 	}
 	return out
 }
+
+// ClientOf returns the client.id and the host of a member.
+func (g *Group) ClientOf(memberID string) (id, host string, isMember bool) {
+	m, ok := g.members.Get(memberID, latest)
+	return m.ClientID, m.ClientHost, ok
+}

@@ -69,7 +69,7 @@ final class Progress {
     private String memberId = "";
     /** The next commit that is read is this consumer's own, although it has lost the partition. */
     private boolean ownsNextCommit;
-    /** How many records were unfinished at the last report, or -1 if the partition was lost since. */
+    /** How many records were unfinished at the last report, or -1 if another report is due anyway. */
     private long reportedUnfinished;
     private int limit;
     /** Records that found no room are only counted. None is below blindFrom. */
@@ -285,6 +285,9 @@ final class Progress {
         if (!untracked.isEmpty()) {
             first = null;
         }
+        if (!isOwner && first != null && first.getKey() < seenCommit && nowMs - reportedMs < PATIENCE_MS) {
+            reportedUnfinished = -1; // silence would mean that the committed records are lost
+        }
         long effect = first == null ? read : Math.min(read, first.getKey());
         if (delivered == 0 || blindFrom <= effect && untracked.isEmpty()) {
             return Optional.empty();
@@ -307,6 +310,9 @@ final class Progress {
         }
         if (!untracked.isEmpty()) {
             text.append(" untracked=" + Beacon.quote(Beacon.clip(untracked)));
+        }
+        if (!isOwner) {
+            text.append(" left=1");
         }
         return Optional.of(new Report(effect, text.toString()));
     }
