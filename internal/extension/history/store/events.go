@@ -59,8 +59,8 @@ func (s *Store) NoteGap(atMs int64) {
 	}
 }
 
-// Events returns an answer with NowMs, SinceMs, and the events that q asks for with their gaps. Of each shelf it has at
-// most as much as one of its files, and then the newest. Damage at the end of a shelf becomes a gap that ends now.
+// Events returns an answer with NowMs, SinceMs, and the events that q asks for with their gaps. Of each shelf it has the
+// newest, up to answerBytes. Damage at the end of a shelf becomes a gap that ends now.
 func (s *Store) Events(q *history.Query, nowMs int64) history.Answer {
 	a := history.Answer{NowMs: nowMs, SinceMs: s.sinceMs(nowMs)}
 	for _, sh := range eventShelves {
@@ -95,6 +95,15 @@ func (s *Store) sinceMs(nowMs int64) int64 {
 	return sinceMs
 }
 
+// answerBytes limits an answer's events from one shelf. Brief leader changes are under half their stored size even when
+// all partitions go offline, so a brief answer has room for that whole shelf.
+func answerBytes(of Shelf, q *history.Query) int64 {
+	if q.Brief && of == shelfFor(history.LeadersChanged) {
+		return of.MaxBytes / 2
+	}
+	return of.fileBytes()
+}
+
 func (s *Store) selected(of Shelf, q *history.Query) (events []history.Event, gaps []history.Gap) {
 	var sizes []int64 // of events
 	var total, cutMs int64
@@ -116,7 +125,7 @@ func (s *Store) selected(of Shelf, q *history.Query) (events []history.Event, ga
 		size := int64(len(payload))
 		events = append(events, e)
 		sizes = append(sizes, size)
-		for total += size; total > of.fileBytes(); {
+		for total += size; total > answerBytes(of, q); {
 			cutMs = max(cutMs, events[0].AtMs)
 			total -= sizes[0]
 			events[0] = history.Event{}

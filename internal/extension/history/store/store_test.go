@@ -153,6 +153,27 @@ func TestABriefAnswerHasAllOfThreeFailoversOfTenThousandPartitions(t *testing.T)
 	}
 }
 
+func TestABriefAnswerHasAllRestartsOfALargeNodeThatItsShelfHolds(t *testing.T) {
+	const restarts = 4
+	s := New(&Memory{})
+	for i := range int32(2 * restarts) {
+		state := &history.State{Leader: i%2*2 - 1, FormerLeader: 1 - i%2*2, ISR: []int32{1}, FormerISR: []int32{1}, Reason: history.ForShutdown}
+		e := history.Event{AtMs: 1 + int64(i), Kind: history.LeadersChanged, Key: fmt.Sprint(i)}
+		for topic := range 1000 {
+			e.Topics = append(e.Topics, history.Topic{Name: fmt.Sprint("t", topic)})
+			for p := range int32(10) {
+				e.Topics[topic].Partitions = append(e.Topics[topic].Partitions, history.Partition{Index: p, State: state, Logs: make([]history.Log, 1)})
+			}
+		}
+		s.Note(e)
+		s.Flush()
+	}
+	a := s.Events(&history.Query{Events: true, Brief: true}, 99)
+	if events := history.Merge(a.Events); len(a.Gaps) > 0 || len(events) != 2*restarts {
+		t.Errorf("%d events, and the gaps %v", len(events), a.Gaps)
+	}
+}
+
 func FuzzFile(f *testing.F) {
 	f.Add(entry{1, []byte(`{"kind":"lost","topics":[{"name":"t"}]}`)}.appendTo(nil))
 	f.Fuzz(func(t *testing.T, data []byte) {
