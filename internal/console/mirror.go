@@ -17,8 +17,8 @@ import (
 var mirrorStates = map[mirroring.State]string{
 	mirroring.Starting:  "The initial copy is in progress. A mirror is read-only.",
 	mirroring.Following: "The initial copy is complete. A mirror is read-only.",
-	mirroring.Switching: "A cut-over is in progress. Copying continues, and producers are blocked.",
-	mirroring.Stopped:   "Copying has stopped for a cut-over or failover. Producers are blocked until it completes.",
+	mirroring.Switching: "A cutover is in progress. Copying continues, and producers are blocked.",
+	mirroring.Stopped:   "Copying has stopped for a cutover or failover. Producers are blocked until it completes.",
 }
 
 type mirrorPage struct {
@@ -93,7 +93,7 @@ func agoText(ms int64) string {
 func mirrorLink(topic string) string { return link("/mirror", "name", topic) }
 
 func notAMirror(topic string) error {
-	return &problem{http.StatusNotFound, "The topic " + topic + " is not a mirror.", "After a cut-over or a failover, a mirror is an ordinary topic."}
+	return &problem{http.StatusNotFound, "The topic " + topic + " is not a mirror.", "After a cutover or a failover, a mirror is an ordinary topic."}
 }
 
 // mirror shows how the copy of each partition of one mirror goes.

@@ -96,7 +96,7 @@ func (s *site) theDrainWaitsAndCopiesCommitsExactly() {
 	s.send(s.old, "orders", "just in time") // offset 13
 	s.tm("change run change-cutover-orders").wants(0, "accepts writes")
 	s.awaitEnd(s.fresh, "orders", 14)
-	s.until("looks like the fence of a cut-over: .*User:shop", "mirror check old --topics none").lacks("(?i)^  deny")
+	s.until("write fence\n.*User:shop", "mirror check old --topics none --verbose").lacks("(?i)^  deny")
 }
 
 func (s *site) lateWritesAndCommitsStopTheCutover() {

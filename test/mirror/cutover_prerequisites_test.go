@@ -24,7 +24,7 @@ func TestAMoveStopsAtAProducerThatAlsoWritesToATopicThatStays(t *testing.T) {
 		s.must(c.Client(testkit.Superuser).ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}, &kgo.Record{Topic: "clicks"}).FirstErr())
 	}
 	writeBoth(s.old)
-	s.tm("mirror check old --topics orders|clicks").wants(0, `^  orders \(a producer also writes to clicks\)`)
+	s.tm("mirror check old --topics orders|clicks --verbose").wants(0, `^  orders \(a producer also writes to clicks\)`)
 	s.run("orders|clicks")
 	s.awaitFollowing("orders", "clicks")
 	s.untilCode(0, "change plan cutover orders,clicks --mirror old --dir both %s", briefly).lacks("PRODUCER")
@@ -61,7 +61,7 @@ func TestACutoverStopsAtQuotasACLsAndGroupSettingsThatStayBehind(t *testing.T) {
 	}
 	s.tm("%s --context old", copies[0]).wants(0)
 	s.tm("%s --context old --yes", copies[1]).wants(0)
-	s.tm("mirror check old --topics orders").wants(0, copies...)
+	s.tm("mirror check old --topics orders --verbose").wants(0, copies...)
 	s.run("orders")
 	s.awaitFollowing("orders")
 
@@ -105,7 +105,7 @@ func TestACutoverGoesOnFromAServiceThatRefusesItsChecksOnceAPersonAccepts(t *tes
 		resp.Topics = []kmsg.DescribeProducersResponseTopic{{Topic: "orders", Partitions: refused}}
 		return resp, nil, true
 	})
-	s.tm("mirror check old --topics orders").wants(0, "the source refuses DescribeProducers")
+	s.tm("mirror check old --topics orders").wants(0, "refuses DescribeProducers")
 	s.run("orders")
 	s.awaitFollowing("orders")
 	s.tm("change plan cutover orders --mirror old %s", briefly).wants(0, "UNCHECKED")
@@ -130,7 +130,7 @@ func TestMessagesFromBeforeKafka011AreNamedWithAWayThatKeepsThem(t *testing.T) {
 		}
 		return resp, nil, true
 	})
-	s.tm("mirror check old --topics orders").wants(2, "OBSTACLE: orders: it begins with messages in a format from before Kafka 0.11")
+	s.tm("mirror check old --topics orders").wants(2, "OLD FORMAT: orders")
 	s.run("orders")
-	s.until("UNREADABLE at 0", "mirror status old").wants(2, "write the value of each key again").lacks("delete its records")
+	s.until("UNREADABLE at 0", "mirror status old").wants(2, "rewrite each key").lacks("delete its records")
 }

@@ -36,9 +36,9 @@ func TestFailOverWithoutTheSourceAndReverse(t *testing.T) {
 	run := s.run(".*")
 	s.awaitFollowing("orders", "payments", "refunds")
 	s.awaitEnd(s.fresh, "payments", 5)
-	s.tm("mirror failover old").wants(0, "still answers", "commits were last copied .* ago", "nothing was changed")
-	s.tm("mirror failover odl --yes").wants(1, "no topic here is a mirror of odl")
-	s.tm("mirror run new --context old --reverse --topics orders").wants(4, "it is a mirror at the source", "may be the original")
+	s.tm("mirror failover old").wants(0, "still reachable", "offsets were last copied .* ago", "nothing was changed")
+	s.tm("mirror failover odl --yes").wants(1, "no mirrors of odl")
+	s.tm("mirror run new --context old --reverse --topics orders").wants(4, "is itself a mirror", "should become the mirror")
 	run.Kill()
 
 	s.fresh.Kill(1)
@@ -59,8 +59,8 @@ func TestFailOverWithoutTheSourceAndReverse(t *testing.T) {
 	s.old.Up(1)
 	s.untilCode(0, "mirror verify old orders")
 	lost := s.until("MISSING", "mirror verify old refunds")
-	lost.wants(2, `refunds/0: MISSING offsets 4 to 6 \(3 records\).*\nonly this was found equal: `, "fix: do not delete refunds here")
-	lost.lacks("the same on both sides|When verify finds a difference")
+	lost.wants(2, `refunds/0: MISSING offsets 4 to 6 \(3 records\).*\nmatched so far: `, "fix: do not delete refunds here")
+	lost.lacks("^verified|When verify finds a difference")
 	s.reverseAndReturn()
 }
 
@@ -68,7 +68,7 @@ func (s *site) reverseAndReturn() {
 	const reverse = "mirror run new --context old --interval 300ms --reverse --topics "
 	s.tm(reverse+"orders|payments").wants(4, "payments/0: a transaction is open", "no topic was reversed")
 	s.tm(reverse+"orders|refunds").wants(4, "refunds/0: CHANGED at offset 4")
-	s.tm("mirror status --context old").wants(0, "no topic is a mirror")
+	s.tm("mirror status --context old").wants(0, "no mirrors")
 	s.tm("topic delete refunds --context old --yes").wants(0)
 	s.start("%s", reverse+"orders|refunds")
 	for _, topic := range []string{"orders", "refunds"} {
@@ -80,7 +80,7 @@ func (s *site) reverseAndReturn() {
 	s.tm("change plan cutover orders,refunds --mirror new --context old %s --dir home", briefly).wants(0, again)
 	s.tm("change run home --all --context old").wants(0, "Nothing was written late", again)
 	s.send(s.old, "orders", "home")
-	s.tm("mirror status --context old").wants(0, "no topic is a mirror")
+	s.tm("mirror status --context old").wants(0, "no mirrors")
 }
 
 // finishAllButTheFirst lets a new share group take the records of a topic here, and release the first.
@@ -121,6 +121,6 @@ func TestAFailoverWarnsOfASourceThatAnswersAndOfAFirstCopy(t *testing.T) {
 	s.awaitFollowing("orders")
 	run.Kill()
 	s.tm("config set --topic orders mirror.state=starting").wants(0)
-	s.until("still answers", "mirror failover old").wants(0, "the first copy of orders has not finished")
-	s.tm("mirror failover old --yes").wants(0, "warning: old is still reachable", "the first copy of orders has not finished")
+	s.until("still reachable", "mirror failover old").wants(0, "the initial copy of orders has not finished")
+	s.tm("mirror failover old --yes").wants(0, "warning: old is still reachable", "the initial copy of orders has not finished")
 }

@@ -95,7 +95,7 @@ func (s *site) openTransactionsAreTheSources() {
 func (s *site) retentionPassesTheCopy() {
 	s.commit(s.old, "billing", "expired", 5)
 	s.awaitCommit(s.fresh, "billing", "expired", 5)
-	s.tm("mirror skip old expired --yes").wants(4, "no partition of expired is held")
+	s.tm("mirror skip old expired --yes").wants(4, "no partition of expired is on hold")
 	s.while("expired", func() {
 		s.send(s.old, "expired", numbered("b", 5)...)
 		below := kadm.Offsets{}
@@ -142,7 +142,7 @@ func (s *site) consoleShows(pattern string) {
 func (s *site) theSourceLosesRecords() {
 	node := s.old.Nodes[0]
 	node.Stop()
-	s.until("SILENT", "mirror status old").wants(2, "whether the source is up")
+	s.until("SILENT", "mirror status old").wants(2, "that the source is up")
 	s.must(os.CopyFS(s.path("backup"), os.DirFS(node.Dir)))
 	node.Start()
 	s.send(s.old, "restored", "lost0", "lost1")
@@ -170,7 +170,7 @@ func (s *site) aTopicIsCreatedAgain() {
 	s.until("remade/0: OTHER TOPIC", "mirror status old").wants(2)
 	s.untilCode(0, "topic create remade --partitions 1 --context old")
 	s.tm("mirror verify old remade").wants(2, "OTHER TOPIC")
-	s.tm("mirror check old --topics remade").wants(2, "mirror of another topic")
+	s.tm("mirror check old --topics remade").wants(2, "EXISTS: remade")
 	s.stillHas("remade", numbered("a", 5))
 }
 

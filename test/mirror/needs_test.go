@@ -38,10 +38,11 @@ func TestAMirrorGetsTheReplicasOfItsSourceOrStopsItsCutover(t *testing.T) {
 		s.untilCode(0, "topic create %s -r 2 --config min.insync.replicas=2 --context old", topic)
 	}
 	s.awaitKnown(s.old, "weak", "strong")
-	s.untilCode(0, "mirror check old --topics weak").wants(0, "weak: fewer replicas here")
+	s.untilCode(0, "mirror check old --topics weak").wants(0, "mirror run old --clients --topics weak").lacks("WEAKER")
 	s.run("weak")
 	s.start("mirror run old --interval 300ms --topics strong --clients")
 	s.awaitFollowing("weak", "strong")
+	s.until("WEAKER: weak$", "mirror check old")
 	s.untilCode(0, "change plan cutover weak,strong --mirror old --dir both --verbose %s", briefly).wants(0, `replicas \(2 of strong\)`)
 	s.applyFixes(s.tm("change run both").wants(2, "WEAKER: weak$", "1 replica .* instead of 2 replicas"))
 	s.tm("change run both").wants(0)
@@ -62,7 +63,7 @@ func TestAMirrorIsCreatedOnlyOnceItsACLsAreCopied(t *testing.T) {
 	awaitWithheld := func(context, cause string) *rig.Process {
 		run := s.start("mirror run old --interval 300ms --topics orders --clients --context %s", context)
 		testkit.Until(t, cause, func() bool {
-			return answer{out: run.Log()}.matches("(?s)no mirror is created for orders, because the ACLs must be copied first.*" + cause)
+			return answer{out: run.Log()}.matches("(?s)not mirroring orders yet, because the ACLs must be copied first.*" + cause)
 		})
 		s.tm("topic list").wants(0).lacks("orders")
 		return run
@@ -102,7 +103,7 @@ func TestTwoUnitsMoveWithTheirUsersAndGoBackTogether(t *testing.T) {
 
 	run := s.start("mirror run old --interval 300ms --topics .* --clients")
 	awaitLog := func(text string) { testkit.Until(t, text, func() bool { return strings.Contains(run.Log(), text) }) }
-	awaitLog("share.isolation.level is read_committed now")
+	awaitLog("set share.isolation.level=read_committed")
 	s.tm("user import checkout.properties contexts/none.properties").wants(1, "none.properties")
 	s.tm("user import checkout.properties profiles.properties intern.properties --mirror old").wants(0, "added user checkout", "added user intern")
 	s.tm("user import checkout.properties").wants(0, "already exists")
@@ -110,7 +111,7 @@ func TestTwoUnitsMoveWithTheirUsersAndGoBackTogether(t *testing.T) {
 		s.untilCode(0, "change plan cutover %s --mirror old --fence %s", topic, briefly).lacks("OBSTACLE")
 		s.tm("change run change-cutover-%s --all", topic).wants(0)
 	}
-	awaitLog("DENY User:checkout Write on topic orders is not kept in step")
+	awaitLog("not syncing DENY User:checkout Write on topic orders")
 	s.tm("topic list --command-config checkout.properties -b %s", s.fresh.Bootstrap()).wants(0, "orders")
 	s.tm("acl list --as-file").wants(0, "deny .*intern").lacks("deny .*(checkout|profiles)")
 

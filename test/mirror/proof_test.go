@@ -71,9 +71,9 @@ func newSecuredSite(t *testing.T, source rig.System, nodes int) *site {
 	s.old.CreateTopic("ledger", 3)
 	s.old.CreateTopic("state", 2, "cleanup.policy=compact", "segment.ms=500", "min.cleanable.dirty.ratio=0.01")
 	s.awaitKnown(s.old, "ledger", "state")
-	s.tm("mirror check old --topics .*").wants(2, "lacks Read on topic ledger and 1 more", "lacks DescribeConfigs")
+	s.tm("mirror check old --topics .*").wants(2, "2 topics +your user lacks Read", "lacks DescribeConfigs")
 	s.old.Allow("mirror", kmsg.ACLResourceTypeTopic, "*", kadm.OpRead, kadm.OpDescribeConfigs)
-	s.tm("mirror check old --topics .*").wants(0, "lacks 5 ACLs", "lacks 2 users")
+	s.tm("mirror check old --topics .* --verbose").wants(0, "5 ACLs missing", "2 users missing")
 	return s
 }
 
@@ -102,7 +102,7 @@ func (s *site) copyUnderLoad(faults func(progress func())) {
 	neverFails("--full")
 	stop()
 	clients.Wait()
-	neverFails("--full").wants(0, ` [1-9][\d,]* records read in 5 partitions, and 3 commits`)
+	neverFails("--full").wants(0, ` [1-9][\d,]* records in 5 partitions, and 3 committed offsets`)
 	s.untilCode(0, "mirror status old")
 	s.t.Logf("checked: %d transactions were committed", commits.Load())
 }

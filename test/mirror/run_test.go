@@ -31,7 +31,7 @@ func TestRunCopiesAllButTheRecords(t *testing.T) {
 		}
 		s.untilCode(0, "mirror status old").wants(0, `^orders +old +following +1 +0 `).lacks("taken")
 		s.tm("mirror status olt").wants(1, "fix: choose old").lacks("create")
-		s.tm("mirror verify old").wants(0, "the same on both sides: 10 records read in 1 partition, and 1 commit")
+		s.tm("mirror verify old").wants(0, "verified: 10 records in 1 partition, and 1 committed offset")
 		s.tm("lines --once --stalled-after 24h").wants(0, "billing").lacks("tidemark.mirror")
 
 		s.settingsAndPartitionsFollow(run.Log)
@@ -40,10 +40,10 @@ func TestRunCopiesAllButTheRecords(t *testing.T) {
 
 		run.Kill()
 		s.send(s.old, "orders", numbered("later", 3)...)
-		s.tm("mirror verify old --no-commits").wants(0, " 4 records read") // the last one is read again
-		s.tm("mirror verify old --no-commits --full").wants(0, " 13 records read")
+		s.tm("mirror verify old --no-commits").wants(0, " 4 records in") // the last one is read again
+		s.tm("mirror verify old --no-commits --full").wants(0, " 13 records in")
 		s.commit(s.old, "billing", "orders", 12)
-		s.tm("mirror verify old --wait 1ms").wants(3, "commits of group billing.*not copied yet").lacks("the same on both sides")
+		s.tm("mirror verify old --wait 1ms").wants(3, "offsets of group billing.*not copied yet").lacks("^verified")
 	})
 }
 
@@ -57,17 +57,17 @@ func (s *site) checkProposesUnits() {
 	payer := s.old.Client(testkit.Superuser, kgo.TransactionalID("payer"))
 	s.must(payer.BeginTransaction(), payer.ProduceSync(s.t.Context(), &kgo.Record{Topic: "paid"}, &kgo.Record{Topic: "booked"}).FirstErr(),
 		payer.EndTransaction(s.t.Context(), kgo.TryCommit))
-	s.tm("mirror check old --topics orders|paid|_schemas").wants(0, `^orders +1 +\d+ B +new`,
+	s.tm("mirror check old --topics orders|paid|_schemas --verbose").wants(0, `^orders +1 +\d+ B +not mirrored`,
 		`^  billing-totals-changelog, orders, refunds \(read by billing\)`, `^  booked, paid \(1 transactional producer\)`,
-		`^  _schemas \(written by`, "not chosen: billing-totals-changelog, refunds")
+		`^  _schemas \(written by`, "also use others: billing-totals-changelog, refunds")
 	s.tm("quota set --client-id batch producer_byte_rate=1000000 --yes --context old").wants(0)
-	s.until("quota set --client-id batch producer_byte_rate=1000000", "mirror check old --topics orders")
+	s.until("quota set --client-id batch producer_byte_rate=1000000", "mirror check old --topics orders --verbose")
 	s.tm("quota set --client-id batch producer_byte_rate=1000000 --yes").wants(0)
-	s.tm("mirror check old --topics orders").wants(0).lacks("quota")
-	s.tm("mirror check old --topics taken").wants(2, "taken: it is an ordinary topic here")
-	s.tm("mirror check old --topics order").wants(2, "no topic of old matches")
-	s.tm("mirror status").wants(0, "no topic is a mirror")
-	s.tm("mirror status old").wants(1, "create some")
+	s.tm("mirror check old --topics orders --verbose").wants(0).lacks("QUOTAS|quota set")
+	s.tm("mirror check old --topics taken").wants(2, "EXISTS: taken")
+	s.tm("mirror check old --topics order").wants(2, "NO TOPICS")
+	s.tm("mirror status").wants(0, "no mirrors")
+	s.tm("mirror status old").wants(1, "mirror run old --all")
 }
 
 func (s *site) settingsAndPartitionsFollow(log func() string) {
@@ -82,8 +82,8 @@ func (s *site) settingsAndPartitionsFollow(log func() string) {
 	s.until(`^orders +old +following +2 +0 `, "mirror status old")
 	testkit.Until(s.t, "the remarks of run", func() bool {
 		said := answer{out: log()}
-		return said.matches("retention.ms is 100000000 at the source, and stays 123456789 here") &&
-			said.matches("taken: it is an ordinary topic here, and is left alone")
+		return said.matches("retention.ms is 100000000 on the source, but stays 123456789 here") &&
+			said.matches(`not mirrored: 1 topic \(taken\)`)
 	})
 }
 
@@ -92,7 +92,7 @@ func (s *site) commitsOnlyMoveForward() {
 	s.awaitCommit(s.fresh, "eager", "orders", 10)
 	s.commit(s.old, "eager", "orders", 10)
 	s.commit(s.old, "billing", "orders", 2)
-	s.tm("mirror verify old").wants(2, "COMMIT AHEAD: group billing is at 4 here and at 2 at the source")
+	s.tm("mirror verify old").wants(2, "COMMIT AHEAD: group billing is at 4 here but 2 on the source")
 	s.commit(s.old, "billing", "orders", 7)
 	s.awaitCommit(s.fresh, "billing", "orders", 7)
 }
@@ -102,7 +102,7 @@ func (s *site) shareGroupsFollow() {
 		s.untilCode(0, "queue reset workers --context old --topic orders:0 --to %s --yes", start)
 		s.until(`"committed": `+start, "lines workers --once --format json")
 	}
-	s.tm("mirror verify old").wants(0, "and [34] commits") // the share group may have a start in the new partition too
+	s.tm("mirror verify old").wants(0, "and [34] committed offsets") // the share group may have a start in the new partition too
 }
 
 func TestCheckSaysWhatItKnowsOfTheClientFileOfTheBrokers(t *testing.T) {
@@ -111,11 +111,11 @@ func TestCheckSaysWhatItKnowsOfTheClientFileOfTheBrokers(t *testing.T) {
 	s := newSite(t, rig.Spec{}, rig.Spec{})
 	s.must(os.Remove(s.path("sources/old.properties")))
 	s.old.CreateTopic("orders", 1)
-	s.tm(check).wants(0, "note: not checked: whether the brokers have old.properties")
+	s.tm(check).wants(2, "SOURCE FILE: broker 1", "no such file")
 
 	s.run("orders")
 	s.until("NO CLIENT FILE", "mirror status old")
-	s.until("orders/0: NO CLIENT FILE", check).wants(0, "put old.properties into").lacks("not checked")
+	s.until("orders/0: NO CLIENT FILE", check).wants(2, "SOURCE FILE", "STALLED: orders")
 
 	s.logInToSource(s.old.Login(testkit.Superuser))
 	s.awaitFollowing("orders")
@@ -139,12 +139,12 @@ func TestATopicThatHasMovedAndIsDeletedDoesNotComeBack(t *testing.T) {
 	run = s.run("jobs|mails")
 	testkit.Until(t, "the remarks of run", func() bool {
 		said := answer{out: run.Log()}
-		return said.matches("jobs: it has moved here and was deleted") &&
-			said.matches("mails: it has moved .* config unset --group tidemark.mirror.old/moved/mails mirror.moved.from")
+		return said.matches("jobs was deleted here after its cutover") &&
+			said.matches("mails was deleted .* config unset --group tidemark.mirror.old/moved/mails mirror.moved.from")
 	})
-	s.tm("mirror check old --topics jobs").wants(2, "jobs: it has moved here and was deleted")
+	s.tm("mirror check old --topics jobs").wants(2, "MOVED: jobs")
 	s.tm("topic create jobs").wants(0)
-	s.tm("config unset --group tidemark.mirror.old/moved/mails mirror.moved.from").wants(0)
+	s.paste(s.checklist()["MOVED"])
 	s.awaitFollowing("mails")
 }
 
@@ -177,7 +177,7 @@ func TestOnlyChosenMirrorsAndRepartitionTopicsFollowTheLogStart(t *testing.T) {
 	s.awaitStart("people", 6)
 	s.awaitStart("count-byuser-repartition", 6)
 	testkit.Await(t, "the acknowledgement of the deletion, after which it outlasts a crash", func(context.Context) error {
-		if !strings.Contains(run.Log(), "people/0: deleted the offsets") {
+		if !strings.Contains(run.Log(), "people/0: deleted offsets") {
 			return fmt.Errorf("the command has printed %s", run.Tail(3))
 		}
 		return nil

@@ -62,13 +62,13 @@ func TestARegistryThatHasGoneBackIsReadOnlyAndBecomesAMirrorAgain(t *testing.T) 
 	s.tm("change run change-rollback-orders --all --resume mended").wants(0).lacks("SCHEMAS")
 	s.registerSchema("new", "reason").wants(1, "read-only")
 
-	s.tm("mirror status old").wants(3, "After a rollback, leave it so")
+	s.tm("mirror status old").wants(3, "After a rollback this is normal")
 	if again := s.tm("change plan cutover _schemas --mirror old --dir again %s", briefly); !again.matches("_schemas was rolled back") {
 		t.Errorf("a second plan says:\n%s", again.out)
 	}
 
 	s.storeOldSchema(3, "discount")
-	s.tm("mirror check old --topics _schemas").wants(2, "does not follow", "topic delete _schemas").lacks("leave it out")
+	s.tm("mirror check old --topics _schemas").wants(2, "does not follow", "topic delete _schemas").lacks("EXISTS")
 	s.tm("topic delete _schemas --yes").wants(0)
 	s.until("discount", "schema describe orders-value")
 }
@@ -81,8 +81,8 @@ func TestTheWayBackReplacesNoSchemaOfTheOldRegistry(t *testing.T) {
 	s.tm("change run change-rollback-_schemas").wants(2, "both registries have taken schemas")
 	s.tm("consume _schemas --exit-at-end --context old").wants(0, "discount").lacks("tip")
 
-	advice := s.tm("mirror check old --topics _schemas").wants(2, "other schemas under its id 2").lacks("leave it out")
-	for _, command := range regexp.MustCompile(`"tidemark (config [^"]+)", then`).FindAllStringSubmatch(advice.out, -1) {
+	advice := s.tm("mirror check old --topics _schemas").wants(2, "different schemas under id 2").lacks("EXISTS")
+	for _, command := range regexp.MustCompile(`(?m)^ +tidemark (config .+)$`).FindAllStringSubmatch(advice.out, -1) {
 		s.tm("%s", command[1]).wants(0)
 	}
 	s.tm("topic delete _schemas --yes").wants(0)

@@ -2,38 +2,48 @@ package mirror
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
+	"github.com/tidemark-io/tidemark/internal/ops/change/handover"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror/obstacle"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
+type checkOptions struct {
+	topics  []string
+	verbose bool
+}
+
 func checkCommand(a *app.App) *cobra.Command {
-	var patterns []string
+	var o checkOptions
 	cmd := &cobra.Command{
-		Use:   "check SOURCE --topics REGEX",
-		Short: "Check whether topics can be mirrored, and which must move together",
-		Long: "Lists the bytes to copy, missing permissions, configs that this cluster rejects, and the ACLs and users that it lacks.\n" +
-			"A unit is a set of topics that must move together, because one group reads them or one transaction writes them.\n\n" +
-			"The exit code is 2 if a topic cannot be mirrored, and 3 if something could not be read.",
-		Example:           "  tidemark mirror check old --topics 'orders.*'",
+		Use:   "check SOURCE [--topics REGEX]",
+		Short: "List everything that blocks mirroring or a cutover, with the fixes",
+		Long: "Lists every obstacle to mirroring the source's topics and cutting them over, and how to fix it. It checks all topics\n" +
+			"unless you give --topics, and changes nothing. Some cutover checks need the mirrors, so run it again after\n" +
+			"\"mirror run\" has started.\n\n" +
+			"The exit code is 2 if a topic cannot be mirrored, and 3 if that could not be determined. Obstacles that block only\n" +
+			"the cutover do not change the exit code.",
+		Example:           "  tidemark mirror check old\n  tidemark mirror check old --topics 'orders.*' --verbose",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: app.CompleteContexts,
-		RunE:              func(cmd *cobra.Command, args []string) error { return check(cmd.Context(), a, args[0], patterns) },
+		RunE:              func(cmd *cobra.Command, args []string) error { return o.check(cmd.Context(), a, args[0]) },
 	}
-	bindTopics(cmd, &patterns)
+	bindTopics(cmd, &o.topics)
+	cmd.Flags().BoolVar(&o.verbose, "verbose", false, "also list every topic, which topics must move together, and all ACLs, users and quotas that are missing here")
 	return cmd
 }
 
-func check(ctx context.Context, a *app.App, source string, patterns []string) error {
-	if len(patterns) == 0 {
-		return app.Usage("missing --topics").Fix("add --topics '.*' to check all topics")
-	}
-	chosen, err := selection(patterns)
+func (o checkOptions) check(ctx context.Context, a *app.App, source string) error {
+	chosen, err := selection(o.topics)
 	if err != nil {
 		return err
 	}
@@ -42,11 +52,16 @@ func check(ctx context.Context, a *app.App, source string, patterns []string) er
 		return err
 	}
 	defer pair.Close()
-	reading, err := pair.Check(ctx, chosen)
+	reading, err := pair.Check(ctx, mirror.CheckOptions{
+		Topics: chosen, Flags: a.ClusterFlags(),
+		Cutover: func(ctx context.Context, mirrors []string) ([]obstacle.Obstacle, cover.Gaps) {
+			return handover.Check(ctx, pair, mirrors, handover.Logins{Source: pair.Files.Source.Login, Here: pair.Files.Here.Login}, a.ClusterFlags())
+		},
+	})
 	if err != nil {
 		return app.From(err)
 	}
-	found, _ := cover.Seen(reading)
+	found, gaps := cover.Seen(reading)
 	verdict := mirror.JudgeReadiness(reading)
 	return a.End(app.Ending{
 		Verdict: verdict,
@@ -54,49 +69,130 @@ func check(ctx context.Context, a *app.App, source string, patterns []string) er
 			app.Judged
 			mirror.Readiness
 		}{app.JudgedBy(verdict), found},
-		Text:    func() { showReadiness(a, source, found) },
-		Finding: "found " + words.Of(len(found.Obstacles), "obstacle"),
+		Text:    func() { o.show(a, source, found, len(gaps) == 0) },
+		Finding: "mirroring is blocked by " + words.Of(len(found.Obstacles), "obstacle"),
 	})
 }
 
-func showReadiness(a *app.App, source string, r mirror.Readiness) {
+func (o checkOptions) show(a *app.App, source string, r mirror.Readiness, complete bool) {
+	headline, next := o.conclude(r, complete)
+	a.Printf("%s\n", headline)
 	if len(r.Topics) > 0 {
-		showTopics(a, r.Topics)
-		a.Printf("\n%s, each of which moves as a whole:\n", words.Of(len(r.Units), "unit"))
+		a.Printf("%s\n", summarize(source, r.Topics))
 	}
-	showSome(a, r.Units, func(u mirror.Unit) { a.Printf("  %s%s\n", strings.Join(u.Topics, ", "), clientsOf(u)) })
-	if len(r.ACLs) > 0 {
-		a.Printf("\nthis cluster lacks %s of the source:\n", words.Of(len(r.ACLs), "ACL"))
-		showSome(a, r.ACLs, func(sentence string) { a.Printf("  %s\n", sentence) })
-		a.Printf("  \"tidemark mirror run %s --clients\" copies those of clients that have not moved\n", source)
+	if o.verbose {
+		showInventory(a, r)
+		r.Checklist = append(r.Checklist, r.Missing...)
 	}
-	if len(r.Users) > 0 {
-		a.Printf("\nthis cluster lacks %s of the source:\n", words.Of(len(r.Users), "user"))
-		showSome(a, r.Users, func(name string) { a.Printf("  %s\n", name) })
-		a.Printf("  passwords cannot be copied, so add them from their client files with \"tidemark user import FILE... --mirror %s\"\n", source)
+	if len(r.Checklist) > 0 {
+		a.Printf("\n")
+		ShowObstacles(a, r.Checklist, o.verbose)
 	}
-	showAdvice(a, "note", r.Remarks)
-	showAdvice(a, "OBSTACLE", r.Obstacles)
+	if next != "" {
+		a.Printf("\nNext: tidemark %s%s\n", next, a.ClusterFlags())
+	}
 }
 
-func showTopics(a *app.App, topics []mirror.CheckedTopic) {
-	table := app.NewTable("TOPIC", ">PARTITIONS", ">SIZE", "HERE")
-	var toCopy int64
+// conclude returns the first line of the output, and the next command if nothing has to be fixed first.
+func (o checkOptions) conclude(r mirror.Readiness, complete bool) (headline, next string) {
+	count := func(level obstacle.Level) int { return len(obstacle.At(r.Checklist, level)) }
+	var todo []string
+	if n := count(obstacle.Cutover); n > 0 {
+		todo = append(todo, words.Of(n, "obstacle")+" to fix")
+	}
+	if n := count(obstacle.Confirm); n > 0 {
+		todo = append(todo, words.Of(n, "item")+" to confirm")
+	}
+	left := strings.Join(todo, " and ")
+	switch {
+	case count(obstacle.Mirror) > 0:
+		return "Not ready to mirror.", ""
+	case !complete:
+		return "The check is incomplete.", ""
+	case !slices.ContainsFunc(r.Topics, func(t mirror.CheckedTopic) bool { return !t.Promoted }):
+		return "All topics have been cut over.", ""
+	case !slices.ContainsFunc(r.Topics, mirror.CheckedTopic.IsMirrored):
+		return "Ready to mirror. Before the cutover, you have " + left + ".", ""
+	case count(obstacle.Cutover) > 0:
+		return "Not ready for the cutover: " + left + ".", ""
+	case slices.ContainsFunc(r.Topics, isSwitching):
+		return "A cutover or failover is in progress.", ""
+	}
+	if len(o.topics) == 0 {
+		next = "change plan cutover"
+	}
+	if left != "" {
+		return "Ready for the cutover, with " + left + ".", next
+	}
+	return "Ready for the cutover.", next
+}
+
+func isSwitching(t mirror.CheckedTopic) bool {
+	return t.Here == string(mirroring.Switching) || t.Here == string(mirroring.Stopped)
+}
+
+// summarize counts the source's topics by their state here.
+func summarize(source string, topics []mirror.CheckedTopic) string {
+	var total int64
 	atLeast := ""
+	var order []string
+	counts := map[string]int{}
 	for _, t := range topics {
 		size, known := t.SizeBytes.Get()
-		text := words.Bytes(size)
-		if !known {
-			text = "?"
+		if total += size; !known {
 			atLeast = "at least "
 		}
-		if t.Here == "new" {
-			toCopy += size
+		state := stateHere(t)
+		if counts[state]++; counts[state] == 1 {
+			order = append(order, state)
 		}
-		table.Row(t.Name, t.Partitions, text, t.Here)
 	}
+	for i, state := range order {
+		order[i] = words.Count(counts[state]) + " " + state
+	}
+	return fmt.Sprintf("%s in %s (%s%s): %s.", words.Of(len(topics), "topic"), source, atLeast, words.Bytes(total), strings.Join(order, ", "))
+}
+
+func stateHere(t mirror.CheckedTopic) string {
+	switch {
+	case t.Promoted:
+		return "cut over"
+	case t.IsNew():
+		return "not mirrored"
+	case t.Here == string(mirroring.Starting):
+		return "in initial copy"
+	case t.Here == string(mirroring.Following):
+		return "mirrored"
+	case t.IsMirrored():
+		return t.Here
+	}
+	return "blocked"
+}
+
+// showInventory prints what --verbose adds.
+func showInventory(a *app.App, r mirror.Readiness) {
+	table := app.NewTable("TOPIC", ">PARTITIONS", ">SIZE", "HERE")
+	for _, t := range r.Topics {
+		table.Row(t.Name, t.Partitions, known(t.SizeBytes, words.Bytes), stateHere(t))
+	}
+	a.Printf("\n")
 	a.Print(table)
-	a.Printf("new topics have %s%s to copy\n", atLeast, words.Bytes(toCopy))
+	var units []string
+	for _, u := range r.Units {
+		units = append(units, strings.Join(u.Topics, ", ")+clientsOf(u))
+	}
+	showList(a, "Topics on the same line must be cut over together:", units)
+	showList(a, words.Of(len(r.ACLs), "ACL")+" missing here:", r.ACLs)
+	showList(a, words.Of(len(r.Users), "user")+" missing here:", r.Users)
+}
+
+func showList(a *app.App, heading string, lines []string) {
+	if len(lines) > 0 {
+		a.Printf("\n%s\n", heading)
+	}
+	for _, line := range lines {
+		a.Printf("  %s\n", line)
+	}
 }
 
 // clientsOf names what ties a unit together, in brackets.
@@ -118,16 +214,4 @@ func clientsOf(u mirror.Unit) string {
 		return ""
 	}
 	return " (" + strings.Join(parts, "; ") + ")"
-}
-
-func showAdvice(a *app.App, word string, all []mirror.Advice) {
-	if len(all) > 0 {
-		a.Printf("\n")
-	}
-	showSome(a, all, func(advice mirror.Advice) {
-		a.Printf("%s: %s\n", word, advice.Text)
-		if advice.Fix != "" {
-			a.Printf("  %s\n", advice.Fix)
-		}
-	})
 }

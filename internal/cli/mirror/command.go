@@ -8,6 +8,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
+	"github.com/tidemark-io/tidemark/internal/ops/access"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror"
 )
 
@@ -16,9 +17,9 @@ func Command(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "mirror",
 		Short: "Mirror another cluster's topics and offsets, for migration or disaster recovery",
-		Long: "A mirror is a read-only topic that copies a topic of another cluster, with the same offsets. SOURCE is the name of\n" +
-			"that source cluster. For these commands it must be a context (\"tidemark context add\"). Each broker here needs the\n" +
-			"client file SOURCE.properties in its mirror.sources.dir. See docs/operations/mirror.md.",
+		Long: "A mirror is a read-only copy of a topic in another cluster, with the same offsets. SOURCE names that cluster. It must\n" +
+			"be a context, and each broker here needs SOURCE.properties in its mirror.sources.dir. \"tidemark cluster init --mirror\"\n" +
+			"sets up both. See docs/start/moving.md for a migration, and docs/operations/mirror.md for disaster recovery.",
 	}
 	cmd.AddCommand(checkCommand(a), runCommand(a), statusCommand(a), verifyCommand(a), skipCommand(a))
 	cmd.AddCommand(failoverCommand(a), backCommand(a))
@@ -28,7 +29,7 @@ func Command(a *app.App) *cobra.Command {
 // checkName returns an error unless name can be that of a source.
 func checkName(name string) error {
 	if err := mirroring.CheckSourceName(name); err != nil {
-		return app.Usage("the name of a source %v", err)
+		return app.Usage("invalid source name: it %v", err)
 	}
 	return nil
 }
@@ -39,8 +40,8 @@ func Connect(ctx context.Context, a *app.App, source string) (*mirror.Pair, erro
 		return nil, err
 	}
 	if a.Context.Name == source {
-		return nil, app.Usage("%s is the source, and also the cluster that this command works on", source).
-			Fix("choose the cluster that has the mirrors with --context")
+		return nil, app.Usage("%s is both the source and the target", source).
+			Fix("select the target cluster with --context")
 	}
 	other, err := a.Beside(source)
 	if err != nil {
@@ -63,7 +64,11 @@ func Connect(ctx context.Context, a *app.App, source string) (*mirror.Pair, erro
 }
 
 func clientFileOf(a *app.App) mirror.ClientFile {
-	return mirror.ClientFile{TLS: a.File.TLS, SASL: a.File.Login != nil}
+	file := mirror.ClientFile{TLS: a.File.TLS, SASL: a.File.Login != nil}
+	if login := a.File.Password(); login != nil {
+		file.Login = access.Principal(login.Username())
+	}
+	return file
 }
 
 // bindTopics adds --topics to a command. Pass its value to selection.
@@ -98,6 +103,6 @@ func showSome[T any](a *app.App, entries []T, show func(T)) {
 		show(e)
 	}
 	if len(entries) > maxShown {
-		a.Printf("  and %d more, which --format json lists\n", len(entries)-maxShown)
+		a.Printf("  and %d more (see --format json)\n", len(entries)-maxShown)
 	}
 }

@@ -24,12 +24,11 @@ func failoverCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "failover SOURCE [TOPIC...]",
 		Short: "Promote mirrors to writable topics when their source is lost",
-		Long: "Promotes mirrors to ordinary topics when the source cluster is lost. It stops the copying, and aborts the\n" +
-			"transactions that are open in the copy. It does not need the source cluster. Records that were not copied are\n" +
-			"missing here: at least as many as the last known lag. While the source answers, \"tidemark change plan cutover\" loses\n" +
-			"nothing.\n\n" +
-			"At a terminal it asks you to type the name of the source. In a script it only shows the cost, unless --yes is given.\n" +
-			"It can be killed and run again. The exit code is 3 if a topic could not be checked, or is not writable yet.",
+		Long: "Promotes mirrors to regular topics when the source cluster is lost. It stops replication and aborts the mirrors' open\n" +
+			"transactions. Records that were not copied are lost: at least the last known lag. If the source is still reachable,\n" +
+			"use \"tidemark change plan cutover\" instead, which loses nothing.\n\n" +
+			"In a terminal, it asks you to type the source's name. In a script, it only shows a preview unless you add --yes. It is\n" +
+			"safe to interrupt and rerun. The exit code is 3 if a topic could not be checked or is not writable yet.",
 		Example:           "  tidemark mirror failover old\n  tidemark mirror failover old --yes",
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: completeSource(a),
@@ -102,7 +101,7 @@ func explainFailover(err error, source string) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, mirror.ErrNoMirrors):
-		return app.Failed("no topic here is a mirror of %s", source).Fix("see \"tidemark mirror status\"")
+		return app.Failed("this cluster has no mirrors of %s", source).Fix("see \"tidemark mirror status\"")
 	}
 	return app.From(err)
 }
@@ -120,9 +119,9 @@ func showLosses(a *app.App, losses mirror.Losses) {
 	a.Print(table)
 	a.Printf("lost: at least %s, plus anything written to the source since it was last seen\n", words.Of(losses.AtLeast, "offset"))
 	if ms, noted := losses.CommitsAgeMs.Get(); noted {
-		a.Printf("commits were last copied %s ago: groups will re-read what they consumed since then\n", words.Time(time.Duration(ms)*time.Millisecond))
+		a.Printf("committed offsets were last copied %s ago: groups will reprocess what they consumed since then\n", words.Time(time.Duration(ms)*time.Millisecond))
 	} else {
-		a.Printf("it is not known when commits were last copied: groups may re-read many records\n")
+		a.Printf("it is unknown when committed offsets were last copied: groups may reprocess many records\n")
 	}
 	if len(losses.Aborted) > 0 {
 		a.Printf("aborted, although they may be committed in other partitions:\n")
@@ -132,7 +131,7 @@ func showLosses(a *app.App, losses mirror.Losses) {
 
 func concludeFailover(a *app.App, source string, losses mirror.Losses, executed, whole bool) {
 	if len(losses.Starting) > 0 {
-		a.Note("warning: the first copy of %s has not finished, so old records may be missing too", strings.Join(losses.Starting, ", "))
+		a.Note("warning: the initial copy of %s has not finished, so old records may be missing too", strings.Join(losses.Starting, ", "))
 	}
 	if executed && losses.SourceAnswered {
 		a.Note("warning: %s is still reachable, and new writes to it are not copied: stop its producers and consumers", source)
@@ -142,9 +141,9 @@ func concludeFailover(a *app.App, source string, losses mirror.Losses, executed,
 		a.Printf("promoted: %s. When %s returns, keep its producers away; \"tidemark mirror verify %s TOPIC\" lists what was lost\n",
 			strings.Join(losses.Topics, ", "), source, source)
 	case executed:
-		a.Note("not every topic is writable yet: run it again")
+		a.Note("some topics are not writable yet: rerun this command")
 	case losses.SourceAnswered:
-		a.Note("nothing was changed. %s still answers, so \"tidemark change plan cutover\" would lose nothing; otherwise add --yes", source)
+		a.Note("nothing was changed. %s is still reachable, so \"tidemark change plan cutover\" would lose nothing; otherwise add --yes", source)
 	default:
 		a.Note("nothing was changed: add --yes to promote %s", words.Of(len(losses.Topics), "topic"))
 	}

@@ -34,8 +34,8 @@ func ShowObstacles(a *app.App, all []obstacle.Obstacle, verbose bool) {
 }
 
 var actions = map[obstacle.Level]string{
-	obstacle.Mirror:  "fix to mirror",
-	obstacle.Cutover: "fix to switch",
+	obstacle.Mirror:  "fix first",
+	obstacle.Cutover: "fix",
 	obstacle.Confirm: "check yourself",
 }
 

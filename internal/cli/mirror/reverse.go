@@ -22,9 +22,9 @@ func reverse(ctx context.Context, a *app.App, pair *mirror.Pair, chosen mirror.S
 		for _, text := range plan.Obstacles[:min(len(plan.Obstacles), maxShown)] {
 			a.Note("%s", text)
 		}
-		return app.Refused("not every log here is a prefix of that in %s, so no topic was reversed", pair.Name).
-			Fix("check that this command ran against the cluster that is to become the copy, because a topic here may be the " +
-				"original. If it did, see \"When the old site returns\" in docs/operations/failover.md")
+		return app.Refused("no topic was reversed, because some have records that may not be in %s", pair.Name).
+			Fix("check that you are connected to the cluster that should become the mirror. " +
+				"If you are, see \"When the old site returns\" in docs/operations/failover.md")
 	}
 	whole, gaps := cover.WholeOf(reading)
 	if whole == nil {
@@ -37,7 +37,7 @@ func reverse(ctx context.Context, a *app.App, pair *mirror.Pair, chosen mirror.S
 		if err != nil {
 			return app.From(err)
 		}
-		a.Logger().Info(topic + ": it is a mirror now; \"tidemark mirror status\" shows whether its leaders can continue the copy")
+		a.Logger().Info(topic + " is now a mirror. Check that it replicates with \"tidemark mirror status\"")
 	}
 	return nil
 }

@@ -19,11 +19,10 @@ func skipCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "skip SOURCE TOPIC",
 		Short: "Resume a mirror past records that the source has already deleted",
-		Long: "Restarts mirror partitions that are on hold as GONE, which means that the source's retention has deleted records\n" +
-			"before they were copied. A log cannot have missing offsets there, so the partition deletes all its records, and\n" +
-			"starts again at the source's log start offset. The source no longer has those records either: save them first if you\n" +
-			"need them. Other partitions keep theirs.\n\n" +
-			"The topic is in the state starting until \"mirror run\" sees that it has caught up.",
+		Long: "Resumes the partitions of a mirror that are on hold as GONE, because the source deleted records before they were\n" +
+			"copied. Each such partition drops all its records and restarts at the source's log start offset. The source no longer\n" +
+			"has those records either, so export them first if you need them. Other partitions are not affected.\n\n" +
+			"The topic is then \"starting\" until \"mirror run\" sees that it has caught up.",
 		Example:           "  tidemark mirror skip old orders\n  tidemark mirror skip old orders --yes",
 		Args:              cobra.ExactArgs(2),
 		ValidArgsFunction: completeSource(a),
@@ -54,9 +53,9 @@ func skip(ctx context.Context, a *app.App, source, name string, yes bool) error 
 	}
 	preview.PrintTable(a, plan)
 	if executed {
-		a.Printf("%s starts again; keep \"tidemark mirror run %s\" running, which ends the state starting\n", name, source)
+		a.Printf("%s has resumed. Keep \"tidemark mirror run %s\" running until it has caught up.\n", name, source)
 	} else {
-		a.Note("nothing was changed: save what you need with \"tidemark consume %s\", and add --yes", words.Shell(name))
+		a.Note("nothing was changed: export what you need with \"tidemark consume %s\", then add --yes", words.Shell(name))
 	}
 	return nil
 }

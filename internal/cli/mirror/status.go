@@ -18,10 +18,10 @@ func statusCommand(a *app.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status [SOURCE]",
 		Short: "Show the lag of each mirror, and why one is stalled",
-		Long: "Shows the state and the lag of the mirrors. It asks the leaders of this cluster, and does not need the source\n" +
-			"cluster. LAG counts the offsets that consumers cannot read here yet, and BEHIND is the same in time.\n\n" +
-			"The exit code is 2 if a partition is held or cut off from its source, or may lack deletions. It is 3 if a leader\n" +
-			"does not answer, if a mirror is stopped, or if \"mirror run\" has not copied the commits for a minute.",
+		Long: "Shows each mirror's state and lag. It queries only this cluster. LAG counts the offsets that consumers cannot read\n" +
+			"here yet, and BEHIND is the same lag in time.\n\n" +
+			"The exit code is 2 if a partition has stopped replicating or may have missed tombstones. It is 3 if a leader does not\n" +
+			"respond, a mirror is stopped, or \"mirror run\" has not synced committed offsets for a minute.",
 		Example:           "  tidemark mirror status old",
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: app.CompleteContexts,
@@ -62,7 +62,7 @@ func status(ctx context.Context, a *app.App, here *cluster.Reader, source string
 		}{app.JudgedBy(verdict), all},
 		Text: func() {
 			if len(all)+len(gaps) == 0 {
-				a.Printf("no topic is a mirror\n")
+				a.Printf("no mirrors\n")
 			}
 			showStatus(a, all)
 			showTroubles(a, troubles)
@@ -73,11 +73,11 @@ func status(ctx context.Context, a *app.App, here *cluster.Reader, source string
 
 // noMirrors names the other sources if there are any, because the name is then more likely misspelt than new.
 func noMirrors(source string, others []string) error {
-	e := app.Failed("no topic here is a mirror of %s", source)
+	e := app.Failed("this cluster has no mirrors of %s", source)
 	if len(others) > 0 {
 		return e.Fix("choose %s, or run \"tidemark mirror status\" to see all mirrors", strings.Join(others, " and "))
 	}
-	return e.Fix("create some with \"tidemark mirror run %s --topics REGEX\"", source)
+	return e.Fix("create them with \"tidemark mirror run %s --all\"", source)
 }
 
 func showStatus(a *app.App, all []mirror.Status) {

@@ -21,11 +21,10 @@ func verifyCommand(a *app.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify SOURCE [TOPIC...]",
 		Short: "Verify that mirrors match their source's records and offsets",
-		Long: "Compares the mirrors with their source: every record, what read_committed sees, the last value of each key in a\n" +
-			"compacted topic, and the commits. It saves its progress, so the next run reads only the tail. What retention\n" +
-			"has removed on one side is reported as not compared. For a topic that was promoted, name it: all that only the source\n" +
-			"has is listed.\n\n" +
-			"The exit code is 2 if something differs or is held, and 3 if something could not be read or is not copied yet.",
+		Long: "Compares the mirrors with their source: every record, what read_committed sees, the latest value of each key in a\n" +
+			"compacted topic, and the committed offsets. It saves its progress, so later runs read only new records. Offsets that\n" +
+			"have expired in one cluster are listed as not compared. Name a promoted topic to list what only the source has.\n\n" +
+			"The exit code is 2 if anything differs or is on hold, and 3 if something could not be read or is not copied yet.",
 		Example:           "  tidemark mirror verify old\n  tidemark mirror verify old orders --full",
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: completeSource(a),
@@ -37,9 +36,9 @@ func verifyCommand(a *app.App) *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.BoolVar(&o.Full, "full", false, "also read what an earlier run has verified")
+	f.BoolVar(&o.Full, "full", false, "reread what earlier runs verified")
 	f.BoolVar(&o.WithoutCommits, "no-commits", false, "compare only the records")
-	f.DurationVar(&o.Wait, "wait", 30*time.Second, "how long records, and then commits, may take to arrive here")
+	f.DurationVar(&o.Wait, "wait", 30*time.Second, "how long to wait for records, and then committed offsets, to be copied")
 	return cmd
 }
 
@@ -61,7 +60,7 @@ func verify(ctx context.Context, a *app.App, source string, o mirror.VerifyOptio
 		progress.End()
 	}
 	if errors.Is(err, mirror.ErrNoMirrors) {
-		return app.Failed("no topic here is a mirror of %s", source).Fix("to compare a topic that was promoted, name it")
+		return app.Failed("this cluster has no mirrors of %s", source).Fix("to compare a promoted topic, add its name")
 	}
 	if err != nil {
 		return app.From(err)
@@ -78,7 +77,7 @@ func verify(ctx context.Context, a *app.App, source string, o mirror.VerifyOptio
 			mirror.Proof
 		}{app.JudgedBy(verdict), proof},
 		Text:    func() { showProof(a, proof, verdict.Outcome() == cover.Pass) },
-		Finding: "the copy is not the same as " + source,
+		Finding: "this cluster differs from " + source,
 		Fix:     fixOf(proof),
 	})
 }
@@ -106,39 +105,39 @@ func showProof(a *app.App, proof mirror.Proof, passed bool) {
 		}
 	}
 	for _, c := range proof.Commits.Ahead {
-		findings = append(findings, fmt.Sprintf("%s/%d: COMMIT AHEAD: group %s is at %d here and at %d at the source, so it would skip records",
+		findings = append(findings, fmt.Sprintf("%s/%d: COMMIT AHEAD: group %s is at %d here but %d on the source, so it would skip records",
 			c.Topic, c.Partition, c.Group, c.Here, c.Source))
 	}
 	showSome(a, findings, func(text string) { a.Printf("%s\n", text) })
-	summary := "only this was found equal"
+	summary := "matched so far"
 	if passed {
-		summary = "the same on both sides"
+		summary = "verified"
 	}
-	a.Printf("%s: %s read in %s, and %s\n", summary,
-		words.Of(same, "record"), words.Of(len(proof.Partitions), "partition"), words.Of(proof.Commits.Same, "commit"))
+	a.Printf("%s: %s in %s, and %s\n", summary,
+		words.Of(same, "record"), words.Of(len(proof.Partitions), "partition"), words.Of(proof.Commits.Same, "committed offset"))
 	showSome(a, notCompared, func(text string) { a.Printf("not compared: %s\n", text) })
 	if moved := proof.Commits.Moved; len(moved) > 0 {
-		a.Printf("not compared: the commits of groups that have moved here: %s\n", strings.Join(moved, ", "))
+		a.Printf("not compared: the offsets of groups that already consume here: %s\n", strings.Join(moved, ", "))
 	}
 }
 
 // meanings explain the kinds of differences.
 var meanings = map[compare.Kind]string{
-	compare.Missing:       "only at the source",
+	compare.Missing:       "only on the source",
 	compare.Extra:         "only here",
 	compare.Changed:       "the records differ from the source",
-	compare.Visibility:    "read_committed gets them in one cluster only",
-	compare.Damaged:       "the batch cannot be read here, and nothing after it was compared",
-	compare.KeyMissing:    "the source's last value of a key is not the last one here",
-	compare.KeyNotDeleted: "the source no longer has this record of a key, which is the last one here",
-	compare.Open:          "the transaction has ended at the source, and stays open here",
+	compare.Visibility:    "visible to read_committed in only one cluster",
+	compare.Damaged:       "the batch is corrupt here, so nothing after it was compared",
+	compare.KeyMissing:    "a key's latest value differs from the source",
+	compare.KeyNotDeleted: "this is a key's latest value here, but the source no longer has it",
+	compare.Open:          "the transaction has ended on the source, but is still open here",
 }
 
 func findingsOf(p mirror.PartitionProof) []string {
 	var lines []string
 	place := fmt.Sprintf("%s/%d", p.Topic, p.Partition)
 	if p.Hold != "" {
-		lines = append(lines, fmt.Sprintf("%s: %s: the copy is held; \"tidemark mirror status\" says what to do", place, p.Hold))
+		lines = append(lines, fmt.Sprintf("%s: %s: the partition is on hold. See \"tidemark mirror status\"", place, p.Hold))
 	}
 	for _, d := range p.Differences {
 		where := offsets(d.First, d.Last)
@@ -148,7 +147,7 @@ func findingsOf(p mirror.PartitionProof) []string {
 		lines = append(lines, fmt.Sprintf("%s: %s %s: %s", place, d.Kind, where, meanings[d.Kind]))
 	}
 	if p.Unlisted > 0 {
-		lines = append(lines, fmt.Sprintf("%s: and %s beyond those", place, words.Of(p.Unlisted, "difference")))
+		lines = append(lines, fmt.Sprintf("%s: and %s", place, words.Of(p.Unlisted, "more difference")))
 	}
 	return lines
 }

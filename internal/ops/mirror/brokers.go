@@ -24,6 +24,8 @@ type ClientFile struct {
 	// TLS is nil for plaintext.
 	TLS  *tls.Config
 	SASL bool
+	// Login is its principal, if it has a password.
+	Login string
 }
 
 // ReadBrokers adds to the sides of a move what decides whether their brokers serve a client at all.
@@ -113,17 +115,4 @@ func (f ClientFile) trusts(chain []*x509.Certificate) bool {
 	}
 	_, err := chain[0].Verify(how)
 	return err == nil
-}
-
-// checkLimits adds a remark for each stop that a cut-over would have at the brokers. Most take a restart to mend.
-func (c *checker) checkLimits(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, 4*c.Timeout)
-	defer cancel()
-	m := needs.Move{Left: needs.Side{Name: c.Name}, Target: needs.Side{Name: "this cluster"}}
-	if gaps := c.ReadBrokers(ctx, &m.Left, &m.Target); len(gaps) > 0 { // the copy does not need them, and a cut-over reads them again
-		return
-	}
-	for _, stop := range needs.Stops(needs.Brokers(m)) {
-		c.remark("", "a cut-over will stop at %s", stop)
-	}
 }

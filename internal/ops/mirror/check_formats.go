@@ -11,12 +11,13 @@ import (
 	"github.com/tidemark-io/tidemark/internal/client/logread"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror/obstacle"
 	"github.com/tidemark-io/tidemark/internal/protocol/record"
 )
 
 // oldFormatFix is the remedy for records in message format 0 or 1. Those of a compacted topic may be its only values.
-const oldFormatFix = "set message.format.version to 0.11 or later at the source, and wait for retention; in a compacted topic, " +
-	"write the value of each key again and wait for compaction; or copy this topic with MirrorMaker 2, which changes its offsets"
+const oldFormatFix = "Set message.format.version to 0.11 or later on the source, and wait for retention. In a compacted topic, " +
+	"rewrite each key and wait for compaction. Or copy the topic with MirrorMaker 2, which changes its offsets."
 
 // checkFormats adds an obstacle for each topic that begins with messages from before Kafka 0.11. It reads the first
 // batch of each partition, because a cluster's format only rises. What it cannot read is left to the copy to report.
@@ -46,12 +47,12 @@ func (c *checker) checkFormats(ctx context.Context, names []string) {
 			old = append(old, failed.Topic)
 			delete(reader.Left, failed.Topic)
 		case err != nil && !ofPartition:
-			c.remark("", "the message formats of the source were not checked: %v", err)
+			c.compared("the message formats in "+c.Name, err)
 			clear(reader.Left)
 		}
 	}
 	for _, name := range slices.Sorted(slices.Values(old)) {
-		c.obstacle(oldFormatFix, "%s: it begins with messages in a format from before Kafka 0.11, which a mirror cannot copy", name)
+		c.add(obstacle.Obstacle{Level: obstacle.Mirror, Kind: "OLD FORMAT", Problem: "has messages in a pre-0.11 format", Advice: oldFormatFix}, name)
 	}
 }
 

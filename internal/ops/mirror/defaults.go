@@ -13,7 +13,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
-	"github.com/tidemark-io/tidemark/internal/ops/mirror/needs"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror/obstacle"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // Where the defaults of the clusters differ, a mirror needs an override that its source lacks. No declaration of the
@@ -48,10 +49,13 @@ var defaultNames = map[string]string{
 // Defaults is a judgement of the overrides that mirrors have, and their sources lack.
 type Defaults struct {
 	// Risks are about those without which records would be lost, and Others about the rest that differ from a default.
-	Risks, Others []Advice
+	Risks, Others []obstacle.Obstacle
 	// needless has those that equal the defaults of both clusters, by topic.
 	needless map[string][]string
 }
+
+// Obstacles returns the risks and the other differences.
+func (d Defaults) Obstacles() []obstacle.Obstacle { return slices.Concat(d.Risks, d.Others) }
 
 // overridesOf returns the settings that a topic has itself.
 func overridesOf(settings []cluster.Setting) values {
@@ -108,20 +112,24 @@ func otherDefaultOf(name string, source []cluster.Setting, brokers []values) (wo
 	return worst, differs
 }
 
-// advice has a command only for a default that keeps more records. Any other could harm the topics that live here.
-func (d otherDefault) advice(topics []string, flags string) Advice {
-	a := Advice{
-		Text: fmt.Sprintf("%s: the default of %s is %s at the source and %s here, so it takes an override, which a tool for topics as code would remove",
-			needs.Some(topics, ", "), d.Name, d.Left, d.Target),
-		Fix: "declare " + d.Name + " in such a tool",
+// obstacle has a command only for a default that keeps more records. Any other could harm the topics that live here.
+func (d otherDefault) obstacle(topics []string, flags string) obstacle.Obstacle {
+	o := obstacle.Obstacle{
+		Level: obstacle.Note, Kind: "DEFAULTS", Problem: "default configs differ, so mirrors get overrides", Noun: "topic", Names: topics,
+		Details: []string{fmt.Sprintf("%s: %s on the source, %s here", d.Name, d.Left, d.Target)},
+		Advice:  "If Terraform or a similar tool manages your topics, declare these configs there, or it will remove them.",
 	}
-	if d.protects {
-		a.Text += ", and that can lose records"
+	if !d.protects {
+		return o
 	}
-	if d.protects && d.Name != cleanupPolicy {
-		a.Fix = fmt.Sprintf("run \"tidemark config set --cluster %s=%s%s\", or %s", defaultNames[d.Name], d.Left, flags, a.Fix)
+	o.Level, o.Problem = obstacle.Confirm, "a default here would keep fewer records"
+	o.Advice = "Mirrors get an override. If a tool such as Terraform manages your topics, declare it there."
+	if d.Name != cleanupPolicy {
+		o.Level = obstacle.Cutover
+		o.Advice = "Mirrors get an override, but a tool such as Terraform would remove it. Use the source's default:"
+		o.Commands = []string{fmt.Sprintf("tidemark config set --cluster %s=%s%s", defaultNames[d.Name], words.Shell(d.Left), flags)}
 	}
-	return a
+	return o
 }
 
 // judgeDefaults takes the settings at the source and the overrides here by topic, and the defaults of each broker here.
@@ -145,9 +153,9 @@ func judgeDefaults(theirs map[string][]cluster.Setting, overrides map[string]val
 	}
 	for _, d := range all {
 		if d.protects {
-			found.Risks = append(found.Risks, d.advice(topics[d], flags))
+			found.Risks = append(found.Risks, d.obstacle(topics[d], flags))
 		} else {
-			found.Others = append(found.Others, d.advice(topics[d], flags))
+			found.Others = append(found.Others, d.obstacle(topics[d], flags))
 		}
 	}
 	return found
@@ -163,9 +171,9 @@ func (p *Pair) compareDefaults(
 	}
 	brokers, err := p.brokerDefaults(ctx)
 	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
-		return Defaults{Risks: []Advice{{
-			Text: "some mirrors have overrides in place of the source's defaults, and this cluster does not tell its own",
-			Fix:  "allow your user here DescribeConfigs on the cluster",
+		return Defaults{Risks: []obstacle.Obstacle{{
+			Level: obstacle.Confirm, Kind: "UNCHECKED", Problem: "cannot read this cluster's default configs",
+			Advice: "Allow your user DescribeConfigs on the cluster, or compare the defaults yourself.",
 		}}}, nil
 	}
 	if err != nil {

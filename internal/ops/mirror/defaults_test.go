@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -37,17 +38,17 @@ func TestAnAddedOverrideIsJudgedByWhatItsRemovalWouldDo(t *testing.T) {
 		brokers        []string
 		want           string
 	}{
-		{retentionMs, "30", nil, []string{"7"}, `risk: run "tidemark config set --cluster log.retention.ms=30 -b x"`},
-		{retentionMs, "30", nil, []string{"30", "7", "90"}, "risk: run"},
-		{retentionMs, "30", nil, []string{"-1"}, "other: declare"},
+		{retentionMs, "30", nil, []string{"7"}, "risk: [tidemark config set --cluster log.retention.ms=30 -b x]"},
+		{retentionMs, "30", nil, []string{"30", "7", "90"}, "risk: [tidemark"},
+		{retentionMs, "30", nil, []string{"-1"}, "other: []"},
 		{retentionMs, "30", nil, []string{"30", "30"}, "needless"},
 		{retentionMs, "90", nil, []string{"30"}, "nothing"},
 		{retentionMs, "30", nil, nil, "nothing"},
 		{retentionMs, "30", values{retentionMs: "30"}, []string{"30"}, "nothing"},
-		{retentionMs, "30", values{cleanupPolicy: "compact"}, []string{"7"}, "other: declare"},
-		{cleanupPolicy, "delete", nil, []string{"compact"}, "risk: declare"},
-		{minInSyncReplicas, "2", nil, []string{"1"}, "risk: run"},
-		{size, "9", nil, []string{"1"}, "other: declare"},
+		{retentionMs, "30", values{cleanupPolicy: "compact"}, []string{"7"}, "other: []"},
+		{cleanupPolicy, "delete", nil, []string{"compact"}, "risk: []"},
+		{minInSyncReplicas, "2", nil, []string{"1"}, "risk: [tidemark"},
+		{size, "9", nil, []string{"1"}, "other: []"},
 	} {
 		var brokers []values
 		for _, value := range c.brokers {
@@ -60,9 +61,9 @@ func TestAnAddedOverrideIsJudgedByWhatItsRemovalWouldDo(t *testing.T) {
 		case len(found.needless) > 0:
 			got = "needless"
 		case len(found.Risks) > 0:
-			got = "risk: " + found.Risks[0].Fix
+			got = fmt.Sprint("risk: ", found.Risks[0].Commands)
 		case len(found.Others) > 0:
-			got = "other: " + found.Others[0].Fix
+			got = fmt.Sprint("other: ", found.Others[0].Commands)
 		}
 		if !strings.HasPrefix(got, c.want) {
 			t.Errorf("%+v: %s", c, got)

@@ -1,5 +1,5 @@
-// Package mirror does all for a mirror that brokers do not: it creates the topics, copies their settings and the
-// commits of their groups, tells how the copy goes, and proves that it is right. Package extension/mirroring says what
+// Package mirror does everything for a mirror that brokers do not: it lists obstacles, creates the topics, copies their
+// configs and committed offsets, reports the lag, and verifies the copy. Package extension/mirroring says what
 // a mirror is.
 //
 // Read, ReadStatus and Failover need only the cluster that has the mirrors, which is called "here". All else is a method

@@ -123,7 +123,7 @@ func (f Failover) begin(ctx context.Context) (*failing, []Topic, cover.Gaps, err
 	}
 	for _, t := range topics {
 		if f.Topics != nil && t.Mirror.IsMirror() && t.Mirror.Source != f.Source {
-			return nil, nil, nil, fmt.Errorf("%s: %s", t.Name, notOurs(t))
+			return nil, nil, nil, fmt.Errorf("%s mirrors %s, not %s", t.Name, t.Mirror.Source, f.Source)
 		}
 	}
 	topics = slices.DeleteFunc(topics, func(t Topic) bool { return t.Mirror.Source != f.Source })
@@ -261,17 +261,34 @@ func (f *failing) round(ctx context.Context, begun []string) ([]string, cover.Ga
 }
 
 var (
-	errNotObeyed    = errors.New("not every leader has heard of its new state")
-	errUncommitted  = errors.New("its last records are not on enough replicas")
+	errNotObeyed    = errors.New("some leaders have not applied its new state yet")
+	errUncommitted  = errors.New("its last records are not replicated yet")
 	errAborting     = errors.New("transactions are being aborted")
-	errStartedApart = errors.New("it is starting, and a replica is out of sync; start that broker, or move the replica")
+	errStartedApart = errors.New("it is under-replicated during its initial copy. Start the missing broker, or reassign its replica")
+	errReassigning  = errors.New("it is being reassigned during its initial copy. Wait for the reassignment, or cancel it")
 )
 
 // mayHaveStartedApart reports whether a replica may have started again at an offset that its leader has not reached.
-// Its log is empty, so nothing would show that it lacks the records which producers write below that offset.
+// Its log is empty, so nothing would show that it lacks the records which producers write below that offset. A replica
+// that a reassignment is adding can be in the same state.
 func mayHaveStartedApart(t Topic) bool {
 	outOfSync := func(p Partition) bool { return p.OutOfSync }
 	return t.Mirror.State == mirroring.Starting && slices.ContainsFunc(t.Partitions, outOfSync)
+}
+
+// whyOutOfSync tells a reassignment from under-replication. A failover must wait for both, but their fixes differ.
+func (f *failing) whyOutOfSync(ctx context.Context, t Topic) error {
+	reading, err := f.Here.Layout(ctx, []string{t.Name})
+	layout, _ := cover.Seen(reading)
+	if err != nil || layout.Topic(t.Name) == nil {
+		return errStartedApart
+	}
+	adding := cluster.AddingIn(f.Here.MovesIn(ctx, &layout))
+	isUnderReplicated := func(p cluster.Partition) bool { return len(adding.OutOfSync(t.Name, p)) > 0 }
+	if len(adding) == 0 || slices.ContainsFunc(layout.Topic(t.Name).Partitions, isUnderReplicated) {
+		return errStartedApart
+	}
+	return errReassigning
 }
 
 // advance does what is due for a topic. It returns why the topic takes no writes yet, or nil.
@@ -283,7 +300,7 @@ func (f *failing) advance(ctx context.Context, t Topic) error {
 	}
 	switch {
 	case mayHaveStartedApart(t):
-		return errStartedApart
+		return f.whyOutOfSync(limited, t)
 	case t.Mirror.State.Copies():
 		return cmp.Or(SetState(limited, f.Here, t.Name, mirroring.Stopped), errNotObeyed)
 	case some(func(r *mirroring.Report) bool { return r.State != t.Mirror.State }):

@@ -18,7 +18,7 @@ import (
 // fetchBytes is how much of a partition one fetch asks for.
 const fetchBytes = 4 << 20
 
-var errLogShrank = errors.New("the log has become shorter while it was read")
+var errLogShrank = errors.New("the log was truncated while it was being read")
 
 // logReader reads the batches of a partition for package compare. Below the last stable offset it asks with
 // read_committed, because the answer then has all batches and also tells which are aborted.

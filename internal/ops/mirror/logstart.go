@@ -67,7 +67,7 @@ func (c *round) repartitionReaders(ctx context.Context, mirrors []Topic, atSourc
 	}
 	here, gaps := dependents.AllGroups(ctx, c.Here)
 	if len(gaps) > 0 {
-		c.Remarks = append(c.Remarks, "repartition topics keep their records, because a group here was not seen: "+gaps[0].String())
+		c.Remarks = append(c.Remarks, "not purging repartition topics, because a group here could not be read: "+gaps[0].String())
 		return nil
 	}
 	here = slices.DeleteFunc(here, func(g cluster.Group) bool { return mirroring.IsNotesGroup(g.Name) })
@@ -174,8 +174,8 @@ func (s startRule) dueStarts() (starts kadm.Offsets, warnings []string) {
 		switch {
 		case start <= p.Report.Start:
 		case note.UncomparedBelow > p.Report.Start:
-			warnings = append(warnings, fmt.Sprintf("%v: it does not follow the log start offset, because the source deleted the offsets "+
-				"below %d during a break, and may have lost those records instead; to delete them here, run "+
+			warnings = append(warnings, fmt.Sprintf("%v: not following the log start offset. The source's offsets "+
+				"below %d disappeared during an interruption, and may have been lost rather than deleted. To delete them here, run "+
 				"\"tidemark topic empty %s --partition %d --before %d\"",
 				p.TopicPartition, note.UncomparedBelow, p.Topic, p.Partition, note.UncomparedBelow))
 		default:
@@ -217,10 +217,10 @@ func (c *round) followStart(ctx context.Context, rule startRule) bool {
 	t := rule.mirror
 	if rule.maySkip() && c.changeState(ctx, t, mirroring.Starting) {
 		for _, s := range Skips(t) {
-			text := fmt.Sprintf("%s/%d: the source has deleted the offsets %d to %d before they were copied, and "+
-				"the copy continues after them", s.Topic, s.Partition, s.End, s.SourceStart-1)
+			text := fmt.Sprintf("%s/%d: skipped offsets %d to %d, which the source "+
+				"deleted before they were copied", s.Topic, s.Partition, s.End, s.SourceStart-1)
 			if s.Start < s.End {
-				text += fmt.Sprintf("; it drops the offsets %d to %d, which every group has finished", s.Start, s.End-1)
+				text += fmt.Sprintf(". Dropped offsets %d to %d, which every group has consumed", s.Start, s.End-1)
 			}
 			c.Done = append(c.Done, text)
 		}
@@ -247,13 +247,13 @@ func (c *round) deleteBelow(ctx context.Context, t Topic, starts kadm.Offsets) {
 	answers, err := kadm.NewClient(c.Here.Client()).DeleteRecords(ctx, starts)
 	for _, p := range t.Partitions {
 		if answer, answered := answers[t.Name][p.Partition]; answered && answer.Err == nil {
-			c.Done = append(c.Done, fmt.Sprintf("%v: deleted the offsets %d to %d, which the source has deleted",
+			c.Done = append(c.Done, fmt.Sprintf("%v: deleted offsets %d to %d, to match the source",
 				p.TopicPartition, p.Report.Start, starts[t.Name][p.Partition].At-1))
 		}
 	}
 	err = cmp.Or(err, answers.Error())
 	if errors.Is(err, kerr.TopicAuthorizationFailed) {
-		c.Remarks = append(c.Remarks, t.Name+": it keeps the records that the source has deleted, because your user here lacks Delete on it")
+		c.Remarks = append(c.Remarks, t.Name+": keeping records that the source has deleted, because your user here lacks Delete on the topic")
 		return
 	}
 	c.failed(cluster.Failed(err, "delete the records of %s that the source no longer has", t.Name))

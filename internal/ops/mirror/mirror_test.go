@@ -44,7 +44,7 @@ func TestTheFirstCopyShowsItsProgressAndTheTimeLeft(t *testing.T) {
 
 func TestANewMirrorIsNotSaidToBeNeglected(t *testing.T) {
 	gaps := Status{Source: "old", State: mirroring.Starting}.gaps()
-	if want := `"tidemark mirror run old" has not copied them yet; if it runs, that takes some seconds`; len(gaps) != 1 || gaps[0].Why != want {
+	if want := `"tidemark mirror run old" has not synced them yet. If it is running, retry in a few seconds`; len(gaps) != 1 || gaps[0].Why != want {
 		t.Errorf("%+v", gaps)
 	}
 }

@@ -3,13 +3,13 @@ package mirror
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror/obstacle"
 )
 
 // A topic that has moved here and is then deleted must not come back as a mirror with its old records. Its settings
@@ -60,25 +60,22 @@ func (p *Pair) hasMoved(ctx context.Context, source *cluster.Layout, t *cluster.
 	return err == nil && valuesOf(found)[mirroring.MovedSetting] == sourceID(source, t).String(), err
 }
 
-// movedAdvice says why a topic that has moved here and was deleted gets no mirror, and how it gets one.
-func movedAdvice(source, topic string) Advice {
-	return Advice{
-		Text: topic + ": it has moved here and was deleted, so it is not copied again",
-		Fix:  fmt.Sprintf("to copy it, run \"tidemark config unset --group %s %s\"", mirroring.MovedGroup(source, topic), mirroring.MovedSetting),
-	}
+// forgetCommand returns the arguments of the command that lets a topic be mirrored again after its move.
+func forgetCommand(source, topic string) string {
+	return "config unset --group " + mirroring.MovedGroup(source, topic) + " " + mirroring.MovedSetting
 }
 
 // mayCopy reports whether a topic of the source that this cluster lacks gets a mirror now.
 func (c *round) mayCopy(ctx context.Context, t *cluster.Topic) bool {
 	moved, err := c.hasMoved(ctx, &c.source, t)
 	if errors.Is(err, kerr.GroupAuthorizationFailed) {
-		c.Remarks = append(c.Remarks, "a topic that has moved here is copied again if it is deleted, because your user here lacks "+
-			"DescribeConfigs on the groups whose names begin with "+mirroring.NotesGroup(c.Name))
+		c.Remarks = append(c.Remarks, "a topic that is deleted after its cutover will be mirrored again, because your user here lacks "+
+			"DescribeConfigs on groups prefixed with "+mirroring.NotesGroup(c.Name))
 		return true
 	}
 	if moved {
-		advice := movedAdvice(c.Name, t.Name)
-		c.Remarks = append(c.Remarks, advice.String())
+		c.Remarks = append(c.Remarks, t.Name+" was deleted here after its cutover, so it is not mirrored again. "+
+			"To mirror it, run: tidemark "+forgetCommand(c.Name, t.Name)+c.flags)
 	}
 	return !c.failed(err) && !moved
 }
@@ -90,7 +87,11 @@ func (c *checker) checkMoved(ctx context.Context, t *cluster.Topic) bool {
 		c.gaps = append(c.gaps, cluster.GapOf("whether "+t.Name+" has moved here before", err))
 	}
 	if moved {
-		c.Obstacles = append(c.Obstacles, movedAdvice(c.Name, t.Name))
+		c.add(obstacle.Obstacle{
+			Level: obstacle.Mirror, Kind: "MOVED", Problem: "deleted here after its cutover",
+			Advice:   "Mirroring it again brings back its old records. If you want that, run:",
+			Commands: []string{c.command(forgetCommand(c.Name, t.Name))},
+		}, t.Name)
 	}
 	return moved
 }

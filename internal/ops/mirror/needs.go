@@ -27,12 +27,12 @@ func (v values) minISR() int {
 	return max(n, 1)
 }
 
-// replicasOf counts the replicas of the partition that has the fewest. One that is being reassigned has more for a while.
-func replicasOf(t *cluster.Topic, settings values) needs.Replicas {
+// replicasOf counts the replicas of the partition that has the fewest, without those that a reassignment is adding.
+func replicasOf(t *cluster.Topic, settings values, adding cluster.Adding) needs.Replicas {
 	r := needs.Replicas{MinISR: settings.minISR()}
 	for i, p := range t.Partitions {
-		if i == 0 || len(p.Replicas) < r.Factor {
-			r.Factor = len(p.Replicas)
+		if factor := adding.Factor(t.Name, p); i == 0 || factor < r.Factor {
+			r.Factor = factor
 		}
 	}
 	return r
@@ -81,12 +81,13 @@ func readReplicas(ctx context.Context, from *cluster.Reader, topics []string) (m
 	}
 	layout, gaps := cover.Seen(reading)
 	settings, unread := cover.Seen(from.TopicSettings(ctx, topics, minInSyncReplicas))
+	adding := cluster.AddingIn(from.MovesIn(ctx, &layout))
 	replicas := map[string]needs.Replicas{}
 	for _, name := range topics {
 		if t := layout.Topic(name); t == nil || unknown(t.Err) {
 			gaps = append(gaps, cluster.GapOf("the replicas of topic "+name, kerr.UnknownTopicOrPartition))
 		} else {
-			replicas[name] = replicasOf(t, valuesOf(settings[name]))
+			replicas[name] = replicasOf(t, valuesOf(settings[name]), adding)
 		}
 	}
 	return replicas, append(gaps, unread...)

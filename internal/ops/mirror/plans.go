@@ -24,7 +24,7 @@ func (f Failover) Plan(ctx context.Context, result *cover.Reading[Losses]) (p *a
 	p = &admin.Plan{
 		Title: "Fail over from " + f.Source, Typed: f.Source, Gaps: gaps, Timeout: admin.NoTimeout,
 		Head: []string{"Partition", "Ends at", "Lost at least"}, Stakes: stakesOf(losses),
-		Warnings: []string{"This cluster loses at least " + words.Of(losses.AtLeast, "offset") + ", and all that the source has got since it was last seen."},
+		Warnings: []string{"This cluster loses at least " + words.Of(losses.AtLeast, "offset") + ", plus anything written to the source since it was last reached."},
 	}
 	if len(losses.Topics)+len(gaps) == 0 {
 		p.Needless = "No mirror of " + f.Source + " is left to promote."
@@ -36,16 +36,16 @@ func (f Failover) Plan(ctx context.Context, result *cover.Reading[Losses]) (p *a
 		p.Warnings = append(p.Warnings, "It aborts "+words.Of(len(losses.Aborted), "open transaction")+", which may be committed in other partitions.")
 	}
 	if len(losses.Starting) > 0 {
-		p.Warnings = append(p.Warnings, "The first copy of "+strings.Join(losses.Starting, ", ")+" has not ended, so old records may be missing too.")
+		p.Warnings = append(p.Warnings, "The initial copy of "+strings.Join(losses.Starting, ", ")+" has not finished, so old records may be missing too.")
 	}
 	if losses.SourceAnswered {
-		p.Warnings = append(p.Warnings, "The cluster "+f.Source+" still answers, so \"tidemark change plan cutover\" would lose nothing.")
+		p.Warnings = append(p.Warnings, "The cluster "+f.Source+" is still reachable, so \"tidemark change plan cutover\" would lose nothing.")
 	}
 	if ms, noted := losses.CommitsAgeMs.Get(); noted {
 		age := words.Time(time.Duration(ms) * time.Millisecond)
-		p.Notes = append(p.Notes, "Commits were last copied "+age+" ago: groups get again what they have read since.")
+		p.Notes = append(p.Notes, "Committed offsets were last copied "+age+" ago. Groups will reprocess what they consumed since then.")
 	} else {
-		p.Warnings = append(p.Warnings, "It is not known when commits were last copied: groups may get many records again.")
+		p.Warnings = append(p.Warnings, "It is unknown when committed offsets were last copied. Groups may reprocess many records.")
 	}
 	return p.OnApply(func(ctx context.Context) (err error) {
 		*result, err = f.Run(ctx)
@@ -77,14 +77,14 @@ func countOrUnknown(n boundary.Offset) string {
 // SkipRefusal, and by a partition that is Unheard.
 func PlanSkip(here *cluster.Reader, t Topic) *admin.Plan {
 	p := &admin.Plan{
-		Title: "Let the mirror " + t.Name + " start again", Typed: t.Name, Basis: t.ID.String(), Stakes: admin.Stakes{},
-		Head:     []string{"Partition", "Dropped here", "Never copied", "Goes on at"},
-		Warnings: []string{"The source no longer has the dropped records either. Save them first if you need them."},
+		Title: "Resume the mirror " + t.Name + " at the source's log start offset", Typed: t.Name, Basis: t.ID.String(), Stakes: admin.Stakes{},
+		Head:     []string{"Partition", "Dropped here", "Never copied", "Resumes at"},
+		Warnings: []string{"The source no longer has the dropped records either. Export them first if you need them."},
 	}
 	if cause, remedy := SkipRefusal(t); cause != "" {
-		p.Blocked = "There is nothing to skip now: " + cause + "; " + remedy + "."
+		p.Blocked = "Nothing to skip: " + cause + "; " + remedy + "."
 	} else if unheard := Unheard(t); len(unheard) > 0 {
-		p.Blocked = "More partitions might drop their records than can be shown. Not seen: " + unheard[0].String() + "."
+		p.Blocked = "Other partitions might also drop records. Could not check " + unheard[0].String() + "."
 	}
 	for _, s := range Skips(t) {
 		at := fmt.Sprintf("%s/%d", s.Topic, s.Partition)
@@ -98,9 +98,9 @@ func PlanSkip(here *cluster.Reader, t Topic) *admin.Plan {
 func SkipRefusal(t Topic) (cause, remedy string) {
 	switch state := t.Mirror.State; {
 	case state != mirroring.Following && state != mirroring.Starting:
-		return fmt.Sprintf("%s is %s, so a cut-over or a failover is under way", t.Name, state), "finish or abort that first"
+		return fmt.Sprintf("%s is %s, so a cutover or failover is in progress", t.Name, state), "finish or abort that first"
 	case len(Skips(t)) == 0:
-		return fmt.Sprintf("no partition of %s is held as GONE", t.Name), fmt.Sprintf("see \"tidemark mirror status %s\"", t.Mirror.Source)
+		return fmt.Sprintf("no partition of %s is on hold as GONE", t.Name), fmt.Sprintf("see \"tidemark mirror status %s\"", t.Mirror.Source)
 	}
 	return "", ""
 }

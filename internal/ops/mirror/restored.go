@@ -26,7 +26,7 @@ func (c *round) followRestoredSource(ctx context.Context, mirrors []Topic) {
 		}
 		change := cluster.Change{Set: values{mirroring.SourceIDSetting: sourceID(&c.source, source).String()}}
 		if !c.failed(c.Here.Alter(ctx, cluster.OfTopic(t.Name), change, false)) {
-			c.Done = append(c.Done, t.Name+": its source was restored as cluster "+c.source.ID+"; it goes on if the logs agree")
+			c.Done = append(c.Done, t.Name+": its source was restored as cluster "+c.source.ID+". Mirroring resumes if the logs match")
 		}
 	}
 }

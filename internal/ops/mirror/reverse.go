@@ -49,11 +49,11 @@ func (p *Pair) PlanReverse(ctx context.Context, chosen Selection) (cover.Reading
 		r.Topics[t.Name] = mirroring.Settings{Source: p.Name, ID: sourceID(&source, source.Topic(t.Name)), State: mirroring.Following}
 		switch {
 		case source.Topic(t.Name).ID == t.ID:
-			r.refuse("%s: it is the source's topic itself", t.Name)
+			r.refuse("%s: both contexts point to the same topic", t.Name)
 		case valuesOf(settings[t.Name])[mirroring.StateSetting] != "":
-			r.refuse("%s: it is a mirror at the source, so neither cluster would take writes", t.Name)
+			r.refuse("%s: the source's topic is itself a mirror, so neither cluster would accept writes", t.Name)
 		case len(t.Partitions) > len(source.Topic(t.Name).Partitions):
-			r.refuse("%s: it has more partitions here than at the source", t.Name)
+			r.refuse("%s: has more partitions here than on the source", t.Name)
 		default:
 			r.checkBounds(t, ours, theirs)
 		}
@@ -85,11 +85,11 @@ func (r *Reversal) checkBounds(t Topic, ours, theirs *logbounds.Bounds) {
 		switch {
 		case !knowsHere || !knowsSource: // that is a gap
 		case here.end > source.end:
-			r.refuse("%v: it ends at %d here, and at %d at the source", p.TopicPartition, here.end, source.end)
+			r.refuse("%v: the end offset is %d here, but %d on the source", p.TopicPartition, here.end, source.end)
 		case here.stable < here.end: // a copied marker has another producer id, and would not end it
 			r.refuse("%v: a transaction is open here", p.TopicPartition)
 		case here.start < here.end && here.end <= source.start:
-			r.refuse("%v: the source has none of its offsets any more, so they cannot be compared", p.TopicPartition)
+			r.refuse("%v: the source no longer has any of these offsets, so they cannot be compared", p.TopicPartition)
 		}
 	}
 }

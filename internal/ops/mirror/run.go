@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -15,6 +16,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/mirror/needs"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror/obstacle"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
@@ -30,12 +32,18 @@ type Runner struct {
 	// Clients, unless it is nil, lets ACLs, quotas and the settings of groups follow the source, and gives new mirrors as
 	// many replicas as they have there. A new mirror then waits for its ACLs.
 	Clients *needs.Follower
+	// Flags make a printed command work on this cluster.
+	Flags string
 }
 
 // Round is what a Runner has done and seen in one round.
 type Round struct {
-	// Done has a sentence for each change of a topic.
+	// Done has a sentence for each change, except those in Created and CaughtUp.
 	Done []string
+	// Created are the new mirrors, and CaughtUp those whose initial copy has ended in this round.
+	Created, CaughtUp []string
+	// Skipped are the selected topics whose names are taken here, by a regular topic or a mirror of another source.
+	Skipped []string
 	// Commits counts the commits that were copied.
 	Commits int
 	// Remarks are sentences on what is left as it is on purpose. Every round has them again.
@@ -60,6 +68,9 @@ type round struct {
 	ours, theirs map[string][]cluster.Setting
 	// added has the overrides that this round has given to each mirror.
 	added map[string]values
+	// addingAtSource asks for the source's reassignments at its first call.
+	addingAtSource func() cluster.Adding
+	flags          string
 }
 
 // Round does all that is due. The error means that one of the clusters has not answered at all.
@@ -72,9 +83,10 @@ func (r *Runner) Round(ctx context.Context) (Round, error) {
 	if err != nil {
 		return Round{}, cluster.Failed(err, "list the topics of %s", r.Pair.Name)
 	}
-	c := round{Pair: r.Pair, added: map[string]values{}}
+	c := round{Pair: r.Pair, added: map[string]values{}, flags: r.Flags}
 	layout, hidden := cover.Seen(reading)
 	c.source = layout
+	c.addingAtSource = sync.OnceValue(func() cluster.Adding { return cluster.AddingIn(c.Source.MovesIn(ctx, &layout)) })
 	c.Gaps = slices.Concat(gaps, AtSource(hidden)).Failures() // neither login need see other topics
 	absent := c.absent(r.Topics, topics)
 	living := livingTopics(topics, c.Name)
@@ -106,7 +118,7 @@ func (r *Runner) Round(ctx context.Context) (Round, error) {
 	switch { // first, because a new mirror must have its rights before it has records
 	case r.Clients == nil:
 	case len(gaps) > 0:
-		c.Warnings = append(c.Warnings, "ACLs, quotas and the settings of groups are not copied while some topics here are not seen: "+gaps[0].String())
+		c.Warnings = append(c.Warnings, "not copying ACLs, quotas or group configs, because some topics here cannot be described: "+gaps[0].String())
 		c.withhold(due, aclsFirst)
 	default:
 		c.followClients(ctx, r.Clients, living, Names(mirrors), due)
@@ -119,8 +131,8 @@ func (r *Runner) Round(ctx context.Context) (Round, error) {
 		}
 		c.create(ctx, c.source.Topic(name), brokers(), r.Clients != nil)
 	}
-	defaults, _ := c.compareDefaults(ctx, c.theirs, c.added, "") // the copy does not need them, and a cut-over reads them again
-	for _, risk := range defaults.Risks {
+	defaults, _ := c.compareDefaults(ctx, c.theirs, c.added, r.Flags) // the copy does not need them, and a cut-over reads them again
+	for _, risk := range obstacle.Merge(defaults.Risks) {
 		c.Done = append(c.Done, risk.String())
 	}
 	for _, t := range mirrors {
@@ -152,19 +164,11 @@ func (c *round) absent(chosen Selection, here []Topic) []string {
 			if !exists {
 				names = append(names, t.Name)
 			} else if ours.Mirror.Source != c.Name {
-				c.Remarks = append(c.Remarks, t.Name+": "+notOurs(ours)+", and is left alone")
+				c.Skipped = append(c.Skipped, t.Name)
 			}
 		}
 	}
 	return names
-}
-
-// notOurs says what a topic is, if it is no mirror of the source in question.
-func notOurs(t Topic) string {
-	if t.Mirror.IsMirror() {
-		return "it is a mirror of " + t.Mirror.Source + " here"
-	}
-	return "it is an ordinary topic here"
 }
 
 func (c *round) readSettings(ctx context.Context, mirrors, absent []string) {
@@ -217,7 +221,7 @@ func (c *round) keepUp(ctx context.Context, t Topic, notes Notes) {
 	}
 	if n := len(c.source.Topic(t.Name).Partitions); n > len(t.Partitions) {
 		if !c.failed(admin.Grow(ctx, c.Here, t.Name, int32(n), false)) {
-			c.Done = append(c.Done, fmt.Sprintf("%s: it has %s now", t.Name, words.Of(n, "partition")))
+			c.Done = append(c.Done, fmt.Sprintf("%s: expanded to %s", t.Name, words.Of(n, "partition")))
 		}
 		return
 	}
@@ -229,7 +233,7 @@ func (c *round) keepUp(ctx context.Context, t Topic, notes Notes) {
 		return
 	}
 	if c.changeState(ctx, t, mirroring.Following) {
-		c.Done = append(c.Done, t.Name+": it has caught up, and is following")
+		c.CaughtUp = append(c.CaughtUp, t.Name)
 	}
 }
 
@@ -253,10 +257,10 @@ func (c *round) set(ctx context.Context, topic string, settings values) {
 		}
 		err := c.Here.Alter(ctx, cluster.OfTopic(topic), cluster.Change{Set: values{name: value}}, false)
 		if errors.Is(err, kerr.InvalidConfig) {
-			c.Remarks = append(c.Remarks, fmt.Sprintf("%s: %s=%s is left out: %v", topic, name, value, err))
+			c.Remarks = append(c.Remarks, fmt.Sprintf("%s: %s=%s is not copied: %v", topic, name, value, err))
 		} else if !c.failed(err) {
 			c.added[topic] = settings
-			c.Done = append(c.Done, fmt.Sprintf("%s: %s is %s now", topic, name, value))
+			c.Done = append(c.Done, fmt.Sprintf("%s: set %s=%s", topic, name, value))
 		}
 	}
 }
@@ -277,6 +281,6 @@ func (c *round) create(ctx context.Context, t *cluster.Topic, brokers []values, 
 	}
 	if !c.failed(err) {
 		c.added[t.Name] = planned.Settings
-		c.Done = append(c.Done, fmt.Sprintf("%s: created with %s", t.Name, words.Of(len(t.Partitions), "partition")))
+		c.Created = append(c.Created, t.Name)
 	}
 }

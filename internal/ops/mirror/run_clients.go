@@ -55,7 +55,7 @@ func (c *round) followRights(ctx context.Context, f *needs.Follower, here needs.
 		c.withhold(due, aclsFirst)
 		return
 	case !hasACLs && len(source.Entries) > 0:
-		c.Warnings = append(c.Warnings, "the ACLs of "+c.Name+" are not copied, because this cluster has no authorizer")
+		c.Warnings = append(c.Warnings, "not copying the ACLs of "+c.Name+", because this cluster has no authorizer")
 	default:
 		done, err := c.followACLs(ctx, f, source.Entries, here)
 		if c.failed(err) {
@@ -86,7 +86,7 @@ const aclsFirst = "the ACLs must be copied first"
 func (c *round) withhold(topics []string, why string) {
 	if len(topics) > 0 {
 		c.Withheld = append(c.Withheld, topics...)
-		c.Warnings = append(c.Warnings, "no mirror is created for "+needs.Some(topics, ", ")+", because "+why)
+		c.Warnings = append(c.Warnings, "not mirroring "+needs.Some(topics, ", ")+" yet, because "+why)
 	}
 }
 
@@ -112,9 +112,9 @@ func (c *round) followACLs(ctx context.Context, f *needs.Follower, source []acl.
 	}
 	change, left := f.ACLs(source, here)
 	for _, l := range left {
-		text := fmt.Sprintf("%s is not kept in step: %s", access.Sentence(l.Entry), l.Why)
+		text := fmt.Sprintf("not syncing %s: %s", access.Sentence(l.Entry), l.Why)
 		if l.Opens {
-			c.Warnings = append(c.Warnings, text+". So mirrors may be more open here than in "+c.Name+", which stops their cut-over; narrow the ACLs here")
+			c.Warnings = append(c.Warnings, text+". The mirrors may be more widely accessible than in "+c.Name+", which blocks the cutover. Narrow the ACLs here")
 		} else {
 			c.Remarks = append(c.Remarks, text)
 		}
@@ -127,7 +127,7 @@ func (c *round) followACLs(ctx context.Context, f *needs.Follower, source []acl.
 		c.Done = append(c.Done, "copied "+access.Sentence(e))
 	}
 	for _, e := range done.Remove {
-		c.Done = append(c.Done, "removed "+access.Sentence(e)+", as the source has")
+		c.Done = append(c.Done, "removed "+access.Sentence(e)+", to match the source")
 	}
 	return done, err
 }
@@ -143,12 +143,12 @@ func (c *round) followQuotas(ctx context.Context, f *needs.Follower, here needs.
 	}
 	changes, left := f.Quotas(source, ours, here)
 	for _, q := range left {
-		c.Remarks = append(c.Remarks, "the quota of "+q.String()+" is not kept in step: it may limit a client that lives here")
+		c.Remarks = append(c.Remarks, "not syncing the quota of "+q.String()+": it may apply to a client that already uses this cluster")
 	}
 	for _, q := range changes {
 		plan, err := admin.PlanQuota(ctx, c.Here, q.Entity, q.Limits, q.Unset)
 		if !c.failed(err) && !c.failed(plan.Apply(ctx)) {
-			c.Done = append(c.Done, "the quota of "+q.String()+" is as at the source now")
+			c.Done = append(c.Done, "synced the quota of "+q.String())
 		}
 	}
 }
@@ -163,12 +163,12 @@ func (c *round) followGroups(ctx context.Context, groups []Group, living []strin
 		c.failed(err)
 		for _, m := range mismatches {
 			if strings.HasPrefix(m.Name, "errors.deadletterqueue.") { // brokers write dead letters with the rights of who has set it
-				c.Remarks = append(c.Remarks, fmt.Sprintf("group %s: %s is not copied, because it would act with your rights", g.Name, m.Name))
+				c.Remarks = append(c.Remarks, fmt.Sprintf("group %s: %s is not copied, because dead letters would be written with your permissions", g.Name, m.Name))
 				continue
 			}
 			of := cluster.Resource{Type: kmsg.ConfigResourceTypeGroupConfig, Name: g.Name}
 			if !c.failed(c.Here.Alter(ctx, of, cluster.Change{Set: values{m.Name: m.Left}}, false)) {
-				c.Done = append(c.Done, fmt.Sprintf("group %s: %s is %s now", g.Name, m.Name, m.Left))
+				c.Done = append(c.Done, fmt.Sprintf("group %s: set %s=%s", g.Name, m.Name, m.Left))
 			}
 		}
 	}
@@ -184,12 +184,20 @@ func (c *round) withReplicas(ctx context.Context, planned admin.NewTopic, t *clu
 	if err != nil {
 		return planned, cluster.Failed(err, "list the brokers")
 	}
-	theirs := replicasOf(t, valuesOf(c.theirs[t.Name]))
-	factor := max(int(usual.Replicas), min(theirs.Factor, len(nodes.Brokers)))
-	planned.Replicas = int16(factor)
-	// With too few replicas, the source's minimum would end the copy as soon as one broker is away.
-	if minISR := min(theirs.MinISR, theirs.Factor); factor >= theirs.Factor && minISR > values(usual.Settings).minISR() {
-		planned.Settings[minInSyncReplicas] = fmt.Sprint(minISR)
+	defaults := needs.Replicas{Factor: int(usual.Replicas), MinISR: values(usual.Settings).minISR()}
+	want := raised(defaults, replicasOf(t, valuesOf(c.theirs[t.Name]), c.addingAtSource()), len(nodes.Brokers))
+	planned.Replicas = int16(want.Factor)
+	if want.MinISR > defaults.MinISR {
+		planned.Settings[minInSyncReplicas] = fmt.Sprint(want.MinISR)
 	}
 	return planned, nil
+}
+
+// raised returns the replication of a new mirror: this cluster's default, raised to that of its source.
+func raised(defaults, source needs.Replicas, brokers int) needs.Replicas {
+	r := needs.Replicas{Factor: max(defaults.Factor, min(source.Factor, brokers)), MinISR: defaults.MinISR}
+	if r.Factor >= source.Factor { // with too few replicas, the source's minimum would stall the mirror when one broker is down
+		r.MinISR = max(r.MinISR, min(source.MinISR, source.Factor))
+	}
+	return r
 }

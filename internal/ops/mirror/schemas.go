@@ -12,8 +12,10 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/logstate"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror/obstacle"
 	"github.com/tidemark-io/tidemark/internal/ops/subjects"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // registrySettings are those without which Tidemark's registry takes no schema, because its topic could lose one.
@@ -56,11 +58,11 @@ func wasPromotedFrom(topic logstate.Identity, source types.UUID) bool {
 // whyStopped explains a mirror that is stopped.
 func (s Status) whyStopped() string {
 	if _, isRestoring := (mirroring.Settings{Source: s.Source, State: s.State}).RestorePointMs(); isRestoring {
-		return "it is being restored, and producers wait; if \"tidemark remote restore\" was interrupted, repeat it, or delete the topic"
+		return "it is being restored, and producers are blocked. If \"tidemark tiered restore\" was interrupted, rerun it or delete the topic"
 	}
-	const why = "the copy is stopped, and producers wait; finish the cut-over or the failover"
+	const why = "the mirror is stopped, and producers are blocked. Finish the cutover or failover"
 	if s.Topic == SchemasTopic {
-		return why + ". After a rollback, leave it so, or see \"tidemark mirror check\" for how to copy it anew"
+		return why + ". After a rollback this is normal, and \"tidemark mirror check\" shows how to mirror it again"
 	}
 	return why
 }
@@ -100,7 +102,7 @@ func (c *checker) checkRegistry(ctx context.Context, t Topic) (here string, chec
 		return "", false
 	}
 	found.notedAsMoved, _ = c.hasMoved(ctx, &c.source, source) // "mirror run" names a note that is not seen here
-	c.Obstacles = append(c.Obstacles, found.advice())
+	c.add(found.obstacle(c.options.Flags), t.Name)
 	return here, true
 }
 
@@ -115,43 +117,41 @@ type registries struct {
 	onlyHere, onlyThere []subjects.Mismatch
 }
 
-func (r registries) advice() Advice {
-	text := fmt.Sprintf("%s: the registry here does not follow that of %s", SchemasTopic, r.source)
+func (r registries) obstacle(flags string) obstacle.Obstacle {
+	o := obstacle.Obstacle{
+		Level: obstacle.Mirror, Kind: "SCHEMAS", Problem: "the registry here does not follow " + r.source, Commands: r.replacement(flags),
+	}
+	const replace = "stop all clients of the registry here, and replace it. They can resume once \"mirror run\" has copied it."
+	const unlessNeeded = "If no record needs the schemas that exist only here, " + replace
 	taken := slices.DeleteFunc(slices.Clone(r.onlyThere), func(m subjects.Mismatch) bool { return !m.Taken })
-	unlessNeeded := "If no record needs the schemas that only this cluster has, " + r.replacement()
 	switch {
 	case len(r.onlyHere) == 0:
-		return Advice{Text: text + ", which has all its schemas", Fix: r.replacement()}
+		o.Advice = r.source + " has all its schemas, so " + replace
+		return o
 	case len(taken) > 0:
-		return Advice{
-			Text: fmt.Sprintf("%s, and has other schemas under its %s", text, subjects.Name(taken)),
-			Fix:  "clients of " + r.source + " must not use this registry, which would decode their records wrongly. " + unlessNeeded,
-		}
+		o.Details = []string{"different schemas under " + subjects.Name(taken)}
+		o.Advice = "It would decode records from " + r.source + " incorrectly. " + unlessNeeded
+		return o
 	case r.writable:
-		return Advice{
-			Text: fmt.Sprintf("%s, and has schemas of its own: %s", text, subjects.Name(r.onlyHere)),
-			Fix: "make the registry of " + r.source + " READONLY, copy it with \"tidemark schema copy\", and only then take " +
-				SchemasTopic + " out of --topics. " + unlessNeeded,
-		}
+		o.Advice = "To keep them, make the registry of " + r.source + " READONLY, copy it here with \"tidemark schema copy\", and exclude " +
+			SchemasTopic + " with --topics. " + unlessNeeded
+	default:
+		o.Advice = "Copy them to " + r.source + " with \"tidemark schema copy\". Then " + replace
 	}
-	return Advice{
-		Text: fmt.Sprintf("%s, and has schemas of its own: %s", text, subjects.Name(r.onlyHere)),
-		Fix:  "copy them to the registry of " + r.source + " with \"tidemark schema copy\". Then " + r.replacement(),
-	}
+	o.Details = []string{"only here: " + subjects.Name(r.onlyHere)}
+	return o
 }
 
-// replacement says how the topic becomes a mirror again. Brokers let only a mirror of it be deleted. Until the new one
-// exists, the registry is empty and would take any schema under a new id.
-func (r registries) replacement() string {
-	var commands []string
+// replacement returns the commands after which the topic is mirrored again. Brokers let only a mirror of it be deleted.
+// Until the new one exists, the registry is empty and would take any schema under a new id. The deletion has no --yes,
+// so that it asks first.
+func (r registries) replacement(flags string) (commands []string) {
 	if r.notedAsMoved {
-		commands = append(commands, "config unset --group "+mirroring.MovedGroup(r.source, SchemasTopic)+" "+mirroring.MovedSetting)
+		commands = append(commands, "tidemark "+forgetCommand(r.source, SchemasTopic)+flags)
 	}
 	if r.writable {
-		commands = append(commands, fmt.Sprintf("config set --topic %s %s=%s %s=%s %s=%s", SchemasTopic,
-			mirroring.SourceSetting, r.source, mirroring.SourceIDSetting, r.sourceID, mirroring.StateSetting, mirroring.Stopped))
+		commands = append(commands, fmt.Sprintf("tidemark config set --topic %s %s=%s %s=%s %s=%s%s", SchemasTopic,
+			mirroring.SourceSetting, r.source, mirroring.SourceIDSetting, words.Shell(r.sourceID.String()), mirroring.StateSetting, mirroring.Stopped, flags))
 	}
-	commands = append(commands, "topic delete "+SchemasTopic)
-	return "run \"tidemark " + strings.Join(commands, "\", then \"tidemark ") + "\". No client may use the registry " +
-		"here until \"mirror run\" has copied the topic anew"
+	return append(commands, "tidemark topic delete "+SchemasTopic+flags)
 }

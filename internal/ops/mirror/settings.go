@@ -44,7 +44,7 @@ var copiedSettings = slices.Concat(limits, []string{
 var comparedSettings = append(slices.Clone(copiedSettings), tiering.EnableSetting, timestampDifferenceMs, minInSyncReplicas)
 
 // untiered is the remark on a tiered topic whose mirror is not tiered.
-const untiered = "it is tiered at the source, and here the disks get all its records, also those from the source's bucket"
+const untiered = "tiered storage is off here, so the local disks get all records, including those in the source's bucket"
 
 // values are the settings of a topic that are in force, by name.
 type values map[string]string
@@ -113,7 +113,7 @@ func follow(source, here values) (set values, notFollowed []string) {
 		case name == cleanupPolicy && source.compacted() && !source.deletes():
 			set[name] = value // otherwise retention would delete the keys that the source keeps for ever
 		case name == cleanupPolicy, slices.Contains(limits, name) && source.limit(name) < here.limit(name):
-			notFollowed = append(notFollowed, fmt.Sprintf("%s is %s at the source, and stays %s here", name, value, here[name]))
+			notFollowed = append(notFollowed, fmt.Sprintf("%s is %s on the source, but stays %s here", name, value, here[name]))
 		default:
 			set[name] = value
 		}
@@ -142,7 +142,7 @@ func firstSettings(source []cluster.Setting, defaults values) values {
 }
 
 // errNoTopicID is the error of a source that cannot tell a topic from an earlier one with the same name.
-var errNoTopicID = errors.New("the source tells no id of the topic or of itself, as Apache Kafka does from 2.8 on")
+var errNoTopicID = errors.New("the source does not report topic and cluster IDs, which requires Apache Kafka 2.8 or later")
 
 // planTopic returns the mirror to create for a topic of the source, which this cluster has said that it would accept.
 // brokers has the defaults here. refused has the cluster's words on settings that are left out for that.
@@ -175,7 +175,7 @@ func (p *Pair) planTopic(
 		case !errors.Is(err, kerr.InvalidConfig), decidesWhatStays(name):
 			return planned, nil, err
 		default:
-			refused = append(refused, fmt.Sprintf("%s=%s is left out: %v", name, wanted[name], err))
+			refused = append(refused, fmt.Sprintf("%s=%s is not copied: %v", name, wanted[name], err))
 			delete(wanted, name)
 		}
 	}

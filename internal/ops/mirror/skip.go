@@ -40,7 +40,7 @@ func Unheard(t Topic) cover.Gaps {
 	for _, p := range t.Partitions {
 		if r := p.Report; r != nil && r.Hold != mirroring.Gone && r.Link != mirroring.LinkUp {
 			gaps = append(gaps, cover.Gap{
-				Cause: cover.NotRead, What: "the source's log start of " + p.String(), Why: "the link is " + string(r.Link),
+				Cause: cover.NotRead, What: "the source's log start offset of " + p.String(), Why: "the link is " + string(r.Link),
 			})
 		}
 	}

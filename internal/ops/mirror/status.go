@@ -178,7 +178,7 @@ func (s Status) Remark() string {
 	const most = 3
 	var remarks []string
 	if text := s.FirstCopy(); text != "" {
-		remarks = append(remarks, "first copy: "+text)
+		remarks = append(remarks, "initial copy: "+text)
 	}
 	for _, t := range s.Troubles {
 		if len(remarks) < most && !slices.Contains(remarks, t.Word) {
@@ -216,7 +216,7 @@ func firstAndMore(names []string) string {
 func (s Status) gaps() cover.Gaps {
 	if !s.State.Copies() {
 		return cover.Gaps{{
-			Cause: cover.NotRead, What: "the source's end of",
+			Cause: cover.NotRead, What: "the lag of",
 			Why: s.whyStopped(),
 		}}
 	}
@@ -224,18 +224,18 @@ func (s Status) gaps() cover.Gaps {
 	switch age, noted := s.NotesAgeMs.Get(); {
 	case !noted:
 		gaps = append(gaps, cover.Gap{
-			Cause: cover.NotRead, What: "the commits and settings of",
-			Why: fmt.Sprintf("\"tidemark mirror run %s\" has not copied them yet; if it runs, that takes some seconds", s.Source),
+			Cause: cover.NotRead, What: "the committed offsets and configs of",
+			Why: fmt.Sprintf("\"tidemark mirror run %s\" has not synced them yet. If it is running, retry in a few seconds", s.Source),
 		})
 	case age >= staleMs:
 		gaps = append(gaps, cover.Gap{
-			Cause: cover.NotRead, What: "the commits and settings of",
-			Why: fmt.Sprintf("\"tidemark mirror run %s\" has not copied them for a minute; start it", s.Source),
+			Cause: cover.NotRead, What: "the committed offsets and configs of",
+			Why: fmt.Sprintf("\"tidemark mirror run %s\" has not synced them for over a minute. Start it", s.Source),
 		})
 	case s.RunFails:
 		gaps = append(gaps, cover.Gap{
-			Cause: cover.NotRead, What: "some commits or partitions of",
-			Why: fmt.Sprintf("\"tidemark mirror run %s\" has failed to copy them for a minute; its log says why", s.Source),
+			Cause: cover.NotRead, What: "some committed offsets or partitions of",
+			Why: fmt.Sprintf("\"tidemark mirror run %s\" has been failing to sync them for over a minute. See its log", s.Source),
 		})
 	}
 	unheard := func(r *mirroring.Report) bool {
@@ -244,8 +244,8 @@ func (s Status) gaps() cover.Gaps {
 	}
 	if i := slices.IndexFunc(s.Reports, unheard); i >= 0 {
 		gaps = append(gaps, cover.Gap{
-			Cause: cover.NoLeader, What: "the source's end of",
-			Why: cmp.Or(s.Reports[i].Detail, "a leader here has not heard it yet"),
+			Cause: cover.NoLeader, What: "the lag of",
+			Why: cmp.Or(s.Reports[i].Detail, "the source has not responded to a leader here yet"),
 		})
 	}
 	return gaps

@@ -28,7 +28,7 @@ type Partition struct {
 	cluster.TopicPartition
 	// Report is nil if the leader has not answered, which is a gap of the reading.
 	Report *mirroring.Report
-	// OutOfSync is true if a replica is not in the ISR.
+	// OutOfSync is true if a replica is not in the ISR. That includes one that a reassignment is still adding.
 	OutOfSync bool
 }
 
@@ -148,11 +148,11 @@ func Select(patterns []string) (Selection, error) {
 	var s Selection
 	for _, text := range patterns {
 		if _, err := regexp.Compile(text); err != nil {
-			return Selection{}, fmt.Errorf("%q is no regular expression: %w", text, err)
+			return Selection{}, fmt.Errorf("%q is not a valid regular expression: %w", text, err)
 		}
 		whole, err := regexp.Compile("^(?:" + text + ")$")
 		if err != nil {
-			return Selection{}, fmt.Errorf("%q cannot be matched with a whole name: %w", text, err)
+			return Selection{}, fmt.Errorf("%q cannot be matched against a whole name: %w", text, err)
 		}
 		s.patterns = append(s.patterns, whole)
 	}

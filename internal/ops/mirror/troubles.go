@@ -55,34 +55,32 @@ func troublesOf(at cluster.TopicPartition, r mirroring.Report) []Trouble {
 
 func explainHold(topic string, r mirroring.Report) (why, fix string) {
 	topic = words.Shell(topic)
-	verify := fmt.Sprintf("\"tidemark mirror verify %s %s\"", r.Source, topic)
-	anew := fmt.Sprintf("\"tidemark topic delete %s\" lets \"mirror run\" copy it anew", topic)
+	recopy := fmt.Sprintf("run \"tidemark topic delete %s\", and \"mirror run\" will recopy it", topic)
+	save := fmt.Sprintf("List the records with \"tidemark mirror verify %s %s\" and export them. Then %s.", r.Source, topic, recopy)
 	switch r.Hold {
 	case mirroring.Ahead:
-		return "the source ends below the copy, so it has lost records that are still here",
-			verify + " lists them; save them with \"tidemark consume\", and then " + anew
+		return "the source has lost records that the mirror still has", save
 	case mirroring.Diverged:
-		return "the source has other records than the copy at the same offsets",
-			verify + " lists them; save ours with \"tidemark consume\", and then " + anew
+		return "the source has different records at the same offsets", save
 	case mirroring.Gone:
-		return "the source has removed records before they were copied",
-			fmt.Sprintf("\"tidemark mirror skip %s %s\" previews how to continue without them", r.Source, topic)
+		return "the source deleted records before they were copied",
+			fmt.Sprintf("To continue without them, run \"tidemark mirror skip %s %s\". It shows a preview first.", r.Source, topic)
 	case mirroring.OtherTopic:
 		if strings.Contains(r.Detail, mirroring.RestoredSource) {
 			return "the source has been restored as a new cluster",
-				"if " + mirroring.ClientFile(r.Source) + " is meant to lead there, \"tidemark mirror run " + r.Source + "\" compares the logs and goes on"
+				"If " + mirroring.ClientFile(r.Source) + " should point there, \"tidemark mirror run " + r.Source + "\" compares the logs and resumes."
 		}
-		return "the source is another cluster, or it no longer has this topic or partition",
-			"check " + mirroring.ClientFile(r.Source) + " on the brokers; if the topic was created again, " + anew +
-				"; if this topic has more partitions than the source's, grow the source too"
+		return "the source is a different cluster, or no longer has this topic or partition",
+			"Check " + mirroring.ClientFile(r.Source) + " on the brokers. If the source topic was recreated, " + recopy +
+				". If it has fewer partitions than the mirror, add them there."
 	case mirroring.Unreadable:
 		if strings.Contains(r.Detail, record.ErrMagic.Error()) {
-			return "the source has messages in a format from before Kafka 0.11", oldFormatFix
+			return "the source has messages in a pre-0.11 format", oldFormatFix
 		}
-		return "the source sends a damaged batch, or one in a format older than Kafka 0.11",
-			"make a replica with a sound copy the leader at the source; or delete its records up to there, and see \"tidemark mirror skip\""
+		return "the source returns a corrupt batch, or one in a pre-0.11 format",
+			"Make a healthy replica the leader on the source. Or delete its records up to that offset, and use \"tidemark mirror skip\"."
 	}
-	return "its leader holds it for a reason that this program does not know", "ask with the release that the brokers run"
+	return "the partition is on hold for a reason that this release does not know", "Use the same release as the brokers."
 }
 
 // explainLink returns nothing for a link that works, or will in a moment.
@@ -90,27 +88,23 @@ func explainLink(r mirroring.Report) (why, fix string) {
 	file := mirroring.ClientFile(r.Source)
 	switch r.Link {
 	case mirroring.LinkNoClientFile:
-		return "its leader has no client file for the source that it can use",
-			"put " + file + " into " + mirroring.SourcesDirSetting + " on every broker"
+		return "the leader has no usable client file for the source", "Copy " + file + " to " + mirroring.SourcesDirSetting + " on every broker."
 	case mirroring.LinkSilent:
-		return "the source does not answer its leader",
-			"look whether the source is up, and whether the brokers reach the addresses in " + file + " and those that the source advertises"
+		return "the source is unreachable from the leader",
+			"Check that the source is up, and that the brokers can reach the addresses in " + file + " and its advertised listeners."
 	case mirroring.LinkLoginRefused:
-		return "the source refuses the login of its leader, or a certificate is not trusted",
-			"correct " + file + " on every broker"
+		return "authentication to the source failed, or a certificate is not trusted", "Correct " + file + " on every broker."
 	case mirroring.LinkDenied:
-		return "the source does not let its leader read the topic",
-			"at the source, allow the user of " + file + " Read and Describe on the topic"
+		return "the source denies access to the topic", "On the source, allow the user in " + file + " Read and Describe on the topic."
 	case mirroring.LinkBlocked:
 		if strings.Contains(r.Detail, backupreport.HoldSetting) {
-			return "a restore has stopped all mirrors",
-				"when you have looked at the restored cluster, run \"tidemark config unset --cluster " + backupreport.HoldSetting + "\""
+			return "a restore has paused all mirrors",
+				"Once you have checked the restored cluster, run \"tidemark config unset --cluster " + backupreport.HoldSetting + "\"."
 		}
-		return "its leader cannot append: too few replicas are in sync, or the disk is full",
-			"see \"tidemark cluster describe\""
+		return "the partition is below min.insync.replicas here, or the disk is full", "See \"tidemark cluster health\"."
 	case mirroring.LinkUnavailable:
 		if r.AnswerAgeMs >= patienceMs {
-			return "the source does not serve the partition", "see \"tidemark cluster describe --context " + r.Source + "\""
+			return "the partition is offline on the source", "See \"tidemark cluster health --context " + r.Source + "\"."
 		}
 	}
 	return "", ""
@@ -119,8 +113,8 @@ func explainLink(r mirroring.Report) (why, fix string) {
 func deletesMissing(at cluster.TopicPartition, source string) Trouble {
 	return Trouble{
 		Topic: at.Topic, Partition: at.Partition, Word: DeletesMissing,
-		Why: "it was not seen at the source's end for longer than " + deleteRetentionMs + ", so it may lack tombstones and markers",
-		Fix: fmt.Sprintf("\"tidemark mirror verify %s %s\" finds out, and ends this if it passes", source, words.Shell(at.Topic)),
+		Why: "the mirror was behind for longer than " + deleteRetentionMs + ", so it may have missed tombstones and transaction markers",
+		Fix: fmt.Sprintf("Run \"tidemark mirror verify %s %s\". If it passes, this warning clears.", source, words.Shell(at.Topic)),
 	}
 }
 

@@ -154,7 +154,7 @@ func (v *verification) lacks(gaps ...cover.Gap) {
 }
 
 // ErrNoMirrors is the error for a source of which this cluster mirrors nothing.
-var ErrNoMirrors = errors.New("no topic here is a mirror of it")
+var ErrNoMirrors = errors.New("no topic here mirrors that source")
 
 func (v *verification) readTopics(ctx context.Context) ([]Topic, error) {
 	topics, gaps, err := readSettings(ctx, v.Here, v.Topics)
@@ -356,7 +356,7 @@ func (v *verification) side(ctx context.Context, from *cluster.Reader, at cluste
 			logs, gaps := cover.Seen(from.Bounds(ctx, at.Topic))
 			now, known := boundsOf(logs, at)
 			if !known {
-				return 0, fmt.Errorf("%sits end was not read again: %v", template.where, gaps)
+				return 0, fmt.Errorf("%scould not reread its end offset: %v", template.where, gaps)
 			}
 			template.stable = now.stable
 			return now.stable, nil

@@ -90,8 +90,8 @@ func (v *verification) behind(groups []Group) cover.Gaps {
 		return nil
 	}
 	return cover.Gaps{{
-		Cause: cover.NotRead, What: "the commits of group " + firstAndMore(names),
-		Why: fmt.Sprintf("they are not copied yet, which \"tidemark mirror run %s\" does", v.Name),
+		Cause: cover.NotRead, What: "the committed offsets of group " + firstAndMore(names),
+		Why: fmt.Sprintf("they are not copied yet. Is \"tidemark mirror run %s\" running?", v.Name),
 	}}
 }
 

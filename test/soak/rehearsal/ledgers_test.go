@@ -16,7 +16,7 @@ import (
 )
 
 // committed returns the committed records of a topic, in the order of each partition.
-func (s *shop) committed(c *testkit.Cluster, topic string) (records []*kgo.Record) {
+func (s *shop) committed(c *site, topic string) (records []*kgo.Record) {
 	s.t.Helper()
 	testkit.Await(s.t, "the records of "+topic, func(ctx context.Context) error {
 		records = nil
@@ -29,7 +29,7 @@ func (s *shop) committed(c *testkit.Cluster, topic string) (records []*kgo.Recor
 			spans.Put(topic, number, logread.Span{End: end.Offset})
 		}
 		err = ends.Error()
-		for reader := logread.New(c.Root(), spans, kgo.ReadCommitted()); err == nil && len(reader.Left) > 0; {
+		for reader := logread.New(c.root, spans, kgo.ReadCommitted()); err == nil && len(reader.Left) > 0; {
 			var some []*kgo.Record
 			some, err = reader.Next(ctx)
 			records = append(records, some...)
@@ -58,7 +58,7 @@ func ordersByCustomer(lines []string) map[string]int {
 }
 
 // awaitWork waits for further orders, and then until all applications have processed them.
-func (s *shop) awaitWork(c *testkit.Cluster) {
+func (s *shop) awaitWork(c *site) {
 	s.t.Helper()
 	before := len(s.ledger("sent"))
 	testkit.Until(s.t, "further orders", func() bool { return len(s.ledger("sent")) >= before+100 })
@@ -66,7 +66,7 @@ func (s *shop) awaitWork(c *testkit.Cluster) {
 }
 
 // awaitProcessed waits until all applications have processed the orders that are acknowledged now.
-func (s *shop) awaitProcessed(c *testkit.Cluster) {
+func (s *shop) awaitProcessed(c *site) {
 	s.t.Helper()
 	sent := s.ledger("sent")
 	testkit.Await(s.t, "the consumer group and the share group", func(context.Context) error {
@@ -92,7 +92,7 @@ func (s *shop) awaitProcessed(c *testkit.Cluster) {
 }
 
 // counts returns the last count of each customer. Each count in the topic must be one more than the one before.
-func (s *shop) counts(c *testkit.Cluster) map[string]int {
+func (s *shop) counts(c *site) map[string]int {
 	s.t.Helper()
 	counts := map[string]int{}
 	for _, r := range s.committed(c, "counts") {
@@ -106,7 +106,7 @@ func (s *shop) counts(c *testkit.Cluster) map[string]int {
 }
 
 // checkLedgers compares a cluster with the ledgers, once the producers have stopped.
-func (s *shop) checkLedgers(c *testkit.Cluster) {
+func (s *shop) checkLedgers(c *site) {
 	s.t.Helper()
 	sent := s.ledger("sent")
 	var stored []string

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -20,9 +21,11 @@ import (
 type operator struct {
 	t   *testing.T
 	dir string
-	// page has the commands of docs/start/moving.md that are yet to be typed, and typed counts the others.
+	// page has the commands of docs/start/moving.md that are yet to be typed, and typed has those since the last count.
 	page  []string
-	typed int
+	typed []string
+	// exported is the page's line that selects the cluster, once it has been typed.
+	exported string
 	// reference is the text of docs/reference/moving.md.
 	reference string
 }
@@ -34,10 +37,10 @@ func newOperator(t *testing.T) *operator {
 	reference, unread := os.ReadFile(filepath.Join(testkit.Root(), "docs", "reference", "moving.md"))
 	o.must(err, unread)
 	o.reference = string(reference)
-	for _, line := range regexp.MustCompile(`(?m)^ {4,}(tidemark .*)$`).FindAllStringSubmatch(string(page), -1) {
+	for _, line := range regexp.MustCompile(`(?m)^ {4,}((?:tidemark|export) .*)$`).FindAllStringSubmatch(string(page), -1) {
 		o.page = append(o.page, line[1])
 	}
-	for _, name := range []string{"bin", "contexts", "sources"} {
+	for _, name := range []string{"bin", "contexts"} {
 		o.must(os.Mkdir(o.path(name), 0o700))
 	}
 	patient := fmt.Sprintf("#!/bin/sh\nexec '%s' --timeout 1m \"$@\"\n", testkit.Binary(t)) // for a busy machine
@@ -67,18 +70,27 @@ func (o *operator) next(start string) string {
 	}
 	command := o.page[0]
 	o.page = o.page[1:]
-	o.typed++
+	o.typed = append(o.typed, command)
 	return command
 }
 
-// count fails if the operator has typed more than some commands of the page since the last count.
+// export types the page's line that selects the new cluster for all later commands.
+func (o *operator) export() {
+	o.t.Helper()
+	if !strings.HasPrefix(o.page[0], "export ") {
+		o.t.Fatalf("the page should go on with an export, and has %q", o.page)
+	}
+	o.exported, o.page = o.page[0]+"; ", o.page[1:]
+}
+
+// count fails if the operator has typed more than some commands of the page since the last count, or one of them twice.
 func (o *operator) count(what string, most int) {
 	o.t.Helper()
-	o.t.Logf("checked: %s has taken %d commands", what, o.typed)
-	if o.typed > most {
-		o.t.Errorf("%s may take at most %d commands", what, most)
+	o.t.Logf("checked: %s has taken %d commands", what, len(o.typed))
+	if len(o.typed) > most || len(slices.Compact(slices.Sorted(slices.Values(o.typed)))) < len(o.typed) {
+		o.t.Errorf("%s may take at most %d commands, and none twice: %q", what, most, o.typed)
 	}
-	o.typed = 0
+	o.typed = nil
 }
 
 // documented returns a command that the reference has as a line of a code block.
@@ -93,7 +105,7 @@ func (o *operator) documented(command string) string {
 func (o *operator) shell(command string) []string {
 	return []string{
 		"env", "-C", o.dir, "PATH=" + o.path("bin") + ":" + os.Getenv("PATH"), contexts.EnvDir + "=" + o.path("contexts"),
-		"TIDEMARK_COMMAND_CONFIG=new.properties", "sh", "-c", "exec " + command,
+		"sh", "-c", o.exported + "exec " + command,
 	}
 }
 
@@ -109,6 +121,17 @@ func (o *operator) try(command string) (string, int) {
 		o.t.Fatalf("$ %s\n%s%v", command, out, errors.Join(err, ctx.Err()))
 	}
 	return string(out), cmd.ProcessState.ExitCode()
+}
+
+// once runs a command that must succeed on its first try.
+func (o *operator) once(command string) string {
+	o.t.Helper()
+	out, code := o.try(command)
+	o.t.Logf("$ %s\n%s[exit code %d]", command, out, code)
+	if code != 0 {
+		o.t.Fatal("the exit code should be 0")
+	}
+	return out
 }
 
 // exitUndecided is the exit code of a command that could not see all that it needs.
@@ -137,22 +160,30 @@ func (o *operator) expect(wantCode int, command string, patterns ...string) (out
 	return out
 }
 
-// watch runs a command, and calls act as soon as that has printed some words. The command must then end well, and
-// print further words.
-func (o *operator) watch(command, words string, act func(), last string) {
+// cue is something that a command prints, and what the operator does then.
+type cue struct {
+	words string
+	act   func()
+}
+
+// follow runs a command once, and acts on each of its cues in turn. The command must then end with an exit code.
+func (o *operator) follow(wantCode int, command string, cues ...cue) string {
 	o.t.Helper()
 	p := o.start(command, o.shell(command)...)
-	testkit.Until(o.t, words, func() bool { return strings.Contains(p.Log(), words) || !p.Running() })
-	if !strings.Contains(p.Log(), words) {
-		o.t.Fatalf("$ %s\nit should print %q", command, words)
+	for _, c := range cues {
+		testkit.Until(o.t, c.words, func() bool { return strings.Contains(p.Log(), c.words) || !p.Running() })
+		if !strings.Contains(p.Log(), c.words) {
+			o.t.Fatalf("$ %s\nit should print %q", command, c.words)
+		}
+		c.act()
 	}
-	act()
 	testkit.Until(o.t, "the end of "+command, func() bool { return !p.Running() })
 	code := p.Terminate()
 	o.t.Logf("$ %s\n%s[exit code %d]", command, p.Log(), code)
-	if code != 0 || !strings.Contains(p.Log(), last) {
-		o.t.Fatalf("it should print %q, and end with 0", last)
+	if code != wantCode {
+		o.t.Fatalf("the exit code should be %d", wantCode)
 	}
+	return p.Log()
 }
 
 // start starts a program that runs until it is stopped, or the test ends.

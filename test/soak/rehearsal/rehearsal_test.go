@@ -22,11 +22,11 @@ type rehearsal struct {
 	*shop
 	// mirrorRun is the command that keeps running.
 	mirrorRun                               *rig.Process
-	old, fresh                              *testkit.Cluster
+	old, fresh                              *site
 	stopOrders, stopConsumers, stopProfiles func()
 }
 
-func TestAShopMovesFromKafkaUnderLoadAndGoesBackAfterItsTombstonesHaveExpired(t *testing.T) {
+func TestThirtyTopicsMoveFromKafkaWithSixCommandsAndGoBack(t *testing.T) {
 	python, _, ok := testkit.SchemaClients(t)
 	if !ok {
 		return
@@ -36,10 +36,10 @@ func TestAShopMovesFromKafkaUnderLoadAndGoesBackAfterItsTombstonesHaveExpired(t 
 	r.setUpMirrors()
 	r.openShop()
 	r.moveHere()
-	r.count("the move of two units and four users, without the remedies of its stops,", 10)
+	r.count("the whole migration", 6)
 	r.expireTombstones()
 	r.goBack()
-	r.count("the way back, without the remedies of its stops,", 3)
+	r.count("the rollback, without the fixes for its stops,", 2)
 	if len(r.page) > 0 {
 		t.Errorf("the page has further commands: %q", r.page)
 	}
@@ -50,6 +50,8 @@ func TestAShopMovesFromKafkaUnderLoadAndGoesBackAfterItsTombstonesHaveExpired(t 
 	r.awaitProcessed(r.old)
 	r.stopConsumers()
 	r.checkLedgers(r.old)
+	r.checkArchives(r.old)
+	r.checkHistory()
 }
 
 // firstSchema is the record with which Confluent's registry stores the first schema of the orders.
@@ -62,14 +64,19 @@ var firstSchema = &kgo.Record{
 
 // buildOldCluster sets up what a team has before it thinks of a move.
 func (r *rehearsal) buildOldCluster() {
-	r.old = testkit.Start(r.t, secured(rig.Kafka, "mirror", shopUser, billingUser, statsUser, profilesUser))
-	r.old.AwaitCoordinator()
-	r.old.CreateTopic("orders", 2)
-	r.old.CreateTopic("counts", 2)
-	r.old.CreateTopic("users", 1, "cleanup.policy=compact")
-	r.old.CreateTopic("_schemas", 1, "cleanup.policy=compact")
-	r.must(r.old.Root().ProduceSync(r.t.Context(), firstSchema).FirstErr())
-	r.old.Grant(slices.Concat(
+	kafka := testkit.Start(r.t, secured(rig.Kafka, shopUser, billingUser, statsUser, profilesUser))
+	kafka.AwaitCoordinator()
+	r.old = newSite(r.t, kafka.Login(testkit.Superuser))
+	for i := range archives {
+		kafka.CreateTopic(archive(i), 1)
+	}
+	r.writeArchives(r.old, "before the cutover")
+	kafka.CreateTopic("orders", 2)
+	kafka.CreateTopic("counts", 2)
+	kafka.CreateTopic("users", 1, "cleanup.policy=compact")
+	kafka.CreateTopic("_schemas", 1, "cleanup.policy=compact")
+	r.must(kafka.Root().ProduceSync(r.t.Context(), firstSchema).FirstErr())
+	kafka.Grant(slices.Concat(
 		testkit.ACLs(shopUser, kmsg.ACLResourceTypeTopic, "orders", kadm.OpWrite),
 		testkit.ACLs(billingUser, kmsg.ACLResourceTypeTopic, "orders", kadm.OpRead),
 		testkit.ACLs(billingUser, kmsg.ACLResourceTypeGroup, "*", kadm.OpRead),
@@ -83,29 +90,18 @@ func (r *rehearsal) buildOldCluster() {
 	for _, user := range []string{shopUser, billingUser, statsUser, profilesUser} {
 		r.write(user+".properties", r.old.Login(user).Properties()...)
 	}
-	r.write("old-admin.properties", r.old.Login(testkit.Superuser).Properties()...)
-	const asAdmin = " --command-config old-admin.properties"
+	r.write("old.properties", r.old.admin.Properties()...)
+	const asAdmin = " --command-config old.properties"
 	r.expect(0, "tidemark config set --group mailers share.auto.offset.reset=earliest share.isolation.level=read_committed"+asAdmin)
 	r.expect(0, "tidemark quota set --user shop producer_byte_rate=50000000 --yes"+asAdmin)
 	r.setUsers(r.old, []byte("early"), "user0", "user1", "user2", "user3", "user4", "user5")
 }
 
 func (r *rehearsal) setUpMirrors() {
-	r.write("old.properties", r.old.Login("mirror").Properties()...)
-	r.write("sources/old.properties", r.old.Login("mirror").Properties()...)
-	spec := secured(rig.Tidemark)
-	spec.Registry = true
-	spec.Settings = append(spec.Settings, "mirror.sources.dir="+r.path("sources"))
-	r.fresh = testkit.Start(r.t, spec)
-	r.fresh.AwaitCoordinator()
-	r.registry = r.fresh.Rig.Nodes[0].RegistryURL()
-	r.write("new.properties", r.fresh.Login(testkit.Superuser).Properties()...)
-
-	r.expect(0, r.next("acl allow mirror"))
-	r.expect(0, r.next("context add old"))
+	r.fresh, r.registry = r.createCluster()
 	r.mirrorRun = r.start("mirror run", r.shell(r.next("mirror run old"))...)
-	r.expect(0, r.next("user import"), "added user profiles")
-	r.awaitLogged("_schemas: it has caught up", "copied ALLOW User:shop Write on topic orders")
+	r.once(r.next("user import") + " stats.properties profiles.properties") // the page has only two applications
+	r.awaitLogged("initial copy complete")
 }
 
 // awaitLogged waits until "mirror run" has logged some patterns.
@@ -123,13 +119,9 @@ func (r *rehearsal) openShop() {
 	r.startConsumers(r.old)
 	r.setUsers(r.old, nil, "user0", "user1")
 	r.awaitWork(r.old)
-	for _, topic := range []string{"-changelog", "-repartition", "counts", "orders", "users"} {
-		r.awaitLogged(topic + ": it has caught up")
-	}
-	r.awaitLogged("group mailers: share.isolation.level")
 }
 
-func (r *rehearsal) startConsumers(c *testkit.Cluster) {
+func (r *rehearsal) startConsumers(c *site) {
 	stops := []func(){r.startStreams(c), r.startPython(c, billingUser, "consume"), r.startMailer(c)}
 	r.stopConsumers = func() {
 		for _, stop := range stops {
@@ -141,33 +133,36 @@ func (r *rehearsal) startConsumers(c *testkit.Cluster) {
 // exitStopped is the exit code of a change that has stopped.
 const exitStopped = 2
 
-func (r *rehearsal) moveHere() {
-	const (
-		waiting  = "producers that come here wait for the switch"
-		switched = "this cluster takes writes"
-		silent   = "nothing was written late"
-	)
-	// The new cluster has an authority of its own, so each cut-over stops once.
-	verifyCopy := func() {
-		first := r.next("change run")
-		r.expect(exitStopped, first, "CONNECT: ")
-		r.expect(0, first+` --resume "the client files have the new authority"`, waiting)
-	}
-	r.expect(0, r.next("change plan cutover users"), `users \(profiles\)`)
-	verifyCopy()
-	r.stopProfiles()
-	r.stopProfiles = r.startProfiles(r.fresh)
-	r.expect(0, r.next("change run"), switched, silent)
+// briefly shortens the waits of a plan.
+const briefly = " --quiet 3s --watch 3s"
 
-	r.expect(0, r.next("change plan cutover orders"), "counts moves too", "changelog moves too", "repartition moves too")
-	verifyCopy()
-	r.stopConsumers()
-	r.stopOrders()
-	r.stopOrders = r.startPython(r.fresh, shopUser, "produce")
-	r.watch(r.next("change run"), switched, func() { r.startConsumers(r.fresh) }, silent)
+func (r *rehearsal) moveHere() {
+	if plan := r.once(r.next("change plan cutover") + briefly); !strings.Contains(plan, "30 topics") {
+		r.t.Fatal("the plan should have 30 topics")
+	}
+	r.follow(0, r.next("change run"),
+		cue{"Now stop the consumers", func() {
+			r.stopConsumers()
+			r.stopOrders()
+			r.stopProfiles()
+			r.stopOrders = r.startPython(r.fresh, shopUser, "produce")
+			r.stopProfiles = r.startProfiles(r.fresh)
+		}},
+		cue{"Now start", func() { r.startConsumers(r.fresh) }})
+	r.t.Logf("$ tidemark mirror run\n%s", r.mirrorRun.Log())
 	r.stopOrders()
 	r.stopOrders = r.startPython(r.fresh, shopUser, "produce-with-new-schema")
+	r.writeArchives(r.fresh, "after the cutover")
+	r.checkArchives(r.fresh)
 	r.awaitWork(r.fresh)
+}
+
+// checkHistory checks that each part of the migration is one entry, and that no mirror.* config has one of its own.
+func (r *rehearsal) checkHistory() {
+	history := r.expect(0, "tidemark history", "Started mirroring", "Cutover of 30 topics from old completed", "Rolled back 30 topics to old")
+	if strings.Count(history, "Cutover of") != 1 || strings.Contains(history, "mirror.") {
+		r.t.Error("the history should show the cutover once, and no config of a mirror")
+	}
 }
 
 // deletedHere are the users whose tombstones never reach the old cluster.
@@ -177,6 +172,7 @@ var deletedHere = []string{"user2", "user3", "user4"}
 // waits until Kafka Streams has deleted records of its repartition topic that have not gone back.
 func (r *rehearsal) expireTombstones() {
 	r.setUsers(r.fresh, nil, deletedHere...)
+	r.expect(0, "tidemark config set --cluster log.cleaner.backoff.ms=1000")
 	r.expect(0, "tidemark config set --topic users delete.retention.ms=1 segment.ms=1000 min.cleanable.dirty.ratio=0.01")
 	testkit.Until(r.t, "the end of the tombstones", func() bool {
 		return !slices.ContainsFunc(r.committed(r.fresh, "users"), func(user *kgo.Record) bool { return user.Value == nil })
@@ -192,24 +188,25 @@ func (r *rehearsal) expireTombstones() {
 
 // goBack meets two stops, because nobody has run "mirror back", and because Kafka Streams has written in transactions.
 func (r *rehearsal) goBack() {
-	r.expect(0, r.next("change plan rollback"), "Kafka Streams uses these topics")
-	first := r.next("change run")
-	r.deleteAgain(r.expect(exitStopped, first, fmt.Sprintf("DELETES MISSING: .* %d keys", len(deletedHere))))
-	r.expect(0, first+` --resume "the keys are deleted again"`)
-
-	r.stopProfiles()
-	r.stopConsumers()
-	sent := len(r.ledger("sent"))
-	testkit.Until(r.t, "orders that only the old cluster will process", func() bool { return len(r.ledger("sent")) >= sent+20 })
-	r.stopOrders()
-	rest := r.next("change run")
-	r.expect(exitStopped, rest, "STREAMS STATE")
+	r.expect(0, r.next("change plan rollback")+briefly, "Kafka Streams")
+	run := r.next("change run")
+	r.deleteAgain(r.expect(exitStopped, run, "DELETES MISSING"))
+	stop := r.follow(exitStopped, run+` --resume "the keys are deleted again"`, cue{"Now stop", func() {
+		r.stopProfiles()
+		r.stopConsumers()
+		sent := len(r.ledger("sent"))
+		testkit.Until(r.t, "orders that only the old cluster will process", func() bool { return len(r.ledger("sent")) >= sent+20 })
+		r.stopOrders()
+	}})
+	if !strings.Contains(stop, "STREAMS STATE") {
+		r.t.Fatal("it should stop for the state of Kafka Streams")
+	}
 	r.must(os.RemoveAll(r.path("state/stats")))
-	r.watch(r.documented(rest+` --resume "the state is wiped"`), "old takes writes", func() {
+	r.follow(0, run+` --resume "the state is wiped"`, cue{"Now start", func() {
 		r.stopProfiles = r.startProfiles(r.old)
 		r.stopOrders = r.startPython(r.old, shopUser, "produce")
 		r.startConsumers(r.old)
-	}, "nothing was written late")
+	}})
 }
 
 // deleteAgain reads the keys at the offsets that the stop DELETES MISSING has named, and deletes them here.

@@ -35,13 +35,15 @@ type shop struct {
 	mailed map[string]int
 	// users has the last acknowledged value of each key of the compacted topic. A deleted key is absent.
 	users map[string]string
+	// archived has the values that were committed to each archive.
+	archived []string
 }
 
 // startPython starts a role of testdata/shop.py.
-func (s *shop) startPython(c *testkit.Cluster, user, role string) (stop func()) {
+func (s *shop) startPython(c *site, user, role string) (stop func()) {
 	script, err := filepath.Abs("testdata/shop.py")
 	s.must(err)
-	argv := []string{"env", "-C", s.dir, "no_proxy=*", s.python, script, role, s.registry}
+	argv := []string{"env", "-C", s.dir, "no_proxy=*", s.python, script, role, s.registry, s.path("cluster/ca.pem")}
 	p := s.start(role, append(argv, c.Login(user).Librdkafka()...)...)
 	return func() {
 		if code := p.Terminate(); code != 0 {
@@ -51,7 +53,7 @@ func (s *shop) startPython(c *testkit.Cluster, user, role string) (stop func()) 
 }
 
 // startStreams starts the application that counts the orders of each customer, with its state in the directory "state".
-func (s *shop) startStreams(c *testkit.Cluster) (stop func()) {
+func (s *shop) startStreams(c *site) (stop func()) {
 	p := s.start("streams", "env", "KAFKA_TOOL_OPTS="+testkit.ToolOpts, "bash", testkit.PeerScript(), "run",
 		"testdata/CountOrders.java", c.ConfigOf(statsUser), s.path("state"))
 	return func() { p.Terminate() }
@@ -78,7 +80,7 @@ func (s *shop) loop(what string, step func() error) (stop func()) {
 }
 
 // startMailer starts a worker of the share group mailers.
-func (s *shop) startMailer(c *testkit.Cluster) (stop func()) {
+func (s *shop) startMailer(c *site) (stop func()) {
 	cl := c.Client(billingUser, kgo.ShareGroup("mailers"), kgo.ConsumeTopics("orders"))
 	stopLoop := s.loop("the mailer", func() error {
 		ctx, cancel := context.WithTimeout(s.t.Context(), time.Second)
@@ -98,7 +100,7 @@ func (s *shop) startMailer(c *testkit.Cluster) (stop func()) {
 }
 
 // startProfiles starts a producer that changes the users 10 to 29 again and again.
-func (s *shop) startProfiles(c *testkit.Cluster) (stop func()) {
+func (s *shop) startProfiles(c *site) (stop func()) {
 	cl := c.Client(profilesUser)
 	n := 0
 	return s.loop("the producer of users", func() error {
@@ -123,7 +125,7 @@ func (s *shop) setUser(cl *kgo.Client, key string, value []byte) error {
 }
 
 // setUsers gives some users the same value, or deletes them.
-func (s *shop) setUsers(c *testkit.Cluster, value []byte, keys ...string) {
+func (s *shop) setUsers(c *site, value []byte, keys ...string) {
 	s.t.Helper()
 	cl := c.Client(profilesUser)
 	defer cl.Close()

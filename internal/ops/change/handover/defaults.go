@@ -5,7 +5,6 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
-	"github.com/tidemark-io/tidemark/internal/ops/mirror/obstacle"
 )
 
 // readDefaults adds a difference for each default of the source that protects records, and is only an override here.
@@ -17,11 +16,7 @@ func (h *Engine) readDefaults(ctx context.Context, r *staged.HandoverReading) {
 	var gaps cover.Gaps
 	h.defaults, gaps = cover.Seen(h.pair.ReadDefaults(ctx, h.plan.Handover.Names(), h.inTarget()))
 	r.Gaps = append(r.Gaps, gaps...)
-	for _, risk := range h.defaults.Risks {
-		r.Differences = append(r.Differences, obstacle.Obstacle{
-			Level: obstacle.Cutover, Kind: "DEFAULTS", Problem: "a default here retains fewer records", Details: []string{risk.Text}, Advice: risk.Fix,
-		})
-	}
+	r.Differences = append(r.Differences, h.defaults.Risks...)
 }
 
 // inheritDefaults removes the overrides that the mirrors no longer need, while all clients still run. It reads them anew,

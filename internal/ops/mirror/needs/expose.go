@@ -39,11 +39,11 @@ func exposure(d access.Difference, revoked []acl.Entry) string {
 	stale := slices.DeleteFunc(d.ExtraAllows, func(e acl.Entry) bool { return !slices.Contains(revoked, e) })
 	switch {
 	case len(d.Opened) > 0:
-		return "everybody could read the records here. Give this cluster an authorizer and each topic an ACL, or leave out --clients"
+		return "anyone could read the records here. Enable ACLs on this cluster, or use --topics without --clients"
 	case len(d.MissingDenials) > 0:
-		return "this cluster lacks " + someACLs(d.MissingDenials) + ". Add that, or leave out --clients"
+		return "this cluster lacks " + someACLs(d.MissingDenials) + ". Add it, or use --topics without --clients"
 	case len(stale) > 0:
-		return "the source has removed " + someACLs(stale) + ". Remove or narrow that here"
+		return "the source has removed " + someACLs(stale) + ". Remove or narrow it here"
 	}
 	return ""
 }

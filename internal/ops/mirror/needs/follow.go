@@ -65,7 +65,7 @@ func (f *Follower) ACLs(source []acl.Entry, here Here) (change access.Change, le
 	for _, e := range access.Without(source, here.Rules.Entries) {
 		why := here.whyNot(e, arrived)
 		if why == "" && IsLikeFence(e) && here.allowsWrite(e) {
-			why = "it may be the fence of a cut-over"
+			why = "it may be a cutover's write fence"
 		}
 		switch {
 		case e.Principal == f.Login:
@@ -96,10 +96,10 @@ func (f *Follower) ACLs(source []acl.Entry, here Here) (change access.Change, le
 		case e.Principal == f.Login:
 		case here.whyNot(e, arrived) != "":
 			if e.Permission == acl.Allow && len(here.mirrorsUnder(e)) > 0 {
-				left = append(left, LeftOut{Entry: e, Why: "the source has removed it, but it covers a topic that lives here", Opens: true})
+				left = append(left, LeftOut{Entry: e, Why: "the source has removed it, but it also covers a topic that is writable here", Opens: true})
 			}
 		case e.Permission == acl.Deny, here.Rules.Open: // there, the last ALLOW of a resource is all that keeps others out
-			left = append(left, LeftOut{Entry: e, Why: "the source has removed it, but somebody could gain a right without it, so it stays here"})
+			left = append(left, LeftOut{Entry: e, Why: "the source has removed it, but removing it here could grant someone access"})
 		default:
 			change.Remove = append(change.Remove, e)
 		}
@@ -138,15 +138,15 @@ func (h Here) forMirrors(denial acl.Entry) (literals []acl.Entry, whole bool) {
 func (h Here) whyNot(e acl.Entry, arrived func(string) bool) string {
 	switch {
 	case !access.ClientOperation(e.Type, e.Operation):
-		return "it is about the administration of a cluster"
+		return "it grants cluster administration"
 	case h.coversLiving(e):
-		return "it covers a topic that lives here"
+		return "it covers a topic that is writable here"
 	case e.Type == acl.Topic:
 		return ""
 	case arrived(e.Principal):
-		return "its principal uses a topic that lives here"
+		return "its principal uses a topic that is writable here"
 	case e.Name == acl.Wildcard && len(h.Living) > 0:
-		return "it covers the clients that live here"
+		return "it covers clients that already use this cluster"
 	}
 	return ""
 }

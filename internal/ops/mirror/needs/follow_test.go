@@ -190,10 +190,10 @@ func TestATopicGetsNoMirrorThatIsMoreOpenThanItsSource(t *testing.T) {
 		"a wide DENY is copied":       {source: all + "deny eve --operation Read --topic '*'", here: all},
 		"an ALLOW that was made here": {here: all},
 		"a revoked ALLOW":             {before: all, here: all, want: "[pay] the source has removed ALLOW User:eve Read on all topics"},
-		"open here":                   {open: true, want: "[pay] everybody could read"},
+		"open here":                   {open: true, want: "[pay] anyone could read"},
 		"open, with an ACL":           {source: "allow eve --consume pay", open: true},
 		"open in both":                {sourceRules: access.Rules{Open: true}, open: true},
-		"perhaps open in both":        {sourceRules: access.Rules{Open: true, Unsure: true}, open: true, want: "[pay] everybody could read"},
+		"perhaps open in both":        {sourceRules: access.Rules{Open: true, Unsure: true}, open: true, want: "[pay] anyone could read"},
 	} {
 		here := Here{Rules: access.Rules{Entries: entries(t, c.here), Open: c.open}, Living: []string{"orders"}, Mirrors: []string{"pay"}}
 		f := &Follower{acls: entries(t, c.before)}

@@ -1,4 +1,4 @@
-"""shop.py ROLE REGISTRY SETTING...: a client of the topic orders on librdkafka, which runs until SIGTERM.
+"""shop.py ROLE REGISTRY REGISTRY_CA SETTING...: a client of the topic orders on librdkafka, which runs until SIGTERM.
 
 produce                   writes 20 orders a second with the registered schema, and notes each acknowledged one in "sent"
 produce-with-new-schema   the same, with a further field, for which it registers the schema
@@ -18,10 +18,10 @@ from google.protobuf import descriptor_pb2, descriptor_pool, message_factory, te
 stopping = threading.Event()
 signal.signal(signal.SIGTERM, lambda *_: stopping.set())
 
-role, url = sys.argv[1:3]
-settings = dict(setting.split("=", 1) for setting in sys.argv[3:]) | {"enable.metrics.push": False}
+role, url, ca = sys.argv[1:4]
+settings = dict(setting.split("=", 1) for setting in sys.argv[4:]) | {"enable.metrics.push": False}
 login = settings["sasl.username"] + ":" + settings["sasl.password"]
-registry = SchemaRegistryClient({"url": url, "timeout": 120, "basic.auth.user.info": login})
+registry = SchemaRegistryClient({"url": url, "timeout": 120, "basic.auth.user.info": login, "ssl.ca.location": ca})
 VALUE = SerializationContext("orders", MessageField.VALUE)
 
 evolved = role == "produce-with-new-schema"
