@@ -46,7 +46,9 @@ func TestAWholeClusterMovesAndReturnsWithThePrintedCommands(t *testing.T) {
 	s.wantCommits(s.fresh, "billing", "orders", map[int32]int64{0: 1, 1: 1})
 
 	s.send(s.fresh, "orders", "new")
-	s.tm("change plan rollback --quiet 1ms --watch 0s").wants(0, "^Nothing has been changed", "change run --all --confirm").lacks(" fix$")
+	s.fresh.CreateTopic("born-here", 1)
+	s.tm("change plan rollback --quiet 1ms --watch 0s").wants(0, "LEFT OUT: born-here$", "^Nothing has been changed", "--all --confirm").
+		lacks(" fix$")
 	s.tm("change run --confirm").wants(0).lacks("Nothing has been changed")
 	s.tm("change run --all").wants(0, "rollback is complete")
 	s.tm("consume orders --context old --exit-at-end").wants(0, "^new")

@@ -78,7 +78,7 @@ func TestTheWayBackReplacesNoSchemaOfTheOldRegistry(t *testing.T) {
 	s := movedRegistry(t, rig.Spec{})
 	s.storeOldSchema(2, "discount")
 	s.tm("change plan rollback _schemas %s", briefly)
-	s.tm("change run change-rollback-_schemas").wants(2, "both registries have taken schemas")
+	s.tm("change run change-rollback-_schemas").wants(2, "both registries have registered schemas")
 	s.tm("consume _schemas --exit-at-end --context old").wants(0, "discount").lacks("tip")
 
 	advice := s.tm("mirror check old --topics _schemas").wants(2, "different schemas under id 2").lacks("EXISTS")

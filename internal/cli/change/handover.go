@@ -131,7 +131,7 @@ func (o *planOptions) examineHandover(ctx context.Context, a *app.App, t change.
 		}
 		leftOut := slices.ContainsFunc(o.Handover.Obstacles, func(found obstacle.Obstacle) bool { return found.Kind == handover.LeftOut })
 		early := errors.Is(err, handover.ErrNoMirrors) || err == nil && (leftOut || len(gaps.Failures()) > 0)
-		if !o.Handover.All || !early || time.Now().After(deadline) || wait.Sleep(ctx, time.Second) != nil {
+		if !o.Handover.All || o.Kind.Rules().Direction == staged.ToSource || !early || time.Now().After(deadline) || wait.Sleep(ctx, time.Second) != nil {
 			return vetted(a, nil, gaps, err)
 		}
 	}

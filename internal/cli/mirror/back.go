@@ -96,8 +96,8 @@ func (l *backLog) write(reading cover.Reading[[]back.Progress]) (more bool) {
 	}
 	for _, p := range all {
 		if p.Gone > 0 {
-			once(slog.LevelError, "%v: GONE: retention has deleted records here that were not copied back, so this partition "+
-				"waits. A rollback counts them, and continues if its --loss allows that", p.Place())
+			once(slog.LevelError, "%v: GONE: records expired here before they were copied back, so this partition "+
+				"is blocked. A rollback counts them, and continues if its --loss allows that", p.Place())
 		}
 		if p.Late > 0 {
 			once(slog.LevelWarn, "%v: LATE: other producers have written to the old cluster since the switch", p.Place())
@@ -106,7 +106,7 @@ func (l *backLog) write(reading cover.Reading[[]back.Progress]) (more bool) {
 			once(slog.LevelInfo, "%v: offsets differ in the old cluster, so records get the header %s", p.Place(), mirroring.OffsetHeader)
 		}
 		if p.RaisedToBytes > 0 {
-			once(slog.LevelInfo, "%s: max.message.bytes is %d in the old cluster now, so that a record fits with that header",
+			once(slog.LevelInfo, "%s: max.message.bytes is %d in the old cluster now, to fit that header",
 				p.Topic, p.RaisedToBytes)
 		}
 		more = more || p.Gone == 0 && p.Next < p.Stable

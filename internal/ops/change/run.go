@@ -229,7 +229,7 @@ func (c *Change) Abort(ctx context.Context, t Tools, why string) (err error) {
 	var left staged.Facts
 	if c.State.Switched {
 		if left, err = c.undo(ctx, t); err != nil {
-			return fmt.Errorf("take back the %s: %w", c.Plan.Title(), err)
+			return fmt.Errorf("undo the %s: %w", c.Plan.Title(), err)
 		}
 	}
 	if err := c.releaseSenders(ctx, t); err != nil {

@@ -69,7 +69,7 @@ func (h *Engine) readPrerequisites(ctx context.Context, r *staged.HandoverReadin
 		found := &staged.HandoverReading{Logs: slices.Clone(r.Logs), Groups: r.Groups}
 		h.readNeeds(ctx, found, true)
 		h.readDefaults(ctx, found)
-		h.readUnmirrored(ctx, found)
+		h.readLeftOut(ctx, found)
 		h.readUnreplicated(ctx, found) // the drain needs it, so a refusal must show before clients stop
 		if len(found.Gaps) > 0 {
 			r.Gaps = append(r.Gaps, found.Gaps...)

@@ -159,7 +159,7 @@ func (w *Way) dropPresent(ctx context.Context, l *lane, values map[keyHash]int64
 		case err != nil, len(values) == 0:
 			return err
 		case cut:
-			return errors.New("retention has removed records while the keys were compared")
+			return errors.New("retention deleted records during the key comparison")
 		}
 		logs, _ := cover.Seen(w.here.Bounds(ctx, l.at.Topic)) // Find returns the error that matters
 		stable, err := logs.Find(logs.LastStable, l.at.Topic, l.at.Partition)

@@ -36,7 +36,7 @@ func (e *tooLargeError) Error() string {
 func (e *tooLargeError) Unwrap() error { return e.refusal }
 
 // errLimitRaised lets the next round write the record again.
-var errLimitRaised = errors.New("its leader has yet to learn that " + maxMessageBytes + " was raised")
+var errLimitRaised = errors.New("its leader has not yet seen that " + maxMessageBytes + " was raised")
 
 // makeRoom raises max.message.bytes of the old topic, if only the added header keeps a record out of it. It returns the
 // refusal if the old topic has a lower limit than the topic here, because somebody has chosen that difference.

@@ -12,7 +12,7 @@ import (
 )
 
 // errRegistryStays is wrapped by the reasons for which the topic of the registry cannot go back.
-var errRegistryStays = errors.New("this topic does not go back; roll back the others without it")
+var errRegistryStays = errors.New("this topic cannot be rolled back; roll back the others without it")
 
 // isClosedRegistry reports whether a topic is that of a registry which a rollback has made read-only. As a stopped
 // mirror it copies nothing, so its last records may still go back.
@@ -31,7 +31,7 @@ func (w *Way) checkSchemas(ctx context.Context, l *lane, mode Mode) error {
 		return err
 	}
 	if lost := old.Overwritten(l.switchEnd, &here); len(lost) > 0 {
-		return fmt.Errorf("both registries have taken schemas since the cut-over, and those from here would replace %s "+
+		return fmt.Errorf("both registries have registered schemas since the cutover, and those from here would replace %s "+
 			"in the old one. So %w", subjects.Name(lost), errRegistryStays)
 	}
 	return nil

@@ -75,13 +75,13 @@ func (w *Way) survey(ctx context.Context) ([]*lane, cover.Gaps, error) {
 			return nil, nil, fmt.Errorf("%s: %w", t.Name, err)
 		}
 		if !seen {
-			gaps = append(gaps, cover.Gap{Cause: cover.NotRead, What: "topic " + t.Name, Why: "it was not read on both sides"})
+			gaps = append(gaps, cover.Gap{Cause: cover.NotRead, What: "topic " + t.Name, Why: "it could not be read in both clusters"})
 			continue
 		}
 		for _, id := range slices.Sorted(slices.Values(s.here.Topics[t.Name].Partitions)) {
 			l, err := w.lane(&s, t, id)
 			if err != nil {
-				gaps = append(gaps, cluster.GapOf(fmt.Sprintf("the way back of %s/%d", t.Name, id), err))
+				gaps = append(gaps, cluster.GapOf(fmt.Sprintf("the rollback position of %s/%d", t.Name, id), err))
 				continue
 			}
 			lanes = append(lanes, l)
@@ -111,15 +111,15 @@ func (s *sides) check(t Topic) (seen bool, err error) {
 	old := s.old.Topics[t.Name]
 	switch {
 	case errors.Is(here.Err, kerr.UnknownTopicOrPartition), here.Err == nil && here.ID != t.ID:
-		return false, errors.New("the topic that the cut-over has promoted is not in this cluster")
+		return false, errors.New("it was deleted or re-created here after the cutover")
 	case errors.Is(old.Err, kerr.UnknownTopicOrPartition), old.Err == nil && old.ID != t.OldID:
-		return false, errors.New("the topic from which it was copied is not in the old cluster")
+		return false, errors.New("it was deleted or re-created in the old cluster after the cutover")
 	case here.Err != nil || old.Err != nil || len(s.settings[t.Name]) == 0:
 		return false, nil
 	case s.setting(t.Name, mirroring.StateSetting) != "" && !s.isClosedRegistry(t.Name):
 		return false, errMirrorAgain
 	case len(old.Partitions) < len(here.Partitions):
-		return false, fmt.Errorf("it has %d partitions here, and %d in the old cluster: add them there",
+		return false, fmt.Errorf("it has %d partitions here, but %d in the old cluster. Add the missing ones there",
 			len(here.Partitions), len(old.Partitions))
 	}
 	return true, nil
@@ -141,7 +141,7 @@ func (w *Way) lane(s *sides, t Topic, id int32) (*lane, error) {
 	case led == nil || led.Leader < 0:
 		return nil, kerr.LeaderNotAvailable
 	case top.Offset < t.End(id):
-		return nil, fmt.Errorf("the old log ends at %d, and has ended at %d at the switch", top.Offset, t.End(id))
+		return nil, fmt.Errorf("the old log was truncated: it ends at %d, but ended at %d at the switch", top.Offset, t.End(id))
 	}
 	l := w.lanes[at]
 	if l == nil {
@@ -161,7 +161,7 @@ func (w *Way) lane(s *sides, t Topic, id int32) (*lane, error) {
 	l.keepsDeletesMs, _ = strconv.ParseInt(s.setting(t.Name, "delete.retention.ms"), 10, 64) // with 0, keys are always searched
 	l.maxBytes, _ = strconv.Atoi(s.setting(t.Name, maxMessageBytes))                         // with 0, the old limit is never raised
 	if l.next > l.end {
-		return nil, fmt.Errorf("the log here ends at %d, and what has gone back at %d", l.end, l.next)
+		return nil, fmt.Errorf("the log here ends at %d, but records up to %d were already copied back", l.end, l.next)
 	}
 	return l, nil
 }

@@ -173,7 +173,7 @@ func inParallel(lanes []*lane, do func(int, *lane) error) []error {
 }
 
 // errMirrorAgain keeps records from going round between two clusters.
-var errMirrorAgain = errors.New("it has become a mirror again, so its records come from the old cluster")
+var errMirrorAgain = errors.New("it is a mirror again, so its records come from the old cluster")
 
 // lasts reports whether trying again is of no use.
 func lasts(err error) bool {

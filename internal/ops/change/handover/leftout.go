@@ -12,16 +12,17 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/mirror/obstacle"
 )
 
-// LeftOut is the kind of obstacle for the source's topics that a cutover of the whole cluster does not have.
+// LeftOut is the kind of obstacle for the topics that a cutover or rollback of the whole cluster does not have.
 const LeftOut = "LEFT OUT"
 
-// readUnmirrored finds the topics that a cutover of the whole cluster would leave behind: those without a mirror, and
+// readLeftOut finds the topics that a move of the whole cluster would leave behind: those without a mirror, and
 // those created since the plan.
-func (h *Engine) readUnmirrored(ctx context.Context, r *staged.HandoverReading) {
-	if h.toSource() || !h.plan.Handover.All {
+func (h *Engine) readLeftOut(ctx context.Context, r *staged.HandoverReading) {
+	if !h.plan.Handover.All {
 		return
 	}
-	reading, err := h.t.Source.Layout(ctx, nil)
+	left, _ := h.names()
+	reading, err := h.sides().Source.Layout(ctx, nil)
 	if err != nil {
 		r.Gaps = append(r.Gaps, h.ofLeft(cover.Gaps{cluster.GapOf("the topics", err)})...)
 		return
@@ -30,7 +31,7 @@ func (h *Engine) readUnmirrored(ctx context.Context, r *staged.HandoverReading) 
 	r.Gaps = append(r.Gaps, h.ofLeft(gaps.Failures())...)
 	if len(gaps.Forbidden()) > 0 {
 		r.Differences = append(r.Differences, obstacle.Obstacle{
-			Level: obstacle.Confirm, Kind: "UNCHECKED", Problem: "your user may not see all topics in " + h.pair.Name,
+			Level: obstacle.Confirm, Kind: "UNCHECKED", Problem: "your user may not see all topics in " + left,
 			Advice: "Grant it Describe on all topics there, or check that the plan has them all.",
 		})
 	}
@@ -42,15 +43,20 @@ func (h *Engine) readUnmirrored(ctx context.Context, r *staged.HandoverReading) 
 			others = append(others, t.Name)
 		}
 	}
-	moved, err := h.pair.MovedHere(ctx, others)
+	moved, err := h.livingInTarget(ctx, others)
 	if err != nil {
 		r.Gaps = append(r.Gaps, cluster.GapOf("which topics have moved", err))
 	}
-	if others = slices.DeleteFunc(others, func(name string) bool { return slices.Contains(moved, name) }); len(others) > 0 {
-		r.Differences = append(r.Differences, obstacle.Obstacle{
-			Level: obstacle.Cutover, Kind: LeftOut, Problem: "topics of " + h.pair.Name + " are not in the plan", Noun: "topic",
-			Names:  slices.Sorted(slices.Values(others)),
-			Advice: fmt.Sprintf("Mirror them with \"tidemark mirror run %s --all%s\", then plan again.", h.pair.Name, h.inTarget()),
-		})
+	if others = slices.DeleteFunc(others, func(name string) bool { return slices.Contains(moved, name) }); len(others) == 0 {
+		return
 	}
+	o := obstacle.Obstacle{
+		Level: obstacle.Cutover, Kind: LeftOut, Problem: "topics of " + left + " are not in the plan", Noun: "topic",
+		Names:  slices.Sorted(slices.Values(others)),
+		Advice: fmt.Sprintf("Mirror them with \"tidemark mirror run %s --all%s\", then plan again.", h.pair.Name, h.inTarget()),
+	}
+	if h.toSource() {
+		o.Level, o.Advice = obstacle.Confirm, "A rollback moves only the topics of its cutover. Check that these can stay here."
+	}
+	r.Differences = append(r.Differences, o)
 }
