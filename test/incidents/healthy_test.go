@@ -173,6 +173,7 @@ var rowsOfBackups = []calmRow{
 
 // withoutCalmRow tells why a healthy cluster is not asked a question.
 var withoutCalmRow = map[string]string{
+	"change/checklist.go": "it needs two clusters: TestAWholeClusterMovesAndReturnsWithThePrintedCommands in test/mirror",
 	"exporter/command.go": "it has no exit code: the test reads its verdicts in every round",
 	"mirror/failover.go":  "it needs a second cluster that is lost: test/mirror",
 	"mirror/reverse.go":   "the same",

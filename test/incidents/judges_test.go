@@ -85,6 +85,7 @@ var judgedElsewhere = map[string]string{
 	"security/finish.go":   "TestNodeThatWasNotAskedNeverLetsSecurityPassOrFinish in test/nodes",
 	"security/status.go":   "the same",
 	"serve/restore.go":     "it reads a bucket and no cluster, and fails if a request does: TestARestoreWithGapsEndsWithAFinding in internal/cli",
+	"change/checklist.go":  "TestACutoverAndItsRollbackStopAtWhatWouldBeLostOrRepeated in test/mirror",
 	"quarantine/change.go": "gaps_test.go beside it",
 }
 

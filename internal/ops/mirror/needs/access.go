@@ -35,9 +35,13 @@ func (m *Move) logins(clients []string) []Item {
 	// Clients that return to an open cluster without users had no credentials there.
 	anonymous := m.Back && len(m.Target.Users) == 0 && m.Target.Rules.Open && !m.Left.Rules.Open
 	if len(missing) > 0 && !anonymous {
+		flags := m.Target.Flags
+		if !m.Back { // it tests each password first
+			flags = " --mirror " + m.Left.Name + flags
+		}
 		items = append(items, blocked(Logins, obstacle.Obstacle{
 			Level: obstacle.Cutover, Kind: "LOGINS", Problem: "SCRAM credentials are missing in " + m.Target.Name, Noun: "user", Names: missing,
-			Advice: "Pass their client config files to \"tidemark user import" + m.Target.Flags + "\".",
+			Advice: "Import them from their client configs: tidemark user import FILE..." + flags,
 		}))
 	}
 	return items
