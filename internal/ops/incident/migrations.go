@@ -134,14 +134,18 @@ var follows = map[phase][]phase{
 	switchAborted:  {switchBegan, switchStopped, failoverStopped},
 	markedMoved:    {switchStopped, failoverStopped},
 	promoted:       {switchStopped, failoverStopped, markedMoved},
-	rolledBack:     {madeReadOnly},
+	madeReadOnly:   {rolledBack}, // _schemas
+}
+
+func (s step) continues(last step) bool {
+	return slices.Contains(follows[s.phase], last.phase) && (s.phase != madeReadOnly || s.AtMs-last.AtMs <= migrationGapMs)
 }
 
 // followTopics returns the migrations of single topics.
 func followTopics(steps []step) (all []migration) {
 	latest := map[string]int{}
 	for _, s := range steps {
-		if i, found := latest[s.topic]; found && slices.Contains(follows[s.phase], all[i].last().phase) {
+		if i, found := latest[s.topic]; found && s.continues(all[i].last()) {
 			all[i] = append(all[i], s)
 			continue
 		}
@@ -149,7 +153,7 @@ func followTopics(steps []step) (all []migration) {
 		all = append(all, migration{s})
 	}
 	// A topic can become a stopped mirror for other reasons than a rollback.
-	return slices.DeleteFunc(all, func(m migration) bool { return m.last().phase == madeReadOnly })
+	return slices.DeleteFunc(all, func(m migration) bool { return m[0].phase == madeReadOnly })
 }
 
 func (m migration) last() step { return m[len(m)-1] }
@@ -185,6 +189,8 @@ func (m migration) outcome() (o outcome, atMs int64) {
 		return o, m[0].AtMs
 	case m.has(switchBegan, switchStopped):
 		o.what = switchBegan
+	case m.has(rolledBack):
+		o.what = rolledBack
 	case m.has(failoverStopped):
 		o.what = failoverStopped
 	}

@@ -64,6 +64,7 @@ func wholeMigration() []history.Event {
 		mirrorState(100, "following", "switching"), mirrorState(130, "switching", "following"),
 		mirrorState(140, "following", "switching"), mirrorState(900, "switching", "stopped"), markers(901, "", "c:b"), promotion(902, "old"),
 		markers(2000, "c:b", mirroring.RolledBack),
+		onTopics(2001, configChange(mirroring.SourceSetting, "", "old"), configChange(mirroring.StateSetting, "", "stopped"))[:1],
 	)
 }
 
