@@ -72,6 +72,22 @@ func (s *lossScene) consume(group string, n int, from int64, opts ...kgo.Opt) {
 	s.must(cl.CommitRecords(ctx, records...))
 }
 
+// checkpoint reads n records from an offset without joining the group, and commits on the same client, as Flink does.
+func (s *lossScene) checkpoint(group string, n int, from int64) {
+	s.t.Helper()
+	cl := s.Client(testkit.Superuser, kgo.ClientID(group), kgo.FetchMaxWait(50*time.Millisecond),
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{group: {0: kgo.NewOffset().At(from)}}))
+	defer cl.Close()
+	ctx, cancel := context.WithTimeout(s.t.Context(), testkit.Patience)
+	defer cancel()
+	for got := 0; got < n; got += cl.PollRecords(ctx, n-got).NumRecords() {
+		s.must(ctx.Err())
+	}
+	offsets := kadm.Offsets{}
+	offsets.Add(kadm.Offset{Topic: group, At: from + int64(n), LeaderEpoch: -1})
+	s.must(kadm.NewClient(cl).CommitAllOffsets(ctx, group, offsets))
+}
+
 // commit commits as an operator's tool or a reporter does.
 func (s *lossScene) commit(group, topic string, at int64, metadata string) {
 	s.t.Helper()
@@ -151,8 +167,16 @@ func TestOnlyGroupsThatHaveLostRecordsGetAFindingAndItStays(t *testing.T) {
 	}}), t}
 	s.AwaitCoordinator()
 	plain := []string{"expires", "skips", "gives-up", "deploys", "is-reset", "follows"}
-	for _, name := range append(plain, "markers", "starts-late") {
+	for _, name := range append(plain, "markers", "starts-late", "assigns", "skips-in-rack") {
 		s.CreateTopic(name, 1)
+	}
+	s.produce(s.Root(), "assigns", 10)
+	s.checkpoint("assigns", 10, 0)
+	s.produce(s.Root(), "assigns", 20)
+	s.checkpoint("assigns", 5, 25)
+	for i := range nodes { // two of the racks have a follower
+		s.produce(s.Root(), "skips-in-rack", 10)
+		s.consume("skips-in-rack", 5, int64(10*i+5), kgo.Rack(fmt.Sprintf("rack-%d", i)))
 	}
 	for _, name := range plain {
 		s.produce(s.Root(), name, 10)
@@ -189,7 +213,10 @@ func TestOnlyGroupsThatHaveLostRecordsGetAFindingAndItStays(t *testing.T) {
 		return nil
 	})
 	expired, givenUp, skipped := "expires records_expired 20 [10,30)", "gives-up records_unfinished 1 [13,14)", "skips records_skipped 15 [10,25)"
-	s.awaitLosses(expired, givenUp, skipped)
+	s.awaitLosses("assigns records_skipped 15 [10,25)", expired, givenUp, skipped,
+		"skips-in-rack records_skipped 5 [10,15)", "skips-in-rack records_skipped 5 [20,25)")
+	s.tidemark("history", "acknowledge", "--group", "assigns", "--yes")
+	s.tidemark("history", "acknowledge", "--group", "skips-in-rack", "--yes")
 	if why := string(s.tidemark("why", "skips")); !strings.Contains(why, "--topic skips:0 --to 10") || !strings.Contains(why, "acknowledge --group skips") {
 		t.Errorf("why names no way out:\n%s", why)
 	}

@@ -11,8 +11,12 @@ import (
 
 // This file verifies commits: every offset that a consumer commits past must have been sent to it.
 
-// leftAfterMs is how long the members must leave a partition unassigned before it counts as no longer read.
-const leftAfterMs = 60_000
+const (
+	// leftAfterMs is how long the members must leave a partition unassigned before it counts as no longer read.
+	leftAfterMs = 60_000
+	// lookBackMs is how long before a move of the coordinator its predecessor may have left commits unverified.
+	lookBackMs = 20_000
+)
 
 // commitMark is one partition of a group at the last sample. It outlasts the deletion of the offset, after which
 // auto.offset.reset may skip records.
@@ -30,7 +34,11 @@ type commitMark struct {
 	seq, to int64
 	// base is the first offset that the group can still lose. It is below the commit while the fetch that explains the
 	// commit is outstanding, and above a commit that was reset to below the log start.
-	base               int64
+	base int64
+	// sent says that the group has received the offsets from base up to there, in case the brokers forget it.
+	sent int64
+	// knowsFetches is true once the detector has identified fetches of the group.
+	knowsFetches       bool
 	movedMs, unownedMs int64
 }
 
@@ -57,7 +65,10 @@ func (c *check) seeCommits(assigned bool) {
 		mark := c.commits[o.Partition]
 		p := partitionCheck{c, fetchesOf(c.Sample, o), o, *mark, *mark}
 		c.refused = false
+		p.lookBack()
+		p.recall(p.was.base, p.was.sent)
 		p.verifyCommits()
+		p.m.sent = p.reach(p.m.base)
 		p.noteOwner(assigned)
 		p.noteBlindSpots()
 		if !c.Mirrored && !p.m.left && (o.Owner != nil || !assigned) {
@@ -68,6 +79,24 @@ func (c *check) seeCommits(assigned bool) {
 		}
 	}
 	c.claimExpired(expired)
+}
+
+// lookBack warns of a jump in the group's fetches just before the detector began to watch it. The coordinator that
+// knew whether that was a reset has not verified the commit after it, or else the ledger has the loss already.
+func (p *partitionCheck) lookBack() {
+	if p.m.knowsFetches || len(p.own) == 0 {
+		return
+	}
+	p.m.knowsFetches = true
+	loaded := p.Committed
+	if len(p.Commits) > 0 {
+		loaded = p.Commits[0].From
+	}
+	for _, g := range p.gaps(p.own[0].From, loaded) {
+		if g.proven && p.firstSince(anyClient, p.firstMs-lookBackMs, 0) == g.to && p.nowMs-p.firstMs < blindMs {
+			p.suspect(g.from, g.to, CoordinatorMoved)
+		}
+	}
 }
 
 // events returns the commits that are not verified yet. Where the coordinator has none, the samples stand in for them.
@@ -159,6 +188,9 @@ func (p *partitionCheck) verify(c *series.Commit, isNew bool) {
 	if isNew && c.TookOverMs > 0 && c.TookOverMs >= p.All.SinceMs {
 		doubtful = min(p.firstSince(c.Client, c.TookOverMs, p.Start), to)
 	}
+	if isNew && p.adoptPredecessor(from) {
+		doubtful = max(doubtful, min(p.firstSince(c.Client, 0, p.Start), to))
+	}
 	if isNew && c.Aborted > from && c.AbortedMs >= p.All.SinceMs {
 		if again := p.firstSince(c.Client, c.AbortedMs, p.Start); again < 0 || again > from {
 			doubtful, doubt = min(c.Aborted, to), Aborted
@@ -169,6 +201,8 @@ func (p *partitionCheck) verify(c *series.Commit, isNew bool) {
 		case !g.proven && g.to > doubtful:
 			p.cannotSee(BrokerRestarted)
 		case !g.proven:
+		case g.from < p.own[0].From && c.From >= 0 && g.from >= p.Start:
+			doubtful = max(doubtful, g.to) // it may have read them elsewhere, as before a migration
 		case p.filledByOther(from, g):
 			p.suspect(from, g.to, OtherClient)
 			from = g.to

@@ -63,6 +63,7 @@ const (
 	StartedAhead       Doubt = "started_ahead"
 	OtherClient        Doubt = "other_client"
 	Aborted            Doubt = "aborted"
+	CoordinatorMoved   Doubt = "coordinator_moved"
 )
 
 var doubtTexts = map[Doubt]string{
@@ -71,6 +72,7 @@ var doubtTexts = map[Doubt]string{
 	StartedAhead:       "a new consumer started after them, and the previous one had not committed them",
 	OtherClient:        "the group skipped them, but another client fetched exactly these offsets",
 	Aborted:            "their transaction was aborted, and the consumer continued without fetching them again",
+	CoordinatorMoved:   "the group never fetched them, and a move of its coordinator has hidden whether that was a reset",
 }
 
 // Why returns a clause for people.

@@ -20,7 +20,7 @@ const (
 	blindMs, restartedMs = 2 * 60_000, 3600_000
 	maxBlindSpots        = 10_000
 	// These estimate the memory of a Detector.
-	trackBytes, commitMarkBytes, reportMarkBytes = 200, 80, 400
+	trackBytes, commitMarkBytes, reportMarkBytes = 200, 110, 400
 )
 
 // Detector finds lost records, and enters them in a Ledger.

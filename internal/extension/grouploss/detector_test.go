@@ -70,6 +70,27 @@ func TestSkippedRecords(t *testing.T) {
 			w.pass(5)
 		}},
 		{"another group fetched exactly the gap", "other_client [10,60)", func(w *world) { w.stop(50); w.fetch(hash("green"), 10, 60); w.resume(60) }},
+		{"the coordinator moves before it has verified the commit", "coordinator_moved [10,60)", func(w *world) {
+			w.stop(55)
+			w.join("app")
+			w.read(60)
+			w.moveCoordinator()
+			w.pass(5)
+		}},
+		{"a new coordinator does not know the previous consumer", "started_ahead [10,60)", func(w *world) {
+			w.prefetch(60)
+			w.crash()
+			w.moveCoordinator()
+			w.join("other-pod")
+			w.read(60)
+			w.pass(5)
+		}},
+		{"a migrated consumer starts above its copied commit", "started_ahead [10,60)", func(w *world) {
+			w.stop(50)
+			w.sent, w.detector.tracks, w.commit = readerreport.Sent{}, nil, series.OffsetsOf(0)
+			w.reset(10)
+			w.resume(60)
+		}},
 		{"a deploy", "", func(w *world) { w.prefetch(30); w.stop(0); w.resume(10) }},
 		{"an operator's reset", "", func(w *world) { w.stop(50); w.reset(60); w.resume(60) }},
 		{"a member that lived between two samples", "", func(w *world) { w.stop(50); w.join("job"); w.read(10); w.resume(60) }},
@@ -80,8 +101,9 @@ func TestSkippedRecords(t *testing.T) {
 
 func TestBlindSpots(t *testing.T) {
 	playAll(t, []story{
-		{"the leader has forgotten", "broker_restarted", func(w *world) { w.prefetch(30); w.restartLeader(); w.read(30); w.pass(5) }},
-		{"which is mentioned for an hour", "", func(w *world) { w.prefetch(30); w.restartLeader(); w.read(30); w.pass(3700) }},
+		{"the leader has forgotten", "broker_restarted", func(w *world) { w.prefetch(20); w.restartLeader(); w.read(30); w.pass(5) }},
+		{"but the detector has not", "", func(w *world) { w.prefetch(30); w.restartLeader(); w.read(30); w.pass(5) }},
+		{"a restart is mentioned for an hour", "", func(w *world) { w.prefetch(20); w.restartLeader(); w.read(30); w.pass(3700) }},
 		{"a neighbor with the same client.id", "shared_client_id", func(w *world) {
 			w.sent.Runs = append(w.sent.Runs, readerreport.Run{Client: w.client, To: 10, BeganMs: w.tick(), LastMs: w.tick()})
 			w.fetch(w.client, 10, 10)

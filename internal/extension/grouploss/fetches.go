@@ -18,7 +18,8 @@ const (
 	// commitWithinMs is how long after its last fetch a client's commit still counts as a consumer's.
 	commitWithinMs = 60_000
 	// sharedMs is how long two consumers with one client.id are mentioned after they last fetched side by side.
-	sharedMs = 3600_000
+	sharedMs  = 3600_000
+	anyClient = 0
 )
 
 // fetches has the runs of a group, ordered by their first offset. Without a Delivery it has none, and proves nothing.
@@ -38,11 +39,48 @@ func fetchesOf(s *series.Sample, o *series.Offsets) (f fetches) {
 		byCommitter := slices.ContainsFunc(o.Commits, func(c series.Commit) bool { return c.Client == r.Client && f.byConsumer(&c) })
 		outlivesGroup := s.Committers.EmptyMs > 0 && r.LastMs > s.Committers.EmptyMs+lingerMs
 		if byCommitter && !s.Committers.Joins || !outlivesGroup && (byCommitter || slices.Contains(s.Committers.Clients, r.Client)) {
-			f.own = append(f.own, r)
+			f.add(r)
 		}
 	}
-	slices.SortStableFunc(f.own, func(a, b readerreport.Run) int { return cmp.Compare(a.From, b.From) })
 	return f
+}
+
+func (f *fetches) add(r readerreport.Run) {
+	i, _ := slices.BinarySearchFunc(f.own, r, func(a, b readerreport.Run) int { return cmp.Compare(a.From, b.From) })
+	f.own = slices.Insert(f.own, i, r)
+}
+
+// recall adds offsets that an earlier sample has shown as sent.
+func (f *fetches) recall(from, to int64) {
+	if f.known && f.reach(from) < to {
+		f.add(readerreport.Run{From: from, To: to})
+	}
+}
+
+// reach returns the first offset from one on that the group has not received.
+func (f *fetches) reach(from int64) int64 {
+	for _, r := range f.own {
+		if r.From <= from {
+			from = max(from, r.To)
+		}
+	}
+	return from
+}
+
+// adoptPredecessor handles a commit that none of the group's known clients has fetched up to. A new coordinator does not
+// know who made it, so that may have been any client that had stopped when the group's present ones began.
+func (f *fetches) adoptPredecessor(committed int64) (adopted bool) {
+	first := f.own[0]
+	if first.From <= committed {
+		return false
+	}
+	for _, r := range f.Runs {
+		if r.From < first.From && committed < r.To && r.LastMs <= first.BeganMs && r.Client != first.Client {
+			f.add(r)
+			adopted = true
+		}
+	}
+	return adopted
 }
 
 // NeedsFollowers reports whether the leader's runs leave something about a partition unexplained.
@@ -110,7 +148,7 @@ func (f *fetches) end() int64 {
 // does not count.
 func (f *fetches) firstSince(client uint32, sinceMs, logStart int64) int64 {
 	for _, r := range f.own {
-		if r.Client == client && r.BeganMs >= sinceMs && (r.To > r.From || r.From >= logStart) {
+		if (r.Client == client || client == anyClient) && r.BeganMs >= max(sinceMs, 1) && (r.To > r.From || r.From >= logStart) {
 			return r.From
 		}
 	}

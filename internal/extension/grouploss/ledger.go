@@ -32,9 +32,6 @@ const (
 // Ledger has the losses of a cluster. Each broker keeps one, adds what it finds, and merges those of its peers, so a
 // loss outlives the broker that found it. Merging is commutative and idempotent. The zero value is empty.
 type Ledger struct {
-	// Unbounded is true for the copy that a tool makes, which keeps all that the brokers have.
-	Unbounded bool
-
 	byGroup      map[string][]*ledgerEntry
 	active, idle ledgerShare
 }
@@ -108,18 +105,29 @@ func (lg *Ledger) seal(e *ledgerEntry) {
 	e.sum, e.changed, e.unsaved = crc32.ChecksumIEEE(e.json), false, true
 }
 
+// Offer is Merge, except that it drops a loss that has ended if there is no room for it.
+func (lg *Ledger) Offer(l Loss) {
+	if l.IsOpen() || lg.has(&l, func(o *Loss) bool { return o.Key() == l.Key() }) || lg.makeRoom(&l, lossBytes) {
+		lg.Merge(l)
+	}
+}
+
 // Merge takes in a loss of another ledger, or of an earlier run. Of two versions, an ended one wins, and then the newer.
-// It never refuses an open loss.
 func (lg *Ledger) Merge(l Loss) {
 	known := lg.byGroup[l.Group]
 	i := slices.IndexFunc(known, func(e *ledgerEntry) bool { return e.StartedMs == l.StartedMs && e.Key() == l.Key() })
 	l.Ranges = slices.Clone(l.Ranges)
 	switch {
-	case i < 0 && (l.IsOpen() || lg.Unbounded || lg.makeRoom(&l, lossBytes)):
+	case i < 0:
 		lg.seal(lg.insert(l))
-	case i >= 0 && known[i].isOlderThan(&l):
+	case known[i].isOlderThan(&l):
 		known[i].Loss, known[i].unnoted = l, known[i].unnoted && l.IsOpen()
 		lg.seal(known[i])
+	}
+	for _, r := range l.Ranges {
+		if l.IsOpen() && l.Kind != finding.RecordsPossiblyLost && len(known) > 0 {
+			lg.confirm(&l, r)
+		}
 	}
 }
 
@@ -213,7 +221,7 @@ func (lg *Ledger) claim(of Loss, claim Range) bool {
 func (lg *Ledger) confirm(of *Loss, lost Range) {
 	lg.update(of, lost.Partition, func(l *Loss, r *Range) {
 		if r.Done = r.Doubt != "" && lost.From <= r.From && r.To <= lost.To; r.Done && l.Count() == 0 {
-			l.Outcome, l.EndedMs = Confirmed, of.StartedMs
+			l.Outcome, l.EndedMs = Confirmed, max(of.StartedMs, l.StartedMs)
 		}
 	})
 }

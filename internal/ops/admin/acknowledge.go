@@ -83,7 +83,16 @@ func (p *Plan) listGroupLosses(ctx context.Context, r *cluster.Reader, group str
 	}
 	for _, l := range losses {
 		if l.IsOpen() && (group == "" || l.Group == group) && !slices.Contains(ids, l.ID()) {
-			text := fmt.Sprintf("Group %s lost %s of %s: %s.", words.Shell(l.Group), words.Of(l.Count(), "record"), l.Topic, lostHow[l.Kind])
+			if len(ids) == history.MaxAcknowledged {
+				p.note("There are more open losses than can be acknowledged at once. Run the command again for the rest.")
+				break
+			}
+			lost, how := "lost", lostHow[l.Kind]
+			if l.Kind == finding.RecordsPossiblyLost && len(l.Ranges) > 0 {
+				lost, how = "may have lost", l.Ranges[0].Doubt.Why()
+			}
+			count := l.Bound().Prefix() + words.Of(l.Count(), "record")
+			text := fmt.Sprintf("Group %s %s %s of %s: %s.", words.Shell(l.Group), lost, count, l.Topic, how)
 			p.row(time.UnixMilli(l.StartedMs).UTC().Format(time.RFC3339), text)
 			ids = append(ids, l.ID())
 		}

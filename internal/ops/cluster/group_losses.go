@@ -168,7 +168,7 @@ func (r *Reader) askLedger(ctx context.Context, broker int32, last ledgerAnswer)
 }
 
 func mergeLedgers(answers map[int32]ledgerAnswer) []grouploss.Loss {
-	merged := grouploss.Ledger{Unbounded: true}
+	var merged grouploss.Ledger
 	seen := map[uint32]bool{}
 	for _, a := range answers {
 		if !seen[a.digest] {

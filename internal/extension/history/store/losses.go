@@ -43,7 +43,9 @@ func (l *Losses) Load() {
 	defer close(l.loaded)
 	l.store.Scan(ledgerShelf, func(_ int64, payload []byte) bool {
 		if loss, err := grouploss.ParseLoss(payload); err == nil {
-			l.Merge(loss)
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			l.ledger.Merge(loss)
 		}
 		return true
 	})
@@ -57,7 +59,7 @@ func (l *Losses) Merge(losses ...grouploss.Loss) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, loss := range losses {
-		l.ledger.Merge(loss)
+		l.ledger.Offer(loss)
 	}
 }
 

@@ -80,17 +80,32 @@ func (s *Shard) NoteCommit(from Sender, req *kmsg.OffsetCommitRequest) {
 	} else if !by.reporter {
 		c.Closed = false
 	}
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			c.logOf(types.TopicPartition{Topic: t.Topic, Partition: p.Partition}).next = by
+		}
+	}
+}
+
+func (c *committers) logOf(tp types.TopicPartition) *commitLog {
 	if c.partitions == nil {
 		c.partitions = map[types.TopicPartition]*commitLog{}
 	}
-	for _, t := range req.Topics {
-		for _, p := range t.Partitions {
-			tp := types.TopicPartition{Topic: t.Topic, Partition: p.Partition}
-			if c.partitions[tp] == nil {
-				c.partitions[tp] = &commitLog{}
-			}
-			c.partitions[tp].next = by
-		}
+	if c.partitions[tp] == nil {
+		c.partitions[tp] = &commitLog{}
+	}
+	return c.partitions[tp]
+}
+
+// noteOwner is called for each sample of a partition. A coordinator that has just loaded a running group takes the owner
+// for the last committer.
+func (c *committers) noteOwner(tp types.TopicPartition, member uint32, nowMs int64) {
+	l := c.logOf(tp)
+	if !l.by.valid && c.vacantMs == 0 {
+		l.by = committer{member: member, valid: true}
+	}
+	if l.by.member == member {
+		l.heldMs = max(l.heldMs, nowMs)
 	}
 }
 

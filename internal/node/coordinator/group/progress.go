@@ -134,9 +134,7 @@ func (s *Shard) addOwners(id string, nowMs int64, to series.Partitions, known *c
 		for _, p := range partitions {
 			if 0 <= p && p < t.Partitions { // the leader of a classic group may assign anything
 				to.At(topic, p).Owner = owner
-			}
-			if l := known.partitions[types.TopicPartition{Topic: topic, Partition: p}]; l != nil && l.by.member == member {
-				l.heldMs = max(l.heldMs, nowMs)
+				known.noteOwner(types.TopicPartition{Topic: topic, Partition: p}, member, nowMs)
 			}
 		}
 	}

@@ -1,11 +1,19 @@
 package groupservice
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/extension/companion"
+	"github.com/tidemark-io/tidemark/internal/extension/history"
+	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/extension/series"
+	"github.com/tidemark-io/tidemark/internal/node/coordinator/group"
 	"github.com/tidemark-io/tidemark/internal/node/storage/vfs"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
@@ -67,6 +75,69 @@ func TestDormantGroupsNeverDisplaceAnActiveOne(t *testing.T) {
 		}
 		if rounds < 2 || seen["job"] != rounds || len(seen) != abandoned+1 || seen["abandoned-0"] != 1 {
 			t.Errorf("%d rounds had the active group %d times, and %d groups in all", rounds, seen["job"], len(seen))
+		}
+	})
+}
+
+// commitOn commits on a connection, as the member "m" if epoch is not negative.
+func (n *node) commitOn(conn uint64, group string, epoch int32, offset int64, metadata string) {
+	n.t.Helper()
+	n.now.Add(1)
+	req := commitRequest(group, "t", 0, 1)
+	if req.Generation = epoch; epoch >= 0 {
+		req.MemberID = "m"
+	}
+	req.Topics[0].TopicID = types.UUID{9}
+	p := &req.Topics[0].Partitions[0]
+	p.Offset, p.Metadata = offset, &metadata
+	if resp := n.s.Commit(SentBy(n.t.Context(), "job", "h", conn), req); resp.Topics[0].Partitions[0].ErrorCode != 0 {
+		n.t.Fatalf("%+v", resp)
+	}
+}
+
+func TestASampleHasTheCommitsAndReportsSinceTheLast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startNode(t, vfs.NewMem(), 0, topicRecords("t", types.UUID{9}, 0, 1)...)
+		defer n.stop(true)
+		synctest.Wait()
+		for _, c := range [][2]int64{{1, 5}, {1, 7}, {1, 3}, {1, 4}, {2, 9}} {
+			n.commitOn(uint64(c[0]), "g", -1, c[1], "")
+		}
+		for _, report := range []string{"old 1", "old 2", "new 1", "new 2"} {
+			n.commitOn(uint64(report[0]), companion.Of("g"), -1, 0, report)
+		}
+		var got []string
+		samples, _ := n.s.Progress(1<<20).Samples(t.Context(), n.now.Load(), false)
+		for _, s := range samples {
+			for _, c := range s.Partitions[0].Commits {
+				got = append(got, cmp.Or(c.Metadata, fmt.Sprint(c.From, c.To, c.TookOverMs > 0, c.Client == readerreport.ClientHash("job", "/h"))))
+			}
+		}
+		want := []string{"-1 7 false true", "3 4 false true", "4 9 true true", "7 3 false true", "new 2", "old 2"}
+		if slices.Sort(got); !slices.Equal(got, want) {
+			t.Errorf("got %q", got)
+		}
+	})
+}
+
+func TestAnEvictedMemberThatCommitsItsWorkResetsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startNode(t, vfs.NewMem(), 0, topicRecords("t", types.UUID{9}, 0, 1)...)
+		defer n.stop(true)
+		synctest.Wait()
+		beat := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+		beat.Version, beat.Group, beat.MemberID, beat.RebalanceTimeoutMillis = 1, "g", "m", 30_000
+		beat.SubscribedTopicNames, beat.Topics = []string{"t"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+		n.commitOn(1, "g", n.s.ConsumerHeartbeat(t.Context(), beat, "job", "/h", func(string) bool { return true }).MemberEpoch, 10, "")
+
+		tp, _ := n.s.shardOf("g")
+		for conn, isReset := range map[uint64]bool{1: false, 2: true} {
+			req := commitRequest("g", "t", 0, 1)
+			req.Topics[0].Partitions[0].Offset = 50
+			moved, err := peek(t.Context(), n.s, tp, func(g *group.Shard) []history.Topic { return g.ResetBy(group.Sender{Conn: conn}, req) })
+			if err != nil || len(moved) > 0 != isReset {
+				t.Errorf("on connection %d: %+v, %v", conn, moved, err)
+			}
 		}
 	})
 }
