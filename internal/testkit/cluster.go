@@ -26,7 +26,8 @@ type Cluster struct {
 	root     *kgo.Client
 }
 
-// Start formats and starts a cluster, and waits until all its nodes answer.
+// Start formats and starts a cluster, and waits until all its nodes answer. In an open cluster of Tidemark, each
+// broker then also knows all others.
 func Start(t testing.TB, spec rig.Spec) *Cluster {
 	t.Helper()
 	c := NewCluster(t, spec)
@@ -34,6 +35,9 @@ func Start(t testing.TB, spec rig.Spec) *Cluster {
 		must(t, s.Node.Format())
 	}
 	c.Nodes.Start()
+	if len(c.Nodes) > 1 && spec.System == rig.Tidemark && spec.Security == nil { // a login would show in the audit log
+		c.Nodes.AwaitMetadata()
+	}
 	return c
 }
 

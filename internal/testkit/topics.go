@@ -14,7 +14,7 @@ import (
 )
 
 // CreateTopic creates a topic with the cluster's default replication factor and with settings as
-// KEY=VALUE. It returns when the leaders serve all partitions.
+// KEY=VALUE. It returns when the leaders serve all partitions, and every broker that responds knows them.
 func CreateTopic(t testing.TB, cl *kgo.Client, name string, partitions int32, settings ...string) kadm.TopicID {
 	t.Helper()
 	configs := map[string]*string{}
@@ -39,6 +39,7 @@ func CreateTopic(t testing.TB, cl *kgo.Client, name string, partitions int32, se
 		return err
 	})
 	AwaitLeaders(t, cl, name)
+	awaitTopicOnAllBrokers(t, cl, name)
 	return id
 }
 
