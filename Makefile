@@ -14,12 +14,15 @@ VERSION ?=
 LINT := bin/golangci-lint
 
 # The gate draws the same cases on every run: it fails for a change, not by chance.
-# SEED=0 draws new ones; so does "go test" by hand, and "make soak" does nothing else.
+# SEED=0 draws new ones; so does "go test" by hand, and "make explore" does nothing else.
 SEED ?= 1
 export RAPID_SEED := $(SEED)
 export TESTKIT_SEED := $(SEED)
-SOAK_CHECKS ?= 20000
-SOAK_ROUNDS ?= 5
+# "make test" plays a tenth of the cases of each property. The gate sets ALL_CASES=1.
+ALL_CASES ?=
+# The shards and searches to run (all by default), and how long to explore (one round of each by default).
+PARTS ?= $(SOAK_PARTS)
+FOR ?= 0
 
 export GOFLAGS := $(filter-out -trimpath,$(GOFLAGS)) -trimpath
 # "make run" and all tests build with the flags of this script, so that each uses what another has compiled.
@@ -32,13 +35,17 @@ RACE = $(shell scripts/race.sh)
 # Name no package here that instantiates generic code: the linker might take its copy for all, and hide atomics.
 UNWATCHED := '-gcflags=modernc.org/sqlite/lib=-dwarf=false -l -race=false'
 
-# All packages with unit tests; tidy reads source only, and the tests of sim build the simulator.
+# All packages with unit or integration tests; tidy reads source only, and the tests of sim build the simulator.
 UNIT = $(shell $(GO) list ./... | grep -v -e '/test/' -e '/examples/' -e '/internal/tidy$$' -e '/internal/sim$$')
-# Only the soak runs the tests of these with the race detector. Those of the examples kill programs for minutes.
+# Only "make race-all" runs the tests of these with the race detector. Those of the examples kill programs for minutes.
 TOOLS := $(addprefix ./,internal/cli/... internal/console/... internal/ops/... cmd/... bench/...)
 EXAMPLES := ./examples/...
 # The packages in which nothing can race. The race detector would make their property tests several times slower.
 CORES = $(shell $(QUICK) $(GO) run ./internal/tidy/cores)
+# The packages that "make race" runs after the server.
+RACED = $(call unit_without,$(SERVER) $(CORES) $(TOOLS) ./internal/sim/...)
+# Prints the arguments of "go test" for unit or integration, one line for each run; see internal/tidy/stages.go.
+TESTS_OF = $(QUICK) $(GO) run ./internal/tidy/stages
 # The packages that take longest. "go test" starts packages in the order given, so these do not run alone at the end.
 SERVER := ./internal/node/server
 SLOW := $(SERVER) $(addprefix ./,consumer internal/cli internal/console internal/ops/drill \
@@ -48,19 +55,22 @@ SLOW_SUITES := conformance incidents console mirror cluster packaging reporters 
 unit_without = $(filter-out $(shell $(GO) list $(1)),$(shell $(GO) list $(SLOW) $(UNIT)))
 # Suites that start servers and peers as processes: every package right below test/.
 SUITES := $(notdir $(patsubst %/,%,$(dir $(wildcard test/*/doc.go))))
-# How many packages are tested side by side: many tests wait for sessions, restarts
-# and peers much of the time.
-UNIT_JOBS ?= 6
+# How many packages are tested side by side. Unit tests are CPU-bound, so each package gets a core. Tests of clusters
+# mostly wait for sessions, restarts and peers.
+CPUS := $(shell nproc 2>/dev/null || getconf _NPROCESSORS_ONLN)
+UNIT_JOBS ?= $(CPUS)
+CLUSTER_JOBS ?= 4
 SUITE_JOBS ?= 3
-UNIT_FLAGS := -p $(UNIT_JOBS) -parallel 8 -timeout 30m
+CLUSTER_FLAGS := -p $(CLUSTER_JOBS) -parallel 8 -timeout 30m
 # Modules of their own: clients that must not be in the broker's go.mod.
 NESTED := bench/natsclient bench/rabbitclient test/conformance/clients
 # What "make test" runs, and what "make test-all" adds, in this order.
 test: STAGES := tidy unit kills
-test-all: STAGES := needs lint nested platforms race programs simulator suites
+test-all: STAGES := needs lint nested platforms race integration simulator suites
 # A test says itself which of the two runs it; see internal/testkit/target.go.
-unit kills: export TESTKIT_TARGET := test
-race race-all programs suites: export TESTKIT_TARGET := test-all
+unit: export TESTKIT_TARGET := unit
+kills: export TESTKIT_TARGET := test
+race race-all suites: export TESTKIT_TARGET := test-all
 
 .PHONY: run
 run: build-quick ## build and start a node of its own in ./data (DATA=, LISTEN=, ADMIN=, REGISTRY=)
@@ -75,9 +85,9 @@ run: build-quick ## build and start a node of its own in ./data (DATA=, LISTEN=,
 
 .PHONY: test test-all
 test: ## the unit tests, and a real cluster under kills; needs only Go (STAGES="unit" for some)
-test-all: ## the rest of CI: linter, race detector, simulator, and the suites with other programs
+test-all: ## the rest of CI: linter, race detector, integration tests, simulator, and the suites
 test test-all:
-	@MAKE="$(MAKE)" scripts/stages.sh $(STAGES)
+	@MAKE="$(MAKE)" WITH_RACE=$(filter race,$(STAGES)) scripts/stages.sh $(STAGES)
 
 .PHONY: install
 install: build ## install the binary, the manual and a systemd service (PREFIX=/usr/local, DESTDIR=, SUDO=sudo)
@@ -142,8 +152,15 @@ tidy: ## house rules: layers, pure cores, sizes, wrapped pages and their links
 	$(GO) mod tidy -diff
 
 .PHONY: unit
-unit: build-quick ## unit, property and crash tests
-	@$(GO_TEST) $(UNIT_FLAGS) $(SLOW) $(UNIT)
+unit: ## unit, property and crash tests; a tenth of the property cases unless ALL_CASES=1
+	@$(TESTS_OF) unit | $(if $(ALL_CASES),,RAPID_CHECKS=10 TESTKIT_ONE_SEED=1) xargs -L 1 env $(GO_TEST) -p $(UNIT_JOBS) -timeout 30m
+
+# If the stage race is in the same run, this one leaves out what that runs in full. Go's test cache does not know
+# bin/tidemark.
+.PHONY: integration programs
+integration: build-quick ## the tests beside the packages that start a cluster in real time, or need another program
+	@$(TESTS_OF) integration $(if $(WITH_RACE),$(shell $(GO) list $(SERVER)) $(RACED)) | xargs env $(GO_TEST) -count=1 $(CLUSTER_FLAGS)
+programs: integration # its earlier name
 
 .PHONY: kills
 kills: build-quick ## three real nodes and a real client, while the nodes are killed
@@ -155,18 +172,12 @@ kills: build-quick ## three real nodes and a real client, while the nodes are ki
 race race-all: RACE_TEST = TESTKIT_BIN=$(CURDIR)/bin/tidemark $(QUICK) env CGO_ENABLED=$(if $(RACE),1,0) $(GO) test -vet=off $(RACE) $(UNWATCHED)
 race: export RAPID_CHECKS := 10
 race: export TESTKIT_ONE_SEED := 1
-race: RACED = $(call unit_without,$(SERVER) $(CORES) $(TOOLS) ./internal/sim/...)
 race-all: RACED = $(EXAMPLES) $(call unit_without,$(SERVER) $(CORES) ./internal/sim/...)
-race: ## the unit tests of the node and the libraries with the race detector, and a tenth of the property cases
+race: ## the tests of the node and the libraries with the race detector, and a tenth of the property cases
 race-all: ## not in the gate: the same with the tools, the examples and all cases
 race race-all: build-quick
-	@$(RACE_TEST) $(UNIT_FLAGS) $(SERVER)
-	@$(RACE_TEST) $(UNIT_FLAGS) $(RACED)
-
-# After "make unit", Go's test cache leaves only those packages to run again that have such a test.
-.PHONY: programs
-programs: build-quick ## the unit tests that need other programs, in the packages that "make race" leaves out
-	@$(GO_TEST) $(UNIT_FLAGS) $(TOOLS) $(CORES)
+	@$(RACE_TEST) $(CLUSTER_FLAGS) $(SERVER)
+	@$(RACE_TEST) $(CLUSTER_FLAGS) $(RACED)
 
 .PHONY: simulator
 simulator: ## whole clusters of the real node under seeded faults, in virtual time
@@ -176,16 +187,23 @@ simulator: ## whole clusters of the real node under seeded faults, in virtual ti
 sim-power: ## how soon the simulator finds each fault that can be switched on (SIM_FLAGS=)
 	@$(QUICK) $(GO) run ./internal/sim/cmd/sim power $(SIM_FLAGS)
 
-.PHONY: soak
-soak: build-quick ## all that is too slow for the gate, with new seeds; many hours (SOAK_PARTS=)
-	SOAK_CHECKS=$(SOAK_CHECKS) SOAK_ROUNDS=$(SOAK_ROUNDS) TESTKIT_BIN=$(CURDIR)/bin/tidemark $(QUICK) scripts/soak.sh
+.PHONY: release-check explore soak release-verify checks-program
+release-check: ## every shard that has no valid receipt in test/receipts; resumes after an interruption (PARTS=)
+explore: ## look for failures with new seeds, fuzzing, leak checks and arm64 (FOR=8h, PARTS=)
+soak: ## release-check, then explore (FOR=, PARTS=)
+release-check explore soak: build-quick checks-program
+	@bin/checks $@ -parts "$(PARTS)" -for "$(FOR)"
+release-verify: checks-program ## fail unless every shard of release-check has a valid receipt
+	@bin/checks verify
+checks-program:
+	@$(QUICK) $(GO) build -o bin/checks ./internal/checks
 
 .PHONY: apache-kafka
 apache-kafka: build-quick ## Apache Kafka's own integration tests, on Tidemark (TESTS=)
 	test/apachekafka/run.sh $(TESTS)
 
 .PHONY: fuzz
-fuzz: ## every fuzz target, FUZZ_TIME (1s) each, FUZZ_JOBS (2) at once; "make soak" gives them longer
+fuzz: ## every fuzz target, FUZZ_TIME (1s) each, FUZZ_JOBS (2) at once; "make explore" gives them longer
 	$(QUICK) scripts/fuzz.sh
 
 .PHONY: fuzz-corpus
@@ -243,6 +261,7 @@ docs: ## write the generated documentation and the fields of the settings again
 	$(GO_TEST) ./internal/node/config -run '^TestDocs$$' -update
 	$(GO_TEST) $(addprefix ./internal/,node/handlers node/telemetry cli/reference extension/formats protocol/recordschema) -run 'Docs$$|PageHasTheTable' -update
 	$(GO_TEST) ./internal/protocol/schemas -run '^TestBuiltInNames' -update
+	$(GO_TEST) ./internal/checks -run '^TestDocs$$' -update
 
 .PHONY: screenshots
 screenshots: build-quick ## make the pictures of the console in docs/img again, six minutes

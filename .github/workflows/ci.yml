@@ -21,7 +21,7 @@ jobs:
         stages:
           - tidy unit kills
           - lint nested platforms
-          - needs race programs
+          - needs race integration
           - simulator
           - needs suites
     uses: ./.github/workflows/run.yml
@@ -45,4 +45,6 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod
-      - run: make test UNIT_JOBS=3 # the Mac has three cores and 7 GB
+      - run: make test
+      - name: Run the integration tests that need only Go
+        run: TESTKIT_TARGET=test make integration CLUSTER_JOBS=3 # the Mac has three cores and 7 GB

@@ -1,5 +1,7 @@
 # Builds a release from a tag such as v1.2.3: archives, packages, the chart, the reporters and the images.
 #
+# It builds nothing unless the tag has a valid receipt for every shard of "make release-check".
+#
 # The files go into a draft release, which a maintainer publishes. The images are pushed for amd64 and arm64,
 # with the tags 1.2.3 and 1.2.3-compat, if the repository has:
 #
@@ -34,6 +36,8 @@ jobs:
         with:
           go-version-file: go.mod
           cache: false
+      - name: Require the receipts of the release check
+        run: make release-verify
       - name: Build for all platforms
         env:
           MAINTAINER: ${{ vars.MAINTAINER }}

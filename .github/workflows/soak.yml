@@ -1,4 +1,5 @@
-# Runs each part of "make soak" every night, with new seeds. A failure prints the command that replays it.
+# Runs each part of "make soak" every night: its shards of the release check, so that they do not rot between releases,
+# and one long round of its searches. A failure prints the command that replays it.
 name: soak
 
 on:
@@ -19,8 +20,14 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+          cache: false
       - id: list
-        run: echo "names=$(scripts/soak.sh --parts | jq -Rc 'split(" ")')" >>"$GITHUB_OUTPUT"
+        run: |
+          parts=$(go run ./internal/checks parts)
+          echo "names=$(jq -Rc 'split(" ")' <<<"$parts")" >>"$GITHUB_OUTPUT"
 
   soak:
     needs: parts
@@ -35,6 +42,7 @@ jobs:
         make needs
         apt-get update -qq
         apt-get install -y -qq --no-install-recommends prometheus podman debootstrap qemu-user-static
-        make soak SOAK_PARTS=${{ matrix.part }} SOAK_LIMIT=60
+        export SOAK_SIMULATOR=2h SOAK_OPERATOR=1h SOAK_FUZZ=2m SOAK_ROUNDS=5 SOAK_SEEDS=3 SOAK_CHECKS=20000 SOAK_LIMIT=60
+        make soak PARTS=${{ matrix.part }}
       cache: soak
       minutes: 360

@@ -33,7 +33,7 @@ const briefJVM = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xshare:auto -XX:-Use
 // "tidemark", "kafka" or "both". Without it each test has its own default, and a soak runs both.
 const SystemsEnv = "TESTKIT_ON"
 
-// Soak reports whether scripts/soak.sh asks for the tests that take too long for the gate.
+// Soak reports whether "make release-check" or "make explore" asks for the tests that take too long for the gate.
 func Soak() bool { return os.Getenv("TESTKIT_SOAK") != "" }
 
 // NeedSoak skips a test that takes too long for the gate.

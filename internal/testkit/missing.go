@@ -55,7 +55,7 @@ func LeftOut(t testing.TB, what, howToGet string) {
 // "make test" uses no program, and leaves that part to "make test-all".
 func HasProgram(t testing.TB, program, debian string) bool {
 	t.Helper()
-	if onlyGo() {
+	if onlyGo(t) {
 		return false
 	}
 	_, err := exec.LookPath(program)

@@ -52,7 +52,9 @@ func TestWhatIsMissingIsListedOrFails(t *testing.T) {
 func TestEachTestRunsInOneTargetOrByHand(t *testing.T) {
 	withProgram := func(t testing.TB) { NeedProgram(t, "sh", "dash") }
 	withoutRace := func(t testing.TB) { WithoutRace(t, "it counts allocations") }
-	for target, want := range map[string]string{"test": "skipped passed", "test-all": "passed skipped", "": "passed passed"} {
+	for target, want := range map[string]string{
+		"unit": "failed passed", "test": "skipped passed", "test-all": "passed skipped", "": "passed passed",
+	} {
 		t.Setenv(envTarget, target)
 		if got := endOf(t, withProgram) + " " + endOf(t, withoutRace); got != want {
 			t.Errorf("in the target %q, a test with a program and one without the race detector have %s, want %s", target, got, want)

@@ -25,8 +25,8 @@ func Seed(t testing.TB) uint64 {
 	return seed
 }
 
-// Seeds returns how many seeds a test plays that draws its own cases. "make race" plays one, because "make test" has
-// played the usual number without the race detector.
+// Seeds returns how many seeds a test plays that draws its own cases. "make test" and "make race" play one. The
+// gate plays the usual number, without the race detector.
 func Seeds(usual uint64) uint64 {
 	if os.Getenv("TESTKIT_ONE_SEED") != "" {
 		return 1

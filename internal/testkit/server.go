@@ -60,6 +60,7 @@ var buildOnce = sync.OnceValues(func() (string, error) {
 // build of this tree.
 func Binary(t testing.TB) string {
 	t.Helper()
+	refuseInUnitStage(t)
 	bin, err := buildOnce()
 	if err != nil {
 		t.Fatal(err)

@@ -6,10 +6,12 @@ import (
 	"testing"
 )
 
-// envTarget names the make target that runs the tests. Without it, as with "go test" by hand, every test runs.
+// envTarget names the make target that runs the tests. Without it, as with "go test" by hand or "make integration",
+// every test runs.
 const envTarget = "TESTKIT_TARGET"
 
 const (
+	makeUnit    = "unit"     // has only the tests that internal/tidy takes for unit tests
 	makeTest    = "test"     // needs only Go, and has no race detector
 	makeTestAll = "test-all" // has other programs, root and the race detector
 )
@@ -18,18 +20,30 @@ const (
 // program or for root call it, so a test rarely does.
 func NeedMoreThanGo(t testing.TB) {
 	t.Helper()
-	if onlyGo() {
+	if onlyGo(t) {
 		t.Skip(`"make test-all" runs this test, which needs more than Go`)
 	}
 }
 
-func onlyGo() bool { return os.Getenv(envTarget) == makeTest }
+func onlyGo(t testing.TB) bool {
+	t.Helper()
+	refuseInUnitStage(t)
+	return os.Getenv(envTarget) == makeTest
+}
 
-// WithoutRace leaves a unit test to "make test", which has no race detector.
+// refuseInUnitStage fails an integration test that was not recognized as one. A skip would leave it to no stage.
+func refuseInUnitStage(t testing.TB) {
+	t.Helper()
+	if os.Getenv(envTarget) == makeUnit {
+		t.Fatalf(`"make unit" ran an integration test; add the function that starts its program to internal/tidy/stages.go`)
+	}
+}
+
+// WithoutRace leaves a test to "make unit" or "make integration", which have no race detector.
 func WithoutRace(t testing.TB, why string) {
 	t.Helper()
 	if os.Getenv(envTarget) == makeTestAll {
-		t.Skipf(`"make test" runs this test, without the race detector: %s`, why)
+		t.Skipf(`another stage runs this test, without the race detector: %s`, why)
 	}
 }
 

@@ -15,14 +15,16 @@ var catalogues = []struct {
 	page    string
 	mention *regexp.Regexp // of one id or several
 	id      *regexp.Regexp // in a mention
+	hints   []string       // one is in every mention; they spare most files the slow pattern
 }{
 	// In the name of a test two letters come before the id; they tell caseC001 from the number 0xC001.
-	{"test/cases.md", regexp.MustCompile(`(?:\b|[a-z]{2})C0\d\d`), regexp.MustCompile(`C0\d\d`)},
+	{"test/cases.md", regexp.MustCompile(`(?:\b|[a-z]{2})C0\d\d`), regexp.MustCompile(`C0\d\d`), []string{"C0"}},
 	// The ids of fault scenarios are so short that other things have them, too.
 	{
 		"test/fault-scenarios.md",
 		regexp.MustCompile(`[Ff]ault scenarios? [A-Z]\d+(?:(?:,|,? and|,? or|,? to) [A-Z]\d+)*|func Test[A-Z]\d{1,2}(?:_|[A-Z])`),
 		regexp.MustCompile(`[A-Z]\d+`),
+		[]string{"scenario", "func Test"},
 	},
 }
 
@@ -59,9 +61,12 @@ func TestCataloguesAreComplete(t *testing.T) {
 		}
 	}
 	eachText(t, base, func(path, text string) {
-		text = strings.Join(strings.Fields(strings.ReplaceAll(text, "//", " ")), " ") // a mention may go over two lines
 		for i, c := range catalogues {
-			for _, id := range c.id.FindAllString(strings.Join(c.mention.FindAllString(text, -1), " "), -1) {
+			if !containsAny(text, c.hints...) {
+				continue
+			}
+			joined := strings.Join(strings.Fields(strings.ReplaceAll(text, "//", " ")), " ") // a mention may go over two lines
+			for _, id := range c.id.FindAllString(strings.Join(c.mention.FindAllString(joined, -1), " "), -1) {
 				if !strings.Contains(pages[i], "\n### "+id+": ") {
 					t.Errorf("%s mentions %s: explain it in %s", path, id, c.page)
 				}

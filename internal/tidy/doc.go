@@ -8,6 +8,8 @@
 // links resolve, that the manual stays short and names releases only in the pages on upgrading,
 // names, licence and wording.
 //
+// It also divides the tests between the stages of the gate (stages.go and sequential.go).
+//
 // Invariants: the only exceptions from a rule are those in exceptions.go, each with its
 // reason.
 package tidy

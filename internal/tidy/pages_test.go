@@ -137,8 +137,11 @@ func TestCodeNamesRealPages(t *testing.T) {
 	_, pages := readPages(t)
 	_, files := loadAll(t)
 	for _, f := range files {
+		if f.test || !strings.Contains(f.text, "docs/") {
+			continue
+		}
 		for _, m := range namedPage.FindAllStringSubmatch(f.text, -1) {
-			if p, ok := pages[m[1]]; !f.test && (!ok || m[2] != "" && !slices.Contains(p.anchors, m[2])) {
+			if p, ok := pages[m[1]]; !ok || m[2] != "" && !slices.Contains(p.anchors, m[2]) {
 				t.Errorf("%s names %s, which does not exist", f.path, m[0][1:])
 			}
 		}

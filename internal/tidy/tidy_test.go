@@ -246,11 +246,18 @@ func TestNothingRefersToOneMachine(t *testing.T) {
 	base, _ := loadAll(t)
 	eachText(t, base, func(path, text string) {
 		for i, line := range strings.Split(text, "\n") {
+			if strings.Count(line, "/") < 2 && !strings.Contains(line, "../") { // the pattern is slow
+				continue
+			}
 			if m := machinePath.FindString(line); m != "" {
 				t.Errorf("%s:%d: %q is a path of one machine", path, i+1, m)
 			}
 		}
 	})
+}
+
+func containsAny(text string, words ...string) bool {
+	return slices.ContainsFunc(words, func(word string) bool { return strings.Contains(text, word) })
 }
 
 // eachText hands over every one of textFiles, with its path from base.
@@ -339,8 +346,10 @@ func TestTheGateDrawsTheSameCases(t *testing.T) {
 		if f.dir == "internal/tidy" || seedExceptions[f.path] != "" {
 			continue
 		}
-		if m := clockSeed.FindString(f.text); f.test && m != "" {
-			t.Errorf("%s: %q: take testkit.Seed", f.path, m)
+		if f.test && strings.Contains(f.text, "eed") { // the pattern is slow
+			if m := clockSeed.FindString(f.text); m != "" {
+				t.Errorf("%s: %q: take testkit.Seed", f.path, m)
+			}
 		}
 		if slices.Contains(f.imports(), "testing/quick") {
 			t.Errorf("%s imports testing/quick, whose seed nobody sets: use rapid", f.path)

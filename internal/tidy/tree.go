@@ -31,7 +31,7 @@ var (
 var sides = map[string]side{
 	"internal/cli": tools, "internal/console": tools, "internal/ops": tools, "consumer": tools, "examples": tools,
 	"cmd": program, "tidemarktest": program,
-	"internal/tidy": forTests, "internal/testkit": forTests, "internal/sim": forTests, "test": forTests, "bench": forTests,
+	"internal/tidy": forTests, "internal/checks": forTests, "internal/testkit": forTests, "internal/sim": forTests, "test": forTests, "bench": forTests,
 }
 
 func sideOf(dir string) side {

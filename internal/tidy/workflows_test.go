@@ -33,11 +33,3 @@ func TestTheWorkflowRunsEveryStage(t *testing.T) {
 		t.Errorf("the Makefile has the stages %q, and the workflow runs %q", stages, run)
 	}
 }
-
-func TestTheSoakRunsEveryPart(t *testing.T) {
-	parts := wordsIn(t, "scripts/soak.sh", `(?m)^part_([a-z0-9-]+)\(\)`)
-	run := wordsIn(t, "scripts/soak.sh", `(?m)^all\+?="(.*)"`)
-	if !slices.Equal(parts, run) {
-		t.Errorf("scripts/soak.sh has the parts %q, and runs %q", parts, run)
-	}
-}

@@ -66,18 +66,3 @@ exit 1
 		t.Errorf("%v\n%s\nwant\n%s", err, out, end)
 	}
 }
-
-func TestTheSoakFailsAPartThatThisMachineCannotRun(t *testing.T) {
-	pretend := filepath.Join(t.TempDir(), "go") // behaves like a test that calls testkit.Missing
-	if err := os.WriteFile(pretend, []byte(`#!/bin/sh
-echo this machine lacks prometheus
-[ -z "$TESTKIT_NEED_ALL" ]
-`), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.CommandContext(t.Context(), "bash", filepath.Join(testkit.Root(), "scripts", "soak.sh"))
-	cmd.Env = append(os.Environ(), "GO="+pretend, "SOAK_PARTS=fleet", "TESTKIT_NEED_ALL=")
-	if out, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), "lacks prometheus") {
-		t.Errorf("%v, want a failure that names what is missing\n%s", err, out)
-	}
-}

@@ -5,5 +5,5 @@
 // The change goes in through the go command's -overlay, so the server has no switch for it
 // and no file of the repository is touched.
 //
-// The gate only checks that each change still fits the code. The soak builds and tries them.
+// The gate only checks that each change still fits the code. The release check builds and tries them.
 package sabotage

@@ -2,6 +2,7 @@ package sabotage
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"path/filepath"
 	"testing"
@@ -11,6 +12,11 @@ import (
 	"github.com/tidemark-io/tidemark/internal/sim/promise"
 	"github.com/tidemark-io/tidemark/internal/sim/run"
 	"github.com/tidemark-io/tidemark/internal/testkit"
+)
+
+var (
+	shards = flag.Int("shards", 1, "into how many shards the simulator's sabotages are divided")
+	shard  = flag.Int("shard", 0, "the shard to run, from 0")
 )
 
 // TestTheSimulatorFindsBrokenRules gives each run the ingredients that its sabotage needs, so that a few runs are enough.
@@ -26,11 +32,12 @@ func TestTheSimulatorFindsBrokenRules(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, s := range overlay.Sabotages {
-		if len(s.Needs()) == 0 {
+	for i, s := range overlay.Sabotages {
+		if len(s.Needs()) == 0 || i%*shards != *shard {
 			continue
 		}
 		t.Run(s.Name, func(t *testing.T) {
+			t.Parallel() // each uses one core
 			shown := promise.ShownBy(s.Name)
 			if len(shown) == 0 {
 				requireFound(t, player, s, "the simulator", promise.All...)

@@ -40,7 +40,7 @@ func TestProduceAllocations(t *testing.T) {
 			few, many := produceAllocs(t, c, 10), produceAllocs(t, c, 600)
 			t.Logf("%.1f allocations a request with 10 records, %.1f with 600", few, many)
 			if raceEnabled {
-				return // the race detector allocates too, so "make test" runs this test without it
+				return // the race detector allocates too, so "make integration" runs this test without it
 			}
 			if few > 10 || many > 10 {
 				t.Errorf("%.1f and %.1f allocations a request, 10 are allowed", few, many)

@@ -36,6 +36,11 @@ public final class Report {
         Map<String, List<Result>> bySuite = results.stream().collect(Collectors.groupingBy(Result::suite));
         new TreeMap<>(bySuite).forEach(this::printRow);
         printRow("all", results);
+        Map<String, Long> counts =
+            results.stream().collect(Collectors.groupingBy(this::columnOf, TreeMap::new, Collectors.counting()));
+        String split = columns().stream().filter(counts::containsKey)
+            .map(column -> counts.get(column) + " " + column).collect(Collectors.joining(", "));
+        System.out.printf("checked: %d tests: %s%n", results.size(), split); // for the release check's receipt
     }
 
     private void printRow(String suite, List<Result> ofSuite) {

@@ -1,0 +1,134 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/testkit"
+)
+
+func TestReceiptsLastUntilTheirInputsChange(t *testing.T) {
+	manual := shardThat("manual", "")
+	manual.readsProse = true
+	s := newSite(t, shardThat("sim/1", "echo '    a_test.go:7: checked: 3 seeds'"), shardThat("sim/2", ""), manual)
+	s.want("verify", false, "")
+	s.want("release-check -parts sim", true, "sim/1 sim/2")
+	s.want("verify", false, "")
+	s.wantIn(s.read(pageFile), "has not passed: 2 of 3")
+	s.want("release-check", true, "manual")
+	s.wantIn(s.read(pageFile), "has passed all 3", "passed; 3 seeds", "## Written by hand")
+
+	s.commit() // of the receipts and the page
+	s.want("verify", true, "")
+	s.want("release-check", true, "")
+
+	s.write("README.md", "# Another title\n")
+	s.want("verify", false, "")
+	s.want("release-check", true, "manual")
+
+	for _, change := range []func(){
+		func() { s.write("main.go", "package other\n") },
+		func() { s.write("untracked.go", "") },
+		func() { s.write("pkg/testdata/golden.md", "") },
+		func() { s.git("mv", "main.go", "moved.go") },
+		func() { os.Chmod(filepath.Join(s.root, "moved.go"), 0o755) },
+		func() { os.Remove(filepath.Join(s.root, "moved.go")) },
+	} {
+		change()
+		s.want("verify", false, "")
+		s.want("release-check", true, "sim/1 sim/2 manual")
+	}
+	s.wantIn(s.read(pageFile), "-dirty")
+}
+
+func TestACloneHasTheSameHashes(t *testing.T) {
+	s := newSite(t, shardThat("a", ""))
+	s.write("new.go", "")
+	s.want("release-check", true, "a")
+	s.commit()
+	clone := t.TempDir()
+	s.git("clone", "-q", ".", clone)
+	s.root = clone
+	s.want("verify", true, "")
+}
+
+func TestARetryIsAFlake(t *testing.T) {
+	s := newSite(t,
+		shardThat("flaky", "[ -e bin/again ] || { touch bin/again; echo '--- FAIL: TestA|B (1.00s)'; exit 1; }"),
+		shardThat("kafka", "echo 'passed only when repeated: SomeTest#method'"))
+	s.want("release-check", false, "flaky kafka")
+	s.want("verify", false, "")
+	s.wantIn(s.read(pageFile), "has not passed", `TestA\|B`)
+	s.want("release-check", true, "flaky")
+	s.want("verify", true, "")
+	s.wantIn(s.output.String(), "Flake in flaky: --- FAIL: TestA|B", "Flake in kafka: SomeTest#method")
+	s.wantIn(s.read(pageFile), "flake", `TestA\|B`, "SomeTest#method")
+
+	s.write("main.go", "package fixed\n")
+	s.want("release-check -parts flaky", true, "flaky")
+	if page := s.read(pageFile); strings.Contains(page, "TestA") || strings.Contains(page, "SomeTest") {
+		t.Errorf("the page has flakes of other code:\n%s", page)
+	}
+}
+
+func TestWhatEarnsNoReceipt(t *testing.T) {
+	hangs := shardThat("a", "sleep 600")
+	hangs.realTime = 100 * time.Millisecond
+	for name, a := range map[string]shard{
+		"a failure in a pipe":      shardThat("a", "false | cat"),
+		"a test that was renamed":  shardThat("a", "printf 'ok  \\tpkg\\t0.1s [no tests to run]\\n'"),
+		"code that changed":        shardThat("a", "echo >>main.go"),
+		"a command that hangs":     hangs,
+		"a failure before a pass":  {name: "a", commands: []string{"false", noting("a", "")}},
+		"prose that changed":       {name: "a", readsProse: true, commands: []string{noting("a", "echo >>README.md")}},
+		"a test that lacks a tool": shardThat("a", `[ -z "$TESTKIT_NEED_ALL" ]`),
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t, a)
+			if err := s.main(t.Context(), []string{"release-check"}); err == nil {
+				t.Errorf("the check passed:\n%s", &s.output)
+			}
+			s.want("verify", false, "")
+			s.git("checkout", "main.go", "README.md")
+			s.want("verify", false, "")
+		})
+	}
+}
+
+func TestAnInterruptedCheckResumesWithoutAFlake(t *testing.T) {
+	s := newSite(t, shardThat("a", ""), shardThat("b", "[ -e bin/again ] || { touch bin/again; sleep 600; }"), shardThat("c", ""))
+	ctx, interrupt := context.WithCancel(t.Context())
+	done := make(chan error)
+	go func() { done <- s.main(ctx, []string{"soak"}) }()
+	testkit.Until(t, "the second shard", func() bool { _, err := os.Stat(filepath.Join(s.root, "bin", "again")); return err == nil })
+	interrupt()
+	if err := <-done; !errors.Is(err, errInterrupted) {
+		t.Fatalf("the check ended with %v", err)
+	}
+	s.want("release-check", true, "b c")
+	s.wantIn(s.read(pageFile), "No shard that passed needed a retry")
+}
+
+func TestADamagedReceiptIsAnError(t *testing.T) {
+	s := newSite(t, shardThat("a", ""))
+	s.want("release-check", true, "a")
+	whole := s.read(receiptDir + "/a.json")
+	s.write(receiptDir+"/a.json", whole[:len(whole)/2])
+	s.want("verify", false, "")
+	s.want("release-check", false, "")
+}
+
+func TestTheShellCannotShrinkAShard(t *testing.T) {
+	for _, variable := range []string{"RAPID_CHECKS=1", "TESTKIT_TARGET=test", "GOFLAGS=-short", "MAKEFLAGS=-n", "TIDEMARK=", "SEED=0"} {
+		for _, got := range environment([]string{variable}, "/repository") {
+			if got == variable {
+				t.Errorf("%s reaches the tests", variable)
+			}
+		}
+	}
+}
