@@ -77,7 +77,7 @@ func noMirrors(source string, others []string) error {
 	if len(others) > 0 {
 		return e.Fix("choose %s, or run \"tidemark mirror status\" to see all mirrors", strings.Join(others, " and "))
 	}
-	return e.Fix("create them with \"tidemark mirror run %s --all\"", source)
+	return e.Fix("that is expected after a cutover or failover. Otherwise, create them with \"tidemark mirror run %s --all\"", source)
 }
 
 func showStatus(a *app.App, all []mirror.Status) {

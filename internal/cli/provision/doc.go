@@ -1,5 +1,5 @@
 // Package provision has the commands that write the files of a cluster: "cluster init", "cluster add",
-// "cluster secure" and "cluster cert". They talk to no cluster.
+// "cluster secure" and "cluster cert". They connect to no cluster, except that "cluster init --mirror" tests its source.
 //
 // The operator's directory has the plan of the cluster, the client file of its administrator, a directory for each
 // node and, unless the cluster is open, its certificate authority.

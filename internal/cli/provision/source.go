@@ -26,8 +26,8 @@ const maxAttachmentBytes = 4 << 20
 
 // source is the cluster of "cluster init --mirror".
 type source struct {
-	name   string
-	values map[string]string
+	name, path string
+	values     map[string]string
 	// attachments has the content of each file that the client file refers to, by setting.
 	attachments map[string][]byte
 	// isNewContext is true once this command has added the context.
@@ -36,7 +36,7 @@ type source struct {
 
 // readSource reads a client file. Its base name becomes the name of the source.
 func readSource(path string) (*source, error) {
-	s := &source{name: strings.TrimSuffix(filepath.Base(path), filepath.Ext(path)), attachments: map[string][]byte{}}
+	s := &source{path: path, name: strings.TrimSuffix(filepath.Base(path), filepath.Ext(path)), attachments: map[string][]byte{}}
 	if err := mirroring.CheckSourceName(s.name); err != nil || !contexts.ValidName(s.name) {
 		return nil, app.Usage("--mirror: %q is not a valid name for a source cluster", s.name).
 			Fix("rename the file with lowercase letters, digits and dashes, such as old.properties")
@@ -72,7 +72,7 @@ func (s *source) addContext(ctx context.Context, a *app.App) error {
 	switch existing, err := store.Values(s.name); {
 	case errors.Is(err, contexts.ErrUnknown):
 		if _, err := store.Put(s.name, s.values, a.Timeout); err != nil {
-			return app.Usage("--mirror: %v", err)
+			return app.Usage("--mirror %s: %v", s.path, err)
 		}
 		s.isNewContext = true
 	case err != nil:
@@ -88,7 +88,7 @@ func (s *source) addContext(ctx context.Context, a *app.App) error {
 	reader, err := other.Reader(ctx)
 	if err != nil {
 		return app.Failed("cannot connect to source cluster %s: %s", s.name, app.From(err).Message).
-			Fix("check the address and credentials in the --mirror file, then rerun this command. No files were written")
+			Fix("check the address and credentials in %s, then rerun this command. No files were written", s.path)
 	}
 	reader.Close()
 	return nil
