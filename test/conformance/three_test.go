@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/testkit"
@@ -93,7 +94,7 @@ func TestThreeConsumersAreToldApart(t *testing.T) {
 	var got [3]string
 	for deadline := time.Now().Add(2 * time.Minute); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
 		// A new surveyor has no history: it knows what somebody knows who looks once.
-		groups := survey.New(cl, survey.Options{Ages: true}).ReadAll(t.Context(), []string{"finished", "slow", "stuck"}, line.Options{StalledMs: 5000})
+		groups, _ := cover.Seen(survey.New(cl, survey.Options{Ages: true}).Survey(t.Context(), survey.Scope{Groups: []string{"finished", "slow", "stuck"}}, line.Options{StalledMs: 5000}))
 		for i, g := range groups {
 			got[i] = line.Summarize(g.Lines).String()
 		}

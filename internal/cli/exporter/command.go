@@ -14,6 +14,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/cli/lines"
 	"github.com/tidemark-io/tidemark/internal/cli/listen"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/historyclient"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
@@ -153,7 +154,7 @@ func (c *collector) survey() {
 	defer cancel()
 	var reading sync.WaitGroup
 	reading.Go(func() { c.layout = readTopics(ctx, c.surveyor.Reader()) })
-	c.groups = c.surveyor.Survey(ctx, survey.Scope{Match: c.pattern.MatchString}, c.flags.Options())
+	c.groups = c.surveyor.Survey(ctx, survey.Scope{Match: func(g cluster.Listed) bool { return c.pattern.MatchString(g.Name) }}, c.flags.Options())
 	reading.Wait()
 	c.at, c.took = time.Now(), time.Since(begin)
 	c.logGaps(gapsOf(c.groups, c.layout))

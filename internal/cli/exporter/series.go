@@ -71,7 +71,7 @@ var (
 	members       = desc("tidemark_group_members", "Members of the group.", "group")
 	unread        = desc("tidemark_group_read_failed", "1 when the group could not be read in this survey.", "group")
 	notRunning    = desc("tidemark_group_not_running", "1 for a streams group that has members and does not run; no series otherwise.", "group")
-	incident      = desc("tidemark_group_incident", "1 while a group is late, with the cause that this began with, or while it is COMMIT-AHEAD; no series otherwise.", "group", "verdict")
+	incident      = desc("tidemark_group_incident", "1 while a group is late, with its first cause, and another while it is COMMIT-AHEAD; no series otherwise.", "group", "verdict")
 	abandoned     = desc("tidemark_group_abandoned", "1 for a late group that has had no members and no progress for a day; no series otherwise.", "group")
 	delay         = desc("tidemark_group_delay_seconds", "How long the group's oldest unfinished record has waited.", "group")
 	limit         = desc("tidemark_group_delay_limit_seconds", "The delay at which the group is late, unless its lag is falling.", "group")
@@ -184,12 +184,11 @@ func (e *emitter) lateness(v *survey.View) {
 	if v.Abandoned() {
 		e.gauge(abandoned, 1, v.Group)
 	}
-	word := v.Incident
-	if !v.NoAlert && slices.ContainsFunc(v.Lines, func(l line.Line) bool { return l.Verdict.Has(line.CommitAhead) }) {
-		word = line.CommitAhead
+	if v.Incident != "" {
+		e.gauge(incident, 1, v.Group, string(v.Incident))
 	}
-	if word != "" {
-		e.gauge(incident, 1, v.Group, string(word))
+	if !v.NoAlert && slices.ContainsFunc(v.Lines, func(l line.Line) bool { return l.Verdict.Has(line.CommitAhead) }) {
+		e.gauge(incident, 1, v.Group, string(line.CommitAhead))
 	}
 }
 

@@ -64,8 +64,8 @@ func ofWholeGroup(ans survey.Answer) []string {
 	switch {
 	case g.Status == survey.StatusFallingBehind:
 		return []string{l.Group + " is falling behind. " + lag, rates, "Speed up processing, or add consumers. --verbose shows whether more would help."}
-	case g.Status == survey.StatusNoConsumers && l.Stopped() && !l.Left:
-		return []string{l.Group + " has no consumers. " + lag, "Start the consumer. If it is running, check its log: it may have exceeded max.poll.interval.ms."}
+	case g.Status == survey.StatusNoConsumers && l.Unattended() && !l.Left:
+		return []string{l.Group + " has no consumers. " + lag, "Start the consumer. If it is running, check its log: it may hang, or have exceeded max.poll.interval.ms."}
 	}
 	return nil
 }

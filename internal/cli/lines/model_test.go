@@ -8,6 +8,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
 	"github.com/tidemark-io/tidemark/internal/extension/finding"
+	"github.com/tidemark-io/tidemark/internal/extension/grouphealth"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
@@ -38,10 +39,10 @@ func scene() *model {
 			Group: group, Topic: "orders", Partition: partition, State: "Stable",
 			LogStart: boundary.At(0), HighWatermark: boundary.At(end), LastStable: boundary.At(end), Committed: boundary.At(committed),
 			UncommittedMs: boundary.At(now - 250_000),
-			Pace:          &line.Pace{CommittedPerSec: 30, AppendedPerSec: 10, Rated: true},
+			Past:          line.Past{Pace: &grouphealth.Rates{CommittedPerSec: 30, InPerSec: 10}},
 		}
 		if still > 0 {
-			r.Pace = &line.Pace{StillSinceMs: boundary.At(now - still)}
+			r.Pace, r.Step = nil, grouphealth.Step{Lag: 1, DelayMs: still, StillMs: still, Unbounded: true}
 		}
 		return line.Judge(r, line.Options{NowMs: now})
 	}

@@ -2,8 +2,12 @@ package grouphealth
 
 import "slices"
 
-// maxArrivals bounds the memory of a Clock. A partition that keeps up needs one or two.
-const maxArrivals = 12
+const (
+	// maxArrivals bounds the memory of a Clock. A partition that keeps up needs one or two.
+	maxArrivals = 12
+	// ratesMs is the window of a partition's rates, which cover between one and two windows.
+	ratesMs = 30_000
+)
 
 // arrival says that the log grew to end between two samples. afterMs is 0 if the first sample already had the records.
 type arrival struct{ end, afterMs, byMs int64 }
@@ -11,10 +15,11 @@ type arrival struct{ end, afterMs, byMs int64 }
 // Clock measures how long the oldest unfinished record of one partition has waited. It uses only the times of its own
 // samples, so record timestamps cannot mislead it. The zero value is ready.
 type Clock struct {
-	arrivals      []arrival // of the unfinished records, the oldest first
-	position, end int64
-	seenMs        int64
-	movedMs       int64 // when the position last changed, or was first seen
+	arrivals []arrival // of the unfinished records, the oldest first
+	// now is the last sample, with the log end as produced and the position as committed. Rates are measured from
+	// begin, which next replaces after ratesMs.
+	now, begin, next totals
+	movedMs          int64
 }
 
 // Step is what a sample shows about one partition.
@@ -23,54 +28,78 @@ type Step struct {
 	// record is older than the first sample, there is no upper bound, and Unbounded is true.
 	DelayMs, AtMostMs int64
 	Unbounded         bool
-	// StillMs is the part of DelayMs in which the position has not moved.
-	StillMs int64
-	Lag     int64
+	// StillMs is the part of DelayMs in which the position has not moved. MovedMs is when it was last seen to move, or 0.
+	StillMs, MovedMs int64
+	Lag              int64
 	// Produced and Committed count the offsets since the previous sample, and BeforeMs was its DelayMs.
 	Produced, Committed, BeforeMs int64
 }
 
+// Timed reports whether records wait, and the samples show when the oldest arrived.
+func (s *Step) Timed() bool { return s.Lag > 0 && !s.Unbounded }
+
 // See takes a sample. position is the first unfinished offset. A sample that is older than the last one changes nothing.
 func (c *Clock) See(nowMs, position, end int64) Step {
-	if nowMs < c.seenMs {
-		return c.step()
+	last, now := c.now, totals{nowMs, end, position}
+	if nowMs < last.ms {
+		return c.measure(Step{})
 	}
-	first := c.seenMs == 0
-	var produced, committed, beforeMs int64
-	if first || position < c.position { // a reset restarts the clock
-		c.arrivals, c.end, c.movedMs = nil, position, nowMs
+	var s Step
+	restarts := last.ms == 0 || position < last.committed // as after an offset reset
+	if restarts {
+		c.arrivals = nil
 	} else {
-		produced, committed, beforeMs = max(0, end-c.end), min(position, end)-min(c.position, end), c.step().DelayMs
+		s.Produced, s.Committed = max(0, end-last.produced), min(position, end)-min(last.committed, end)
+		s.BeforeMs = c.measure(Step{}).DelayMs
 	}
-	if end > c.end {
-		c.arrivals = append(c.arrivals, arrival{end, c.seenMs, nowMs})
+	if !restarts && position > last.committed {
+		c.movedMs = nowMs
+	}
+	if n := len(c.arrivals); n == 0 || end > c.arrivals[n-1].end {
+		c.arrivals = append(c.arrivals, arrival{end, last.ms, nowMs})
 	}
 	for i := range c.arrivals { // a new leader may have a lower end
 		c.arrivals[i].end = min(c.arrivals[i].end, end)
 	}
-	if position != c.position {
-		c.movedMs = nowMs
+	if restarts || end < last.produced {
+		c.begin, c.next = now, now
+	} else if nowMs-c.next.ms >= ratesMs {
+		c.begin, c.next = c.next, now
 	}
-	c.position, c.end, c.seenMs = position, end, nowMs
-	c.arrivals = slices.DeleteFunc(c.arrivals, func(a arrival) bool { return a.end <= position })
-	c.thin()
-	s := c.step()
-	s.Produced, s.Committed, s.BeforeMs = produced, committed, beforeMs
-	return s
+	c.now = now
+	return c.Skip(position, s)
 }
 
-// Skip says that the offsets of the last sample hold no unfinished record, only transaction markers or aborted records.
-func (c *Clock) Skip() { c.arrivals = c.arrivals[:0] }
+// Skip corrects the last sample and its step: the offsets below one hold no unfinished record, only transaction
+// markers or aborted records.
+func (c *Clock) Skip(below int64, s Step) Step {
+	c.arrivals = slices.DeleteFunc(c.arrivals, func(a arrival) bool { return a.end <= below })
+	c.thin()
+	return c.measure(s)
+}
 
-func (c *Clock) step() Step {
+// Position returns that of the last sample.
+func (c *Clock) Position() int64 { return c.now.committed }
+
+// Rates returns nil until the samples cover leastMs.
+func (c *Clock) Rates(leastMs int64) *Rates {
+	if c.now.ms-c.begin.ms < max(1, leastMs) {
+		return nil
+	}
+	return c.now.since(c.begin)
+}
+
+// measure completes the counts of a step with the state at the last sample.
+func (c *Clock) measure(counts Step) Step {
+	s := Step{Produced: counts.Produced, Committed: counts.Committed, BeforeMs: counts.BeforeMs, MovedMs: c.movedMs}
 	if len(c.arrivals) == 0 {
-		return Step{}
+		return s
 	}
 	a := c.arrivals[0]
-	s := Step{DelayMs: c.seenMs - a.byMs, Unbounded: a.afterMs == 0, Lag: c.end - c.position}
-	s.StillMs = min(s.DelayMs, c.seenMs-c.movedMs)
+	s.DelayMs, s.Unbounded, s.Lag = c.now.ms-a.byMs, a.afterMs == 0, c.now.produced-c.now.committed
+	s.StillMs = min(s.DelayMs, c.now.ms-c.movedMs)
 	if !s.Unbounded {
-		s.AtMostMs = c.seenMs - a.afterMs
+		s.AtMostMs = c.now.ms - a.afterMs
 	}
 	return s
 }

@@ -49,6 +49,10 @@ type Standing struct {
 	// WatchedMs is the time since the first sample, and AgeMs that since the last.
 	WatchedMs int64 `json:"watched_ms"`
 	AgeMs     int64 `json:"age_ms"`
+	// Consumes is true if the group was seen to commit more than once. A single commit may be a reset or a copy.
+	Consumes bool `json:"consumes,omitempty"`
+	// Clocks has the clocks of the partitions by topic, for ReadClocks. A node of release 0.8.0 sends none.
+	Clocks map[string][]byte `json:"clocks,omitempty"`
 }
 
 // Watch follows one group. For each sample, call Judge, or else Observe and then Conclude. The zero value is ready.
@@ -59,13 +63,20 @@ type Watch struct {
 	rates      *Rates
 	trend      Trend
 	hadMembers bool
+	commits    int // samples with a commit
 
 	incident Incident // its StartMs is 0 if there is none
 	open     bool
+	basis    Basis // when the incident opened
 }
 
-// Basis returns what the watch has learned.
-func (w *Watch) Basis() Basis { return w.learner.basis() }
+// Basis returns what the watch has learned. It is frozen during an incident, so only an operator can raise its limit.
+func (w *Watch) Basis() Basis {
+	if w.open {
+		return w.basis
+	}
+	return w.learner.basis()
+}
 
 // Peaks returns what Restore needs.
 func (w *Watch) Peaks() Peaks { return w.learner.Peaks }
@@ -74,7 +85,7 @@ func (w *Watch) Peaks() Peaks { return w.learner.Peaks }
 func (w *Watch) Restore(p Peaks) { w.learner.Peaks = p }
 
 // Resume takes over an incident that an earlier process left open.
-func (w *Watch) Resume(i Incident) { w.incident, w.open = i, true }
+func (w *Watch) Resume(i Incident) { w.incident, w.open, w.basis = i, true, w.learner.basis() }
 
 // Incident returns the open incident, if there is one.
 func (w *Watch) Incident() (Incident, bool) { return w.incident, w.open }
@@ -83,7 +94,7 @@ func (w *Watch) Incident() (Incident, bool) { return w.incident, w.open }
 func (w *Watch) Standing(nowMs int64) Standing {
 	return Standing{
 		Basis: w.Basis(), DelayMs: w.last.MeasuredMs, Unbounded: w.last.Unbounded, Trend: w.trend, Rates: w.rates,
-		WatchedMs: w.last.AtMs - w.learner.firstMs, AgeMs: max(0, nowMs-w.last.AtMs),
+		WatchedMs: w.last.AtMs - w.learner.firstMs, AgeMs: max(0, nowMs-w.last.AtMs), Consumes: w.commits > 1,
 	}
 }
 
@@ -94,6 +105,7 @@ func WindowMs(limitMs, ratedMs int64) int64 { return max(ratedMs, min(limitMs, C
 func (w *Watch) Observe(s Sample, limitMs, ratedMs int64) {
 	windowMs := WindowMs(limitMs, ratedMs)
 	w.last, w.hadMembers = s, w.hadMembers || s.Members > 0
+	w.commits += int(min(1, max(0, s.Committed)))
 	w.learner.attend(&s, w.incident.StartMs != 0)
 	w.meter.add(&s, windowMs)
 	w.rates, w.trend = w.meter.read(&s, ratedMs, windowMs, windowMs+w.learner.usualMs())
@@ -117,12 +129,13 @@ func (w *Watch) Conclude(v Verdict) (ended Incident, ok bool) {
 	if v.Late && !v.Muted {
 		if !w.open {
 			i.StartMs, i.Cause, i.LimitMs = cmp.Or(i.StartMs, s.AtMs), v.Cause, v.LimitMs
+			w.basis = w.learner.basis()
 		}
 		i.LastMs = s.AtMs
 		w.open = w.open || v.Measured || s.AtMs-i.StartMs >= min(confirmMs, v.LimitMs)
 	}
 	i.PeakLag, i.PeakDelayMs = max(i.PeakLag, s.Lag), max(i.PeakDelayMs, s.DelayMs)
-	// A group that hangs again soon after each recovery has one incident. A new limit ends it at once.
+	// A group that hangs again soon after each recovery has one incident. An operator who raises the limit ends it at once.
 	recovered := s.DelayMs <= v.LimitMs/factor || w.trend == Falling
 	calm := s.AtMs-i.LastMs >= min(calmMs, v.LimitMs) && recovered || v.LimitMs > i.LimitMs && s.DelayMs < v.LimitMs
 	if !v.Muted && (v.Late || w.open && !calm) {

@@ -8,63 +8,66 @@ import (
 )
 
 // moments are the places of a line whose records have an age to show. Each may be nil.
-type moments struct{ committed, unread, unstable, replaced, began, latestStart *Place }
+type moments struct {
+	committed, unread, unstable, replaced, began, latestStart *Place
+	expired                                                   bool
+}
 
 // date sets the timestamps. Which records are needed depends on the line, so the line is
 // first judged without them.
-func (s *Surveyor) date(ctx context.Context, readings []line.Reading, o line.Options) {
-	all, expired := make([]moments, len(readings)), make([]bool, len(readings))
+func (s *Surveyor) date(ctx context.Context, views []View, o line.Options) {
+	var all []moments
 	var needed, wanted []Place
-	for i := range readings {
-		l := line.Judge(readings[i], o)
-		all[i] = momentsOf(&l, &readings[i])
-		gone, _ := l.Expired.Get()
-		expired[i] = gone > 0
-		for _, p := range []*Place{all[i].committed, all[i].unstable, all[i].replaced, all[i].began, all[i].latestStart, all[i].unread} {
-			switch {
-			case p == nil:
-			case p == all[i].unread && l.Queue == nil, p == all[i].committed && l.Pace != nil && l.Pace.Cleared:
-				wanted = append(wanted, *p) // no verdict depends on it
-			default:
-				needed = append(needed, *p)
+	for i := range views {
+		for j := range views[i].readings {
+			r := &views[i].readings[j]
+			l := line.Judge(*r, o)
+			at := momentsOf(&l, r)
+			all = append(all, at)
+			for _, p := range []*Place{at.committed, at.unstable, at.replaced, at.began, at.latestStart, at.unread} {
+				switch {
+				case p == nil:
+				case p == at.unread && l.Queue == nil, p == at.committed && isFresh(&r.Step):
+					wanted = append(wanted, *p) // no verdict depends on it
+				default:
+					needed = append(needed, *p)
+				}
 			}
 		}
 	}
 	found := s.dates.read(ctx, append(needed, wanted...))
-	for i, at := range all {
-		r := &readings[i]
-		if at.unread != nil {
-			r.UnreadMs = found[*at.unread].ms
+	s.monitors(views, func(m *monitor, v *View) {
+		for i := range v.readings {
+			all[i].apply(&v.readings[i], found, m)
 		}
-		if at.unstable != nil {
-			r.UnstableMs = found[*at.unstable].ms
+		all = all[len(v.readings):]
+	})
+}
+
+func (at *moments) apply(r *line.Reading, found map[Place]date, m *monitor) {
+	of := func(p *Place) (d date) {
+		if p != nil {
+			d = found[*p]
 		}
-		if at.replaced != nil {
-			r.ReplacedMs = found[*at.replaced].ms
-		}
-		if at.began != nil {
-			r.BeganMs = found[*at.began].ms
-		}
-		if at.committed == nil {
-			continue
-		}
-		d := found[*at.committed]
-		r.UncommittedMs = d.ms
-		r.AgeAtLeast = d.notAfter
-		r.AgeFailed = d.failed()
-		r.Undated = d.undated
-		if at.latestStart != nil {
-			r.LatestStartMs = found[*at.latestStart].ms
-			r.AgeFailed = r.AgeFailed || found[*at.latestStart].failed()
-		}
-		if at.unread != nil && r.Queue != nil {
-			r.AgeFailed = r.AgeFailed || found[*at.unread].failed()
-			r.Undated = found[*at.unread].undated
-		}
-		if d.blank && !expired[i] && at.committed.Offset < at.committed.Stable {
-			r.OnlyMarkers = true
-			s.history.nothingWaits(r)
-		}
+		return d
+	}
+	r.UnreadMs, r.UnstableMs, r.ReplacedMs, r.BeganMs = of(at.unread).ms, of(at.unstable).ms, of(at.replaced).ms, of(at.began).ms
+	if at.committed == nil {
+		return
+	}
+	d := of(at.committed)
+	r.UncommittedMs, r.LatestStartMs, r.AgeAtLeast, r.Undated = d.ms, of(at.latestStart).ms, d.notAfter, d.undated
+	r.AgeFailed = d.failed() || at.latestStart != nil && of(at.latestStart).failed()
+	if at.unread != nil && r.Queue != nil {
+		r.AgeFailed, r.Undated = r.AgeFailed || of(at.unread).failed(), of(at.unread).undated
+	}
+	switch {
+	case at.expired:
+	case d.blank && at.committed.Offset < at.committed.Stable:
+		r.OnlyMarkers = true
+		m.skip(r, at.committed.Stable)
+	case d.first > at.committed.Offset && !d.notAfter && r.Queue == nil:
+		m.skip(r, d.first)
 	}
 }
 
@@ -80,7 +83,8 @@ func momentsOf(l *line.Line, r *line.Reading) moments {
 		}
 		return nil
 	}
-	m := moments{unread: place(l.Position, l.Unread), committed: place(l.Committed, l.Waiting())}
+	gone, _ := l.Expired.Get()
+	m := moments{expired: gone > 0, unread: place(l.Position, l.Unread), committed: place(l.Committed, l.Waiting())}
 	if l.Queue != nil { // its position may be at a retry, with nothing unread behind it
 		ahead, _ := l.HighWatermark.Minus(l.Position)
 		if m.unread = nil; l.Queue.Begun() && !l.Queue.Rests() {

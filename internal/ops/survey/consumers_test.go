@@ -209,7 +209,7 @@ var failingConsumers = map[string]failingConsumer{
 	"hangs behind a lag of 0": {before: prompt, within: 4 * minute, after: func(w *world) {
 		prompt(w)
 		heldMs := (w.now - failsAt) * 1000
-		w.logs[0].report = &beacon.Beacon{AtMs: msOf(w.now), Position: w.logs[0].end, Effect: 7, OldestOffset: 7, OldestAgeMs: heldMs, Running: 1}
+		w.logs[0].report = &beacon.Beacon{AtMs: msOf(w.now), Position: w.logs[0].end, Effect: 7, OldestOffset: 7, OldestAgeMs: heldMs, Running: 1, RunningAgeMs: heldMs}
 	}},
 }
 

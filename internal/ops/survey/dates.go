@@ -57,7 +57,8 @@ const (
 // date is what is known about a place.
 type date struct {
 	ms boundary.Offset // the timestamp of its record, in Unix milliseconds
-	// blank is true if the log was read up to its end, and had no record.
+	// first is the offset of that record. blank is true if there is none: first is then the end up to which the log was read.
+	first int64
 	blank bool
 	// undated is true if its record has no timestamp.
 	undated bool
@@ -71,9 +72,9 @@ type date struct {
 func dateOf(offset int64, first *kgo.Record, aborted bool) date {
 	ms := first.Timestamp.UnixMilli()
 	if !moment.Dated(ms) {
-		return date{undated: true}
+		return date{undated: true, first: first.Offset}
 	}
-	return date{ms: boundary.At(ms), notAfter: first.Offset-offset > fewOffsets && !aborted}
+	return date{ms: boundary.At(ms), first: first.Offset, notAfter: first.Offset-offset > fewOffsets && !aborted}
 }
 
 // failed reports whether the place could not be read.
@@ -88,17 +89,19 @@ type dates struct {
 
 	mu    sync.Mutex
 	known map[place]date
-	blank map[place]int64 // the offset up to which a place has no record
-	// notAfter has the bounds for places in the bucket, in Unix ms.
-	notAfter map[place]int64
 }
 
-func newDates(from *cluster.Reader, most int, timeout time.Duration) *dates {
-	return &dates{
-		from: from, most: most, timeout: timeout,
-		known: map[place]date{}, blank: map[place]int64{}, notAfter: map[place]int64{},
-	}
+// lookup returns the date of a place, unless that must be read again: its log has grown since it was blank, or the
+// date is only a bound from the bucket and the record can be read now. The caller holds mu.
+func (d *dates) lookup(at Place) (date, bool) {
+	p, end := placeOf(at)
+	known, ok := d.known[p]
+	indexed := known.notAfter && known.first == 0
+	return known, ok && (!known.blank || known.first == end) && (!indexed || at.usesIndex(end))
 }
+
+// usesIndex reports whether the place is dated by the index of the bucket.
+func (p Place) usesIndex(end int64) bool { return p.Remote && end-p.Offset > fewOffsets }
 
 // round has at most one place of each partition, because a fetch can name it only once.
 type round struct {
@@ -130,15 +133,8 @@ func (d *dates) read(ctx context.Context, want []Place) map[Place]date {
 	defer d.mu.Unlock()
 	found := make(map[Place]date, len(want))
 	for _, at := range want {
-		p, end := placeOf(at)
-		notAfterMs, bounded := d.notAfter[p]
-		switch known, ok := d.known[p]; {
-		case ok:
+		if known, ok := d.lookup(at); ok {
 			found[at] = known
-		case d.blank[p] == end:
-			found[at] = date{blank: true}
-		case bounded:
-			found[at] = date{ms: boundary.At(notAfterMs), notAfter: true}
 		}
 	}
 	return found
@@ -148,25 +144,19 @@ func (d *dates) read(ctx context.Context, want []Place) map[Place]date {
 func (d *dates) plan(want []Place) (all []*round, remote []place) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if len(d.known)+len(d.blank)+len(d.notAfter) > maxKnown {
+	if len(d.known) > maxKnown {
 		clear(d.known)
-		clear(d.blank)
-		clear(d.notAfter)
 	}
 	rounds, taken, planned := map[bool][]*round{}, map[place]int{}, map[place]bool{}
 	for _, at := range want {
 		p, end := placeOf(at)
-		if _, known := d.known[p]; known || d.blank[p] == end || planned[p] || len(planned) == d.most {
+		if _, known := d.lookup(at); known || planned[p] || len(planned) == d.most {
 			continue
 		}
-		if at.Remote && end-at.Offset > fewOffsets {
-			if _, bounded := d.notAfter[p]; !bounded {
-				planned[p] = true
-				remote = append(remote, p)
-			}
+		if planned[p] = true; at.usesIndex(end) {
+			remote = append(remote, p)
 			continue
 		}
-		planned[p] = true
 		log := place{TopicPartition: p.TopicPartition, stable: p.stable}
 		if taken[log] == len(rounds[p.stable]) {
 			all = append(all, &round{p.stable, logread.Spans{}, map[cluster.TopicPartition]place{}})
@@ -203,7 +193,7 @@ func (d *dates) bound(ctx context.Context, places []place) {
 		d.mu.Lock()
 		for _, p := range asked {
 			if ms, told := times[p.TopicPartition]; told && moment.Dated(ms) {
-				d.notAfter[p] = ms
+				d.known[p] = date{ms: boundary.At(ms), notAfter: true}
 			} else if !retried[p] {
 				retried[p] = true
 				later = append(later, p)
@@ -252,7 +242,7 @@ func (d *dates) fetch(ctx context.Context, r *round) {
 	maps.Copy(d.known, found)
 	for at, span := range open {
 		if _, unread := log.Left[at.Topic][at.Partition]; !unread {
-			d.blank[r.places[at]] = span.End
+			d.known[r.places[at]] = date{blank: true, first: span.End}
 		}
 	}
 }

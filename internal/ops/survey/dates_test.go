@@ -45,9 +45,6 @@ func TestARecordThatCompactionHasLeftGivesOnlyALowerBoundOfTheAge(t *testing.T) 
 		c.overwrite(1)
 		return c.line("g", nil).AgeAtLeast
 	})
-	if l := c.line("g", nil); !l.InDoubt() {
-		t.Errorf("the group's --max-delay would not be read: %+v", l)
-	}
 }
 
 func TestARecordAfterAbortedOnesGivesTheExactAge(t *testing.T) {

@@ -32,7 +32,7 @@ const maxAtOnce = 8
 
 // readEffects adds the effects to the readings of groups. If all is true, the source has to
 // know every partition in which a group has committed records.
-func (s *Surveyor) readEffects(ctx context.Context, groups []Group, found []cluster.Group, all bool) {
+func (s *Surveyor) readEffects(ctx context.Context, views []View, found []cluster.Group, all bool) {
 	if s.effects == nil {
 		return
 	}
@@ -44,14 +44,14 @@ func (s *Surveyor) readEffects(ctx context.Context, groups []Group, found []clus
 	}
 	var work errgroup.Group
 	work.SetLimit(maxAtOnce)
-	for i := range groups {
-		if len(groups[i].Readings) == 0 {
+	for i := range views {
+		if len(views[i].readings) == 0 {
 			continue
 		}
 		work.Go(func() error {
 			progress, err := s.search(ctx, &found[i])
-			for j := range groups[i].Readings {
-				r := &groups[i].Readings[j]
+			for j := range views[i].readings {
+				r := &views[i].readings[j]
 				p, known := progress[r.Topic][r.Partition]
 				consumed, _ := r.Committed.Minus(r.LogStart)
 				switch cause := cmp.Or(err, p.Err); {

@@ -21,12 +21,12 @@ type expected struct {
 	fail error                    // why it was never read, although it exists
 }
 
-// expectations returns what is stated about groups. It looks for the topic only if that is needed.
-func (s *Surveyor) expectations(ctx context.Context, needed bool) (grouphealth.Expectations, error) {
+// expectations returns what is stated about groups.
+func (s *Surveyor) expectations(ctx context.Context) (grouphealth.Expectations, error) {
 	e := &s.expected
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if time.Since(e.at) < expectedFor || !needed && e.set == nil {
+	if time.Since(e.at) < expectedFor {
 		return e.set, e.fail
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.timeout/2)
@@ -39,17 +39,8 @@ func (s *Surveyor) expectations(ctx context.Context, needed bool) (grouphealth.E
 			return nil, nil
 		}
 	}
-	set, err := expect.Read(ctx, s.from)
-	if err == nil || e.set == nil {
+	if set, err := expect.Read(ctx, s.from); err == nil || e.set == nil {
 		e.set, e.fail = set, err
 	}
 	return e.set, e.fail
-}
-
-// mute marks the views of the groups that are to raise no alert.
-func (s *Surveyor) mute(ctx context.Context, views []View) {
-	set, _ := s.expectations(ctx, slices.ContainsFunc(views, func(v View) bool { return v.Obstacle != "" }))
-	for i := range views {
-		views[i].NoAlert = set.Of(views[i].Group).NoAlert
-	}
 }

@@ -152,11 +152,11 @@ func TestClockBehind(t *testing.T) {
 		if err := c.adm.CommitAllOffsets(t.Context(), "late", o); err != nil {
 			t.Fatal(err)
 		}
-		g, err := s.Read(t.Context(), "late")
+		g, err := s.Read(t.Context(), "late", line.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := s.Judge(t.Context(), &g, line.Options{})[0].Verdict.String(); got != want {
+		if got := g.Lines[0].Verdict.String(); got != want {
 			t.Errorf("reading %d: %s, want %s", i, got, want)
 		}
 	}
@@ -180,9 +180,9 @@ func TestPartitionsWithoutCommitCount(t *testing.T) {
 		}
 	}
 	c.commit("partial", 20, nil)
-	views := survey.New(c.cl, survey.Options{}).ReadAll(t.Context(), []string{"partial"}, line.Options{})
-	if want := "lag 30, no commit in 2 partitions"; line.Summarize(views[0].Lines).String() != want || len(views[0].Lines) != 3 {
-		t.Errorf("%s, want %s\n%+v", line.Summarize(views[0].Lines), want, views[0].Lines)
+	v, _ := survey.New(c.cl, survey.Options{}).Read(t.Context(), "partial", line.Options{})
+	if want := "lag 30, no commit in 2 partitions"; line.Summarize(v.Lines).String() != want || len(v.Lines) != 3 {
+		t.Errorf("%s, want %s\n%+v", line.Summarize(v.Lines), want, v.Lines)
 	}
 }
 
@@ -234,7 +234,7 @@ func TestAgesAreReadAgainInATopicThatWasCreatedAgain(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.commit("g", 0, nil)
-		v := s.ReadAll(t.Context(), []string{"g"}, line.Options{})[0]
+		v, _ := s.Read(t.Context(), "g", line.Options{})
 		if age, _ := v.Lines[0].CommitAgeMs.Get(); v.AtMs-age != written.UnixMilli() {
 			t.Errorf("the record of %d is dated %d", written.UnixMilli(), v.AtMs-age)
 		}

@@ -1,6 +1,7 @@
 package survey
 
 import (
+	"reflect"
 	"strings"
 	"testing"
 
@@ -11,31 +12,132 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
-func TestARecoveryFromCommitAheadRaisesNoNewAlert(t *testing.T) {
-	const slowFrom, slowUntil = 2 * minute, 6 * minute
+func TestCommitAheadDoesNotReplaceTheIncidentOfAStall(t *testing.T) {
+	const hangsFrom = 2 * minute
 	w, exporter := newWorld(), newViewer(false)
-	w.stated = grouphealth.Expectation{MaxDelayMs: 3 * minute * 1000}
-	l, slow, outlasted := &w.logs[0], int64(-1), false
-	for w.join(); w.now < 12*minute; w.now += tick {
-		w.write(1)
-		w.fetch()
-		w.work(1)
-		l.report = &beacon.Beacon{AtMs: msOf(w.now), Committed: l.committed, Position: l.committed, Effect: l.committed, OldestOffset: -1}
-		if w.now == slowFrom {
-			slow = l.committed - 1
-		}
-		if b, ms := l.report, (w.now-slowFrom)*1000; w.now >= slowFrom && w.now < slowUntil {
-			b.Effect, b.OldestOffset, b.OldestAgeMs, b.Running, b.RunningAgeMs = slow, slow, ms, 1, ms
+	w.stated = grouphealth.Expectation{MaxDelayMs: minute * 1000}
+	var v View
+	for w.join(); w.now <= hangsFrom+minute; w.now += tick {
+		prompt(w)
+		if l, ms := &w.logs[0], (w.now-hangsFrom)*1000; ms >= 0 {
+			l.report = &beacon.Beacon{AtMs: msOf(w.now), Position: l.committed, Effect: 7, OldestOffset: 7, OldestAgeMs: ms, Running: 1, RunningAgeMs: ms}
 		}
 		w.record()
-		if v := exporter.survey(w); w.now >= slowUntil && v.Incident != "" {
-			if outlasted = true; v.Incident != line.CommitAhead {
-				t.Fatalf("%d s after the recovery, the incident is %s", w.now-slowUntil, v.Incident)
+		v = exporter.survey(w)
+	}
+	if v.Incident != line.Stalled || !v.Lines[0].Verdict.Has(line.CommitAhead) {
+		t.Errorf("at the limit, the incident is %q, and the verdict %s", v.Incident, v.Lines[0].Verdict)
+	}
+}
+
+func TestAMoveOfTheCoordinatorNeitherEndsNorDelaysAnIncident(t *testing.T) {
+	const hangsFrom, lateFrom = 30 * minute, 40 * minute
+	for _, movesAt := range []int64{hangsFrom + minute, lateFrom + minute} {
+		w, exporter := newWorld(), newViewer(false)
+		var limit boundary.Offset
+		for w.join(); w.now < hour+lateFrom; w.now += tick {
+			if w.now == movesAt {
+				w.moveCoordinator()
+			}
+			until(hangsFrom, commitsEvery(200), onlyFetches)(w)
+			w.record()
+			if !w.every(10) {
+				continue
+			}
+			v := exporter.survey(w)
+			if w.now == hangsFrom {
+				limit = v.LimitMs
+			}
+			if w.now >= lateFrom && (v.Incident != line.Stalled || v.Status != StatusStalled || v.LimitMs != limit) {
+				t.Fatalf("%d s after the move: incident %q, status %q, limit %v instead of %v", w.now-movesAt, v.Incident, v.Status, v.LimitMs, limit)
 			}
 		}
 	}
-	if !outlasted {
-		t.Error("no incident outlasted the recovery")
+}
+
+// A command reads once, and an exporter has watched all along.
+func TestAllViewsShowTheCoordinatorsValue(t *testing.T) {
+	for name, b := range map[string]behaviour{
+		"prompt": prompt, "rare commits": commitsEvery(200), "slow": finishes(700), "hangs": until(20*minute, prompt, hangs),
+		"old timestamps": func(w *world) { w.eventAge = 24 * hour; finishes(900)(w) },
+	} {
+		w, exporter := newWorld(), newViewer(false)
+		for w.join(); w.now < hour; w.now += tick {
+			b(w)
+			w.record()
+			if !w.every(35) {
+				continue
+			}
+			if long, once := exporter.survey(w), newViewer(false).survey(w); w.now > minute && !reflect.DeepEqual(long.Row, once.Row) {
+				t.Fatalf("%s, after %d s: the exporter has %+v, and a command %+v", name, w.now, long.Row, once.Row)
+			}
+		}
+	}
+}
+
+func TestAStuckPartitionIsNeverCalledTooSlow(t *testing.T) {
+	for _, onKafka := range []bool{false, true} {
+		w, view := newWorld(), newViewer(onKafka)
+		w.eventAge = 2 * hour
+		w.write(usual)
+		w.record()
+		w.commitIn(&w.logs[0], 10)
+		var v View
+		for w.join(); w.now < 90; {
+			w.now += tick
+			firstPartition(0)(w)
+			w.record()
+			if v = view.survey(w); v.Lines[0].Verdict.Has(line.TooSlow) || v.Verdict().Outcome() == cover.Pass {
+				t.Fatalf("on Kafka %v, after %d s: %s", onKafka, w.now, v.Lines[0].Verdict)
+			}
+		}
+		if v.Status != StatusStalled {
+			t.Errorf("on Kafka %v: %s", onKafka, v.Status)
+		}
+	}
+}
+
+func TestAGroupWithLagAndNoMembersSaysSoAtOnce(t *testing.T) {
+	w := newWorld()
+	for w.join(); w.now <= minute; w.now += tick {
+		until(minute, prompt, gone)(w)
+		w.record()
+	}
+	if v := newViewer(false).survey(w); v.Status != StatusNoConsumers || v.Verdict().Outcome() != cover.Pass {
+		t.Errorf("%s, %s", v.Status, v.Verdict().Outcome())
+	}
+}
+
+// A reset or a mirror has made the commits, so nothing shows a consumer that is stalled, slow or catching up.
+func TestOffsetsThatAToolHasSetProveNoConsumer(t *testing.T) {
+	for _, onKafka := range []bool{false, true} {
+		w, view := newWorld(), newViewer(onKafka)
+		w.assigns = true
+		w.write(100 * usual)
+		w.work(10)
+		for ; w.now < 10*minute; w.now += tick {
+			if w.write(1); w.now == 3*minute {
+				w.work(80 * usual)
+			}
+			w.record()
+			want := StatusNoConsumers
+			if w.now >= 3*minute && w.now < 4*minute {
+				want = StatusUnknown
+			}
+			if v := view.survey(w); w.now >= minute && v.Status != want {
+				t.Fatalf("on Kafka %v, after %d s: %s, not %s", onKafka, w.now, v.Status, want)
+			}
+		}
+	}
+}
+
+func TestTheDelayOfAStoppedGroupIncludesPartitionsWithoutACommit(t *testing.T) {
+	o := line.Options{NowMs: msOf(4 * hour), BehindMs: line.DefaultBehindMs}
+	ten := boundary.At(10)
+	r := line.Reading{State: "Empty", LogStart: boundary.At(0), HighWatermark: ten, LastStable: ten, NoCommit: true, UncommittedMs: boundary.At(msOf(hour))}
+	v := View{Lines: []line.Line{line.Judge(r, o)}}
+	if got := v.row().DelayMs; got != boundary.At(3*hour*1000) {
+		t.Errorf("the delay is %v ms: %s", got, v.Summary())
 	}
 }
 

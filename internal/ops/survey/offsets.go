@@ -12,6 +12,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
+	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
@@ -168,7 +169,7 @@ func (o *Offsets) gather(g *cluster.Group, state string, epochs cover.Reading[ma
 	// During a rebalance, a topic without an owner may only be moving to the next one.
 	settled := state == "Stable" && slices.ContainsFunc(g.Members, func(m cluster.Member) bool { return len(m.Assigned) > 0 })
 	consumes := settled && g.Type != cluster.ShareGroup
-	var readings []line.Reading
+	readings := make([]line.Reading, 0, max(len(commits), len(owners)))
 	for _, topic := range slices.Sorted(maps.Keys(partitions)) {
 		numbers := slices.Concat(partitions[topic], o.Logs.Topics[topic].Partitions)
 		slices.Sort(numbers)
@@ -178,9 +179,10 @@ func (o *Offsets) gather(g *cluster.Group, state string, epochs cover.Reading[ma
 			if g.DescribeErr != nil {
 				r.Lacks(cluster.GapOf("members", g.DescribeErr))
 			}
+			readers, told := o.Logs.Readers[topic][number]
+			r.NobodyFetches = told && !slices.ContainsFunc(readers, func(r readerreport.Reader) bool { return r.IdleMs < line.DefaultStalledMs })
 			if m := owners[at]; m != nil {
 				readOwner(&r, m)
-				readers, told := o.Logs.Readers[topic][number]
 				r.Fetches = fetchesOf(m, readers)
 				r.NotFetched = told && consumes && neverFetched(m, readers)
 			} else {

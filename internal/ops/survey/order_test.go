@@ -67,11 +67,11 @@ func TestCommittedBeforeEnds(t *testing.T) {
 	read := func() line.Line {
 		t.Helper()
 		s := survey.New(cl, survey.Options{})
-		g, err := s.Read(t.Context(), "g")
+		g, err := s.Read(t.Context(), "g", line.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		return s.Judge(t.Context(), &g, line.Options{})[0]
+		return g.Lines[0]
 	}
 	if l := read(); l.HighWatermark != boundary.At(0) || l.Committed != boundary.At(0) {
 		t.Errorf("%+v", l)

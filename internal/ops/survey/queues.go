@@ -45,5 +45,8 @@ func moved(r *line.Reading) (committed, end boundary.Offset) {
 		report := r.Queue.Report
 		return boundary.At(report.Start + report.Finished), boundary.At(report.End)
 	}
+	if above, _ := r.Committed.Minus(r.LastStable); above > 0 { // it reads uncommitted records
+		return r.Committed, r.HighWatermark
+	}
 	return r.Committed.Or(r.Began()).Or(r.LogStart), r.LastStable.Or(r.HighWatermark)
 }

@@ -67,7 +67,7 @@ func (v *View) row() Row {
 	if v.pace.limitMs > 0 && v.Error == "" {
 		row.LimitMs = boundary.At(v.pace.limitMs)
 	}
-	if r := v.pace.rates; r != nil {
+	if r := v.pace.Rates; r != nil {
 		row.ProducedPerSec, row.CommittedPerSec = new(r.InPerSec), new(r.CommittedPerSec)
 	}
 	return row
@@ -165,7 +165,7 @@ func (v *View) status() (Status, finding.Severity) {
 		return StatusUnknown, finding.Info
 	case v.earlyStatus() != "":
 		return v.earlyStatus(), finding.Info
-	case v.pace.catchesUp() && delayMs >= line.DefaultStalledMs:
+	case v.catchesUp() && delayMs >= line.DefaultStalledMs:
 		return StatusCatchingUp, ""
 	case lag.Or(boundary.At(0)) == boundary.At(0) && delayMs == 0 && v.idle():
 		return StatusIdle, ""
@@ -173,30 +173,38 @@ func (v *View) status() (Status, finding.Severity) {
 	return StatusOK, ""
 }
 
-// earlyStatus describes a delay that is unusual for the group, but still within its limit. Otherwise it returns "".
+// earlyStatus describes what is unusual about a group that is still within its limit. Otherwise it returns "".
 func (v *View) earlyStatus() (status Status) {
 	for i := range v.Lines {
 		l := &v.Lines[i]
-		unusualMs := max(line.DefaultStalledMs, l.RunsEveryMs+l.CommitsEveryMs*3/2)
+		unusualMs := max(line.DefaultStalledMs, l.UsualMs())
+		lag, _ := l.Lag().Get()
 		delayMs, _ := l.DelayMs.Get()
 		stillMs, _ := l.StillMs.Get()
 		switch {
-		case delayMs < unusualMs:
-		case l.Stopped():
+		case l.Unattended() && lag > 0 && delayMs >= l.UsualMs():
 			return StatusNoConsumers
-		case v.pace.catchesUp():
+		case delayMs < unusualMs:
+		case l.State == "" && !v.pace.Consumes: // a single commit may be a reset
+			status = StatusUnknown
+		case v.catchesUp():
 		case stillMs >= unusualMs && (!l.OwnerCommits || l.PassedOver || l.KnowsBlocking()):
 			return StatusStalled
-		case v.pace.rates != nil && v.pace.rates.Loses():
+		case v.pace.Rates != nil && v.pace.Rates.Loses():
 			status = StatusFallingBehind
 		}
 	}
 	return status
 }
 
+// catchesUp reports whether the lag is falling now. The trend alone outlasts the commits, so that a pause raises no alert.
+func (v *View) catchesUp() bool {
+	return v.pace.Trend == grouphealth.Falling && (v.pace.Rates == nil || v.pace.Rates.CommittedPerSec > 0)
+}
+
 // idle reports whether the group has no members, or nothing is known to have been produced lately.
 func (v *View) idle() bool {
-	if r := v.pace.rates; r != nil {
+	if r := v.pace.Rates; r != nil {
 		return r.InPerSec == 0
 	}
 	return v.Members == boundary.At(0)

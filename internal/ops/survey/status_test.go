@@ -28,7 +28,7 @@ func TestTheStatusShowsAnUnusualDelayBeforeTheGroupIsLate(t *testing.T) {
 			State: c.state, Committed: boundary.At(0), Uncommitted: boundary.At(9), CommitsEveryMs: c.usualMs,
 			DelayMs: boundary.At(fourMinutesMs), StillMs: boundary.At(c.stillMs),
 		}
-		v := View{Lines: []line.Line{l}, pace: pace{trend: c.trend, rates: &grouphealth.Rates{InPerSec: 10, CommittedPerSec: 3}}}
+		v := View{Lines: []line.Line{l}, pace: pace{Standing: grouphealth.Standing{Trend: c.trend, Rates: &grouphealth.Rates{InPerSec: 10, CommittedPerSec: 3}}}}
 		if got, _ := v.status(); got != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
@@ -52,7 +52,7 @@ func TestAGroupIsNotIdleIfItsLagMayNotBeRead(t *testing.T) {
 func TestAGroupIsNotIdleWhileARecordIsInFlight(t *testing.T) {
 	for delayMs, want := range map[int64]Status{0: StatusIdle, 30_000: StatusOK} {
 		l := line.Line{State: "Stable", Committed: boundary.At(8), Uncommitted: boundary.At(0), DelayMs: boundary.At(delayMs)}
-		v := View{Lines: []line.Line{l}, pace: pace{rates: &grouphealth.Rates{}}}
+		v := View{Lines: []line.Line{l}, pace: pace{Standing: grouphealth.Standing{Rates: &grouphealth.Rates{}}}}
 		if got, _ := v.status(); got != want {
 			t.Errorf("with a delay of %d ms the status is %q", delayMs, got)
 		}
@@ -64,7 +64,7 @@ func TestASlowConsumerIsNotStalledOnThePartitionsThatItHasYetToReach(t *testing.
 		State: "Stable", Committed: boundary.At(0), Uncommitted: boundary.At(9),
 		DelayMs: boundary.At(240_000), StillMs: boundary.At(240_000), OwnerCommits: true,
 	}
-	v := View{Lines: []line.Line{l}, pace: pace{rates: &grouphealth.Rates{InPerSec: 10, CommittedPerSec: 3}}}
+	v := View{Lines: []line.Line{l}, pace: pace{Standing: grouphealth.Standing{Rates: &grouphealth.Rates{InPerSec: 10, CommittedPerSec: 3}}}}
 	if got, _ := v.status(); got != StatusFallingBehind {
 		t.Errorf("the status is %q", got)
 	}
@@ -85,8 +85,8 @@ func TestAPartitionIsStalledIfItsOwnerKeepsUpWithTheOthers(t *testing.T) {
 			}
 		}
 		readings := []line.Reading{reading(0, 240, 240), reading(1, 1, otherDelay)}
-		new(Group).markOwnersThatKeepUp(readings, now)
-		v := View{pace: pace{trend: grouphealth.NotFalling, rates: &grouphealth.Rates{InPerSec: 10, CommittedPerSec: 5}}}
+		(&View{readings: readings}).markOwnersThatKeepUp(now)
+		v := View{pace: pace{Standing: grouphealth.Standing{Trend: grouphealth.NotFalling, Rates: &grouphealth.Rates{InPerSec: 10, CommittedPerSec: 5}}}}
 		for _, r := range readings {
 			v.Lines = append(v.Lines, line.Judge(r, line.Options{NowMs: now}))
 		}

@@ -3,7 +3,8 @@ package survey
 import (
 	"cmp"
 	"context"
-	"errors"
+	"iter"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -11,9 +12,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tidemark-io/tidemark/internal/extension/grouphealth"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/expect"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/wait"
 )
@@ -26,13 +29,13 @@ const BookkeepingPrefix = "tidemark.quarantine."
 type Surveyor struct {
 	from    *cluster.Reader
 	dates   *dates
-	history *history
 	effects EffectSource
 	timeout time.Duration
 
-	expected  expected
-	followers followers
-	starts    starts
+	expected expected
+
+	mu     sync.Mutex // guards the monitors, and is not held during I/O
+	groups map[string]*monitor
 }
 
 // Options configure a Surveyor.
@@ -51,15 +54,12 @@ type Options struct {
 
 // New returns a surveyor that uses cl.
 func New(cl *kgo.Client, o Options) *Surveyor {
-	s := &Surveyor{
-		from: o.Cluster, history: &history{known: map[partition]sighting{}}, effects: o.Effects,
-		timeout: cmp.Or(o.Timeout, cluster.DefaultTimeout),
-	}
+	s := &Surveyor{from: o.Cluster, effects: o.Effects, timeout: cmp.Or(o.Timeout, cluster.DefaultTimeout), groups: map[string]*monitor{}}
 	if s.from == nil {
 		s.from = cluster.New(cl, s.timeout)
 	}
 	if o.Ages {
-		s.dates = newDates(s.from, cmp.Or(o.MaxAges, maxPlaces), s.timeout/3)
+		s.dates = &dates{from: s.from, most: cmp.Or(o.MaxAges, maxPlaces), timeout: s.timeout / 3, known: map[place]date{}}
 	}
 	return s
 }
@@ -72,7 +72,7 @@ type Scope struct {
 	// Groups and Topics are nil for all. Naming them also narrows what can be missing.
 	Groups, Topics []string
 	// Match selects among all groups, unless it is nil.
-	Match func(group string) bool
+	Match func(cluster.Listed) bool
 	// AllEffects makes it a gap if the source of effects says nothing about a partition in which
 	// a group has committed records. Otherwise the source may be meant for other groups.
 	AllEffects bool
@@ -81,51 +81,45 @@ type Scope struct {
 }
 
 // maxBatch bounds how many groups are read together.
-const maxBatch = 1000
+const maxBatch = 250
 
 // Survey reads groups and judges their lines. The gaps are those of the views, and groups that
 // may exist without being listed.
 func (s *Surveyor) Survey(ctx context.Context, scope Scope, o line.Options) cover.Reading[[]View] {
-	names, gaps := scope.Groups, cover.Gaps(nil)
+	views := []View{}
+	unlisted := s.Each(ctx, scope, o, func(v *View) { views = append(views, *v) })
+	return Covering(views, unlisted...)
+}
+
+// Each is Survey for a caller that need not keep the partitions of all groups in memory. It returns the gaps of the listing.
+func (s *Surveyor) Each(ctx context.Context, scope Scope, o line.Options, do func(*View)) (unlisted cover.Gaps) {
+	names := scope.Groups
 	if names == nil {
-		names, gaps = cover.Seen(s.names(ctx))
-		if scope.Match != nil {
-			names = slices.DeleteFunc(names, func(name string) bool { return !scope.Match(name) })
+		var listed []cluster.Listed
+		listed, unlisted = cover.Seen(s.list(ctx))
+		for _, g := range listed {
+			if scope.Match == nil || scope.Match(g) {
+				names = append(names, g.Name)
+			}
 		}
 	}
 	hidden := sync.OnceValue(func() cover.Gaps { return s.from.HiddenTopics(ctx, scope.Topics) })
-	views := make([]View, 0, len(names))
+	done := 0
 	for some := range slices.Chunk(names, maxBatch) {
-		groups := s.read(ctx, some, scope, o)
-		for i, lines := range s.judge(ctx, groups, o) {
-			var unseen cover.Gaps
-			if groups[i].err == nil && (scope.Topics != nil || !groups[i].allTopics) {
-				unseen = hidden()
+		views := s.read(ctx, some, scope, o, hidden)
+		s.judge(ctx, views, o)
+		for i := range views {
+			// A group that is known to have nothing to do with the topics is of no interest.
+			v := &views[i]
+			if v.readings, v.owners = nil, nil; v.Named || scope.Topics == nil || len(v.Lines) > 0 || len(v.Gaps) > 0 {
+				do(v)
 			}
-			v := groups[i].view(lines, unseen)
-			v.Named = scope.Groups != nil
-			views = append(views, v)
 		}
-		if scope.Progress != nil {
-			scope.Progress(len(views), len(names))
+		if done += len(some); scope.Progress != nil {
+			scope.Progress(done, len(names))
 		}
 	}
-	if scope.Topics == nil {
-		s.judgeStarts(ctx, views, o)
-	}
-	s.mute(ctx, views)
-	s.conclude(views)
-	// A group that is known to have nothing to do with the topics is of no interest.
-	if scope.Groups == nil && scope.Topics != nil {
-		views = slices.DeleteFunc(views, func(v View) bool { return len(v.Lines) == 0 && len(v.Gaps) == 0 })
-	}
-	return Covering(views, gaps...)
-}
-
-// ReadAll reads some groups and judges their lines. Each view has its gaps.
-func (s *Surveyor) ReadAll(ctx context.Context, names []string, o line.Options) []View {
-	views, _ := cover.Seen(s.Survey(ctx, Scope{Groups: append([]string{}, names...)}, o))
-	return views
+	return unlisted
 }
 
 // Settle is Survey for a command that reads only once. If a verdict depends on how a group
@@ -161,129 +155,101 @@ func (s *Surveyor) Confirm(ctx context.Context, first cover.Reading[[]View], sco
 	return Covering(confirmed, Unlisted(first)...)
 }
 
-// Names returns the groups that may read records, sorted. If some may be missing, it returns the
-// others together with an error.
-func (s *Surveyor) Names(ctx context.Context) ([]string, error) {
-	names, gaps := cover.Seen(s.names(ctx))
-	if len(gaps) > 0 {
-		return names, errors.New(gaps.String())
-	}
-	return names, nil
-}
-
-func (s *Surveyor) names(ctx context.Context) cover.Reading[[]string] {
-	listed, err := s.from.Groups(ctx)
+// list returns the groups that may read records, sorted, and forgets those that are gone. One of an unknown kind may read.
+func (s *Surveyor) list(ctx context.Context) cover.Reading[[]cluster.Listed] {
+	reading, err := s.from.Groups(ctx)
 	if err != nil {
-		return cover.Of([]string(nil), cluster.GapOf("the groups", err))
+		return cover.Of([]cluster.Listed(nil), cluster.GapOf("the groups", err))
 	}
-	return cover.Map(listed, func(groups []cluster.Listed) (names []string) {
-		for _, g := range groups {
-			if mayRead(g) {
-				names = append(names, g.Name)
-			}
-		}
-		return names
+	listed, gaps := cover.Seen(reading)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.groups, func(name string, m *monitor) bool {
+		_, exists := slices.BinarySearchFunc(listed, name, func(g cluster.Listed, name string) int { return cmp.Compare(g.Name, name) })
+		return !exists && len(gaps) == 0 && time.Now().UnixMilli()-m.seenMs > grouphealth.MatureMs
 	})
+	return cover.Of(slices.DeleteFunc(listed, func(g cluster.Listed) bool {
+		return strings.HasPrefix(g.Name, BookkeepingPrefix) || cluster.OnlyCoordinates(g.ProtocolType)
+	}), gaps...)
 }
 
-// mayRead reports whether a group may read records. One of an unknown kind may.
-func mayRead(g cluster.Listed) bool {
-	return !strings.HasPrefix(g.Name, BookkeepingPrefix) && !cluster.OnlyCoordinates(g.ProtocolType)
-}
-
-// Group is the state of one group.
-type Group struct {
-	Name  string
-	State string // "" if the cluster did not return it
-	// Members is absent if the cluster did not return it.
-	Members  boundary.Offset
-	Readings []line.Reading
-	// At is when the last offset was read, by the clock of this process.
-	At time.Time
-
-	described        []cluster.Member
-	owners           map[cluster.TopicPartition]*cluster.Member
-	obstacle         string
-	groupType        string
-	pace             pace
-	allTopics        bool // no commit is hidden from the user
-	err, describeErr error
-}
-
-// Read reads one group. The error concerns the whole group. Errors of a partition are in
-// its reading.
-func (s *Surveyor) Read(ctx context.Context, group string) (Group, error) {
-	g := s.read(ctx, []string{group}, Scope{}, line.Options{})[0]
-	return g, g.err
-}
-
-func (s *Surveyor) read(ctx context.Context, names []string, scope Scope, o line.Options) []Group {
+// read returns views that have their readings, and no lines yet.
+func (s *Surveyor) read(ctx context.Context, names []string, scope Scope, o line.Options, hidden func() cover.Gaps) []View {
 	losses := s.readLosses(ctx)
 	offsets := ReadOffsets(ctx, s.from, names, scope.Topics)
-	at := time.Now()
+	atMs := time.Now().UnixMilli()
 	reports := s.readCompanions(ctx, offsets.Groups, scope.Groups != nil)
 	offsets.mirrors = s.from.MirrorsAmong(ctx, offsets.Logs)
 	epochs := offsets.epochEnds(ctx, s.from)
 	lost := <-losses
-	groups := make([]Group, len(names))
+	views := make([]View, len(names))
 	for i := range offsets.Groups {
-		found := &offsets.Groups[i]
-		g := Group{Name: found.Name, At: at, err: found.Err, describeErr: found.DescribeErr, obstacle: found.Obstacle}
-		g.groupType = found.Type
-		g.allTopics = found.AllTopics
-		if found.DescribeErr == nil {
-			g.Members, g.described = boundary.At(int64(len(found.Members))), found.Members
+		g, v := &offsets.Groups[i], &views[i]
+		*v = View{Group: g.Name, AtMs: atMs, Named: scope.Groups != nil, someTopics: scope.Topics != nil}
+		if g.Err != nil {
+			v.Err, v.Error, v.Gaps = g.Err, g.Err.Error(), cover.Gaps{cluster.GapOf("group "+g.Name, g.Err)}
+			continue
 		}
+		v.Type, v.Obstacle, v.owners = g.Type, g.Obstacle, ownersOf(g)
 		// Without a protocol type, the group holds the commits of a simple consumer, which may
 		// be running. Then "Empty" would wrongly mean that it is stopped.
-		if found.ProtocolType != "" {
-			g.State = found.State
+		if g.ProtocolType != "" {
+			v.State = g.State
 		}
-		if g.err == nil {
-			g.Readings = offsets.gather(found, g.State, epochs)
-			reports.addTo(g.Readings, found, at.UnixMilli(), o)
-			lost.addTo(g.Readings, &offsets)
-			g.owners = ownersOf(found)
-			s.history.observe(&g, o)
+		v.readings = offsets.gather(g, v.State, epochs)
+		reports.addTo(v.readings, g, atMs, o)
+		lost.addTo(v.readings, &offsets)
+		if v.someTopics || !g.AllTopics {
+			v.Gaps = hidden()
 		}
-		groups[i] = g
+		if g.DescribeErr == nil {
+			v.Members, v.Described = boundary.At(int64(len(g.Members))), g.Members
+		} else if len(v.readings) == 0 {
+			v.Gaps = append(slices.Clone(v.Gaps), cluster.GapOf("the members of group "+g.Name, g.DescribeErr))
+		}
 	}
-	s.readEffects(ctx, groups, offsets.Groups, scope.AllEffects)
-	return groups
+	s.readEffects(ctx, views, offsets.Groups, scope.AllEffects)
+	return views
 }
 
-// Judge reads the timestamps of the records at the important offsets and judges every
-// reading of a group.
-func (s *Surveyor) Judge(ctx context.Context, g *Group, o line.Options) []line.Line {
-	return s.judge(ctx, []Group{*g}, o)[0]
-}
-
-// judge judges groups that were read together.
-func (s *Surveyor) judge(ctx context.Context, groups []Group, o line.Options) [][]line.Line {
-	o.NowMs = groups[0].At.UnixMilli()
-	var readings []line.Reading
-	for i := range groups {
-		readings = append(readings, groups[i].Readings...)
-	}
+// judge turns the readings of views into lines. A line is first judged alone, and then as a part of its group.
+func (s *Surveyor) judge(ctx context.Context, views []View, o line.Options) {
+	o.NowMs = views[0].AtMs
+	s.observe(ctx, views, o)
 	if s.dates != nil {
-		s.date(ctx, readings, o)
+		s.date(ctx, views, o)
 	}
-	for i, rest := 0, readings; i < len(groups); i++ {
-		n := len(groups[i].Readings)
-		groups[i].markOwnersThatKeepUp(rest[:n], o.NowMs)
-		rest = rest[n:]
+	for i := range views {
+		v := &views[i]
+		v.markOwnersThatKeepUp(o.NowMs)
+		if v.Err == nil {
+			v.Lines = make([]line.Line, len(v.readings))
+		}
+		for j := range v.readings {
+			v.readings[j].AgeSkipped = s.dates == nil
+			v.Lines[j] = line.Judge(v.readings[j], o)
+		}
 	}
-	lines := make([]line.Line, len(readings))
-	for i := range readings {
-		readings[i].AgeSkipped = s.dates == nil
-		lines[i] = line.Judge(readings[i], o)
+	s.nameTransactions(ctx, views, o)
+	s.askLives(ctx, views)
+	stated, err := s.expectations(ctx)
+	s.monitors(views, func(m *monitor, v *View) { m.judge(v, stated.Of(v.Group), o) })
+	for _, l := range partitions(views) {
+		if err != nil && l.Verdict.NeedsAttention() {
+			l.Problems = append(l.Problems, "what "+expect.Topic+" says of the group: "+err.Error())
+		}
 	}
-	s.nameTransactions(ctx, readings, lines, o)
-	s.judgeLateness(ctx, groups, readings, lines, o)
-	each := make([][]line.Line, len(groups))
-	for i := range groups {
-		n := len(groups[i].Readings)
-		each[i], lines = lines[:n:n], lines[n:]
+}
+
+// partitions yields the reading and the line of each partition.
+func partitions(views []View) iter.Seq2[*line.Reading, *line.Line] {
+	return func(yield func(*line.Reading, *line.Line) bool) {
+		for i := range views {
+			for j := range views[i].Lines {
+				if !yield(&views[i].readings[j], &views[i].Lines[j]) {
+					return
+				}
+			}
+		}
 	}
-	return each
 }

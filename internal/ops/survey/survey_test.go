@@ -82,7 +82,7 @@ func positions(t *testing.T, addr string) {
 	}
 	defer cl.Close()
 	s := survey.New(cl, survey.Options{Ages: true})
-	v := s.ReadAll(t.Context(), []string{"reads-app"}, line.Options{StalledMs: 1})[0]
+	v, _ := s.Read(t.Context(), "reads-app", line.Options{StalledMs: 1})
 	if l := v.Lines[0]; l.Position != boundary.At(200) || l.PositionSource != "fetches" || !l.Verdict.Has(line.Stalled) || !l.Verdict.Has(line.Uncommitted) || l.Verdict.Has(line.Unread) {
 		t.Errorf("%s: %+v", l.Verdict, l)
 	}
@@ -128,14 +128,14 @@ func streams(t *testing.T, addr string) {
 		if resp.ActiveTasks != nil {
 			req.ActiveTasks = resp.ActiveTasks
 		}
-		g, err := s.Read(t.Context(), group)
+		g, err := s.Read(t.Context(), group, line.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		if g.Members != boundary.At(1) || g.State == "" {
 			t.Fatalf("%+v", g)
 		}
-		if len(g.Readings) == 1 && g.Readings[0].Topic == "orders" && g.Readings[0].Owner != "" {
+		if len(g.Lines) == 1 && g.Lines[0].Topic == "orders" && g.Lines[0].Owner != "" {
 			return
 		}
 		time.Sleep(50 * time.Millisecond) // wait until the coordinator has assigned the tasks
@@ -206,11 +206,11 @@ func (c *cluster) commit(group string, at int64, b *beacon.Beacon) {
 func (c *cluster) line(group string, effects survey.EffectSource) line.Line {
 	c.t.Helper()
 	s := survey.New(c.cl, survey.Options{Ages: true, Effects: effects})
-	g, err := s.Read(c.t.Context(), group)
+	g, err := s.Read(c.t.Context(), group, line.Options{})
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	lines := s.Judge(c.t.Context(), &g, line.Options{})
+	lines := g.Lines
 	if len(lines) != 1 {
 		c.t.Fatalf("%d lines: %+v", len(lines), lines)
 	}
@@ -352,25 +352,25 @@ func (c *cluster) leftTopic() {
 		}
 	}
 	s := survey.New(c.cl, survey.Options{})
-	g, err := s.Read(c.t.Context(), "mover")
+	g, err := s.Read(c.t.Context(), "mover", line.Options{})
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	for _, l := range s.Judge(c.t.Context(), &g, line.Options{}) {
+	for _, l := range g.Lines {
 		if left := l.Topic == "orders"; l.Left != left {
 			c.t.Errorf("%s left: %v", l.Topic, l.Left)
 		} else if left {
 			c.want(l, "UNREAD 20")
 		}
 	}
-	if len(g.Readings) != 2 {
-		c.t.Errorf("%d lines", len(g.Readings))
+	if len(g.Lines) != 2 {
+		c.t.Errorf("%d lines", len(g.Lines))
 	}
 }
 
 func (c *cluster) nothing() {
-	g, err := survey.New(c.cl, survey.Options{}).Read(c.t.Context(), "nobody")
-	if err != nil || len(g.Readings) != 0 {
+	g, err := survey.New(c.cl, survey.Options{}).Read(c.t.Context(), "nobody", line.Options{})
+	if err != nil || len(g.Lines) != 0 {
 		c.t.Errorf("%+v %v", g, err)
 	}
 	var none *survey.NoLineError

@@ -17,19 +17,18 @@ import (
 //
 // It also corrects their age. A stream processor gives its output the timestamps of its
 // input, so the records of a new transaction may look old.
-func (s *Surveyor) nameTransactions(ctx context.Context, readings []line.Reading, lines []line.Line, o line.Options) {
+func (s *Surveyor) nameTransactions(ctx context.Context, views []View, o line.Options) {
 	held := map[cluster.TopicPartition]bool{}
-	for i := range lines {
-		if lines[i].BehindTransaction(o) {
-			held[cluster.TopicPartition{Topic: lines[i].Topic, Partition: lines[i].Partition}] = true
+	for r, l := range partitions(views) {
+		if l.BehindTransaction(o) {
+			held[cluster.TopicPartition{Topic: r.Topic, Partition: r.Partition}] = true
 		}
 	}
 	if len(held) == 0 {
 		return
 	}
 	open, gaps := cover.Seen(txns.Read(ctx, s.from, slices.Collect(maps.Keys(held))))
-	for i := range readings {
-		r := &readings[i]
+	for r, l := range partitions(views) {
 		if !held[cluster.TopicPartition{Topic: r.Topic, Partition: r.Partition}] {
 			continue
 		}
@@ -50,9 +49,9 @@ func (s *Surveyor) nameTransactions(ctx context.Context, readings []line.Reading
 		case len(gaps) == 0: // it has ended since the offsets were read
 			r.UnstableMs = boundary.At(o.NowMs)
 		}
-		if !r.UnstableMs.Present() && len(gaps) > 0 && lines[i].Verdict.Has(line.Unstable) {
+		if !r.UnstableMs.Present() && len(gaps) > 0 && l.Verdict.Has(line.Unstable) {
 			r.Lacks(gaps[0]) // without an age, it may have been open for hours
 		}
-		lines[i] = line.Judge(*r, o)
+		*l = line.Judge(*r, o)
 	}
 }

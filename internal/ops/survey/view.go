@@ -40,25 +40,13 @@ type View struct {
 	// Err is the error behind Error, nil if the group was read.
 	Err error `json:"-"`
 	// Incident is the cause with which the group became late, or "". It outlasts a short recovery, so alerts do not flap.
-	// It is COMMIT-AHEAD if the group was when it was last late, so that the recovery raises no alert for the cause.
 	Incident line.Word `json:"-"`
 
-	pace pace
-}
-
-func (g *Group) view(lines []line.Line, hidden cover.Gaps) View {
-	v := View{Group: g.Name, AtMs: g.At.UnixMilli(), Findings: []Finding{}, pace: g.pace}
-	if g.err != nil {
-		v.Err, v.Error, v.Gaps = g.err, g.err.Error(), cover.Gaps{cluster.GapOf("group "+g.Name, g.err)}
-		return v
-	}
-	v.State, v.Members, v.Lines, v.Gaps = g.State, g.Members, lines, hidden
-	v.Type = g.groupType
-	v.Described, v.Obstacle = g.described, g.obstacle
-	if g.describeErr != nil && len(lines) == 0 {
-		v.Gaps = append(slices.Clone(hidden), cluster.GapOf("the members of group "+g.Name, g.describeErr))
-	}
-	return v
+	pace       pace
+	someTopics bool // the scope names topics
+	// readings, one for each line, and owners are dropped once the group is judged.
+	readings []line.Reading
+	owners   map[cluster.TopicPartition]*cluster.Member
 }
 
 // IsQueue reports whether the lines are those of a share group.

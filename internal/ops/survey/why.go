@@ -20,6 +20,8 @@ import (
 
 // Answer tells what holds up one partition of a group.
 type Answer struct {
+	// Status is that of the whole group, as in "tidemark lag".
+	Status Status `json:"status,omitempty"`
 	// Line has no verdict if it could not be read at all.
 	Line line.Line `json:"line,omitzero"`
 	// Blocking is the record that holds up the partition, nil if there is none.
@@ -150,7 +152,7 @@ func (s *Surveyor) Why(ctx context.Context, group, topic string, partition int32
 		return Answer{}, err
 	}
 	if err != nil {
-		return Answer{Verdict: v.Verdict(), Moves: []string{}, Obstacle: obstacle}, nil
+		return Answer{Status: v.Status, Verdict: v.Verdict(), Moves: []string{}, Obstacle: obstacle}, nil
 	}
 	l, whole := v.Lines[i], v
 	if topic != "" {
@@ -160,7 +162,7 @@ func (s *Surveyor) Why(ctx context.Context, group, topic string, partition int32
 	if l.Stopped() || onlyCommits {
 		l.Refused = s.isRefused(ctx, group)
 	}
-	answer := Answer{Line: l, Moves: l.Moves(), Verdict: v.Verdict(), Elsewhere: v.Gaps, Obstacle: obstacle}
+	answer := Answer{Status: v.Status, Line: l, Moves: l.Moves(), Verdict: v.Verdict(), Elsewhere: v.Gaps, Obstacle: obstacle}
 	answer.NoAlert, answer.Advice = v.NoAlert, l.Advice()
 	if topic == "" {
 		answer.Group, answer.Partitions = v.Row, len(v.Lines)

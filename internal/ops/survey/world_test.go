@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/internal/extension/grouphealth"
@@ -121,13 +120,30 @@ func (w *world) record() {
 	w.each(func(l *simulatedLog) {
 		l.ends = append(l.ends, l.end)
 		if l.committed != never {
-			sample.Add(l.clock.See(sample.AtMs, l.committed, l.end), 0)
-		}
-		if w.markers && l.committed == l.end-1 {
-			l.clock.Skip()
+			step := l.clock.See(sample.AtMs, l.committed, l.end)
+			if w.markers && l.committed == l.end-1 {
+				step = l.clock.Skip(l.end, step)
+			}
+			sample.Add(step, 0)
 		}
 	})
 	w.node.Judge(sample, w.stated)
+}
+
+// standing returns the coordinator's answer.
+func (w *world) standing() *grouphealth.Standing {
+	s := w.node.Standing(msOf(w.now))
+	s.Clocks = map[string][]byte{}
+	for i := range w.logs {
+		s.Clocks[""] = w.logs[i].clock.Append(s.Clocks[""], int32(i), msOf(w.now))
+	}
+	return &s
+}
+
+// moveCoordinator replaces the coordinator with one that has no history.
+func (w *world) moveCoordinator() {
+	w.node = grouphealth.Watch{}
+	w.each(func(l *simulatedLog) { l.clock = grouphealth.Clock{} })
 }
 
 func (w *world) timestamp(l *simulatedLog, offset, below int64) line.Offset {
@@ -142,17 +158,13 @@ func (w *world) timestamp(l *simulatedLog, offset, below int64) line.Offset {
 type viewer struct {
 	onKafka  bool
 	behindMs int64 // --behind-after, or 0
-	history  history
-	follower follower
-	start    start
+	monitor  monitor
 }
 
-func newViewer(onKafka bool) *viewer {
-	return &viewer{onKafka: onKafka, history: history{known: map[partition]sighting{}}}
-}
+func newViewer(onKafka bool) *viewer { return &viewer{onKafka: onKafka} }
 
-func (v *viewer) read(w *world) *Group {
-	g := &Group{Name: "g", Members: boundary.At(int64(len(w.members))), At: time.UnixMilli(msOf(w.now)), described: w.members, owners: map[cluster.TopicPartition]*cluster.Member{}}
+func (v *viewer) read(w *world) *View {
+	g := &View{Group: "g", Members: boundary.At(int64(len(w.members))), AtMs: msOf(w.now), Described: w.members, owners: map[cluster.TopicPartition]*cluster.Member{}}
 	switch {
 	case w.assigns:
 	case len(w.members) > 0:
@@ -175,7 +187,7 @@ func (v *viewer) read(w *world) *Group {
 		if v.onKafka {
 			r.CommittedSinceMs = line.Offset{}
 		}
-		g.Readings = append(g.Readings, r)
+		g.readings = append(g.readings, r)
 	}
 	return g
 }
@@ -203,31 +215,24 @@ func (w *world) reading(l *simulatedLog) line.Reading {
 
 func (v *viewer) survey(w *world) View {
 	o := line.Options{NowMs: msOf(w.now), BehindMs: cmp.Or(v.behindMs, line.DefaultBehindMs), AutoStalled: true, AutoBehind: v.behindMs == 0}
-	g := v.read(w)
-	v.history.observe(g, o)
-	var lines []line.Line
-	for _, r := range g.Readings {
-		if r.OnlyMarkers {
-			v.history.nothingWaits(&r)
+	g, m := v.read(w), &v.monitor
+	if !v.onKafka && len(g.readings) > 0 {
+		m.hear([]*grouphealth.Standing{w.standing()}, o.NowMs)
+	}
+	m.observe(g, o)
+	g.markOwnersThatKeepUp(o.NowMs)
+	for i := range g.readings {
+		r := &g.readings[i]
+		if end, _ := r.LastStable.Get(); r.OnlyMarkers {
+			m.skip(r, end)
 		}
-		lines = append(lines, line.Judge(r, o))
+		g.Lines = append(g.Lines, line.Judge(*r, o))
 	}
-	if f := &v.follower; !v.onKafka && o.NowMs-f.askedMs >= askAgainMs {
-		f.askedMs, f.node, f.nodeBasis = o.NowMs, nil, grouphealth.Basis{}
-		f.hear(new(w.node.Standing(o.NowMs)))
+	if m.start = cmp.Or(m.start, &start{}); !v.onKafka {
+		m.start.told = livesOf(&w.rebalances)
 	}
-	v.follower.judge(g, g.Readings, lines, w.stated, o)
-	view := g.view(lines, nil)
-	view.NoAlert = w.stated.NoAlert
-	if view.neverCommitted() {
-		if !v.onKafka {
-			v.start.told = livesOf(&w.rebalances)
-		}
-		view.Obstacle = v.start.see(&view, o)
-		view.FailsToStart = view.Obstacle != ""
-	}
-	v.follower.conclude(&view)
-	return view
+	m.judge(g, w.stated, o)
+	return *g
 }
 
 // pager does what the shipped alerts do with the scrapes of an exporter.
@@ -240,11 +245,6 @@ type pager struct {
 // scrape reports whether a new alert fires.
 func (p *pager) scrape(v View, now int64) bool {
 	word, lasts := v.Incident, int64(0)
-	if slices.ContainsFunc(v.Lines, func(l line.Line) bool { return l.Verdict.Has(line.CommitAhead) }) {
-		word, lasts = line.CommitAhead, 2*minute
-	} else if word == line.CommitAhead { // its alert follows the partitions, not the incident
-		word = ""
-	}
 	if word == "" && v.Verdict().Outcome() != "PASS" { // TransactionOpenForLong or GroupUnreadable
 		word, lasts = line.Word(v.Verdict().Outcome()), 5*minute
 	}

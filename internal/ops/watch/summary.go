@@ -18,12 +18,11 @@ func groupOf(v survey.View) Group {
 		g.Members = int(n)
 	}
 	for i := range v.Lines {
-		l := &v.Lines[i]
-		n, _ := l.Waiting().Get()
+		n, _ := v.Lines[i].Waiting().Get()
 		g.Behind += n
-		if p := l.Pace; p != nil && p.Rated {
-			g.Done, g.Incoming, g.Rated = g.Done+p.CommittedPerSec, g.Incoming+p.AppendedPerSec, true
-		}
+	}
+	if g.Rated = v.CommittedPerSec != nil; g.Rated {
+		g.Done, g.Incoming = *v.CommittedPerSec, *v.ProducedPerSec
 	}
 	return g
 }

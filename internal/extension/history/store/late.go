@@ -29,7 +29,7 @@ const freshMs = 30_000
 type clock struct {
 	grouphealth.Clock
 	partition int32
-	committed int64
+	marker    bool // the only uncommitted offset is taken for a transaction marker
 	// inFlightMs is the age of the oldest unfinished record by the report in this round's sample, or 0.
 	inFlightMs int64
 }
@@ -47,7 +47,7 @@ func alignClocks(old []clock, partitions []series.Offsets) []clock {
 	}
 	clocks := make([]clock, len(partitions))
 	for i, o := range partitions {
-		clocks[i] = clock{partition: o.Partition, committed: series.Unknown}
+		clocks[i] = clock{partition: o.Partition}
 		if at, ok := slices.BinarySearchFunc(old, o.Partition, func(c clock, p int32) int { return cmp.Compare(c.partition, p) }); ok {
 			clocks[i] = old[at]
 		}
@@ -58,12 +58,10 @@ func alignClocks(old []clock, partitions []series.Offsets) []clock {
 // see takes a sample. If a new commit leaves exactly one offset, that one does not count: many clients never commit
 // the marker that ends a transaction, and a sample does not show what an offset holds. A report does.
 func (c *clock) see(nowMs int64, o *series.Offsets, inFlightMs int64) grouphealth.Step {
-	leavesMarker := o.Committed != c.committed && o.End == o.Committed+1
-	c.committed = o.Committed
+	c.marker = o.End == o.Committed+1 && (c.marker || o.Committed != c.Position())
 	step := c.See(nowMs, o.Committed, o.End)
-	if leavesMarker {
-		c.Skip()
-		step.DelayMs, step.StillMs, step.Unbounded = 0, 0, false
+	if c.marker {
+		step = c.Skip(o.End, step)
 	}
 	if step.Lag == 0 && o.End > o.Committed {
 		step.DelayMs, step.StillMs = inFlightMs, inFlightMs
@@ -86,7 +84,7 @@ type lateGroup struct {
 	watch  grouphealth.Watch
 	sample grouphealth.Sample // of the last round that had the group
 	seenMs int64
-	topics []string
+	topics map[string][]clock // of that round
 	// worst is the partition with the longest delay, and named the one in the open finding.
 	worstTopic     string
 	worstPartition int32
@@ -99,7 +97,7 @@ func (l *lateGroups) group(name string, nowMs int64) *lateGroup {
 		l.groups = map[string]*lateGroup{}
 	}
 	if l.groups[name] == nil {
-		l.groups[name] = &lateGroup{seenMs: nowMs}
+		l.groups[name] = &lateGroup{seenMs: nowMs, topics: map[string][]clock{}}
 	}
 	return l.groups[name]
 }
@@ -108,9 +106,10 @@ func (l *lateGroups) group(name string, nowMs int64) *lateGroup {
 func (l *lateGroups) see(nowMs int64, s *series.Sample, clocks []clock) (delayMs int64) {
 	g := l.group(s.Group, nowMs)
 	if g.sample.AtMs != nowMs {
-		g.sample, g.seenMs, g.topics = grouphealth.Sample{AtMs: nowMs, Members: s.Members}, nowMs, g.topics[:0]
+		g.sample, g.seenMs = grouphealth.Sample{AtMs: nowMs, Members: s.Members}, nowMs
+		clear(g.topics)
 	}
-	g.topics = append(g.topics, s.Topic)
+	g.topics[s.Topic] = clocks
 	for i := range s.Partitions {
 		o, inFlightMs := &s.Partitions[i], clocks[i].inFlightMs
 		clocks[i].inFlightMs = 0
@@ -138,6 +137,9 @@ func (l *lateGroups) see(nowMs int64, s *series.Sample, clocks []clock) (delayMs
 
 // judge ends a round, and returns the findings that have started or ended in it.
 func (l *lateGroups) judge(nowMs int64) (events []history.Event) {
+	if !l.restored { // a finding of the previous process may still be open
+		return nil
+	}
 	for name, g := range l.groups {
 		before, wasOpen := g.watch.Incident()
 		if g.sample.AtMs != nowMs {
@@ -187,22 +189,30 @@ func (k *Monitor) Expect(stated grouphealth.Expectations) {
 // standings answers for the groups of which the asker may see every topic.
 func (k *Monitor) standings(nowMs int64, groups []string, visible func(series.Key) bool) (a series.Answer) {
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(groups))) {
-		standing, topics := k.standing(nowMs, name)
+		s := k.standing(nowMs, name)
 		hidden := func(topic string) bool { return !visible(series.Key{Group: name, Topic: topic}) }
-		if len(topics) > 0 && !slices.ContainsFunc(topics, hidden) {
-			a.Series = append(a.Series, series.Series{Key: series.Key{Group: name}, Standing: &standing})
+		if len(s.Clocks) > 0 && !slices.ContainsFunc(slices.Collect(maps.Keys(s.Clocks)), hidden) {
+			a.Series = append(a.Series, series.Series{Key: series.Key{Group: name}, Standing: &s})
 		}
 	}
 	return a
 }
 
-func (k *Monitor) standing(nowMs int64, name string) (s grouphealth.Standing, topics []string) {
+func (k *Monitor) standing(nowMs int64, name string) (s grouphealth.Standing) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if g := k.tracker.late.groups[name]; g != nil {
-		return g.watch.Standing(nowMs), slices.Clone(g.topics)
+	g := k.tracker.late.groups[name]
+	if g == nil {
+		return s
 	}
-	return s, nil
+	s = g.watch.Standing(nowMs)
+	s.Clocks = map[string][]byte{}
+	for topic, clocks := range g.topics {
+		for i := range clocks {
+			s.Clocks[topic] = clocks[i].Append(s.Clocks[topic], clocks[i].partition, nowMs)
+		}
+	}
+	return s
 }
 
 // peaksEntry is an entry of peaksShelf.

@@ -21,6 +21,41 @@ const (
 	EpochStale
 )
 
+// OldEpoch follows the commits of a group that name a leader epoch which has ended.
+type OldEpoch struct {
+	end       int64 // of that epoch
+	committed int64 // the first such commit
+	// logEnd is the high watermark when a commit was first seen above end.
+	logEnd Offset
+	use    EpochUse
+}
+
+// See sets the EpochUse of a reading, and returns the state for the next one. That is nil without such a commit.
+func (e *OldEpoch) See(r *Reading) *OldEpoch {
+	committed, _ := r.Committed.Get()
+	end, ended := r.EpochEnd.Get()
+	if !ended {
+		return nil
+	}
+	if e == nil || end != e.end || committed < e.committed {
+		e = &OldEpoch{end: end, committed: committed}
+	}
+	high, _ := r.HighWatermark.Get()
+	switch logEnd, seen := e.logEnd.Get(); {
+	case committed <= end:
+	case committed > high: // it has read records that this log never had
+		*e = OldEpoch{end: end, committed: committed}
+	case seen && committed > logEnd:
+		e.use = EpochStale
+	case committed > e.committed:
+		e.logEnd, e.use = e.logEnd.Or(r.HighWatermark), max(e.use, EpochKept)
+	default:
+		e.logEnd = e.logEnd.Or(r.HighWatermark)
+	}
+	r.EpochUse = e.use
+	return e
+}
+
 // measureReplaced counts the committed offsets that hold other records than the group has read.
 func (l *Line) measureReplaced(r Reading) {
 	n, ok := l.Committed.Minus(r.EpochEnd)

@@ -10,15 +10,18 @@ import (
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
-// Past is what is known about a group besides the present reading of one partition.
+// Past is what the group's monitor knows besides the present reading of one partition.
 type Past struct {
 	// Limits are those of the group. If they are zero, the Options alone set them.
 	Limits Limits
 	// Trend is that of the group's lag in all its partitions, and Rates are those in this topic, or nil.
 	Trend grouphealth.Trend
 	Rates *grouphealth.Rates
-	// Step is what the partition's clock shows, and NodeStep what the coordinator's show for the whole group. Either may be nil.
-	Step, NodeStep *grouphealth.Step
+	// Step is what the partition's clock shows, and Pace has its rates, or is nil.
+	Step grouphealth.Step
+	Pace *grouphealth.Rates
+	// Consumes is that of grouphealth.Standing.
+	Consumes bool
 	// NeverCommitted is true if the group has a commit in no partition of the topic.
 	NeverCommitted bool
 	// PollIntervalMs is the max.poll.interval.ms of such a group's member, or 0 if that is not known.
@@ -69,33 +72,12 @@ func (l *Line) readPast(r Reading, o Options) {
 // waitedMs returns how long the first uncommitted record has been in the log. Sampled log end offsets bound that
 // time, and the record's timestamp counts only within those bounds.
 func (r *Reading) waitedMs(o Options) Offset {
-	waited := o.since(r.writtenMs(o))
-	ms, dated := waited.Get()
-	if s := r.NodeStep; s != nil && (!s.Unbounded && ms > s.AtMostMs || r.AgeAtLeast && ms < s.DelayMs) {
-		ms = s.DelayMs
+	stamped := o.since(r.BeganMs.Or(r.UncommittedMs))
+	ms, _ := stamped.Get()
+	if s := &r.Step; ms < s.DelayMs && s.DelayMs > 0 || s.Timed() && (ms <= 0 || ms > s.AtMostMs) {
+		return boundary.At(s.DelayMs)
 	}
-	switch s := r.Step; {
-	case s != nil && s.Lag > 0 && !s.Unbounded:
-		if ms < s.DelayMs || ms > s.AtMostMs {
-			ms = s.DelayMs
-		}
-		return boundary.At(ms)
-	case s != nil && s.DelayMs > 0:
-		return boundary.At(max(s.DelayMs, ms))
-	case dated:
-		return boundary.At(ms)
-	}
-	return Offset{}
-}
-
-// measuredMs returns the part of the delay that samples prove.
-func (r *Reading) measuredMs() (ms int64) {
-	for _, s := range []*grouphealth.Step{r.Step, r.NodeStep} {
-		if s != nil {
-			ms = max(ms, s.DelayMs)
-		}
-	}
-	return ms
+	return stamped
 }
 
 func (l *Line) measureDelay(r Reading, o Options) {
@@ -104,9 +86,9 @@ func (l *Line) measureDelay(r Reading, o Options) {
 	case !known:
 	case waiting == 0, l.WithoutCommits, l.awaitsFirstRecord() && !l.Stopped():
 		l.DelayMs = boundary.At(0)
-	case l.NoCommit: // older records may not be its own
+	case l.NoCommit && !l.Stopped(): // older records may not be its own
 		l.DelayMs = l.StillMs
-	case waiting == 1 && r.CommittedSinceMs.Present(): // no node times a last record, which may be a marker
+	case waiting == 1 && r.CommittedSinceMs.Present() && !r.Step.Timed(): // no node times a last record, which may be a marker
 		l.DelayMs = l.StillMs
 	default:
 		l.DelayMs = r.waitedMs(o).Or(l.StillMs)
@@ -228,14 +210,18 @@ func (l *Line) judgeReader(r Reading, o Options) {
 	}
 }
 
-// InDoubt reports whether a statement about the group could change what a view says or alerts on.
-func (l *Line) InDoubt() bool {
+// lacksConsumer reports whether a group that nobody has joined shows no sign of a consumer either. Its offsets may be
+// those of a reset or a mirror, so they do not prove one that uses assign().
+func (l *Line) lacksConsumer(r Reading, o Options) bool {
 	stillMs, _ := l.StillMs.Get()
-	ageMs, _ := l.CommitAgeMs.Get()
-	v := l.Verdict
-	alerts := v.NeedsAttention() || v.Has(Unknown) || v.Has(Quarantined) || v.Has(GivenUp) || v.Has(Full)
-	return alerts || stillMs >= noticedMs || ageMs >= DefaultStalledMs || l.AgeAtLeast
+	if l.State != "" || len(r.Gaps) > 0 || l.InFlight != nil || l.Mirror != nil {
+		return false
+	}
+	return r.NobodyFetches && stillMs >= noticedMs || !r.Consumes && stillMs >= o.StalledMs
 }
+
+// UsualMs returns the delay that is normal for the group, as stated or learned.
+func (l *Line) UsualMs() int64 { return l.RunsEveryMs + l.CommitsEveryMs*3/2 }
 
 // RatesText tells people both rates. It is "" if they are not known, or nothing has moved.
 func (l Line) RatesText() string {

@@ -39,6 +39,8 @@ type Reading struct {
 	// NotFetched is true if the leader knows that the owner has never asked it for records.
 	// Both are false while the group rebalances.
 	Unowned, NotFetched bool
+	// NobodyFetches is true if the leader knows that no client has fetched the partition lately.
+	NobodyFetches bool
 
 	Log                                 Log
 	LogStart, HighWatermark, LastStable Offset
@@ -107,9 +109,6 @@ type Reading struct {
 	// Fetches describes how the owner fetches from the partition's leader. It is nil if
 	// the leader does not report it.
 	Fetches *Fetches
-	// Pace is how the commit and the log end moved between earlier readings, nil if there
-	// were none.
-	Pace *Pace
 	Past
 	Lost
 	// BeganMs is the timestamp of the record at Began, if it was read.
@@ -194,25 +193,6 @@ type Fetches struct {
 	// Differ is true if their positions differ. Position may then be that of another one.
 	Alike  int
 	Differ bool
-}
-
-// Pace is how a partition moved between earlier readings.
-type Pace struct {
-	// StillSinceMs is a time since which no commit has moved although records wait, in
-	// Unix milliseconds. It is absent if nothing waits.
-	StillSinceMs Offset
-	MovedMs      Offset // when a commit was last seen to move, absent if never
-	// EmptyMs is when nothing was last seen to wait, absent if never. What waits now was
-	// written later, whatever its timestamp says.
-	EmptyMs Offset
-	// CommittedPerSec and AppendedPerSec are offsets per second. Rated is false until they
-	// are known.
-	CommittedPerSec, AppendedPerSec float64
-	Rated                           bool
-	// Cleared is true if everything is committed that the log had when the measurement began.
-	Cleared bool
-	// OverMs is the length of the measurement.
-	OverMs int64
 }
 
 // Options are the thresholds of a verdict, in milliseconds.
@@ -381,8 +361,8 @@ type Line struct {
 	LeftMs Offset `json:"left_ms"`
 	// Growing is by how many offsets per second Uncommitted grows.
 	Growing float64 `json:"growing_per_second,omitempty"`
-	// Pace is that of the reading.
-	Pace *Pace `json:"-"`
+	// NoConsumer is true if nobody has joined the group, and nothing else shows a consumer.
+	NoConsumer bool `json:"no_consumer,omitempty"`
 	// Unrated is true if a later reading can tell more: whether the group is too slow or stalled,
 	// or whether its client commits a stale leader epoch.
 	Unrated bool `json:"-"`
@@ -431,6 +411,9 @@ func (f *InFlight) Total() int64 { return int64(f.Running) + int64(f.Queued) + i
 // Stopped reports whether no member can be processing records of the partition.
 func (l *Line) Stopped() bool { return l.State == "Empty" || l.State == "Dead" || l.Left }
 
+// Unattended reports whether the partition has no consumer, as far as anything shows.
+func (l *Line) Unattended() bool { return l.Stopped() || l.NoConsumer }
+
 // Judge computes the line for a reading.
 func Judge(r Reading, o Options) Line {
 	o = o.withDefaults()
@@ -438,7 +421,7 @@ func Judge(r Reading, o Options) Line {
 		Group: r.Group, Topic: r.Topic, Partition: r.Partition, State: r.State, Owner: r.Owner, Left: r.Left,
 		LogStart: r.LogStart, Committed: r.Committed, HighWatermark: r.HighWatermark, LastStable: r.LastStable,
 		NoCommit: r.NoCommit, Problems: r.Problems, Transaction: r.Transaction, OnlyMarkers: r.OnlyMarkers,
-		Static: r.Static, Away: r.Away, Ledger: r.Ledger, Pace: r.Pace, Unowned: r.Unowned, NotFetched: r.NotFetched,
+		Static: r.Static, Away: r.Away, Ledger: r.Ledger, Unowned: r.Unowned, NotFetched: r.NotFetched,
 		Mirror: r.Mirror, Tier: r.Tier, AgeAtLeast: r.AgeAtLeast,
 	}
 	r.Limits = cmp.Or(r.Limits, o.Limits(grouphealth.Basis{}, grouphealth.Expectation{RunsEveryMs: o.RunsEveryMs(r.Group)}))
@@ -614,14 +597,15 @@ func (l *Line) measure(r Reading, o Options) {
 		l.measureStandstill(r, o)
 	}
 	l.measureDelay(r, o)
+	l.NoConsumer = l.lacksConsumer(r, o)
 }
 
 func (l *Line) measureStandstill(r Reading, o Options) {
-	if r.Pace != nil {
-		l.StillMs = o.since(r.Pace.StillSinceMs)
-		l.pace(r.Pace)
+	l.pace(r.Pace)
+	seen := r.Step.StillMs
+	if seen > 0 {
+		l.StillMs = boundary.At(seen)
 	}
-	seen, _ := l.StillMs.Get()
 	// The group has made no progress since the later of two times: its last commit, and
 	// the time at which the next record to commit was written.
 	if at, ok := r.CommittedSinceMs.Get(); ok && l.CommitAgeMs.Present() {
@@ -658,12 +642,13 @@ func (o Options) since(at Offset) Offset {
 
 // pace computes when the group will reach the log end. A difference of a few percent is
 // not a trend.
-func (l *Line) pace(p *Pace) {
+func (l *Line) pace(p *grouphealth.Rates) {
 	waiting, _ := l.Waiting().Get()
-	gain := p.CommittedPerSec - p.AppendedPerSec
-	few := max(p.CommittedPerSec, p.AppendedPerSec) / 50
-	switch {
-	case !p.Rated || waiting == 0:
+	if p == nil || waiting == 0 {
+		return
+	}
+	gain := p.CommittedPerSec - p.InPerSec
+	switch few := max(p.CommittedPerSec, p.InPerSec) / 50; {
 	case gain > few:
 		l.LeftMs = boundary.At(int64(float64(waiting) / gain * 1000))
 	case -gain > few:

@@ -59,7 +59,7 @@ func TestVerdicts(t *testing.T) {
 	}
 	elsewhere := func(r *Reading) { r.Trend = grouphealth.Falling }
 	still := func(ms int64) func(*Reading) {
-		return func(r *Reading) { r.Pace = &Pace{StillSinceMs: boundary.At(now - ms)} }
+		return func(r *Reading) { r.Step = standing(ms) }
 	}
 	for _, c := range []struct {
 		name, want string
@@ -274,7 +274,7 @@ func TestMoves(t *testing.T) {
 		return r
 	}
 	stuck := outside(200, 180)
-	stuck.Pace = &Pace{StillSinceMs: boundary.At(now - 240_000)}
+	stuck.Step = standing(240_000)
 	owned := outside(200, 180)
 	owned.Owner = "app/10.0.0.1"
 	hangs := stuck

@@ -176,6 +176,9 @@ func (l *Line) move(f Finding) string {
 // NoMemory is the cause and the remedy for a group that is refused.
 const NoMemory = `its coordinator has no memory left for a new member: "tidemark cluster describe" says what uses it, and how to make room`
 
+// noMembers names no cause, because a reset, a mirror and a consumer that uses assign() all commit without joining.
+const noMembers = "no member has joined the group: start the consumer. If it uses assign(), check that it is running"
+
 // evicted names the setting, because a client that hangs leaves its group by itself, and the broker sees no fault.
 const evicted = "If its process is still running, it exceeded max.poll.interval.ms and left the group"
 
@@ -198,7 +201,7 @@ func (l *Line) standstill(stalled Finding) string {
 	case f != nil && l.Paused != "":
 		return fmt.Sprintf("the consumer has paused the partition (%s). Check its log for the reason", words.Name(l.Paused))
 	case withoutMembers:
-		return fmt.Sprintf("commits stopped at offset %v. The consumer commits without joining the group, as with assign(): check that it is running. %s", stalled.Offset, l.unused())
+		return noMembers + ". " + l.unused()
 	case slices.Contains([]string{"PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling"}, l.State):
 		return "the group is rebalancing. Look for members that keep restarting or exceed max.poll.interval.ms"
 	case f != nil:
@@ -325,7 +328,7 @@ func (l *Line) unread() string {
 		return "the group has not committed anything here, so a restart follows auto.offset.reset. Check that the consumer receives and commits records"
 	}
 	if l.State == "" && l.Owner == "" && !l.Position.Present() {
-		return "the consumer commits without joining the group, as with assign(). Check that it is running"
+		return noMembers
 	}
 	if l.Static && !l.Position.Present() && !l.FetchAgeMs.Present() {
 		return fmt.Sprintf("the static member %s may have exited. The group waits for it until session.timeout.ms expires", words.Name(l.Owner))

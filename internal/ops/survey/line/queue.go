@@ -164,9 +164,8 @@ func (l *Line) measureQueue(r Reading, o Options) {
 	if !l.NoCommit {
 		q.Unfinished = l.Uncommitted
 	}
-	if l.LeftMs, l.Growing = (Offset{}), 0; r.Pace != nil {
-		l.pace(r.Pace)
-	}
+	l.LeftMs, l.Growing = Offset{}, 0
+	l.pace(r.Pace)
 	if !q.Begun() {
 		// The start that Apache Kafka tells trails behind until its next write, and finished records do not expire.
 		if more, _ := l.Expired.Minus(q.Unfinished); more > 0 && q.Unfinished.Present() {

@@ -65,7 +65,8 @@ var queueCases = func() []queueCase {
 		{"full", "FULL, RETRYING 2, UNREAD 20", "full: no new record", false, func(r R, q Q) { retry(r, q, 300_000); backlog(r, q, 1); q.Full = true }},
 		{"too slow", "TOO-SLOW 20 (10m0s), UNREAD 20", "Add workers", true, func(r R, q Q) {
 			backlog(r, q, 600)
-			r.Pace, r.Trend = &Pace{Rated: true, CommittedPerSec: 2, AppendedPerSec: 5}, grouphealth.NotFalling
+			r.Trend, r.Step.MovedMs = grouphealth.NotFalling, now
+			r.Pace = &grouphealth.Rates{CommittedPerSec: 2, InPerSec: 5}
 		}},
 		{"deserted", "DESERTED 20 (10m0s), UNREAD 20", "no workers, 20 waiting, oldest 10 min", true, func(r R, q Q) { backlog(r, q, 600); r.State, q.Loaded = "Empty", false }},
 		{"a letter that is being written", "WORKING 1", "the broker is finishing", false, func(_ R, q Q) {

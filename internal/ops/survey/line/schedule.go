@@ -41,9 +41,6 @@ func (o Options) RunsEveryMs(group string) int64 {
 	return 0
 }
 
-// hasCycle reports whether records normally wait for the group, as stated or learned.
-func (l *Line) hasCycle() bool { return l.RunsEveryMs+l.CommitsEveryMs > 0 }
-
 // withSchedule adds to a summary that its group was given more time.
 func withSchedule(s Summary, lines []Line) Summary {
 	var shownMs int64

@@ -213,9 +213,9 @@ func (t *total) add(l *Line) {
 		return
 	}
 	t.positions = (first || t.positions) && l.Position.Present() && !l.PositionAtLeast && !l.Stopped()
-	t.gone = (first || t.gone) && l.Stopped()
+	t.gone = (first || t.gone) && l.Unattended()
 	t.members = t.members || l.State != "" && !l.Stopped()
-	t.scheduled = l.hasCycle()
+	t.scheduled = l.UsualMs() > 0
 	t.read += l.read()
 	if l.NoCommit {
 		t.none++
@@ -224,9 +224,6 @@ func (t *total) add(l *Line) {
 		t.unowned++
 	}
 	age, _ := l.DelayMs.Get()
-	if l.NoCommit && !l.LatestStart().Present() { // its delay says nothing about the records
-		age, _ = l.CommitAgeMs.Get()
-	}
 	t.oldestMs = max(t.oldestMs, age)
 	t.olderMaybe = t.olderMaybe || l.AgeAtLeast
 	left, ok := l.LeftMs.Get()
@@ -290,7 +287,7 @@ func (t *total) summary(topic Word) Summary {
 		}
 		return Summary{Bad, "stalled for " + age + t.where(), t.amounts()}
 	case Deserted:
-		return Summary{Bad, t.deserted("consumer"), t.amounts() + ", oldest " + age}
+		return Summary{Bad, t.deserted("consumer"), t.amounts() + ", oldest " + took(max(t.ageMs, t.oldestMs))}
 	case TooSlow:
 		return Summary{Bad, "too slow" + t.where() + ", " + t.amounts(), t.trend()}
 	case Unstable:

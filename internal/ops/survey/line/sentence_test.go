@@ -12,17 +12,18 @@ import (
 func TestSummaries(t *testing.T) {
 	slow := outside(1582, 180)
 	slow.UncommittedMs = ago(180)
-	slow.Pace = &Pace{CommittedPerSec: 20, AppendedPerSec: 8, Rated: true}
+	slow.Pace = &grouphealth.Rates{CommittedPerSec: 20, InPerSec: 8}
 	growing := slow
-	growing.Pace = &Pace{CommittedPerSec: 8, AppendedPerSec: 20, Rated: true}
+	growing.Pace = &grouphealth.Rates{CommittedPerSec: 8, InPerSec: 20}
 	itsTurn := slow
-	itsTurn.Pace = &Pace{CommittedPerSec: 50, AppendedPerSec: 20, Rated: true}
+	itsTurn.Pace = &grouphealth.Rates{CommittedPerSec: 50, InPerSec: 20}
 	even := since(slow, 3000)
 	even.Trend = grouphealth.Falling
 	stuck := outside(1182, 180)
-	stuck.UncommittedMs, stuck.Pace = ago(250), &Pace{StillSinceMs: ago(240)}
+	stuck.UncommittedMs = ago(250)
+	stuck.Step = standing(240 * 1000)
 	quick := stuck
-	quick.Pace = &Pace{StillSinceMs: ago(20)}
+	quick.Step = standing(20 * 1000)
 	simple := quick
 	simple.State = ""
 	done := outside(200, 200)

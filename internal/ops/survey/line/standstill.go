@@ -14,7 +14,6 @@ func (l *Line) judgeStandstill(r Reading, o Options) {
 	stillMs, _ := l.StillMs.Get()
 	stalled := Finding{Word: Stalled, Offset: l.Committed.Or(l.Began).Or(l.LogStart), AgeMs: l.StillMs}
 	holds := f != nil && f.Oldest.Present() && !l.worksOffQueue(o)
-	unusualMs := max(o.StalledMs, l.RunsEveryMs+l.CommitsEveryMs*3/2)
 	switch {
 	case holds && f.OldestMs >= r.Limits.HeldMs:
 		l.Verdict = append(l.Verdict, Finding{Word: Stalled, Offset: f.Oldest, AgeMs: boundary.At(f.OldestMs)})
@@ -27,9 +26,8 @@ func (l *Line) judgeStandstill(r Reading, o Options) {
 		l.Verdict = append(l.Verdict, stalled)
 		// Unless it was watched, that rests on a timestamp. It may be the time of an old event, in a record that
 		// has only just come to an idle partition.
-		watched := r.Pace != nil && r.Pace.StillSinceMs.Present()
-		l.Unrated = l.Unrated || !watched
-	case o.Explains && stillMs >= unusualMs && !r.catchesUp(o) && !l.behind(r, o):
+		l.Unrated = l.Unrated || r.Step.StillMs == 0
+	case o.Explains && stillMs >= max(o.StalledMs, l.UsualMs()) && !l.NoConsumer && !r.catchesUp(o) && !l.behind(r, o):
 		stalled.WithinLimit = true
 		l.Verdict = append(l.Verdict, stalled)
 	}
@@ -40,7 +38,8 @@ func (l *Line) lateByStandstill(r Reading, o Options) bool {
 	stillMs, _ := l.StillMs.Get()
 	delayMs, _ := l.DelayMs.Get()
 	// A timestamp may date the delay from long before anybody watched the commit.
-	stands := grouphealth.Stands(stillMs, delayMs) || stillMs >= o.StalledMs && grouphealth.Stands(stillMs, r.measuredMs())
+	stopped := stillMs >= o.StalledMs || l.PassedOver
+	stands := grouphealth.Stands(stillMs, delayMs) || stopped && grouphealth.Stands(stillMs, r.Step.DelayMs)
 	if r.Limits.StalledMs <= r.Limits.BehindMs && l.behind(r, o) && stands {
 		return true
 	}
@@ -79,8 +78,7 @@ func (l *Line) worksOffQueue(o Options) bool {
 // mayStandStill reports whether records may have waited at this commit for longer than the group was watched. That
 // takes two times to tell: when the commit last moved, which Apache Kafka does not tell, and when the next record came.
 func (l *Line) mayStandStill(r Reading, o Options) bool {
-	watched := r.Pace != nil && (r.Pace.MovedMs.Present() || r.Pace.EmptyMs.Present() || r.Pace.CommittedPerSec > 0)
-	if watched || !l.Committed.Present() {
+	if r.Step.MovedMs > 0 || r.Step.Timed() || !l.Committed.Present() {
 		return false
 	}
 	ageMs, _ := l.CommitAgeMs.Get()
@@ -112,8 +110,8 @@ func (l *Line) lacks(what, why string) {
 // MovedMs returns when the commit last moved. It is absent if neither the coordinator nor an earlier reading tells.
 // The coordinator goes first, because a reading notices a move only later.
 func (r *Reading) MovedMs() Offset {
-	if r.Pace == nil {
+	if r.Step.MovedMs == 0 {
 		return r.CommittedSinceMs
 	}
-	return r.CommittedSinceMs.Or(r.Pace.MovedMs)
+	return r.CommittedSinceMs.Or(boundary.At(r.Step.MovedMs))
 }

@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
+	"github.com/tidemark-io/tidemark/internal/extension/grouphealth"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 )
 
@@ -32,8 +33,10 @@ func TestNoLineIsKinderThanAnAlertOnLag(t *testing.T) {
 		if is("the coordinator tells") {
 			r.CommittedSinceMs = ago(600)
 		}
-		if watched := sometime("watched since"); watched.Present() {
-			r.Pace = &Pace{StillSinceMs: watched, Rated: watched != ago(1), AppendedPerSec: 1}
+		if sinceMs, watched := sometime("watched since").Get(); watched {
+			if r.Step = standing(now - sinceMs); r.Step.StillMs > 1000 {
+				r.Pace = &grouphealth.Rates{InPerSec: 1}
+			}
 		}
 		if is("fetches") {
 			r.Fetches = &Fetches{Position: rapid.Int64Range(180, 200).Draw(t, "fetched"), Alike: 1}
@@ -99,7 +102,9 @@ func TestANewViewNamesAnOldStallAfterAMinute(t *testing.T) {
 	o := watching
 	o.AutoStalled, o.AutoBehind = true, true
 	r := outside(200, 180)
-	r.UncommittedMs, r.Pace = ago(7200), &Pace{Rated: true, StillSinceMs: ago(60)}
+	r.UncommittedMs = ago(7200)
+	r.Step = standing(60 * 1000)
+	r.Pace = &grouphealth.Rates{}
 	if l := Judge(r, o); !l.Verdict.Has(Stalled) {
 		t.Error(l.Verdict)
 	}

@@ -249,7 +249,7 @@ func (l *Line) judge(r Reading, o Options) {
 // judgeUnstable adds a transaction that holds the group up for longer than its commit may stand still.
 func (l *Line) judgeUnstable(o Options) {
 	hanging := l.Transaction != nil && l.Transaction.Hanging
-	limitMs := o.StalledMs + l.RunsEveryMs + l.CommitsEveryMs*3/2
+	limitMs := o.StalledMs + l.UsualMs()
 	if age, known := l.UnstableMs.Get(); l.BehindTransaction(o) && (hanging || !known || age >= limitMs) {
 		l.Verdict = append(l.Verdict, Finding{Word: Unstable, N: l.Unstable, AgeMs: l.UnstableMs, Hanging: hanging})
 	}

@@ -19,7 +19,7 @@ func (l *Line) judgeWait(r Reading, o Options) {
 		}
 	}
 	noPace := l.awaitsFirstRecord() || l.WithoutCommits || l.Began.Present()
-	if o.BehindMs <= 0 || noPace && !l.Stopped() || r.Pace != nil && r.Pace.Cleared {
+	if o.BehindMs <= 0 || noPace && !l.Stopped() {
 		return
 	}
 	l.judgePace(r, o)
@@ -31,44 +31,29 @@ func (l *Line) judgeWait(r Reading, o Options) {
 
 // judgePace adds TOO-SLOW if old records wait and the group does not gain on them.
 func (l *Line) judgePace(r Reading, o Options) {
-	measured := r.Step != nil && !r.Step.Unbounded
+	const age = "the age of the oldest waiting record"
+	commits := r.Rates != nil && r.Rates.CommittedPerSec > 0 || r.Pace != nil && r.Pace.CommittedPerSec > 0
 	switch {
-	case r.AgeFailed && !measured:
-		l.lacks("the age of the oldest waiting record", "the record could not be read; --no-ages judges without it")
-	case r.Undated && !measured:
-		l.judgeUndated(r, o)
+	case r.AgeFailed && !r.Step.Timed():
+		l.lacks(age, "the record could not be read; --no-ages judges without it")
+	case r.Undated && !r.Step.Timed(): // it may be new or days old, so only progress shows that all is well
+		idleMs, known := o.since(r.lastSignOfLife()).Get()
+		if pauses := (l.Stopped() || l.UsualMs() > 0) && known && idleMs < r.Limits.StalledMs; !pauses && !r.catchesUp(o) {
+			l.Unrated = !l.Stopped() && r.Pace == nil
+			l.lacks(age, "it has no timestamp, and the group was not seen to catch up")
+		}
 	case !l.behind(r, o), l.Stopped():
-	case r.Trend == grouphealth.TrendUnknown, l.State != "" && r.betweenCommits(o):
+	case r.Trend == grouphealth.TrendUnknown:
 		l.Unrated = true
 		l.lacks("the pace", "old records wait, and it takes some seconds to see whether the group catches up")
-	case l.State == "" && (r.Pace == nil || r.Pace.CommittedPerSec == 0) && (r.Rates == nil || r.Rates.CommittedPerSec == 0):
+	case l.State == "" && (!commits || !r.Consumes):
 		// A tool may have just set the offsets, so nobody is known to be slow. If they stay, the line becomes STALLED.
+	case r.Step.DelayMs < r.Limits.BehindMs && (!commits || r.Step.MovedMs == 0):
+		// Only timestamps make the group late, and this commit was not seen to move. It may be slow, stuck or between commits.
+		l.Unrated = true
+		l.lacks("whether the commit still moves", "old records wait, and the commit was not seen to move")
 	default:
 		l.Verdict = append(l.Verdict, Finding{Word: TooSlow, N: l.Waiting(), AgeMs: l.DelayMs})
-	}
-}
-
-// betweenCommits reports whether the rates were measured in the pause after a recent commit, while only timestamps
-// make the group late. Such rates say nothing about its throughput.
-func (r *Reading) betweenCommits(o Options) bool {
-	movedMs, moved := o.since(r.GroupMovedMs).Get()
-	return moved && movedMs < o.StalledMs && r.Rates != nil && r.Rates.CommittedPerSec == 0 && r.measuredMs() < r.Limits.BehindMs
-}
-
-// judgeUndated stands in for the age of a waiting record that has no timestamp. It may be new or
-// days old, so only the movement of the group can show that all is well.
-func (l *Line) judgeUndated(r Reading, o Options) {
-	within := func(at Offset, ms int64) bool {
-		age, ok := o.since(at).Get()
-		return ok && age < ms
-	}
-	switch p := r.Pace; {
-	case p != nil && within(p.EmptyMs, r.Limits.BehindMs):
-	case (l.Stopped() || l.hasCycle()) && within(r.lastSignOfLife(), r.Limits.StalledMs):
-	case r.catchesUp(o):
-	default:
-		l.Unrated = !l.Stopped() && (p == nil || !p.Rated)
-		l.lacks("the age of the oldest waiting record", "it has no timestamp, and the group was not seen to catch up")
 	}
 }
 
@@ -78,18 +63,14 @@ func (l *Line) judgeUnfetched(r Reading, o Options) {
 	if waiting, _ := l.Waiting().Get(); waiting == 0 || !l.neglected() || l.Verdict.Has(Stalled) {
 		return
 	}
-	var watchedMs int64
-	if r.Pace != nil {
-		watchedMs, _ = o.since(r.Pace.StillSinceMs).Get()
-	}
-	ageMs, _ := o.since(r.writtenMs(o)).Get()
+	ageMs, _ := r.waitedMs(o).Get()
 	if sinceCommit, ok := l.UnchangedMs.Get(); ok {
 		ageMs = min(ageMs, sinceCommit)
 	}
-	ageMs = max(ageMs, watchedMs)
+	ageMs = max(ageMs, r.Step.StillMs)
 	switch {
 	case !grouphealth.Late(ageMs, min(r.Limits.StalledMs, r.Limits.HeldMs+l.RunsEveryMs), r.trend(o)):
-	case r.Pace != nil && r.Pace.Rated && watchedMs > 0:
+	case r.Pace != nil && r.Step.StillMs > 0:
 		l.Verdict = append(l.Verdict, Finding{Word: Stalled, Offset: l.Committed.Or(l.LogStart), AgeMs: boundary.At(ageMs)})
 	default:
 		l.Unrated = true
@@ -98,18 +79,6 @@ func (l *Line) judgeUnfetched(r Reading, o Options) {
 
 // neglected reports whether it is known that no member asks for the records of the partition.
 func (l *Line) neglected() bool { return l.Unowned || l.NotFetched && l.Paused == "" && !l.Away }
-
-// writtenMs returns when the first uncommitted record was written. That is its timestamp, unless
-// an earlier reading has shown that the log did not have the record by then.
-func (r *Reading) writtenMs(o Options) Offset {
-	stampMs := r.BeganMs.Or(r.UncommittedMs)
-	if r.Pace != nil {
-		if early, ok := r.Pace.EmptyMs.Minus(stampMs); ok && early > 0 {
-			return r.Pace.StillSinceMs.Or(boundary.At(o.NowMs))
-		}
-	}
-	return stampMs
-}
 
 // deserted returns for how long records have waited for a group without members. A consumer
 // that is restarted has committed a moment ago. If the coordinator does not tell when that was,
@@ -122,7 +91,7 @@ func (l *Line) deserted(r Reading, o Options) int64 {
 	if since, ok := boundary.At(o.NowMs).Minus(r.lastSignOfLife()); ok {
 		age = min(age, since)
 	}
-	if r.Step != nil { // a consumer that crashes again and again may still commit a little each time
+	if !r.NoCommit { // a consumer that crashes again and again may still commit a little each time
 		age = max(age, r.Step.DelayMs)
 	}
 	return age

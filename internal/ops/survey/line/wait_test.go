@@ -14,14 +14,24 @@ import (
 
 func ago(seconds int64) Offset { return boundary.At(now - seconds*1000) }
 
+// standing returns the step of a partition whose commit has not moved since the first sample.
+func standing(ms int64) grouphealth.Step {
+	return grouphealth.Step{Lag: 20, DelayMs: ms, StillMs: ms, Unbounded: true}
+}
+
 var watching = Options{NowMs: now, BehindMs: DefaultBehindMs}
 
 // TestEachAlarmHasAHealthyTwin starts from a group whose 20 waiting records are ten minutes old.
 func TestEachAlarmHasAHealthyTwin(t *testing.T) {
-	slow := func() *Pace { return &Pace{Rated: true, CommittedPerSec: 2, AppendedPerSec: 5} }
+	slow := func(r *Reading) {
+		r.Pace, r.Step.MovedMs, r.Consumes = &grouphealth.Rates{CommittedPerSec: 2, InPerSec: 5}, now, true
+	}
+	recent := grouphealth.Step{Lag: 20, AtMostMs: 3000}
 	undated := func(r *Reading) { r.UncommittedMs, r.Undated = Offset{}, true }
 	fresh := func(r *Reading) {
-		r.Committed, r.NoCommit, r.Pace = Offset{}, true, &Pace{Rated: true, StillSinceMs: ago(10)}
+		r.Committed, r.NoCommit = Offset{}, true
+		r.Step = standing(10 * 1000)
+		r.Pace = &grouphealth.Rates{}
 	}
 	for _, c := range []struct {
 		name, want string
@@ -32,7 +42,7 @@ func TestEachAlarmHasAHealthyTwin(t *testing.T) {
 		{"they are being restarted", "UNREAD 20", func(r *Reading) { r.State, r.CommittedSinceMs = "Empty", ago(5) }},
 		{"they crash here, and commit elsewhere", "DESERTED 20 (10m0s), UNREAD 20", func(r *Reading) { r.State, r.GroupMovedMs = "Empty", ago(5) }},
 		{"they went long before their last commit was seen", "DESERTED 20 (5m0s), UNREAD 20", func(r *Reading) {
-			r.State, r.CommittedSinceMs, r.Pace = "Empty", ago(300), &Pace{MovedMs: ago(0)}
+			r.State, r.CommittedSinceMs, r.Step.MovedMs = "Empty", ago(300), now
 		}},
 		{"they restart, and began here at the end", "UNCOMMITTED 200", func(r *Reading) { fresh(r); r.State, r.GroupMovedMs = "Empty", ago(5) }},
 		{"they have gone, and nothing waits", "COMMITTED", func(r *Reading) { r.State, r.Committed = "Empty", boundary.At(200) }},
@@ -41,28 +51,27 @@ func TestEachAlarmHasAHealthyTwin(t *testing.T) {
 		{"they read other topics, and nothing waits", "COMMITTED", func(r *Reading) { r.Left, r.Committed = true, boundary.At(200) }},
 
 		{"it assigns its partitions, and has died", "STALLED at 180 (7m0s), UNCOMMITTED 20", func(r *Reading) { r.State, r.CommittedSinceMs = "", ago(420) }},
-		{"the same on Apache Kafka", "UNCOMMITTED 20, UNKNOWN", func(r *Reading) { r.State, r.Pace = "", &Pace{Rated: true, StillSinceMs: ago(10)} }},
+		{"the same on Apache Kafka", "UNCOMMITTED 20, UNKNOWN", func(r *Reading) { r.State = ""; r.Step = standing(10 * 1000); r.Pace = &grouphealth.Rates{} }},
 		{"no ages, and an old commit", "UNCOMMITTED 20, UNKNOWN", func(r *Reading) { r.UncommittedMs, r.AgeSkipped, r.CommittedSinceMs = Offset{}, true, ago(420) }},
 		{"no ages, and a new commit", "UNCOMMITTED 20", func(r *Reading) { r.UncommittedMs, r.AgeSkipped, r.CommittedSinceMs = Offset{}, true, ago(5) }},
 		{"records from the future, and an old commit", "UNCOMMITTED 20, UNKNOWN", func(r *Reading) { r.UncommittedMs, r.CommittedSinceMs = ago(-3600), ago(420) }},
 		{"records from the future, and a new commit", "UNCOMMITTED 20", func(r *Reading) { r.UncommittedMs, r.CommittedSinceMs = ago(-3600), ago(5) }},
 
-		{"too slow", "TOO-SLOW 20 (10m0s), UNCOMMITTED 20", func(r *Reading) { r.Pace = slow() }},
-		{"too slow without a group protocol", "TOO-SLOW 20 (10m0s), UNCOMMITTED 20", func(r *Reading) { r.Pace, r.State = slow(), "" }},
-		{"offsets that a tool has just set", "UNCOMMITTED 20", func(r *Reading) { r.State, r.CommittedSinceMs, r.Pace = "", ago(15), &Pace{Rated: true} }},
-		{"slow, and not behind yet", "UNCOMMITTED 20", func(r *Reading) { r.Pace, r.UncommittedMs = slow(), ago(200) }},
+		{"too slow", "TOO-SLOW 20 (10m0s), UNCOMMITTED 20", func(r *Reading) { slow(r) }},
+		{"too slow without a group protocol", "TOO-SLOW 20 (10m0s), UNCOMMITTED 20", func(r *Reading) { slow(r); r.State = "" }},
+		{"offsets that a tool has just set", "UNCOMMITTED 20", func(r *Reading) { r.State, r.CommittedSinceMs = "", ago(15); r.Pace = &grouphealth.Rates{} }},
+		{"slow, and not behind yet", "UNCOMMITTED 20", func(r *Reading) { slow(r); r.UncommittedMs = ago(200) }},
 		{"catching up", "UNCOMMITTED 20", func(r *Reading) { r.Trend = grouphealth.Falling }},
 		{"catching up in turns", "UNCOMMITTED 20", func(r *Reading) { r.CommittedSinceMs, r.Trend = ago(420), grouphealth.Falling }},
-		{"keeping up with old event times", "UNCOMMITTED 20", func(r *Reading) { r.Pace = slow(); r.Pace.Cleared = true }},
+		{"keeping up with old event times", "UNCOMMITTED 20", func(r *Reading) { slow(r); r.Step = recent }},
 		{"the pace is not known yet", "UNCOMMITTED 20, UNKNOWN", func(*Reading) {}},
 		{"the age could not be read", "UNCOMMITTED 20, UNKNOWN", func(r *Reading) { r.UncommittedMs, r.AgeFailed = Offset{}, true }},
 
 		{"no timestamp, and the members have gone", "UNREAD 20, UNKNOWN", func(r *Reading) { undated(r); r.State = "Empty" }},
 		{"no timestamp, and they are being restarted", "UNREAD 20", func(r *Reading) { undated(r); r.State, r.CommittedSinceMs = "Empty", ago(5) }},
-		{"no timestamp, and slow", "UNCOMMITTED 20, UNKNOWN", func(r *Reading) { undated(r); r.Pace = slow() }},
-		{"no timestamp, and keeping up", "UNCOMMITTED 20", func(r *Reading) { undated(r); r.Pace = &Pace{Cleared: true} }},
-		{"no timestamp, and idle a moment ago", "UNCOMMITTED 20", func(r *Reading) { undated(r); r.Pace = &Pace{EmptyMs: ago(3)} }},
-		{"no timestamp, and seen to stand", "STALLED at 180 (1m30s), UNCOMMITTED 20", func(r *Reading) { undated(r); r.Pace = &Pace{StillSinceMs: ago(90)} }},
+		{"no timestamp, and slow", "UNCOMMITTED 20, UNKNOWN", func(r *Reading) { undated(r); slow(r) }},
+		{"no timestamp, and idle a moment ago", "UNCOMMITTED 20", func(r *Reading) { undated(r); r.Step = recent }},
+		{"no timestamp, and seen to stand", "STALLED at 180 (1m30s), UNCOMMITTED 20", func(r *Reading) { undated(r); r.Step = standing(90 * 1000) }},
 		{"no timestamp in a transaction that hangs", "UNSTABLE 5", func(r *Reading) {
 			r.Committed, r.HighWatermark, r.Transaction = boundary.At(200), boundary.At(205), &Transaction{Hanging: true}
 		}},
@@ -72,7 +81,9 @@ func TestEachAlarmHasAHealthyTwin(t *testing.T) {
 		{"no commit, and the owner has just come", "UNCOMMITTED 200", func(r *Reading) { fresh(r); r.NotFetched, r.Pace = true, nil }},
 		{"no commit, and the owner began at the end", "UNCOMMITTED 200", fresh},
 		{"the owner reports, and never asks", "STALLED at 180 (10m0s), UNREAD 20", func(r *Reading) {
-			r.Beacon, r.NotFetched, r.Pace = reading(200, 180, 180, 180).Beacon, true, &Pace{Rated: true, StillSinceMs: ago(10)}
+			r.Beacon, r.NotFetched = reading(200, 180, 180, 180).Beacon, true
+			r.Step = standing(10 * 1000)
+			r.Pace = &grouphealth.Rates{}
 		}},
 
 		{"the commit's epoch was cut", "REPLACED 30", func(r *Reading) { r.Committed, r.EpochEnd = boundary.At(200), boundary.At(170) }},
@@ -81,7 +92,7 @@ func TestEachAlarmHasAHealthyTwin(t *testing.T) {
 		r := outside(200, 180)
 		r.UncommittedMs = ago(600)
 		c.change(&r)
-		if r.Pace != nil && r.Pace.Rated {
+		if r.Pace != nil {
 			r.Trend = grouphealth.NotFalling
 		}
 		l := Judge(r, watching)
@@ -107,7 +118,7 @@ func TestOneSkippedRecordIsCountedAsOne(t *testing.T) {
 }
 
 func TestAdviceFitsWhatIsKnown(t *testing.T) {
-	still := func(r *Reading, seconds int64) { r.Pace = &Pace{StillSinceMs: ago(seconds)} }
+	still := func(r *Reading, seconds int64) { r.Step = standing(seconds * 1000) }
 	for _, c := range []struct {
 		name, want, never string
 		change            func(*Reading)
@@ -115,7 +126,7 @@ func TestAdviceFitsWhatIsKnown(t *testing.T) {
 		{"a commit a moment ago", "no action is needed", "commits rarely", func(r *Reading) { still(r, 5) }},
 		{"no commit for a while", "commits rarely", "no action is needed", func(r *Reading) { still(r, 50) }},
 		{"an evicted member", "max.poll.interval.ms", "assign()", func(r *Reading) { still(r, 90); r.State = "Empty" }},
-		{"a consumer that assigns", "as with assign()", "no consumers", func(r *Reading) { still(r, 90); r.State, r.Owner = "", "" }},
+		{"a consumer that assigns", "If it uses assign()", "no consumers", func(r *Reading) { still(r, 90); r.State, r.Owner = "", "" }},
 		{"a topic that was left", "no consumer subscribes to the topic (no member subscribes", "group delete", func(r *Reading) { still(r, 90); r.Left = true }},
 		{"a commit that stands", "may be stuck near offset 180", "faster", func(r *Reading) { still(r, 90) }},
 		{"one partition of a member that keeps up with others", "is paused or stuck", "thread dump", func(r *Reading) {
@@ -169,7 +180,7 @@ func TestHidingAValueNeverClearsAnAlarm(t *testing.T) {
 		r := outside(10+number("end"), number("committed"))
 		r.State = rapid.SampledFrom([]string{"Stable", "Empty"}).Draw(t, "state")
 		r.LogStart, r.Effect, r.UncommittedMs = boundary.At(number("start")/3), boundary.At(number("effect")), ago(20*number("age"))
-		r.Pace = &Pace{Rated: true, CommittedPerSec: float64(number("done")), AppendedPerSec: float64(number("written"))}
+		r.Pace = &grouphealth.Rates{CommittedPerSec: float64(number("done")), InPerSec: float64(number("written"))}
 		r.Trend = grouphealth.NotFalling
 		whole := Judge(r, watching)
 		rapid.SampledFrom([]func(){

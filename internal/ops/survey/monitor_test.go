@@ -7,42 +7,36 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
-// TestHistory checks what earlier readings show: since when a group makes no progress, and
-// how fast it is.
-func TestHistory(t *testing.T) {
-	h := &history{known: map[partition]sighting{}}
-	start := int64(1_796_055_153_123)
-	see := func(second, committed, end int64) *line.Pace {
-		readings := []line.Reading{{Group: "g", Topic: "orders", State: "Stable", LogStart: boundary.At(0), HighWatermark: boundary.At(end), Committed: boundary.At(committed)}}
-		h.see(readings, start+second*1000, line.Options{})
-		return readings[0].Pace
+// see passes one reading to a monitor.
+func (m *monitor) see(r line.Reading, o line.Options) line.Reading {
+	v := View{AtMs: o.NowMs, readings: []line.Reading{r}}
+	m.observe(&v, o)
+	return v.readings[0]
+}
+
+func TestAMonitorShowsSinceWhenACommitStandsAndHowFastItMoves(t *testing.T) {
+	var m monitor
+	see := func(second, committed, end int64) line.Reading {
+		r := line.Reading{Topic: "orders", State: "Stable", LogStart: boundary.At(0), HighWatermark: boundary.At(end), Committed: boundary.At(committed)}
+		return m.see(r, line.Options{NowMs: msOf(second)})
 	}
-	still := func(p *line.Pace, want int64) {
-		t.Helper()
-		since, ok := p.StillSinceMs.Get()
-		if want < 0 && ok || want >= 0 && since != start+want*1000 {
-			t.Errorf("no progress since %d, want %d", (since-start)/1000, want)
+	for _, c := range []struct{ second, committed, end, still int64 }{
+		{0, 100, 100, 0}, {20, 100, 150, 0}, {40, 100, 200, 20}, {60, 140, 260, 0}, {80, 140, 300, 20},
+		{90, 300, 300, 0}, {200, 300, 300, 0}, {300, 300, 310, 0}, {310, 300, 310, 10},
+	} {
+		if got := see(c.second, c.committed, c.end).Step.StillMs; got != c.still*1000 {
+			t.Errorf("%+v: no progress for %d ms", c, got)
 		}
 	}
-	still(see(0, 100, 100), -1)
-	still(see(20, 100, 150), -1) // records began to wait some time before
-	still(see(40, 100, 200), 20)
-	p := see(60, 140, 260)
-	still(p, -1)
-	still(see(80, 140, 300), 60)
-	still(see(90, 300, 300), -1) // at the end, nothing waits
-	still(see(200, 300, 300), -1)
-	still(see(300, 300, 310), -1)
-	still(see(310, 300, 310), 300)
-
 	// 10 offsets a second are committed in jumps of 50, and 4 are appended.
+	var r line.Reading
 	for s := int64(0); s <= 300; s += 2 {
-		p = see(1000+s, s/5*50, 100_000+s*4)
+		r = see(1000+s, s/5*50, 100_000+s*4)
 	}
-	if !p.Rated || p.CommittedPerSec < 9 || p.CommittedPerSec > 11 || p.AppendedPerSec != 4 {
+	if p := r.Pace; p == nil || p.CommittedPerSec < 9 || p.CommittedPerSec > 11 || p.InPerSec != 4 {
 		t.Errorf("%+v", p)
 	}
-	if p = see(1400, 10, 20); p.Rated { // the topic was made again
+	if p := see(1400, 10, 20).Pace; p != nil { // the topic was recreated
 		t.Errorf("%+v", p)
 	}
 }
@@ -52,15 +46,14 @@ func TestHistory(t *testing.T) {
 func TestARecordThatHasJustArrivedIsNotLateHoweverOldItsTimestamp(t *testing.T) {
 	const start = int64(1_796_055_153_123)
 	for _, laterMs := range []int64{10_000, 600_000} {
-		h := &history{known: map[partition]sighting{}}
+		h := new(monitor)
 		see := func(nowMs, end int64) line.Verdict {
 			o := line.Options{NowMs: nowMs, BehindMs: line.DefaultBehindMs}
-			readings := []line.Reading{{
+			r := line.Reading{
 				Group: "g", Topic: "orders", State: "Stable", LogStart: boundary.At(0), HighWatermark: boundary.At(end),
 				Committed: boundary.At(100), UncommittedMs: boundary.At(nowMs - 3_600_000),
-			}}
-			h.see(readings, nowMs, o)
-			return line.Judge(readings[0], o).Verdict
+			}
+			return line.Judge(h.see(r, o), o).Verdict
 		}
 		see(start, 100)
 		if got := see(start+laterMs, 101); got.NeedsAttention() || got.Has(line.Unknown) {
@@ -121,7 +114,7 @@ func TestWhatEarlierReadingsTellAboutAnAlarm(t *testing.T) {
 			{watched{second: 1020, committed: 120, end: 120, epochEnd: 100}, "REPLACED 20 ?"},
 		},
 	} {
-		h := &history{known: map[partition]sighting{}}
+		h := new(monitor)
 		for _, s := range steps {
 			l := s.judge(h)
 			got := l.Verdict.String()
@@ -135,18 +128,17 @@ func TestWhatEarlierReadingsTellAboutAnAlarm(t *testing.T) {
 	}
 }
 
-func (w watched) judge(h *history) line.Line {
+func (w watched) judge(h *monitor) line.Line {
 	known := func(n int64) boundary.Offset {
 		if n == 0 {
 			return boundary.Offset{}
 		}
 		return boundary.At(n)
 	}
-	readings := []line.Reading{{
+	r := line.Reading{
 		Group: "g", Topic: "orders", State: "Stable", LogStart: boundary.At(0), HighWatermark: boundary.At(w.end), Committed: boundary.At(w.committed),
 		CommittedSinceMs: known(w.since * 1000), UncommittedMs: known(w.written * 1000), EpochEnd: known(w.epochEnd), ReplacedMs: known(w.replaced * 1000),
-	}}
+	}
 	o := line.Options{NowMs: w.second * 1000, BehindMs: line.DefaultBehindMs}
-	h.see(readings, o.NowMs, o)
-	return line.Judge(readings[0], o)
+	return line.Judge(h.see(r, o), o)
 }
