@@ -9,7 +9,6 @@ import (
 	"mime"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/ops/admin"
@@ -24,10 +23,9 @@ func (v *viewer) commits(r *http.Request) (page, error) {
 		Topics []string
 	}{Name: r.URL.Query().Get("name")}
 	if g := v.watcher.Latest().Group(d.Name); g != nil {
-		for i := range g.Lines {
-			d.Topics = append(d.Topics, g.Lines[i].Topic)
+		for _, t := range g.Topics {
+			d.Topics = append(d.Topics, t.Topic)
 		}
-		d.Topics = slices.Compact(slices.Sorted(slices.Values(d.Topics)))
 	}
 	return page{Template: "commits", Title: "Offsets of " + cmp.Or(d.Name, "a group"), Nav: "groups", Data: d}, nil
 }

@@ -37,7 +37,6 @@ type groupPage struct {
 	Unseen cover.Gaps
 	Past   glance
 
-	Topics      []string
 	View        groups.View
 	Rebalances  *groups.Rebalances
 	ViewProblem string
@@ -100,6 +99,8 @@ func (v *viewer) group(r *http.Request) (page, error) {
 	}
 	if g == nil {
 		g = &watch.Group{Name: name}
+	} else {
+		v.watcher.LookAt(g)
 	}
 	d := groupPage{Group: *g, All: r.URL.Query().Get("show") == "all"}
 	if left, ok := g.Left(); ok {
@@ -124,7 +125,7 @@ func (v *viewer) group(r *http.Request) (page, error) {
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		d.ViewProblem = err.Error()
 	}
-	if d.Running {
+	if d.Running || g.Brief {
 		p.Refresh = refreshSoon
 	}
 	p.Data = d
@@ -143,11 +144,8 @@ func (d *groupPage) rows(r *http.Request, lines []line.Line) {
 	var rows []partRow
 	line.Sort(lines)
 	for _, l := range lines {
-		if !slices.Contains(d.Topics, l.Topic) {
-			d.Topics = append(d.Topics, l.Topic)
-		}
 		d.Reported = d.Reported || l.Position.Present() && !l.Stopped()
-		d.HasLosses = d.HasLosses || len(l.Losses) > 0
+		d.HasLosses = d.HasLosses || len(l.Losses)+len(l.PossiblyLost) > 0
 		d.HasUndone = d.HasUndone || l.Verdict.Has(line.CommitAhead)
 		row := partRow{Line: l, Summary: l.Summary(), Bar: bar(&l, d.Window)}
 		row.Waits, _ = l.Waiting().Get()

@@ -113,7 +113,7 @@ func (v *viewer) glanceAt(r *http.Request, group *watch.Group) glance {
 	}
 	points := d.Story.Points
 	if group != nil {
-		points = withLagNow(points, group.Behind, d.Story.Until)
+		points = withLagNow(points, group.Behind(), d.Story.Until)
 	}
 	g.Charts = d.charts(startOfData(d.Story).In(zoneOf(r)), points)[:1]
 	return g

@@ -76,7 +76,7 @@ func worstFirst(a, b *groupRow) int {
 func mostDelay(a, b *groupRow) int {
 	delayA, _ := a.DelayMs.Get()
 	delayB, _ := b.DelayMs.Get()
-	return cmp.Or(cmp.Compare(delayB, delayA), cmp.Compare(b.Behind, a.Behind))
+	return cmp.Or(cmp.Compare(delayB, delayA), cmp.Compare(b.Behind(), a.Behind()))
 }
 
 // needsAttention is also true for a group that could not be read.
@@ -122,7 +122,7 @@ func (v *viewer) groups(r *http.Request) (page, error) {
 		"worst":   worstFirst,
 		"delay":   mostDelay,
 		"name":    nil,
-		"behind":  func(a, b *groupRow) int { return cmp.Compare(b.Behind, a.Behind) },
+		"behind":  func(a, b *groupRow) int { return cmp.Compare(b.Behind(), a.Behind()) },
 		"members": func(a, b *groupRow) int { return cmp.Compare(b.Members, a.Members) },
 	})
 	return page{Template: "groups", Title: "Groups", Nav: "groups", Refresh: refreshNormally, Data: struct {

@@ -16,7 +16,8 @@ func TestTheNumbersOfAQueueOnApacheKafkaAreExact(t *testing.T) {
 		Group: "resize", Topic: "jobs", State: "Stable", LogStart: boundary.At(0), HighWatermark: end, LastStable: end, Committed: end,
 		Queue: &line.Queue{Unfinished: boundary.At(0)},
 	}, line.Options{})}}
-	d := queuePage{groupPage: groupPage{Group: watch.Group{View: v, Rated: true, Done: 2}, Unseen: v.Verdict().Gaps()}}
+	v.CommittedPerSec = new(2.0)
+	d := queuePage{groupPage: groupPage{Group: watch.Group{View: v}, Unseen: v.Verdict().Gaps()}}
 	var out strings.Builder
 	if err := templates()["queue"].ExecuteTemplate(&out, "content", frame{page: page{Data: d}}); err != nil {
 		t.Fatal(err)

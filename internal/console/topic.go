@@ -112,15 +112,8 @@ func (d *topicPage) groups(r *http.Request, s *watch.Snapshot) {
 	d.GroupsFailed = s.ListFailed || slices.ContainsFunc(s.Groups, func(g watch.Group) bool { return g.Error != "" && !g.Forbidden() })
 	for i := range s.Groups {
 		g := &s.Groups[i]
-		row, reads := topicGroup{Group: g}, false
-		for i := range g.Lines {
-			if l := &g.Lines[i]; l.Topic == d.Name {
-				n, _ := l.Waiting().Get()
-				reads, row.Here = true, row.Here+n
-			}
-		}
-		if reads {
-			rows = append(rows, row)
+		if at := slices.IndexFunc(g.Topics, func(t watch.TopicLag) bool { return t.Topic == d.Name }); at >= 0 {
+			rows = append(rows, topicGroup{Group: g, Here: g.Topics[at].Lag})
 		}
 	}
 	d.Groups = newList(r, rows, func(g *topicGroup) string { return g.Name }, "behind", map[string]order[topicGroup]{

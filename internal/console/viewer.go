@@ -48,6 +48,7 @@ func newViewer(client *kgo.Client, registry *sr.Client, o Options) *viewer {
 	}
 	if o.Record != nil && o.Login == nil {
 		v.past = historyclient.NewRecorder(reader, *o.Record)
+		v.watcher.Follow(v.past, reader)
 	}
 	return v
 }

@@ -56,7 +56,7 @@ func whatWasSetAsideStaysInEveryView(s *site) {
 	report(refused, beacon.Beacon{SetAside: beacon.Tally{Count: 7, LastMs: time.Now().UnixMilli()}})
 	s.tm("lines --once --topic %s", topic).wants(0, refused+": 7 records quarantined").lacks("all records done")
 	s.tm("lines %s --once --format json", refused).wants(0, `"set_aside": ?7`, `"word": ?"QUARANTINED"`)
-	s.tm("why %s -v", refused).wants(0, "QUARANTINED 7", "tidemark quarantine list")
+	s.tm("why %s -v", refused).wants(0, "QUARANTINED 7", "tidemark dlq list")
 	report(lost, beacon.Beacon{Expired: beacon.Tally{Count: 6, LastMs: time.Now().UnixMilli()}})
 	s.tm("lines --once --topic %s", topic).wants(2, lost+" +Lost records", "up to 6 records deleted before the commit")
 	s.tm("why %s -v", lost).wants(0, "EXPIRED 6", "skipped 6 offsets")

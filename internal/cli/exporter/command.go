@@ -2,13 +2,13 @@ package exporter
 
 import (
 	"context"
+	"os"
 	"regexp"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/spf13/cobra"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
@@ -27,6 +27,8 @@ type options struct {
 	cluster string
 	share   time.Duration
 	history string
+
+	briefDormant bool
 }
 
 // Command returns the exporter command.
@@ -53,6 +55,8 @@ func Command(a *app.App) *cobra.Command {
 	cmd.Flags().StringVar(&o.cluster, "cluster", "", "put a label cluster with this `NAME` on every series, for one Prometheus that reads several clusters")
 	cmd.Flags().DurationVar(&o.share, "share", 2*time.Second, "scrapes within this time share one reading of the cluster")
 	cmd.Flags().StringVar(&o.history, "history-dir", "", "record Apache Kafka in this `DIR`, for \"tidemark history\"")
+	cmd.Flags().BoolVar(&o.briefDormant, "no-dormant-partitions", false,
+		"leave out tidemark_line_* for groups without consumers, except where an alert needs it")
 	return cmd
 }
 
@@ -60,6 +64,9 @@ func run(ctx context.Context, a *app.App, o options) error {
 	pattern, err := regexp.Compile(o.groups)
 	if err != nil {
 		return app.Usage("--groups: %v", err)
+	}
+	if os.Getenv("GOGC") == "" { // a scrape is mostly garbage, and an exporter has more CPU than memory
+		defer debug.SetGCPercent(debug.SetGCPercent(50))
 	}
 	from, outage, err := a.ReaderEvenIfDown(ctx)
 	if err != nil {
@@ -77,10 +84,8 @@ func run(ctx context.Context, a *app.App, o options) error {
 		return err
 	}
 	c := &collector{ctx: ctx, timeout: a.Timeout, share: o.share, pattern: pattern, surveyor: s, flags: &o.Flags, note: a.Note}
-	registry := register(c, o.cluster, &healthCollector{ctx: ctx, from: checked, timeout: a.Timeout, share: o.share})
-	metrics := promhttp.HandlerFor(registry, promhttp.HandlerOpts{
-		ErrorHandling: promhttp.ContinueOnError, // one bad series must not hide the others
-	})
+	c.briefDormant = o.briefDormant
+	metrics := handler(o.cluster, c, &healthCollector{ctx: ctx, from: checked, timeout: a.Timeout, share: o.share})
 	listener, err := o.listen.Open(ctx, a)
 	if err != nil {
 		return err
@@ -93,22 +98,12 @@ func run(ctx context.Context, a *app.App, o options) error {
 		a.Note("note: other machines can read the names and offsets of all groups here; --tls-client-ca lets only some in")
 	}
 	if o.history != "" {
-		stop := historyclient.NewRecorder(from, historyclient.RecorderOptions{Dir: o.history, Groups: pattern.MatchString, Note: a.Note}).Start(ctx)
+		recorder := historyclient.NewRecorder(from, historyclient.RecorderOptions{Dir: o.history, Groups: pattern.MatchString, Note: a.Note})
+		s.Follow(recorder, from)
+		stop := recorder.Start(ctx)
 		defer stop()
 	}
 	return listener.ServeMetrics(ctx, metrics, a.Timeout)
-}
-
-// register returns a registry with the collectors. If name is not empty, every series gets it as the
-// label cluster.
-func register(c prometheus.Collector, name string, more ...prometheus.Collector) *prometheus.Registry {
-	registry := prometheus.NewRegistry()
-	var to prometheus.Registerer = registry
-	if name != "" {
-		to = prometheus.WrapRegistererWith(prometheus.Labels{"cluster": name}, registry)
-	}
-	to.MustRegister(append(more, c)...)
-	return registry
 }
 
 // collector reads the groups when Prometheus scrapes it.
@@ -120,29 +115,26 @@ type collector struct {
 	surveyor *survey.Surveyor
 	flags    *lines.Flags
 	note     func(format string, args ...any) // may be nil
+	// briefDormant leaves out most series about the partitions of dormant groups.
+	briefDormant bool
 
 	mu     sync.Mutex // held during a survey, so that other scrapes wait and use its result
 	at     time.Time
 	took   time.Duration
-	groups cover.Reading[[]survey.View]
-	layout cover.Reading[topics]
+	page   *page
 	logged string // the gaps that were last reported
 }
 
-// Describe sends nothing, because the series depend on the cluster.
-func (c *collector) Describe(chan<- *prometheus.Desc) {}
-
-// Collect implements prometheus.Collector.
-func (c *collector) Collect(out chan<- prometheus.Metric) {
+func (c *collector) pages() []*page {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.at.IsZero() || time.Since(c.at) > c.share {
 		c.survey()
 	}
-	e := &emitter{out: out}
-	e.gauge(surveyed, c.took.Seconds())
-	e.gauge(surveyAge, time.Since(c.at).Seconds())
-	e.survey(c.groups, c.layout)
+	p := newPage()
+	p.gauge(surveyed, c.took.Seconds())
+	p.gauge(surveyAge, time.Since(c.at).Seconds())
+	return []*page{c.page, p}
 }
 
 // survey reads every group that can be listed, and all topics. What is not seen
@@ -152,12 +144,21 @@ func (c *collector) survey() {
 	begin := time.Now()
 	ctx, cancel := context.WithTimeout(c.ctx, c.timeout-c.timeout/5)
 	defer cancel()
+	var layout cover.Reading[topics]
 	var reading sync.WaitGroup
-	reading.Go(func() { c.layout = readTopics(ctx, c.surveyor.Reader()) })
-	c.groups = c.surveyor.Survey(ctx, survey.Scope{Match: func(g cluster.Listed) bool { return c.pattern.MatchString(g.Name) }}, c.flags.Options())
+	reading.Go(func() { layout = readTopics(ctx, c.surveyor.Reader()) })
+	c.page = newPage()
+	var views []survey.View
+	scope := survey.Scope{Match: func(g cluster.Listed) bool { return c.pattern.MatchString(g.Name) }}
+	unlisted := c.surveyor.Each(ctx, scope, c.flags.Options(), func(v *survey.View) {
+		c.page.view(v, c.briefDormant && v.Dormant())
+		views = append(views, v.Brief())
+	})
 	reading.Wait()
+	groups := survey.Covering(views, unlisted...)
+	c.page.survey(groups, layout)
 	c.at, c.took = time.Now(), time.Since(begin)
-	c.logGaps(gapsOf(c.groups, c.layout))
+	c.logGaps(gapsOf(groups, layout))
 }
 
 // logGaps reports the gaps if they have changed.

@@ -30,19 +30,19 @@ var (
 	compatUnder      = desc("kafka_topic_partition_under_replicated_partition", "Compatible with kafka_exporter: 1 when a replica is out of sync, unless a reassignment is still adding it.", "topic", "partition")
 )
 
-func (e *emitter) compat(l *line.Line, partition string) {
+func (p *page) compat(l *line.Line, partition string) {
 	if committed, ok := l.Committed.Get(); ok {
-		e.gauge(compatCurrent, float64(committed), l.Group, l.Topic, partition)
+		p.gauge(compatCurrent, float64(committed), l.Group, l.Topic, partition)
 	}
 	if n, ok := l.HighWatermark.Minus(l.Committed); ok {
-		e.gauge(compatBehind, float64(max(0, n)), l.Group, l.Topic, partition)
+		p.gauge(compatBehind, float64(max(0, n)), l.Group, l.Topic, partition)
 	}
 }
 
 // compatGroup sends the sums of a group. A sum that lacks a partition would look like progress.
-func (e *emitter) compatGroup(v *survey.View) {
+func (p *page) compatGroup(v *survey.View) {
 	if n, ok := v.Members.Get(); ok {
-		e.gauge(compatMembers, float64(n), v.Group)
+		p.gauge(compatMembers, float64(n), v.Group)
 	}
 	type sum struct {
 		behind, committed int64
@@ -59,8 +59,8 @@ func (e *emitter) compatGroup(v *survey.View) {
 	}
 	for topic, s := range sums {
 		if !s.partial {
-			e.gauge(compatBehindSum, float64(s.behind), v.Group, topic)
-			e.gauge(compatCurrentSum, float64(s.committed), v.Group, topic)
+			p.gauge(compatBehindSum, float64(s.behind), v.Group, topic)
+			p.gauge(compatCurrentSum, float64(s.committed), v.Group, topic)
 		}
 	}
 }
@@ -90,30 +90,30 @@ func readTopics(ctx context.Context, r *cluster.Reader) cover.Reading[topics] {
 
 // compatTopics sends the brokers, leaders, replicas and offsets, which the nodes of Apache Kafka do
 // not export under these names.
-func (e *emitter) compatTopics(l topics) {
+func (p *page) compatTopics(l topics) {
 	if len(l.Brokers) > 0 {
-		e.gauge(compatBrokers, float64(len(l.Brokers)))
+		p.gauge(compatBrokers, float64(len(l.Brokers)))
 	}
 	for _, b := range l.Brokers {
-		e.gauge(compatBrokerInfo, 1, strconv.Itoa(int(b.ID)), b.Address())
+		p.gauge(compatBrokerInfo, 1, strconv.Itoa(int(b.ID)), b.Address())
 	}
 	for _, t := range l.Topics {
 		if t.Err != nil {
 			continue
 		}
-		e.gauge(compatPartitions, float64(len(t.Partitions)), t.Name)
-		for _, p := range t.Partitions {
-			at := []string{t.Name, strconv.Itoa(int(p.ID))}
-			e.gauge(compatLeader, float64(p.Leader), at...)
-			e.gauge(compatPreferred, one(len(p.Replicas) > 0 && p.Replicas[0] == p.Leader), at...)
-			e.gauge(compatReplicas, float64(len(p.Replicas)), at...)
-			e.gauge(compatISR, float64(len(p.ISR)), at...)
-			e.gauge(compatUnder, one(len(l.adding.OutOfSync(t.Name, p)) > 0), at...)
-			if end, err := l.logs.Find(l.logs.HighWatermark, t.Name, p.ID); err == nil {
-				e.gauge(compatEnd, float64(end.Offset), at...)
+		p.gauge(compatPartitions, float64(len(t.Partitions)), t.Name)
+		for _, part := range t.Partitions {
+			at := []string{t.Name, strconv.Itoa(int(part.ID))}
+			p.gauge(compatLeader, float64(part.Leader), at...)
+			p.gauge(compatPreferred, one(len(part.Replicas) > 0 && part.Replicas[0] == part.Leader), at...)
+			p.gauge(compatReplicas, float64(len(part.Replicas)), at...)
+			p.gauge(compatISR, float64(len(part.ISR)), at...)
+			p.gauge(compatUnder, one(len(l.adding.OutOfSync(t.Name, part)) > 0), at...)
+			if end, err := l.logs.Find(l.logs.HighWatermark, t.Name, part.ID); err == nil {
+				p.gauge(compatEnd, float64(end.Offset), at...)
 			}
-			if start, err := l.logs.Find(l.logs.LogStart, t.Name, p.ID); err == nil {
-				e.gauge(compatStart, float64(start.Offset), at...)
+			if start, err := l.logs.Find(l.logs.LogStart, t.Name, part.ID); err == nil {
+				p.gauge(compatStart, float64(start.Offset), at...)
 			}
 		}
 	}

@@ -1,6 +1,8 @@
 package exporter
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"regexp"
 	"slices"
 	"strings"
@@ -8,7 +10,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/common/expfmt"
+	"github.com/prometheus/common/model"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -28,12 +31,18 @@ import (
 // scrape returns all series, as "name{labels}" -> value.
 func scrape(t *testing.T, c *collector) map[string]float64 {
 	t.Helper()
-	return gather(t, register(c, ""))
+	return gather(t, handler("", c))
 }
 
-func gather(t *testing.T, registry *prometheus.Registry) map[string]float64 {
+func (p *page) pages() []*page { return []*page{p} }
+
+// gather reads a response with Prometheus's parser.
+func gather(t *testing.T, metrics http.Handler) map[string]float64 {
 	t.Helper()
-	families, err := registry.Gather()
+	response := httptest.NewRecorder()
+	metrics.ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+	parser := expfmt.NewTextParser(model.LegacyValidation)
+	families, err := parser.TextToMetricFamilies(response.Body)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -151,7 +160,7 @@ func testSeries(t *testing.T, broker string) {
 	if age := series["tidemark_line_unread_age_seconds"+ours]; age < 3599 || age > 4000 {
 		t.Errorf("age of what is unread: %v s, want an hour", age)
 	}
-	named := gather(t, register(c, "east"))
+	named := gather(t, handler("east", c))
 	for name := range named {
 		if !strings.Contains(name, "cluster=east") {
 			t.Errorf("%s has no name of its cluster", name)
@@ -205,15 +214,11 @@ func hasAllOfKafkaExporter(t *testing.T, series map[string]float64) {
 func TestStopped(t *testing.T) {
 	at := boundary.At
 	r := line.Reading{Group: "g", Topic: "t", State: "Stable", Left: true, LogStart: at(0), HighWatermark: at(9), LastStable: at(9), Committed: at(9)}
-	out := make(chan prometheus.Metric, 200)
-	l := line.Judge(r, line.Options{})
-	(&emitter{out: out}).line(&l)
-	close(out)
-	seen := map[string]bool{}
-	for m := range out {
-		for _, name := range []string{"left", "poll_age_seconds", "oldest_inflight_age_seconds"} {
-			seen[name] = seen[name] || strings.Contains(m.Desc().String(), `"tidemark_line_`+name+`"`)
-		}
+	l, p := line.Judge(r, line.Options{}), newPage()
+	p.line(&l)
+	series, seen := gather(t, handler("", p)), map[string]bool{}
+	for _, name := range []string{"left", "poll_age_seconds", "oldest_inflight_age_seconds"} {
+		_, seen[name] = series["tidemark_line_"+name+"{group=g,partition=0,topic=t}"]
 	}
 	if !seen["left"] || seen["poll_age_seconds"] || !seen["oldest_inflight_age_seconds"] {
 		t.Errorf("series: %v", seen)
@@ -255,9 +260,9 @@ func TestSeriesNameTheTransaction(t *testing.T) {
 		Group: "g", Topic: "orders", Committed: boundary.At(5), LastStable: boundary.At(5), HighWatermark: boundary.At(9), UnstableMs: boundary.At(0),
 		Transaction: &line.Transaction{ID: "shop", ProducerID: 7, Hanging: true},
 	}, line.Options{NowMs: 90_000})
-	registry := prometheus.NewRegistry()
-	registry.MustRegister(prometheus.CollectorFunc(func(out chan<- prometheus.Metric) { (&emitter{out}).line(&l) }))
-	series := gather(t, registry)
+	p := newPage()
+	p.line(&l)
+	series := gather(t, handler("", p))
 	if series["tidemark_line_transaction{group=g,hanging=true,partition=0,producer_id=7,topic=orders,transactional_id=shop}"] != 1 ||
 		series["tidemark_line_unstable_age_seconds{group=g,partition=0,topic=orders}"] != 90 {
 		t.Error(series)
@@ -322,12 +327,10 @@ func TestAReplicaThatIsBeingAddedIsNotMissing(t *testing.T) {
 	lagging := moving
 	lagging.ID = 1
 	layout := cluster.Layout{Topics: []cluster.Topic{{Name: "orders", Partitions: []cluster.Partition{moving, lagging}}}}
-	registry := prometheus.NewRegistry()
-	registry.MustRegister(prometheus.CollectorFunc(func(out chan<- prometheus.Metric) {
-		(&emitter{out: out}).compatTopics(topics{layout, &logbounds.Bounds{}, cluster.Adding{{Topic: "orders"}: {2}}})
-	}))
+	p := newPage()
+	p.compatTopics(topics{layout, &logbounds.Bounds{}, cluster.Adding{{Topic: "orders"}: {2}}})
 	const name = "kafka_topic_partition_under_replicated_partition"
-	if series := gather(t, registry); series[name+"{partition=0,topic=orders}"] != 0 || series[name+"{partition=1,topic=orders}"] != 1 {
+	if series := gather(t, handler("", p)); series[name+"{partition=0,topic=orders}"] != 0 || series[name+"{partition=1,topic=orders}"] != 1 {
 		t.Error(series)
 	}
 }

@@ -5,8 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
 )
@@ -37,11 +35,7 @@ type healthCollector struct {
 	reading chan struct{} // closed when the reading in flight ends; nil if there is none
 }
 
-// Describe sends nothing, because the series depend on the cluster.
-func (c *healthCollector) Describe(chan<- *prometheus.Desc) {}
-
-// Collect implements prometheus.Collector.
-func (c *healthCollector) Collect(out chan<- prometheus.Metric) {
+func (c *healthCollector) pages() []*page {
 	if done := c.refresh(); done != nil {
 		select {
 		case <-done:
@@ -52,14 +46,18 @@ func (c *healthCollector) Collect(out chan<- prometheus.Metric) {
 	h := c.last
 	c.mu.Unlock()
 	if h.Status == nil {
-		return
+		return nil
 	}
-	e := &emitter{out: out}
-	e.gauge(healthAge, time.Since(h.At).Seconds())
-	e.gauge(healthGaps, float64(len(h.Gaps)))
+	p, seen := newPage(), map[[3]string]bool{}
+	p.gauge(healthAge, time.Since(h.At).Seconds())
+	p.gauge(healthGaps, float64(len(h.Gaps)))
 	for _, f := range h.Findings {
-		e.gauge(healthFinding, 1, string(f.Kind), string(f.Severity), string(f.Subject))
+		if labels := [3]string{string(f.Kind), string(f.Severity), string(f.Subject)}; !seen[labels] {
+			seen[labels] = true
+			p.gauge(healthFinding, 1, labels[:]...)
+		}
 	}
+	return []*page{p}
 }
 
 // refresh starts a reading if one is due, and returns the channel of the one in flight.

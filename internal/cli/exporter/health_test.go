@@ -33,15 +33,15 @@ func TestFindingsAreServedAndAReadingIsShared(t *testing.T) {
 	defer cl.Close()
 	c := &healthCollector{ctx: t.Context(), from: cluster.New(cl, time.Minute), timeout: time.Minute, share: time.Hour}
 	const unreachable = "tidemark_health_finding{kind=cluster_unreachable,severity=critical,subject=cluster}"
-	if got := gather(t, register(c, "")); len(got) != 2 || got["tidemark_health_gaps{}"] != 0 {
+	if got := gather(t, handler("", c)); len(got) != 2 || got["tidemark_health_gaps{}"] != 0 {
 		t.Errorf("a healthy cluster: %v", got)
 	}
 	fake.Close()
-	if got := gather(t, register(c, "")); len(got) != 2 {
+	if got := gather(t, handler("", c)); len(got) != 2 {
 		t.Errorf("the cluster was read again before that was due: %v", got)
 	}
 	c.due = time.Time{}
-	if got := gather(t, register(c, "")); got[unreachable] != 1 || got["tidemark_health_gaps{}"] == 0 {
+	if got := gather(t, handler("", c)); got[unreachable] != 1 || got["tidemark_health_gaps{}"] == 0 {
 		t.Errorf("a cluster that is gone: %v", got)
 	}
 }
@@ -79,7 +79,7 @@ func TestEveryKindOfFindingHasAShippedAlert(t *testing.T) {
 	}
 	known := map[string]bool{}
 	for _, spec := range finding.All() {
-		if known[string(spec.Kind)] = true; len(spec.Alerts) == 0 && spec.Kind != finding.RecordsPossiblyLost { // it pages nobody
+		if known[string(spec.Kind)] = true; len(spec.Alerts) == 0 {
 			t.Errorf("%s has no alert", spec.Kind)
 		}
 		for _, alert := range spec.Alerts {

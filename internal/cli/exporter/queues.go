@@ -18,22 +18,22 @@ var (
 )
 
 // queue sends what the leader reports about the queue of a share group.
-func (e *emitter) queue(q *line.Queue, labels []string) {
-	e.gauge(queueWorkers, float64(q.Assigned), labels...)
+func (p *page) queue(q *line.Queue, labels []string) {
+	p.gauge(queueWorkers, float64(q.Assigned), labels...)
 	if !q.Begun() {
 		return
 	}
 	r := q.Report
 	for state, n := range map[string]int64{"waiting": r.Waiting, "held": r.Held, "retrying": r.Retrying, "letter": r.Letters, "storing": r.Storing} {
-		e.gauge(queueRecords, float64(n), append(labels[:3:3], state)...)
+		p.gauge(queueRecords, float64(n), append(labels, state)...)
 	}
 	longest, _ := q.LongestMs.Get()
-	e.gauge(queueHolders, float64(len(r.Workers)), labels...)
-	e.gauge(queueLongest, float64(longest)/1000, labels...)
-	e.gauge(queueTrouble, float64(r.TroubleMs)/1000, labels...)
+	p.gauge(queueHolders, float64(len(r.Workers)), labels...)
+	p.gauge(queueLongest, float64(longest)/1000, labels...)
+	p.gauge(queueTrouble, float64(r.TroubleMs)/1000, labels...)
 	if unlettered, ok := q.Unlettered.Get(); ok {
-		e.gauge(queueUnlettered, float64(unlettered), labels...)
-		e.counter(queueGivenUp, q.GivenUp, labels...)
-		e.counter(queueExpired, boundary.At(r.Notes.Expired), labels...)
+		p.gauge(queueUnlettered, float64(unlettered), labels...)
+		p.counter(queueGivenUp, q.GivenUp, labels...)
+		p.counter(queueExpired, boundary.At(r.Notes.Expired), labels...)
 	}
 }

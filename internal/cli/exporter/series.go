@@ -3,9 +3,6 @@ package exporter
 import (
 	"slices"
 	"strconv"
-	"unicode/utf8"
-
-	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/tidemark-io/tidemark/internal/extension/finding"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
@@ -16,13 +13,9 @@ import (
 
 var partitionLabels = []string{"group", "topic", "partition"}
 
-func desc(name, help string, labels ...string) *prometheus.Desc {
-	return prometheus.NewDesc(name, help, labels, nil)
-}
-
 // gauges are the series with one value per line.
 var gauges = []struct {
-	desc  *prometheus.Desc
+	desc  *family
 	value func(l *line.Line) boundary.Offset
 	scale float64
 }{
@@ -52,7 +45,7 @@ var gauges = []struct {
 	{ours("uncommitted_age_seconds", "Time since the record at the committed offset was written, by its timestamp."), func(l *line.Line) boundary.Offset { return l.CommitAgeMs }, 1e-3},
 }
 
-func ours(name, help string) *prometheus.Desc {
+func ours(name, help string) *family {
 	return desc("tidemark_line_"+name, help, partitionLabels...)
 }
 
@@ -67,6 +60,8 @@ var (
 	left          = ours("left", "1 when the group reads other topics and no longer this one; no series otherwise.")
 	verdict       = desc("tidemark_line_verdict", "1 for each word of the line's verdict; no series for the others.", append(partitionLabels, "verdict")...)
 	lost          = desc("tidemark_line_lost_records", "Records that the group has lost and nobody has reprocessed or acknowledged, by kind; no series for none.", append(partitionLabels, "kind")...)
+	possiblyLost  = ours("possibly_lost_records", "Records that may be lost, for a day or until they are reprocessed or acknowledged; no series for none.")
+	blindSpot     = desc("tidemark_group_blind_spot", "1 for each reason why a loss of the group could be missed; no series for a group that is covered.", "group", "cause")
 	heldBy        = desc("tidemark_line_transaction", "1 for the transaction that makes the line UNSTABLE; hanging is true if no coordinator is going to end it.", append(partitionLabels, "transactional_id", "producer_id", "hanging")...)
 	members       = desc("tidemark_group_members", "Members of the group.", "group")
 	unread        = desc("tidemark_group_read_failed", "1 when the group could not be read in this survey.", "group")
@@ -85,37 +80,6 @@ var (
 	surveyGaps    = desc("tidemark_survey_gaps", "Things that this survey did not see, by cause; no series for none. The log of the exporter names them.", "cause")
 )
 
-// emitter sends the series of one survey.
-type emitter struct{ out chan<- prometheus.Metric }
-
-func (e *emitter) gauge(d *prometheus.Desc, v float64, labels ...string) {
-	e.send(d, prometheus.GaugeValue, v, labels)
-}
-
-// send sends one sample. Anybody who can commit can choose the name of a group, but
-// Prometheus accepts only UTF-8, so other names are quoted.
-func (e *emitter) send(d *prometheus.Desc, t prometheus.ValueType, v float64, labels []string) {
-	for i, l := range labels {
-		if !utf8.ValidString(l) {
-			labels = slices.Clone(labels)
-			labels[i] = strconv.Quote(l)
-		}
-	}
-	m, err := prometheus.NewConstMetric(d, t, v, labels...)
-	if err != nil {
-		m = prometheus.NewInvalidMetric(d, err)
-	}
-	e.out <- m
-}
-
-// counter sends a value that only grows during an assignment. The next assignment starts
-// at 0, which Prometheus treats as a reset.
-func (e *emitter) counter(d *prometheus.Desc, v boundary.Offset, labels ...string) {
-	if n, ok := v.Get(); ok {
-		e.send(d, prometheus.CounterValue, float64(n), labels)
-	}
-}
-
 // one returns 1 for true and 0 for false.
 func one(is bool) float64 {
 	if is {
@@ -126,131 +90,148 @@ func one(is bool) float64 {
 
 // gapsOf returns what a survey and the layout lack, each once.
 func gapsOf(groups cover.Reading[[]survey.View], layout cover.Reading[topics]) cover.Gaps {
-	gaps := cover.GapsOf(groups)
-	for _, g := range cover.GapsOf(layout) {
-		if !slices.Contains(gaps, g) {
-			gaps = append(gaps, g)
-		}
-	}
+	seen := map[cover.Gap]bool{}
+	gaps := slices.Concat(cover.GapsOf(groups), survey.Judge(groups).Gaps(), cover.GapsOf(layout))
+	gaps = slices.DeleteFunc(gaps, func(g cover.Gap) bool {
+		twice := seen[g]
+		seen[g] = true
+		return twice
+	})
 	return gaps
 }
 
-func (e *emitter) survey(groups cover.Reading[[]survey.View], layout cover.Reading[topics]) {
-	e.gauge(surveyOK, one(len(survey.Unlisted(groups)) == 0))
-	e.gauge(surveyVerdict, 1, string(survey.Judge(groups).Outcome()))
+// survey adds what is not about one group.
+func (p *page) survey(groups cover.Reading[[]survey.View], layout cover.Reading[topics]) {
+	p.gauge(surveyOK, one(len(survey.Unlisted(groups)) == 0))
+	p.gauge(surveyVerdict, 1, string(survey.Judge(groups).Outcome()))
 	causes := map[cover.Cause]float64{}
 	for _, g := range gapsOf(groups, layout) {
 		causes[g.Cause]++
 	}
 	for cause, n := range causes {
-		e.gauge(surveyGaps, n, string(cause))
-	}
-	views, _ := cover.Seen(groups)
-	for i := range views {
-		e.view(&views[i])
+		p.gauge(surveyGaps, n, string(cause))
 	}
 	seen, _ := cover.Seen(layout)
-	e.compatTopics(seen)
+	p.compatTopics(seen)
 }
 
-func (e *emitter) view(v *survey.View) {
-	e.gauge(unread, one(v.Error != ""), v.Group)
-	e.gauge(groupVerdict, 1, v.Group, string(v.Verdict().Outcome()))
+// view adds the series of a group. If it is brief, its partitions get only those that alerts and kafka_exporter's dashboards need.
+func (p *page) view(v *survey.View, brief bool) {
+	p.gauge(unread, one(v.Error != ""), v.Group)
+	p.gauge(groupVerdict, 1, v.Group, string(v.Verdict().Outcome()))
 	if v.NoAlert {
-		e.gauge(noAlert, 1, v.Group)
+		p.gauge(noAlert, 1, v.Group)
 	}
 	if v.Obstacle != "" && !v.FailsToStart {
-		e.gauge(notRunning, 1, v.Group)
+		p.gauge(notRunning, 1, v.Group)
 	}
 	if !v.IsQueue() { // kafka_exporter knows no share groups
-		e.compatGroup(v)
+		p.compatGroup(v)
 	}
 	if n, ok := v.Members.Get(); ok {
-		e.gauge(members, float64(n), v.Group)
+		p.gauge(members, float64(n), v.Group)
 	}
-	e.lateness(v)
-	for i := range v.Lines {
-		e.line(&v.Lines[i])
-	}
-}
-
-func (e *emitter) lateness(v *survey.View) {
-	if ms, ok := v.DelayMs.Get(); ok {
-		e.gauge(delay, float64(ms)/1000, v.Group)
-	}
-	if ms, ok := v.LimitMs.Get(); ok {
-		e.gauge(limit, float64(ms)/1000, v.Group)
-	}
-	if v.Abandoned() {
-		e.gauge(abandoned, 1, v.Group)
-	}
-	if v.Incident != "" {
-		e.gauge(incident, 1, v.Group, string(v.Incident))
-	}
-	if !v.NoAlert && slices.ContainsFunc(v.Lines, func(l line.Line) bool { return l.Verdict.Has(line.CommitAhead) }) {
-		e.gauge(incident, 1, v.Group, string(line.CommitAhead))
-	}
-}
-
-func (e *emitter) line(l *line.Line) {
-	partition := boundary.At(int64(l.Partition)).String()
-	labels := []string{l.Group, l.Topic, partition}
-	for _, g := range gauges {
-		if v, ok := g.value(l).Get(); ok {
-			e.gauge(g.desc, float64(v)*g.scale, labels...)
+	for i, spot := range v.Coverage.BlindSpots {
+		if !slices.ContainsFunc(v.Coverage.BlindSpots[:i], func(other survey.BlindSpot) bool { return other.Cause == spot.Cause }) {
+			p.gauge(blindSpot, 1, v.Group, string(spot.Cause))
 		}
 	}
-	e.gauge(problems, float64(len(l.Problems)), labels...)
+	p.lateness(v)
+	for i := range v.Lines {
+		if l := &v.Lines[i]; !brief || l.Queue != nil || raisesAlert(l) {
+			p.line(l)
+		} else {
+			p.compat(l, strconv.Itoa(int(l.Partition)))
+		}
+	}
+}
+
+// raisesAlert reports whether a shipped alert needs the series of a partition. Those on late groups need only the group's.
+func raisesAlert(l *line.Line) bool {
+	others := slices.DeleteFunc(slices.Clone(l.Verdict), func(f line.Finding) bool { return f.Word == line.Stalled })
+	return others.Damaged() || len(l.PossiblyLost) > 0 || others.Has(line.Quarantined) || others.Has(line.Unstable)
+}
+
+func (p *page) lateness(v *survey.View) {
+	if ms, ok := v.DelayMs.Get(); ok {
+		p.gauge(delay, float64(ms)/1000, v.Group)
+	}
+	if ms, ok := v.LimitMs.Get(); ok {
+		p.gauge(limit, float64(ms)/1000, v.Group)
+	}
+	if v.Abandoned() {
+		p.gauge(abandoned, 1, v.Group)
+	}
+	if v.Incident != "" {
+		p.gauge(incident, 1, v.Group, string(v.Incident))
+	}
+	if !v.NoAlert && slices.ContainsFunc(v.Lines, func(l line.Line) bool { return l.Verdict.Has(line.CommitAhead) }) {
+		p.gauge(incident, 1, v.Group, string(line.CommitAhead))
+	}
+}
+
+func (p *page) line(l *line.Line) {
+	partition := strconv.Itoa(int(l.Partition))
+	labels := append(make([]string, 0, 6), l.Group, l.Topic, partition) // with room for more
+	for _, g := range gauges {
+		if v, ok := g.value(l).Get(); ok {
+			p.gauge(g.desc, float64(v)*g.scale, labels...)
+		}
+	}
+	p.gauge(problems, float64(len(l.Problems)), labels...)
 	if l.Left {
-		e.gauge(left, 1, labels...)
+		p.gauge(left, 1, labels...)
 	}
 	for _, f := range l.Verdict {
-		e.gauge(verdict, 1, append(labels[:3:3], string(f.Word))...)
+		p.gauge(verdict, 1, append(labels, string(f.Word))...)
 	}
 	for _, kind := range []finding.Kind{finding.RecordsExpired, finding.RecordsSkipped, finding.RecordsUnfinished} {
 		if n := l.LostSoFar(kind); n > 0 {
-			e.gauge(lost, float64(n), append(labels[:3:3], string(kind))...)
+			p.gauge(lost, float64(n), append(labels, string(kind))...)
 		}
 	}
-	if t := l.Transaction; t != nil && l.Verdict.Has(line.Unstable) {
-		e.gauge(heldBy, 1, append(labels[:3:3], t.ID, strconv.FormatInt(t.ProducerID, 10), strconv.FormatBool(t.Hanging))...)
+	if n := l.Lost(finding.RecordsPossiblyLost); n > 0 {
+		p.gauge(possiblyLost, float64(n), labels...)
 	}
-	e.counter(delivered, l.Delivered, labels...)
-	e.counter(effects, l.Succeeded, append(labels[:3:3], "done")...)
-	e.counter(effects, l.Retried, append(labels[:3:3], "retry")...)
-	e.counter(effects, l.Quarantined, append(labels[:3:3], "quarantined")...)
+	if t := l.Transaction; t != nil && l.Verdict.Has(line.Unstable) {
+		p.gauge(heldBy, 1, append(labels, t.ID, strconv.FormatInt(t.ProducerID, 10), strconv.FormatBool(t.Hanging))...)
+	}
+	p.counter(delivered, l.Delivered, labels...)
+	p.counter(effects, l.Succeeded, append(labels, "done")...)
+	p.counter(effects, l.Retried, append(labels, "retry")...)
+	p.counter(effects, l.Quarantined, append(labels, "quarantined")...)
 	if l.InFlight != nil {
-		e.inFlight(l, labels)
+		p.inFlight(l, labels)
 	}
 	if l.Queue != nil {
-		e.queue(l.Queue, labels)
+		p.queue(l.Queue, labels)
 		return
 	}
-	e.compat(l, partition)
+	p.compat(l, partition)
 }
 
 // inFlight sends what the consumer reported about its unfinished records.
-func (e *emitter) inFlight(l *line.Line, labels []string) {
+func (p *page) inFlight(l *line.Line, labels []string) {
 	f := l.InFlight
 	for _, stage := range []struct {
 		name  string
 		n     int
 		ageMs int64
 	}{{"running", f.Running, f.RunningMs}, {"queued", f.Queued, f.QueuedMs}, {"retry", f.RetryWait, f.RetryWaitMs}} {
-		e.gauge(inFlight, float64(stage.n), append(labels[:3:3], stage.name)...)
+		p.gauge(inFlight, float64(stage.n), append(labels, stage.name)...)
 		if stage.n > 0 {
-			e.gauge(stageAge, float64(stage.ageMs)/1000, append(labels[:3:3], stage.name)...)
+			p.gauge(stageAge, float64(stage.ageMs)/1000, append(labels, stage.name)...)
 		}
 	}
 	age := 0.0 // 0 if there is nothing in flight
 	if f.Oldest.Present() {
 		age = float64(f.OldestMs) / 1000
 	}
-	e.gauge(oldestAge, age, labels...)
+	p.gauge(oldestAge, age, labels...)
 	if !l.Stopped() { // otherwise no member polls
-		e.gauge(pollAge, float64(f.PollMs)/1000, labels...)
+		p.gauge(pollAge, float64(f.PollMs)/1000, labels...)
 	}
 	if l.Paused != "" {
-		e.gauge(paused, 1, append(labels[:3:3], l.Paused)...)
+		p.gauge(paused, 1, append(labels, l.Paused)...)
 	}
 }

@@ -156,7 +156,7 @@ func printPositions(a *app.App, rows []groups.Position) {
 	bound := ""
 	for _, r := range rows {
 		if r.Uncommitted != nil {
-			lag += *r.Uncommitted
+			lag += max(0, *r.Uncommitted) // a commit beyond the log end cancels no lag elsewhere
 		} else {
 			bound = "at least "
 		}

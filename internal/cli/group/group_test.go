@@ -232,3 +232,11 @@ func TestResetWaitsForTheFirstCoordinator(t *testing.T) {
 	}
 	b.want(0, []string{"reset", "g", "--topic", "orders", "--to", "end", "--yes"}, "orders")
 }
+
+func TestACommitBeyondTheLogEndCancelsNoLag(t *testing.T) {
+	b := newBench(t)
+	if err := kadm.NewClient(b.client()).CommitAllOffsets(b.ctx(), "g", offsetsOf("orders", 0, 9000, "")); err != nil {
+		t.Fatal(err)
+	}
+	b.want(0, []string{"describe", "g"}, "Total lag: 10\n")
+}

@@ -13,8 +13,6 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
-	"github.com/tidemark-io/tidemark/internal/ops/survey"
-	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
@@ -126,18 +124,7 @@ func list(cmd *cobra.Command, a *app.App, o listOptions) error {
 func listTable(ctx context.Context, a *app.App, from *cluster.Reader, rows []listed) *app.Table {
 	ctx, cancel := a.Request(ctx)
 	defer cancel()
-	var scope survey.Scope
-	for _, row := range rows {
-		scope.Groups = append(scope.Groups, row.Group)
-	}
-	views, _ := cover.Seen(survey.New(from.Client(), survey.Options{Cluster: from, Timeout: a.Timeout}).Survey(ctx, scope, line.Options{}))
-	members, lag := map[string]boundary.Offset{}, map[string]boundary.Offset{}
-	for _, v := range views {
-		members[v.Group] = v.Members
-		if !slices.ContainsFunc(v.Lines, func(l line.Line) bool { return !l.Lag().Present() }) {
-			lag[v.Group] = v.Lag
-		}
-	}
+	members, lag := membersAndLag(ctx, a, from, rows)
 	count := func(o boundary.Offset) string {
 		if n, ok := o.Get(); ok {
 			return words.Count(n)

@@ -26,13 +26,15 @@ func Explanation(ans survey.Answer, verbose bool) []string {
 		}
 		return []string{cmp.Or(ans.Obstacle, "could not check "+ans.Verdict.Gaps().String())}
 	}
-	if out := ofWholeGroup(ans); out != nil && !verbose {
-		return out
-	}
-	out := []string{healthy(ans)}
-	if !isHealthy(ans) {
+	out := ofWholeGroup(ans)
+	switch {
+	case out != nil && !verbose:
+	case isHealthy(ans):
+		out = []string{healthy(ans)}
+	default:
 		out = diagnosis(ans)
 	}
+	out = append(out, ans.Coverage.Notes()...)
 	if verbose {
 		out = append(append(out, ""), details(ans)...)
 	}
@@ -45,6 +47,9 @@ func isHealthy(ans survey.Answer) bool {
 }
 
 func healthy(ans survey.Answer) string {
+	if len(ans.Verdict.Gaps()) > 0 && ans.Status == survey.StatusUnknown {
+		return fmt.Sprintf("%s was not fully checked. On %s: %s (%s).", ans.Line.Group, name(&ans.Line), ans.Line.Summary(), progress(&ans.Line))
+	}
 	if ans.Partitions > 1 {
 		return fmt.Sprintf("%s is OK: lag %s across %s.", ans.Line.Group, count(ans.Group.Lag, "?"), words.Of(ans.Partitions, "partition"))
 	}
@@ -56,7 +61,7 @@ func ofWholeGroup(ans survey.Answer) []string {
 	l, g := &ans.Line, ans.Group
 	plainLag := []line.Word{line.Working, line.EffectBehind, line.CommitBehind, line.Uncommitted, line.Unread}
 	hasCause := slices.ContainsFunc(l.Verdict, func(f line.Finding) bool { return !slices.Contains(plainLag, f.Word) })
-	if hasCause || l.Queue != nil || l.Refused || ans.Store != "" || l.InFlight != nil && l.InFlight.LastError != "" {
+	if hasCause || len(l.PossiblyLost) > 0 || l.Queue != nil || l.Refused || ans.Store != "" || l.InFlight != nil && l.InFlight.LastError != "" {
 		return nil
 	}
 	lag := fmt.Sprintf("Lag %s, delay %s.", count(g.Lag, "?"), delay(g.DelayMs))

@@ -49,6 +49,7 @@ func notes(all reading, groups []*survey.View, named bool) []string {
 	for _, v := range groups {
 		// The lag of these groups hides records that are not done, or not yet copied.
 		hides := slices.ContainsFunc(v.Lines, func(l line.Line) bool { return l.Verdict.Has(line.Quarantined) || l.Verdict.Has(line.Upstream) })
+		hides = hides || v.Status == survey.StatusPossiblyLost
 		if hides || v.Error != "" || v.Obstacle != "" || named && (v.IsQueue() || v.Summary().Level == line.Warning) {
 			add(v, v.Summary().String())
 		}

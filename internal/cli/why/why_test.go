@@ -166,7 +166,7 @@ func (b *bench) why() {
 	b.want(0, "why foreign orders/0 -v", "COMMITTED", "everything is committed", "the consumer does not report what it has finished")
 	b.want(0, "why stuck orders/0 --format json", `"offset": 175`, `"what": "in flight"`, `"moves"`)
 	b.commit("idle", 200, func(c *beacon.Beacon) { c.Position, c.Effect = 200, 200 })
-	if out := b.want(0, "why idle orders/0", "is OK", "committed 200, done 200"); strings.Count(out, "\n") != 1 {
+	if out := b.want(0, "why idle orders/0", "is OK", "committed 200, done 200"); strings.Count(out, "\n") != 1+strings.Count(out, "\nNot covered: ") {
 		b.t.Errorf("a healthy group takes more than one line:\n%s", out)
 	}
 	member, err := kgo.NewClient(kgo.SeedBrokers(b.broker), kgo.ConsumerGroup("nocommit"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())

@@ -13,6 +13,6 @@ var groupKinds = []Spec{
 	{RecordsExpired, Critical, []string{"RecordsExpiredUnread"}},
 	{RecordsSkipped, Critical, []string{"ConsumerSkipsRecords"}},
 	{RecordsUnfinished, Critical, []string{"ConsumerSkipsRecords", "ConsumerGivesUpRecords"}},
-	{RecordsPossiblyLost, Warning, nil},
+	{RecordsPossiblyLost, Warning, []string{"RecordsPossiblyLost"}},
 	{GroupLate, Warning, []string{"ConsumerStalled", "ConsumerGone", "ConsumerTooSlow", "ConsumerAbandoned"}},
 }

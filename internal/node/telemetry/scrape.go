@@ -13,6 +13,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
+
+	"github.com/tidemark-io/tidemark/internal/security/httplimit"
 )
 
 // streamed are the metrics with a series for each partition. The library builds several objects for
@@ -166,7 +168,7 @@ func newScraper(r *Registry) *scraper {
 // ServeHTTP implements http.Handler.
 func (s *scraper) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	out := &openResponse{ResponseWriter: w, body: w}
-	if prefersGzip(req) {
+	if httplimit.PrefersGzip(req) {
 		packed, _ := gzip.NewWriterLevel(w, gzip.BestSpeed) // the level is valid
 		defer packed.Close()
 		w.Header().Set("Content-Encoding", "gzip")
@@ -179,25 +181,6 @@ func (s *scraper) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		format := expfmt.Format(w.Header().Get("Content-Type"))
 		_ = rest.write(out.body, format, req.URL.Query()["name[]"]) // the client has left
 	}
-}
-
-// prefersGzip decides as the library does: gzip must weigh more than no compression.
-func prefersGzip(req *http.Request) bool {
-	var packed, plain float64
-	for coding := range strings.SplitSeq(strings.Join(req.Header.Values("Accept-Encoding"), ","), ",") {
-		name, q, weighted := strings.Cut(strings.ReplaceAll(coding, " ", ""), ";q=")
-		weight := 1.0
-		if weighted {
-			weight, _ = strconv.ParseFloat(q, 64) // 0 if it is no number
-		}
-		switch name {
-		case "gzip":
-			packed = max(packed, weight)
-		case "identity", "*":
-			plain = max(plain, weight)
-		}
-	}
-	return packed > plain
 }
 
 // openResponse is a response that goes on after the library's handler has returned.

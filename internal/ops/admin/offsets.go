@@ -24,9 +24,9 @@ func PlanMoveOffsets(v groups.View, moves []groups.Move, apply func(context.Cont
 	}
 	var again, skipped int64
 	for _, m := range moves {
-		before, now := m.LogStart, "none"
+		before, now := m.From(), "none"
 		if m.Before != nil {
-			before, now = *m.Before, fmt.Sprint(*m.Before)
+			now = fmt.Sprint(*m.Before)
 		}
 		again += max(0, before-m.After) + m.FinishedAhead
 		skipped += max(0, m.After-before)

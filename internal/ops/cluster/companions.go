@@ -27,7 +27,7 @@ func (r *Reader) Companions(ctx context.Context, names []string) []Group {
 	}
 	Each(slices.Collect(maps.Keys(held)), func(coordinator int32) struct{} {
 		for some := range slices.Chunk(held[coordinator], maxGroups) {
-			r.commits(ctx, coordinator, some)
+			r.commits(ctx, coordinator, some, true)
 		}
 		return struct{}{}
 	})

@@ -90,6 +90,30 @@ func (r *Reader) ReadGroups(ctx context.Context, names []string) cover.Reading[[
 	return cover.Of(groups, slices.Concat(unread.gaps("group"), undescribed.gaps("the members of group"), partitions.gaps("the commit of"))...)
 }
 
+// EachCommits calls do with the commits of listed groups, a few at a time and in no order. It describes no group, and
+// does not wait for a coordinator that moves.
+func (r *Reader) EachCommits(ctx context.Context, listed []Listed, do func(*Group)) {
+	held := map[int32][]Listed{}
+	for _, g := range listed {
+		held[g.Coordinator] = append(held[g.Coordinator], g)
+	}
+	for coordinator, all := range held {
+		for some := range slices.Chunk(all, 5*maxGroups) {
+			groups, open := make([]Group, len(some)), make([]*Group, len(some))
+			for i := range some {
+				groups[i].Name, open[i] = some[i].Name, &groups[i]
+			}
+			for few := range slices.Chunk(open, maxGroups) {
+				r.commits(ctx, coordinator, few, false)
+			}
+			r.nameTopics(ctx, groups)
+			for _, g := range open {
+				do(g)
+			}
+		}
+	}
+}
+
 func (r *Reader) askCoordinators(ctx context.Context, groups []*Group) {
 	names := make([]string, len(groups))
 	for i, g := range groups {
@@ -107,22 +131,24 @@ func (r *Reader) askCoordinators(ctx context.Context, groups []*Group) {
 	Each(slices.Collect(maps.Keys(held)), func(coordinator int32) struct{} {
 		for some := range slices.Chunk(held[coordinator], maxGroups) {
 			r.describe(ctx, coordinator, some)
-			r.commits(ctx, coordinator, some)
+			r.commits(ctx, coordinator, some, true)
 			r.queues(ctx, coordinator, some)
 		}
 		return struct{}{}
 	})
 }
 
-// commits reads the commits of groups with one coordinator. It also asks since when they have
+// commits reads the commits of groups with one coordinator. It can also ask since when they have
 // not changed (docs/formats/wire.md).
-func (r *Reader) commits(ctx context.Context, coordinator int32, groups []*Group) {
+func (r *Reader) commits(ctx context.Context, coordinator int32, groups []*Group, since bool) {
 	req := kmsg.NewPtrOffsetFetchRequest()
 	req.Group = groups[0].Name
 	for _, g := range groups {
 		asked := kmsg.NewOffsetFetchRequestGroup()
 		asked.Group = g.Name
-		asked.UnknownTags.Set(groupreport.CommittedSinceTag, nil)
+		if since {
+			asked.UnknownTags.Set(groupreport.CommittedSinceTag, nil)
+		}
 		req.Groups = append(req.Groups, asked)
 	}
 	answer, err := r.Ask(ctx, coordinator, req)
@@ -136,7 +162,7 @@ func (r *Reader) commits(ctx context.Context, coordinator int32, groups []*Group
 	if resp.Version < 8 { // before Kafka 3.0 a request has one group
 		groups[0].take(oldCommits(resp))
 		if len(groups) > 1 {
-			r.commits(ctx, coordinator, groups[1:])
+			r.commits(ctx, coordinator, groups[1:], since)
 		}
 		return
 	}
@@ -172,6 +198,7 @@ func (g *Group) take(got kmsg.OffsetFetchResponseGroup) {
 	}
 	g.AllTopics = apis.HasTag(&got.UnknownTags, groupreport.CommittedSinceTag)
 	for _, t := range got.Topics {
+		g.Commits = slices.Grow(g.Commits, len(t.Partitions))
 		for _, p := range t.Partitions {
 			c := Commit{
 				TopicPartition: TopicPartition{t.Topic, p.Partition}, topicID: t.TopicID,

@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -88,11 +89,19 @@ func (t Target) move(r Position, at func(Position) (int64, error)) (Move, error)
 	return m, nil
 }
 
+// From returns where in the log the group stands before the reset. Offsets outside the log hold no record to skip or to
+// read again.
+func (m Move) From() int64 { return min(max(*cmp.Or(m.Before, &m.LogStart), m.LogStart), m.LogEnd) }
+
 // Effect describes what the group will do after the reset.
 func (m Move) Effect() string {
 	s := "first commit"
 	if m.Before != nil {
-		switch d := m.After - *m.Before; {
+		switch d := m.After - m.From(); {
+		case *m.Before > m.LogEnd && d == 0:
+			s = "was beyond the log end"
+		case *m.Before < m.LogStart && d == 0:
+			s = "was below the log start"
 		case d > 0 && m.FinishedAhead > 0:
 			s = words.Of(d, "record") + " skipped, at most " + words.Count(m.FinishedAhead) + " read again"
 		case d > 0:

@@ -10,17 +10,11 @@
 // of stopped groups, and assigned partitions without a commit, are included. The package
 // writes nothing and joins no group.
 //
-// A Surveyor may be used concurrently.
+// A line is first judged alone, and then as a part of its group, with the stored expectations and the group's monitor
+// (monitor.go). That is the only state between readings. A Surveyor may be used concurrently.
 //
-// Timestamps and leader epochs are a client's word. Where a verdict rests on one, it is checked against earlier
-// readings, and a command that reads once reads again (Surveyor.Settle).
-//
-// A line is first judged alone, and then as a part of its group (late.go), with the stored expectations and what the
-// coordinator has measured and learned. If the nodes do not answer, the view goes by its own readings.
-//
-// The losses of a share group that a cluster does not report are a gap of the judgement, if the group is named.
-// They are no gap of the reading, because an evidence or a change needs only the offsets. Held records and retries
-// do not count as waiting, or one long retry would look like a backlog.
+// Timestamps and leader epochs are a client's word. Where a verdict rests on one, it is checked against the monitor, and
+// a command that reads once reads again (Surveyor.Settle).
 //
 // A cluster leaves out what a user may not describe, and gives no error. So a user without Describe on the cluster
 // and on all topics cannot judge all groups. With allow.everyone.if.no.acl.found, such a user also lacks each topic

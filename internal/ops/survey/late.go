@@ -12,7 +12,6 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
-	"github.com/tidemark-io/tidemark/internal/ops/historyclient"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
@@ -50,7 +49,7 @@ func (s *Surveyor) observe(ctx context.Context, views []View, o line.Options) {
 		ctx, cancel := context.WithTimeout(ctx, min(s.timeout/3, dateTimeout))
 		defer cancel()
 		// A node of an older release looks for points, and finds none that are so new.
-		answer, _ := historyclient.Nodes(s.from).Series(ctx, series.Question{Groups: names, Standing: true, FromMs: math.MaxInt64 - 1})
+		answer, _ := s.monitor.Series(ctx, series.Question{Groups: names, Standing: true, FromMs: math.MaxInt64 - 1})
 		list, _ := cover.Seen(answer)
 		for _, one := range list {
 			group, isCompanion := companion.GroupOf(one.Group)

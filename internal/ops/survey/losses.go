@@ -2,59 +2,107 @@ package survey
 
 import (
 	"context"
+	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/extension/finding"
 	"github.com/tidemark-io/tidemark/internal/extension/grouploss"
+	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
-// lostRecords has the losses of the cluster's ledger, by group.
-type lostRecords map[string][]grouploss.Loss
+// Coverage says whether a loss of the group would be found.
+type Coverage struct {
+	Covered    bool        `json:"covered"`
+	BlindSpots []BlindSpot `json:"blind_spots,omitempty"`
+}
 
-// readLosses reads the ledger in the background. If no broker answers, the survey has gaps enough, and the losses of
-// the last reading stay.
-func (s *Surveyor) readLosses(ctx context.Context) <-chan lostRecords {
-	read := make(chan lostRecords, 1)
-	go func() {
-		losses, _ := s.from.GroupLosses(ctx)
-		byGroup := lostRecords{}
-		for _, l := range losses {
-			byGroup[l.Group] = append(byGroup[l.Group], l)
+// BlindSpot is a reason why a loss could be missed. Unless it is Undecided, it is only a note.
+type BlindSpot struct {
+	Cause     grouploss.Cause `json:"cause"`
+	Topic     string          `json:"topic,omitempty"`
+	Undecided bool            `json:"undecided"`
+	Text      string          `json:"text"`
+}
+
+// Notes returns a sentence for each cause that does not affect the verdict.
+func (c Coverage) Notes() (notes []string) {
+	for _, spot := range c.BlindSpots {
+		if text := "Not covered: " + spot.Text + "."; !spot.Undecided && !slices.Contains(notes, text) {
+			notes = append(notes, text)
 		}
-		read <- byGroup
+	}
+	return notes
+}
+
+// gaps returns the other causes.
+func (c Coverage) gaps() (gaps cover.Gaps) {
+	for _, spot := range c.BlindSpots {
+		if spot.Undecided {
+			gaps = append(gaps, cover.Gap{Cause: cover.NotRead, What: "lost records", Why: spot.Text})
+		}
+	}
+	return gaps
+}
+
+// ledger has the losses of the cluster by group, and its blind spots.
+type ledger struct {
+	cluster.LossReport
+	byGroup map[string][]*grouploss.Loss
+}
+
+// readLedger reads it in the background. If no broker answers, the losses of the last reading stay.
+func (s *Surveyor) readLedger(ctx context.Context) <-chan *ledger {
+	read := make(chan *ledger, 1)
+	go func() {
+		lg := &ledger{s.ledger.LossReport(ctx), map[string][]*grouploss.Loss{}}
+		for i := range lg.Losses {
+			lg.byGroup[lg.Losses[i].Group] = append(lg.byGroup[lg.Losses[i].Group], &lg.Losses[i])
+		}
+		read <- lg
 	}()
 	return read
 }
 
-// addTo gives each reading its losses, and what its leader knows about the deleted records.
-func (lost lostRecords) addTo(readings []line.Reading, o *Offsets) {
-	for i := range readings {
-		r := &readings[i]
+// addTo gives a view its coverage, and each of its readings its losses and what the leader knows about deleted records.
+func (lg *ledger) addTo(v *View, coordinator int32, o *Offsets) {
+	monitored := true
+	for _, spot := range lg.BlindSpots(v.Group, coordinator) {
+		v.Coverage.BlindSpots = append(v.Coverage.BlindSpots, BlindSpot{spot.Cause, spot.Topic, spot.Cause.Undecided(), spot.Cause.Why()})
+		monitored = monitored && !spot.Cause.Undecided() && spot.Cause != grouploss.ApacheKafka && spot.Cause != grouploss.OldBroker
+	}
+	v.Coverage.Covered = len(v.Coverage.BlindSpots) == 0
+	for i := range v.readings {
+		r := &v.readings[i]
+		start, _ := r.LogStart.Get()
 		if d := o.Logs.Deliveries[r.Topic][r.Partition]; d != nil && d.DataEnd >= 0 && r.LogStart == boundary.At(d.LogStart) {
 			r.DeletedDataEnd = boundary.At(d.DataEnd)
 		}
-		for _, l := range lost[r.Group] {
-			sameTopic := l.Topic == r.Topic && (l.TopicID == "" || r.Log.TopicID.IsZero() || l.TopicID == r.Log.TopicID.String())
-			if sameTopic {
-				r.TakeLoss(&l)
+		readDeleted := func(reader readerreport.Reader) bool { return reader.Began < start }
+		r.LedgerDecides = monitored && (r.Owner != "" || slices.ContainsFunc(o.Logs.Readers[r.Topic][r.Partition], readDeleted))
+		for _, l := range lg.byGroup[r.Group] {
+			if l.Topic == r.Topic && (l.TopicID == "" || r.Log.TopicID.IsZero() || l.TopicID == r.Log.TopicID.String()) {
+				r.TakeLoss(l)
 			}
 		}
 	}
 }
 
-// lossFindings returns a finding for each way in which the group has lost records. It includes what the lines show
-// before it is in the ledger, or where there is none.
+// lossFindings returns a finding for each way in which the group has lost records, or may have. It includes what the
+// lines show before it is in the ledger, or where there is none.
 func (v *View) lossFindings() (findings []Finding) {
-	for _, kind := range []finding.Kind{finding.RecordsExpired, finding.RecordsSkipped, finding.RecordsUnfinished} {
-		f := Finding{Kind: kind, Severity: kind.Spec().Severity}
-		for i := range v.Lines {
-			f.Count += v.Lines[i].LostSoFar(kind)
+	for _, kind := range []finding.Kind{finding.RecordsExpired, finding.RecordsSkipped, finding.RecordsUnfinished, finding.RecordsPossiblyLost} {
+		n, bound := line.Losses(v.Lines, kind)
+		f := Finding{Kind: kind, Severity: kind.Spec().Severity, Count: n, Bound: bound}
+		if kind == finding.RecordsPossiblyLost {
+			f.Count, f.PossiblyLost = 0, n
 		}
 		if v.NoAlert {
 			f.Severity = finding.Info
 		}
-		if f.Count > 0 {
+		if n > 0 {
 			findings = append(findings, f)
 		}
 	}

@@ -5,8 +5,8 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/extension/finding"
 	"github.com/tidemark-io/tidemark/internal/extension/grouphealth"
+	"github.com/tidemark-io/tidemark/internal/extension/grouploss"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
-	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
@@ -20,6 +20,9 @@ type Finding struct {
 	Abandoned bool `json:"abandoned,omitempty"`
 	// Count is the number of records lost. The lines have their offsets.
 	Count int64 `json:"count,omitempty"`
+	// PossiblyLost replaces Count where the loss is not proved. Bound says whether either is exact.
+	PossiblyLost int64           `json:"possibly_lost,omitempty"`
+	Bound        grouploss.Bound `json:"bound,omitempty"`
 	// DelayMs and LimitMs describe a late group.
 	DelayMs int64 `json:"delay_ms,omitempty"`
 	LimitMs int64 `json:"limit_ms,omitempty"`
@@ -44,6 +47,7 @@ const (
 	StatusBlocked       Status = "Blocked"
 	StatusCommitAhead   Status = "Commit ahead"
 	StatusLostRecords   Status = "Lost records"
+	StatusPossiblyLost  Status = "Possibly lost"
 )
 
 // Row has what a table shows about a group, besides its members. A number that is not known is absent.
@@ -142,7 +146,7 @@ func (v *View) status() (Status, finding.Severity) {
 	lag, delay := v.lagAndDelay()
 	delayMs, _ := delay.Get()
 	lagUnread := slices.ContainsFunc(v.Lines, func(l line.Line) bool { return len(l.Gaps) > 0 && !l.Lag().Present() })
-	switch cause := v.lateCause(); {
+	switch cause, gaps := v.lateCause(), v.allGaps(); {
 	case v.NoAlert:
 		return StatusMuted, ""
 	case lost, v.fails(line.BeyondEnd, line.Replaced, line.Expired, line.GivenUp):
@@ -161,7 +165,9 @@ func (v *View) status() (Status, finding.Severity) {
 		return StatusTooSlow, finding.Warning
 	case v.fails(line.Unstable, line.Remote):
 		return StatusBlocked, finding.Warning
-	case v.Verdict().Outcome() == cover.Undecided && (len(v.Lines) == 0 || lagUnread || len(v.allGaps().Failures()) > 0):
+	case slices.ContainsFunc(v.Lines, func(l line.Line) bool { return len(l.PossiblyLost) > 0 }):
+		return StatusPossiblyLost, finding.Warning
+	case len(v.Coverage.gaps()) > 0, len(gaps) > 0 && (len(v.Lines) == 0 || lagUnread || len(gaps.Failures()) > 0):
 		return StatusUnknown, finding.Info
 	case v.earlyStatus() != "":
 		return v.earlyStatus(), finding.Info
@@ -202,9 +208,10 @@ func (v *View) catchesUp() bool {
 	return v.pace.Trend == grouphealth.Falling && (v.pace.Rates == nil || v.pace.Rates.CommittedPerSec > 0)
 }
 
-// idle reports whether the group has no members, or nothing is known to have been produced lately.
+// idle reports whether the group has no members, or nothing is known to have been produced lately. No coordinator
+// has the rates of a share group, so they would make views disagree.
 func (v *View) idle() bool {
-	if r := v.pace.Rates; r != nil {
+	if r := v.pace.Rates; r != nil && !v.IsQueue() {
 		return r.InPerSec == 0
 	}
 	return v.Members == boundary.At(0)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/extension/finding"
 	"github.com/tidemark-io/tidemark/internal/extension/grouphealth"
+	"github.com/tidemark-io/tidemark/internal/extension/grouploss"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
@@ -120,5 +121,17 @@ func TestThePartitionWithTheBlockingRecordComesFirst(t *testing.T) {
 	lines[1].InFlight = &line.InFlight{Oldest: boundary.At(0)}
 	if line.Sort(lines); lines[0].Partition != 1 {
 		t.Error("the partition with the most lag comes first")
+	}
+}
+
+func TestOnlyABlindSpotOfOurOwnMakesAGroupUndecided(t *testing.T) {
+	zero := boundary.At(0)
+	read := line.Judge(line.Reading{Committed: zero, LogStart: zero, LastStable: zero, HighWatermark: zero}, line.Options{})
+	for cause, want := range map[grouploss.Cause]cover.Outcome{grouploss.Unread: cover.Undecided, grouploss.LedgerFull: cover.Undecided, grouploss.SharedClientID: cover.Pass} {
+		v := View{Members: zero, Lines: []line.Line{read}, Coverage: Coverage{BlindSpots: []BlindSpot{{Cause: cause, Undecided: cause.Undecided()}}}}
+		status, _ := v.status()
+		if brief := v.Brief(); v.Verdict().Outcome() != want || brief.Verdict().Outcome() != want || (status == StatusUnknown) != (len(v.Coverage.Notes()) == 0) {
+			t.Errorf("%s: %s, %s, %q", cause, v.Verdict().Outcome(), status, v.Coverage.Notes())
+		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/historyclient"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/expect"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/wait"
@@ -28,6 +29,8 @@ const BookkeepingPrefix = "tidemark.quarantine."
 // Surveyor reads the state of groups.
 type Surveyor struct {
 	from    *cluster.Reader
+	monitor historyclient.Source
+	ledger  *cluster.Reader
 	dates   *dates
 	effects EffectSource
 	timeout time.Duration
@@ -58,10 +61,17 @@ func New(cl *kgo.Client, o Options) *Surveyor {
 	if s.from == nil {
 		s.from = cluster.New(cl, s.timeout)
 	}
+	s.Follow(historyclient.Nodes(s.from), s.from)
 	if o.Ages {
 		s.dates = &dates{from: s.from, most: cmp.Or(o.MaxAges, maxPlaces), timeout: s.timeout / 3, known: map[place]date{}}
 	}
 	return s
+}
+
+// Follow makes the surveyor use the monitor of a history, such as a recorder's for Apache Kafka, and the ledger of the
+// reader that it records with. Call it before a survey.
+func (s *Surveyor) Follow(history historyclient.Source, ledger *cluster.Reader) {
+	s.monitor, s.ledger = history, ledger
 }
 
 // Reader returns the reader that the surveyor uses.
@@ -175,7 +185,7 @@ func (s *Surveyor) list(ctx context.Context) cover.Reading[[]cluster.Listed] {
 
 // read returns views that have their readings, and no lines yet.
 func (s *Surveyor) read(ctx context.Context, names []string, scope Scope, o line.Options, hidden func() cover.Gaps) []View {
-	losses := s.readLosses(ctx)
+	losses := s.readLedger(ctx)
 	offsets := ReadOffsets(ctx, s.from, names, scope.Topics)
 	atMs := time.Now().UnixMilli()
 	reports := s.readCompanions(ctx, offsets.Groups, scope.Groups != nil)
@@ -198,7 +208,7 @@ func (s *Surveyor) read(ctx context.Context, names []string, scope Scope, o line
 		}
 		v.readings = offsets.gather(g, v.State, epochs)
 		reports.addTo(v.readings, g, atMs, o)
-		lost.addTo(v.readings, &offsets)
+		lost.addTo(v, g.Coordinator, &offsets)
 		if v.someTopics || !g.AllTopics {
 			v.Gaps = hidden()
 		}

@@ -176,7 +176,7 @@ func suite(t *testing.T, addr string, protocols map[string]consumer.Protocol) {
 	}
 	t.Run("LeftTopic", func(t *testing.T) { c.in(t).leftTopic() })
 	t.Run("Nothing", func(t *testing.T) { c.in(t).nothing() })
-	t.Run("Expired", func(t *testing.T) { c.in(t).expired() }) // must be last, because it deletes records
+	t.Run("Expired", func(t *testing.T) { c.in(t).expired() })
 }
 
 func (c *cluster) in(t *testing.T) *cluster {
@@ -387,11 +387,22 @@ func (c *cluster) nothing() {
 	}
 }
 
+// expired uses a topic that nobody has read. Otherwise only a coordinator can say whether the records are lost.
 func (c *cluster) expired() {
-	c.commit("late", 50, nil)
-	to := kadm.Offsets{}
-	to.Add(kadm.Offset{Topic: "orders", Partition: 0, At: 100, LeaderEpoch: -1})
-	if _, err := c.adm.DeleteRecords(c.t.Context(), to); err != nil {
+	ctx, at := c.t.Context(), kadm.Offsets{}
+	if _, err := c.adm.CreateTopic(ctx, 1, 1, nil, "unread"); err != nil {
+		c.t.Fatal(err)
+	}
+	records := make([]*kgo.Record, 200)
+	for i := range records {
+		records[i] = &kgo.Record{Topic: "unread"}
+	}
+	at.AddOffset("unread", 0, 50, -1)
+	if err := errors.Join(c.cl.ProduceSync(ctx, records...).FirstErr(), c.adm.CommitAllOffsets(ctx, "late", at)); err != nil {
+		c.t.Fatal(err)
+	}
+	at.AddOffset("unread", 0, 100, -1)
+	if _, err := c.adm.DeleteRecords(ctx, at); err != nil {
 		c.t.Fatal(err)
 	}
 	l := c.line("late", nil)

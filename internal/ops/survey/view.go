@@ -28,6 +28,8 @@ type View struct {
 	Row
 	// Findings lists what is wrong with the group.
 	Findings []Finding `json:"findings"`
+	// Coverage is that of the monitor for lost records. It is zero if the group was not read.
+	Coverage Coverage `json:"coverage,omitzero"`
 	// Gaps is what may be missing besides the gaps of the lines.
 	Gaps cover.Gaps `json:"gaps,omitempty"`
 
@@ -47,6 +49,31 @@ type View struct {
 	// readings, one for each line, and owners are dropped once the group is judged.
 	readings []line.Reading
 	owners   map[cluster.TopicPartition]*cluster.Member
+}
+
+// dormantMs is how long a group that nobody has joined counts as active after a commit.
+const dormantMs = 15 * 60_000
+
+// Dormant reports whether the group has no members, and no recent commits from a consumer that uses assign().
+func (v *View) Dormant() bool {
+	idle := v.pace.WatchedMs >= dormantMs && v.pace.Rates != nil && v.pace.Rates.CommittedPerSec == 0
+	return v.Members == boundary.At(0) && (v.State != "" || !slices.ContainsFunc(v.Lines, func(l line.Line) bool {
+		unchangedMs, told := l.UnchangedMs.Get()
+		return !l.NoCommit && (told && unchangedMs < dormantMs || !told && !idle)
+	}))
+}
+
+// Brief returns the view with only those lines that its verdict and its gaps depend on. Its Row stays the same.
+func (v *View) Brief() View {
+	brief, fails := *v, false
+	brief.Lines = nil
+	for i := range v.Lines {
+		l := &v.Lines[i]
+		if first := !fails && l.Verdict.NeedsAttention(); first || l.Verdict.Has(line.Unknown) || l.Queue != nil {
+			brief.Lines, fails = append(brief.Lines, *l), fails || first
+		}
+	}
+	return brief
 }
 
 // IsQueue reports whether the lines are those of a share group.
@@ -125,11 +152,15 @@ func Judge(r cover.Reading[[]View]) cover.Verdict {
 	})
 }
 
-// unreportedLosses returns a gap for each named queue of which the cluster does not tell what it has given up, since
-// that could fail the verdict. Among all groups it is only a part of the queue's summary, because such a cluster never
-// tells. They are no gaps of the reading: an evidence or a change needs only the offsets.
+// unreportedLosses returns a gap for each limit or failure that could hide a loss, and for each named queue of which the
+// cluster does not tell what it has given up. They are no gaps of the reading: an evidence or a change needs only offsets.
 func unreportedLosses(views []View) (gaps cover.Gaps) {
 	for _, v := range views {
+		for _, g := range v.Coverage.gaps() {
+			if !slices.Contains(gaps, g) {
+				gaps = append(gaps, g)
+			}
+		}
 		i := slices.IndexFunc(v.Lines, func(l line.Line) bool { return l.Queue != nil && l.NotReported != "" && !l.Queue.GivenUp.Present() })
 		if i >= 0 && v.Named {
 			gaps = append(gaps, cover.Gap{Cause: cover.NotRead, What: "the losses of share group " + v.Group, Why: v.Lines[i].NotReported})
@@ -181,7 +212,7 @@ func (v *View) summary() line.Summary {
 
 // Forbidden reports whether the view is empty, and may be so only because the user lacks a right.
 func (v *View) Forbidden() bool {
-	return len(v.Lines) == 0 && v.Obstacle == "" && len(v.Gaps) > 0 && len(v.Gaps.Failures()) == 0
+	return len(v.Lines) == 0 && !v.Lag.Present() && v.Obstacle == "" && len(v.Gaps) > 0 && len(v.Gaps.Failures()) == 0
 }
 
 // unrated reports whether a later reading can tell more about the group.

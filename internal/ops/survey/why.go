@@ -22,6 +22,8 @@ import (
 type Answer struct {
 	// Status is that of the whole group, as in "tidemark lag".
 	Status Status `json:"status,omitempty"`
+	// Coverage is that of the view.
+	Coverage Coverage `json:"coverage,omitzero"`
 	// Line has no verdict if it could not be read at all.
 	Line line.Line `json:"line,omitzero"`
 	// Blocking is the record that holds up the partition, nil if there is none.
@@ -162,7 +164,7 @@ func (s *Surveyor) Why(ctx context.Context, group, topic string, partition int32
 	if l.Stopped() || onlyCommits {
 		l.Refused = s.isRefused(ctx, group)
 	}
-	answer := Answer{Status: v.Status, Line: l, Moves: l.Moves(), Verdict: v.Verdict(), Elsewhere: v.Gaps, Obstacle: obstacle}
+	answer := Answer{Status: v.Status, Coverage: v.Coverage, Line: l, Moves: l.Moves(), Verdict: v.Verdict(), Elsewhere: v.Gaps, Obstacle: obstacle}
 	answer.NoAlert, answer.Advice = v.NoAlert, l.Advice()
 	if topic == "" {
 		answer.Group, answer.Partitions = v.Row, len(v.Lines)

@@ -63,11 +63,11 @@ func (h *Health) judge(reading cover.Reading[*cluster.Status], flags string) {
 func (s *Snapshot) Findings() []health.Finding {
 	var groups []*Group
 	for i := range s.Groups {
-		if g := &s.Groups[i]; g.hasQuarantined() || g.Summary.Level >= line.Warning && g.Verdict().Outcome() != cover.Undecided {
+		if g := &s.Groups[i]; g.quarantined || g.Summary.Level >= line.Warning && g.Verdict().Outcome() != cover.Undecided {
 			groups = append(groups, g)
 		}
 	}
-	slices.SortStableFunc(groups, func(a, b *Group) int { return cmp.Compare(b.Behind, a.Behind) })
+	slices.SortStableFunc(groups, func(a, b *Group) int { return cmp.Compare(b.Behind(), a.Behind()) })
 	all := slices.Clone(s.Cluster.Findings)
 	for _, g := range groups {
 		all = append(all, g.finding())
@@ -89,7 +89,7 @@ func (g *Group) finding() health.Finding {
 		f.Kind = finding.RecordsLost
 	case g.Status == survey.StatusCommitAhead:
 		f.Kind = finding.RecordsUnfinished
-	case g.Severity == "" && g.hasQuarantined():
+	case g.Severity == "" && g.quarantined:
 		f.Kind = recordsQuarantined
 	}
 	return f
@@ -97,10 +97,6 @@ func (g *Group) finding() health.Finding {
 
 // recordsQuarantined is what the alert RecordsQuarantined is about. The records are not lost, so the group passes.
 const recordsQuarantined finding.Kind = "records_quarantined"
-
-func (g *Group) hasQuarantined() bool {
-	return !g.NoAlert && slices.ContainsFunc(g.Lines, func(l line.Line) bool { return l.Verdict.Has(line.Quarantined) })
-}
 
 // Verdict judges the groups as "tidemark lag" does, and the rest as "tidemark cluster health" does.
 func (s *Snapshot) Verdict() cover.Verdict {

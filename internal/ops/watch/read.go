@@ -10,7 +10,6 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/health"
-	"github.com/tidemark-io/tidemark/internal/ops/survey"
 )
 
 // read makes the next snapshot.
@@ -24,14 +23,7 @@ func (w *Watcher) read(ctx context.Context, prev *Snapshot) *Snapshot {
 	s.addTopics(ctx, w.from, h.Topics)
 	s.addReplication(h.Status)
 	s.addDirs(h.Dirs, h.DirGaps)
-	groups := w.groups.Survey(ctx, survey.Scope{}, w.o.Lines)
-	views, _ := cover.Seen(groups)
-	for _, v := range views {
-		s.Groups = append(s.Groups, groupOf(v))
-	}
-	unlisted := survey.Unlisted(groups)
-	s.Gaps, s.Unlisted, s.groups = append(s.Gaps, unlisted...), len(unlisted) > 0, survey.Judge(groups)
-	s.ListFailed = len(unlisted.Failures()) > 0
+	w.addGroups(ctx, s, prev)
 	if len(s.Gaps.Failures()) > 0 { // if the cluster went down meanwhile, this partial reading would be shown throughout the outage
 		if _, err := w.from.Nodes(ctx); err != nil {
 			return prev.stale(unanswered(err, prev.Losses, ""))

@@ -11,8 +11,6 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/health"
 	"github.com/tidemark-io/tidemark/internal/ops/incident"
-	"github.com/tidemark-io/tidemark/internal/ops/survey"
-	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 )
 
@@ -160,24 +158,6 @@ type Partition struct {
 
 // Healthy reports whether the partition has a leader and all replicas are in sync, except those still being added.
 func (p *Partition) Healthy() bool { return p.State == "" }
-
-// Group is one consumer group.
-type Group struct {
-	survey.View
-	// Name and Members hide those of the view. Members is -1 if it could not be read.
-	Name    string
-	Members int
-
-	// Behind is how many offsets the group has not committed. The records of a partition
-	// without a commit count too.
-	Behind int64
-	// Done and Incoming are the commits and the appended records, per second. Rated is false
-	// until they are known.
-	Done, Incoming float64
-	Rated          bool
-	// Summary tells how the group is doing, in the words of the command line.
-	Summary line.Summary
-}
 
 // Topic returns the topic with a name, or nil.
 func (s *Snapshot) Topic(name string) *Topic {

@@ -2,40 +2,12 @@ package watch
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/tidemark-io/tidemark/internal/extension/finding"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
-	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
-
-// groupOf sums a view up.
-func groupOf(v survey.View) Group {
-	g := Group{View: v, Name: v.Group, Members: -1, Summary: v.Summary()}
-	if n, ok := v.Members.Get(); ok {
-		g.Members = int(n)
-	}
-	for i := range v.Lines {
-		n, _ := v.Lines[i].Waiting().Get()
-		g.Behind += n
-	}
-	if g.Rated = v.CommittedPerSec != nil; g.Rated {
-		g.Done, g.Incoming = *v.CommittedPerSec, *v.ProducedPerSec
-	}
-	return g
-}
-
-// Left returns how long the group needs to reach the end at its present pace. ok is false
-// if the group is not catching up.
-func (g *Group) Left() (d time.Duration, ok bool) {
-	gain := g.Done - g.Incoming
-	if g.Status != survey.StatusCatchingUp || gain <= g.Incoming/50 {
-		return 0, false
-	}
-	return time.Duration(float64(g.Behind) / gain * float64(time.Second)), true
-}
 
 // Summary tells how the partitions of a topic are doing.
 func (t *Topic) Summary() line.Summary {

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/historyclient"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/wait"
@@ -40,7 +41,8 @@ type Watcher struct {
 	wake   chan struct{}
 
 	mu     sync.Mutex
-	looked time.Time // when Latest was last called
+	looked time.Time       // when Latest was last called
+	wanted map[string]bool // the groups that were looked at since the last reading
 }
 
 // maxAges bounds the records that one survey reads for their timestamps.
@@ -63,12 +65,17 @@ func New(cl *kgo.Client, o Options) *Watcher {
 	if o.Lines.BehindMs == 0 {
 		o.Lines.BehindMs, o.Lines.AutoBehind, o.Lines.AutoStalled = line.DefaultBehindMs, true, o.Lines.StalledMs == 0
 	}
-	w := &Watcher{from: cluster.New(cl, o.Timeout), o: o, wake: make(chan struct{}, 1)}
+	w := &Watcher{from: cluster.New(cl, o.Timeout), o: o, wake: make(chan struct{}, 1), wanted: map[string]bool{}}
 	w.from.Pace = w.pace.wait
 	w.groups = survey.New(cl, survey.Options{Cluster: w.from, Timeout: o.Timeout, Ages: true, MaxAges: maxAges})
 	w.pace.gap = time.Duration(float64(time.Second) / o.RequestsPerSecond)
 	w.latest.Store(&Snapshot{})
 	return w
+}
+
+// Follow is that of survey.Surveyor. Call it before Run.
+func (w *Watcher) Follow(history historyclient.Source, ledger *cluster.Reader) {
+	w.groups.Follow(history, ledger)
 }
 
 // Why explains a partition of a group, with what the watcher has seen of it so far.
@@ -87,6 +94,23 @@ func (w *Watcher) Latest() *Snapshot {
 		w.Refresh()
 	}
 	return w.latest.Load()
+}
+
+// LookAt keeps a group of the latest snapshot up to date, with all its lines, even if it is dormant.
+func (w *Watcher) LookAt(g *Group) {
+	w.mu.Lock()
+	w.wanted[g.Name] = true
+	w.mu.Unlock()
+	if g.Brief {
+		w.Refresh()
+	}
+}
+
+func (w *Watcher) takeWanted() (wanted map[string]bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	wanted, w.wanted = w.wanted, map[string]bool{}
+	return wanted
 }
 
 // Refresh makes the watcher read again as soon as it can, for instance after a change.

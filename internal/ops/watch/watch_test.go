@@ -88,7 +88,7 @@ func TestReadingTellsTopicsGroupsAndWhatMovesBetweenTwoOfThem(t *testing.T) {
 	}
 	billing := first.Group("billing")
 	// Partitions 2 and 3 have no commit, and their records count all the same.
-	if billing == nil || billing.Behind != 6+10+10 || len(billing.Lines) != 4 {
+	if billing == nil || billing.Behind() != 6+10+10 || len(billing.Lines) != 4 {
 		t.Fatalf("group billing: %+v", billing)
 	}
 	if !billing.Lines[1].CommitAgeMs.Present() {
@@ -102,7 +102,7 @@ func TestReadingTellsTopicsGroupsAndWhatMovesBetweenTwoOfThem(t *testing.T) {
 		t.Errorf("20 records later the rate is %v", r)
 	}
 	g := second.Group("billing")
-	if g.Behind != 5+15+15 || g.Lines[1].StillMs.Present() || !g.Lines[2].StillMs.Present() {
+	if g.Behind() != 5+15+15 || g.Lines[1].StillMs.Present() || !g.Lines[2].StillMs.Present() {
 		t.Errorf("after a commit: %+v", g)
 	}
 }
@@ -191,7 +191,7 @@ func TestFindingsAboutGroupsAreOrderedAmongThoseOfTheCluster(t *testing.T) {
 		{Kind: finding.StrayLogs, Severity: finding.Info, Subject: health.Broker(2)},
 	}}}
 	for i, level := range []line.Level{line.Bad, line.Note, line.Bad} {
-		s.Groups = append(s.Groups, Group{Name: string(rune('a' + i)), Behind: int64(i + 1), Summary: line.Summary{Level: level}})
+		s.Groups = append(s.Groups, Group{Name: string(rune('a' + i)), View: survey.View{Row: survey.Row{Lag: boundary.At(int64(i + 1))}}, Summary: line.Summary{Level: level}})
 	}
 	var got []health.Subject
 	for _, f := range s.Findings() {
@@ -221,8 +221,8 @@ func TestAMarkerAtTheEndIsNoBacklog(t *testing.T) {
 	}
 	commit(t, cl, "billing", map[int32]int64{0: 11, 1: 11, 2: 11, 3: 12})
 	w := New(cl, Options{})
-	if g := w.read(t.Context(), w.latest.Load()).Group("billing"); g.Behind != 0 || g.Summary.Level != line.Good {
-		t.Errorf("%d behind: %s", g.Behind, g.Summary)
+	if g := w.read(t.Context(), w.latest.Load()).Group("billing"); g.Behind() != 0 || g.Summary.Level != line.Good {
+		t.Errorf("%d behind: %s", g.Behind(), g.Summary)
 	}
 }
 

@@ -287,6 +287,8 @@ type Line struct {
 
 	// Losses are the findings of the ledger that nobody has reprocessed or acknowledged.
 	Losses []Loss `json:"losses,omitempty"`
+	// PossiblyLost are those that are not proved. They are only a warning.
+	PossiblyLost []Loss `json:"possibly_lost,omitempty"`
 	// MayBeMarker is true if one offset has expired, and the broker does not say whether it was a transaction marker.
 	MayBeMarker bool `json:"may_be_marker,omitempty"`
 	// ExpiredEarlier counts the offsets that the consumer has found deleted, and has left behind. Expired

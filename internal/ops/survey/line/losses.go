@@ -14,13 +14,16 @@ import (
 
 // This file shows the findings of the rule on lost records (package grouploss) in a line.
 
-// Loss says that a group has lost up to Count records among the offsets [From, To) of a partition.
+// Loss says that a group has lost Count records among the offsets [From, To) of a partition.
 type Loss struct {
 	Kind    finding.Kind `json:"kind"`
 	Count   int64        `json:"count"`
 	From    int64        `json:"from"`
 	To      int64        `json:"to"`
 	SinceMs int64        `json:"since_ms"`
+	// Bound says whether Count is exact, and Doubt why the records are only possibly lost.
+	Bound grouploss.Bound `json:"bound,omitempty"`
+	Doubt grouploss.Doubt `json:"doubt,omitempty"`
 	// GivenUp is true if the application has said that it gave the records up.
 	GivenUp bool `json:"given_up,omitempty"`
 	// Replaying is true if the group has gone back to the records.
@@ -29,8 +32,10 @@ type Loss struct {
 
 // Lost is what the ledger and the leader know about the losses in a partition.
 type Lost struct {
-	// Losses are open. Excused ones were acknowledged, or had no data.
-	Losses, Excused []Loss
+	// Losses and PossiblyLost are open. Excused ones were acknowledged, or had no data.
+	Losses, PossiblyLost, Excused []Loss
+	// LedgerDecides is true if a consumer may hold deleted records, and a monitor is watching whether they get lost.
+	LedgerDecides, summarized bool
 	// WrittenOff is true if grouploss.Loss.WritesOff holds for one of them.
 	WrittenOff bool
 	// DeletedDataEnd is the offset after the last deleted data record, if the leader knows it.
@@ -42,24 +47,38 @@ func (r *Reading) TakeLoss(l *grouploss.Loss) {
 	committed, _ := r.Committed.Get()
 	r.WrittenOff = r.WrittenOff || l.WritesOff(r.Partition, committed)
 	for _, lost := range l.Ranges {
-		if lost.Partition != r.Partition || lost.Done {
+		// The first partition shows the summary of a topic, and the others leave their expired records to it.
+		summary := lost.Partition == grouploss.AllPartitions
+		if summary && l.IsOpen() {
+			r.LedgerDecides, r.summarized = true, true
+		}
+		if lost.Done || lost.Partition != r.Partition && (!summary || r.Partition != 0) {
 			continue
 		}
-		loss := Loss{Kind: l.Kind, Count: lost.Count, From: lost.From, To: lost.To, SinceMs: l.StartedMs, GivenUp: lost.GivenUp, Replaying: lost.Rewound}
+		loss := Loss{
+			Kind: l.Kind, Count: lost.Count, From: lost.From, To: lost.To, SinceMs: l.StartedMs, Bound: lost.CountBound(),
+			Doubt: lost.Doubt, GivenUp: lost.GivenUp, Replaying: lost.Rewound,
+		}
+		if summary {
+			loss.From, loss.To = 0, 0
+		}
 		// Two coordinators that could not reach each other may have found the same records.
-		twice := slices.ContainsFunc(r.Losses, func(o Loss) bool { return o.Kind == l.Kind && o.From == lost.From })
+		same := func(o Loss) bool { return o.Kind == l.Kind && o.From == lost.From }
 		switch {
-		case l.IsOpen() && !twice:
-			r.Losses = append(r.Losses, loss)
-		case l.Outcome == grouploss.Acknowledged, l.Outcome == grouploss.NoData:
+		case l.Outcome == grouploss.Acknowledged, l.Outcome == grouploss.NoData, l.Outcome == grouploss.Lapsed:
 			r.Excused = append(r.Excused, loss)
+		case !l.IsOpen(), slices.ContainsFunc(r.Losses, same), slices.ContainsFunc(r.PossiblyLost, same):
+		case l.Kind == finding.RecordsPossiblyLost:
+			r.PossiblyLost = append(r.PossiblyLost, loss)
+		default:
+			r.Losses = append(r.Losses, loss)
 		}
 	}
 }
 
 // measureLedger copies the open losses, and leaves in Expired only the records that are lost and not acknowledged.
 func (l *Line) measureLedger(r Reading, o Options) {
-	l.Losses = r.Losses
+	l.Losses, l.PossiblyLost = r.Losses, r.PossiblyLost
 	committed, _ := l.Committed.Get()
 	isExpired := func(loss Loss) bool { return loss.Kind == finding.RecordsExpired }
 	if slices.ContainsFunc(r.Losses, isExpired) || slices.ContainsFunc(r.Excused, isExpired) {
@@ -119,12 +138,12 @@ func (l *Line) measureExpired(r Reading, committed, gone int64) {
 		to = max(from, dataEnd)
 	}
 	l.MayBeMarker = gone == 1 && !r.DeletedDataEnd.Present()
-	for _, e := range slices.SortedFunc(slices.Values(r.Excused), func(a, b Loss) int { return cmp.Compare(a.From, b.From) }) {
-		if e.Kind == finding.RecordsExpired && e.From <= from {
+	for _, e := range slices.SortedFunc(slices.Values(slices.Concat(r.Excused, r.PossiblyLost)), func(a, b Loss) int { return cmp.Compare(a.From, b.From) }) {
+		if (e.Kind == finding.RecordsExpired || e.Doubt != "") && e.From <= from {
 			from = min(max(from, e.To), to)
 		}
 	}
-	if r.WrittenOff && l.Stopped() {
+	if r.WrittenOff && (l.Stopped() || l.State == "") {
 		from = to
 	}
 	// What is excused is no lag either.
@@ -133,9 +152,11 @@ func (l *Line) measureExpired(r Reading, committed, gone int64) {
 			*count = boundary.At(max(0, n-(gone-(to-from))))
 		}
 	}
-	// A running consumer still has what it has fetched. Whether it has jumped instead is for the ledger to say.
-	if f := r.Fetches; f != nil && !l.Stopped() && f.Began <= committed && !l.hasLoss(finding.RecordsExpired) {
-		from = min(max(from, f.Position), to)
+	if r.LedgerDecides && !l.hasLoss(finding.RecordsExpired) && from < to {
+		if from = to; l.Stopped() && !r.summarized {
+			l.Unrated = true
+			l.lacks("whether deleted records are lost", "the group had not committed them, and its coordinator has not checked them yet")
+		}
 	}
 	l.Expired = boundary.At(to - from)
 }
@@ -154,12 +175,34 @@ func (l *Line) hasLoss(kind finding.Kind) bool { return l.Lost(kind) > 0 }
 
 // Lost counts the records that the group has lost in one way, and that nobody has reprocessed or acknowledged.
 func (l *Line) Lost(kind finding.Kind) (n int64) {
-	for _, loss := range l.Losses {
-		if loss.Kind == kind {
-			n += loss.Count
-		}
+	for _, loss := range l.lossesOf(kind) {
+		n += loss.Count
 	}
 	return n
+}
+
+func (l *Line) lossesOf(kind finding.Kind) []Loss {
+	return slices.DeleteFunc(slices.Concat(l.Losses, l.PossiblyLost), func(loss Loss) bool { return loss.Kind != kind })
+}
+
+// Losses adds up LostSoFar. What only a line shows is a range of offsets, and so an upper bound.
+func Losses(lines []Line, kind finding.Kind) (n int64, bound grouploss.Bound) {
+	for i := range lines {
+		l := &lines[i]
+		if n += l.LostSoFar(kind); l.LostSoFar(kind) > l.Lost(kind) {
+			bound = grouploss.AtMost
+		}
+		for _, loss := range l.lossesOf(kind) {
+			bound = bound.Plus(loss.Bound)
+		}
+	}
+	return n, bound
+}
+
+// bounded writes n records with the bound of the losses of one kind.
+func bounded(n int64, lines []Line, kind finding.Kind) string {
+	_, bound := Losses(lines, kind)
+	return cmp.Or(bound, grouploss.AtMost).Prefix() + words.Of(n, "record")
 }
 
 // LostSoFar is Lost, or more if the line itself shows more.
@@ -205,27 +248,45 @@ func withLosses(s Summary, worst Word, lines []Line) Summary {
 		}
 		// A consumer that still reports the records says more about them.
 		if reported := w.word == Unfinished && worst == CommitAhead; n > 0 && !reported {
-			texts = append(texts, words.Of(n, "record")+" "+w.what)
+			texts = append(texts, bounded(n, lines, w.kind)+" "+w.what)
 		}
 	}
-	lost := Summary{Bad, strings.Join(texts, "; "), ""}
-	switch {
-	case len(texts) == 0:
+	level := Bad
+	if n, _ := Losses(lines, finding.RecordsPossiblyLost); n > 0 {
+		text := bounded(n, lines, finding.RecordsPossiblyLost) + " possibly lost"
+		if len(texts) == 0 && s.Level == Bad {
+			return Summary{Bad, s.Text, strings.TrimPrefix(s.Detail+", "+text, ", ")}
+		}
+		if len(texts) == 0 {
+			level = Warning
+		}
+		texts = append(texts, text)
+	}
+	if len(texts) == 0 {
 		return s
-	case s.Level == Bad:
+	}
+	lost := Summary{level, strings.Join(texts, "; "), ""}
+	if s.Level >= level {
 		lost.Detail = s.String()
 	}
 	return lost
+}
+
+// withDoubts adds to some advice why records are possibly lost, and how to end the warning.
+func (l *Line) withDoubts(moves []string) []string {
+	if len(l.PossiblyLost) == 0 {
+		return moves
+	}
+	moves = slices.DeleteFunc(moves, func(text string) bool { return strings.Contains(strings.ToLower(text), "no action is needed") })
+	why := "records may be lost: " + l.PossiblyLost[len(l.PossiblyLost)-1].Doubt.Why() + ". The warning ends after a day"
+	return append(moves, why, l.moveOfLoss(finding.RecordsPossiblyLost))
 }
 
 // moveOfLoss says how to end the losses of one kind.
 func (l *Line) moveOfLoss(kind finding.Kind) string {
 	var ranges []string
 	from, replaying := int64(-1), true
-	for _, loss := range l.Losses {
-		if loss.Kind != kind {
-			continue
-		}
+	for _, loss := range l.lossesOf(kind) {
 		if from < 0 || loss.From < from {
 			from = loss.From
 		}
@@ -240,6 +301,9 @@ func (l *Line) moveOfLoss(kind finding.Kind) string {
 	if len(ranges) == 1 && !strings.Contains(ranges[0], " ") {
 		offsets = "offset " + ranges[0]
 	}
+	if slices.ContainsFunc(l.Losses, func(loss Loss) bool { return loss.Kind == kind && loss.To <= loss.From }) { // a summary
+		offsets = "some offsets"
+	}
 	acknowledge := fmt.Sprintf("(tidemark history acknowledge --group %s)", words.Shell(l.Group))
 	start, _ := l.LogStart.Get()
 	switch {
@@ -249,7 +313,7 @@ func (l *Line) moveOfLoss(kind finding.Kind) string {
 	case kind == finding.RecordsExpired:
 		return fmt.Sprintf("the log no longer has %s, which the group had not committed. Acknowledge the loss %s. %s", offsets, acknowledge, raiseRetention)
 	case from < start:
-		return fmt.Sprintf("the group lost %s, and the log now starts at %d. Acknowledge the loss %s", offsets, start, acknowledge)
+		return fmt.Sprintf("%s cannot all be reprocessed: the log now starts at %d. Acknowledge the loss %s", offsets, start, acknowledge)
 	case replaying:
 		return fmt.Sprintf("the group was reset to reprocess %s. The finding ends when it has processed them", offsets)
 	}

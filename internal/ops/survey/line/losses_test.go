@@ -34,3 +34,49 @@ func TestALineFollowsTheLedgerWhenMoreHasExpired(t *testing.T) {
 		}
 	}
 }
+
+// expiredAt returns a reading whose commit is 10, in a log that starts at 40.
+func expiredAt(state string) Reading {
+	r := outside(100, 10)
+	r.State, r.LogStart = state, boundary.At(40)
+	return r
+}
+
+func TestDeletedRecordsThatAConsumerMayHoldAreLeftToTheLedger(t *testing.T) {
+	r := expiredAt("")
+	if r.LedgerDecides = true; Judge(r, watching).Verdict.Has(Expired) {
+		t.Error("they are EXPIRED before the ledger has them")
+	}
+	r.TakeLoss(&grouploss.Loss{Kind: finding.RecordsExpired, Ranges: []grouploss.Range{{From: 10, To: 40, Count: 30, Bound: grouploss.Exact}}})
+	if l := Judge(r, watching); !l.Verdict.Has(Expired) || !strings.HasPrefix(l.Summary().Text, "30 records") {
+		t.Errorf("%s: %s", l.Verdict, l.Summary())
+	}
+}
+
+func TestPossiblyLostRecordsWarnAndFailNothing(t *testing.T) {
+	for outcome, want := range map[string]int64{"": 30, grouploss.Lapsed: 0, grouploss.Acknowledged: 0} {
+		r := expiredAt("Empty")
+		r.TakeLoss(&grouploss.Loss{
+			Kind: finding.RecordsPossiblyLost, Outcome: outcome,
+			Ranges: []grouploss.Range{{From: 10, To: 40, Count: 30, Doubt: grouploss.DeletedUncommitted}},
+		})
+		l := Judge(r, watching)
+		says := strings.Contains(strings.Join(l.Advice(), " "), grouploss.DeletedUncommitted.Why())
+		if l.Verdict.NeedsAttention() || len(l.Losses) > 0 || l.Lost(finding.RecordsPossiblyLost) != want || says != (want > 0) || (l.Summary().Level == Warning) != says {
+			t.Errorf("%q: %s, %s, %q", outcome, l.Verdict, l.Summary(), l.Advice())
+		}
+	}
+}
+
+func TestTheSummaryOfATopicIsCountedOnce(t *testing.T) {
+	var lines []Line
+	for partition := range int32(3) {
+		r := expiredAt("Empty")
+		r.Partition = partition
+		r.TakeLoss(&grouploss.Loss{Kind: finding.RecordsExpired, Ranges: []grouploss.Range{{Partition: grouploss.AllPartitions, Count: 90}}})
+		lines = append(lines, Judge(r, watching))
+	}
+	if n, _ := Losses(lines, finding.RecordsExpired); n != 90 || !lines[0].Verdict.Has(Expired) {
+		t.Errorf("%d lost: %s", n, lines[0].Verdict)
+	}
+}

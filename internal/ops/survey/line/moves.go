@@ -53,6 +53,7 @@ func (l *Line) Moves() []string {
 			out = append(out, text)
 		}
 	}
+	out = l.withDoubts(out)
 	for _, p := range l.Problems {
 		if !slices.ContainsFunc(l.Gaps, func(g cover.Gap) bool { return g.String() == p }) {
 			out = append(out, "a request failed: "+p)
@@ -89,7 +90,7 @@ func (l *Line) Advice() []string {
 			out = append(out, text)
 		}
 	}
-	return out
+	return l.withDoubts(out)
 }
 
 func (l *Line) move(f Finding) string {
@@ -132,7 +133,7 @@ func (l *Line) move(f Finding) string {
 	case Unfinished:
 		return l.moveOfLoss(finding.RecordsUnfinished)
 	case Quarantined:
-		return "quarantined records are not done. List them (tidemark quarantine list), fix the cause, then redrive or drop them"
+		return "quarantined records are not done. List them (tidemark dlq list), fix the cause, then redrive or drop them"
 	case BeyondEnd:
 		return fmt.Sprintf("the log ends at %v, below the group's offset: it was truncated, or the topic was recreated. Records were lost, and new ones may be skipped. Stop the group and reset it (tidemark group reset %s --topic %s:%d --to ...)",
 			l.HighWatermark, words.Shell(l.Group), l.Topic, l.Partition)

@@ -3,6 +3,7 @@ package line
 import (
 	"slices"
 
+	"github.com/tidemark-io/tidemark/internal/extension/finding"
 	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 )
@@ -91,7 +92,7 @@ func (l *Line) judgeQueue(r Reading, o Options) {
 	}
 	say(BeyondEnd, l.BeyondEnd)
 	say(CommitAhead, l.undone())
-	say(Expired, l.Expired)
+	say(Expired, l.AllExpired())
 	if at, age := l.stuck(); age >= r.Limits.HeldMs || o.Explains && age >= o.StalledMs && len(waits) == 0 {
 		l.Verdict = append(l.Verdict, Finding{Word: Stalled, Offset: at, AgeMs: boundary.At(age), WithinLimit: age < r.Limits.HeldMs})
 		if delayMs, _ := l.DelayMs.Get(); age > delayMs {
@@ -182,17 +183,17 @@ func (l *Line) measureQueue(r Reading, o Options) {
 		}
 	}
 	if notes := q.Report.Notes; notes != nil {
-		l.measureLosses(notes, o.NowMs)
+		l.measureLosses(&r, notes, o.NowMs)
 	} else {
 		l.Expired = Offset{}
 	}
 }
 
-func (l *Line) measureLosses(notes *sharereport.Notes, nowMs int64) {
+func (l *Line) measureLosses(r *Reading, notes *sharereport.Notes, nowMs int64) {
 	var expired, unlettered int64
 	for _, loss := range notes.Losses {
 		age, recent := max(0, nowMs-loss.AtMs), loss.Last-loss.First+1
-		if age >= RecentMs {
+		if age >= RecentMs || r.excuses(finding.RecordsExpired, boundary.At(loss.Last)) {
 			recent = 0
 		}
 		switch {

@@ -79,7 +79,7 @@ var queueCases = func() []queueCase {
 			q.Runs = append(q.Runs, sharereport.Run{First: 5, Last: 5, State: sharereport.RunLetter})
 		}},
 		{"rejected", "GIVEN-UP 1 (4m0s)", "1 given up 4 min ago", false, func(_ R, q Q) { lose(q, sharereport.LossRejected, false, 240) }},
-		{"used up, with a letter", "GIVEN-UP 1 (4m0s)", "quarantine redrive", false, func(_ R, q Q) { lose(q, sharereport.LossExhausted, true, 240) }},
+		{"used up, with a letter", "GIVEN-UP 1 (4m0s)", "dlq redrive", false, func(_ R, q Q) { lose(q, sharereport.LossExhausted, true, 240) }},
 		{"used up", "GIVEN-UP 1 (4m0s)", "without a dead letter", true, func(_ R, q Q) { lose(q, sharereport.LossExhausted, false, 240) }},
 		{"rejected, long after one with a letter", "GIVEN-UP 2 (4m0s)", "they have no dead letter", false, func(_ R, q Q) {
 			lose(q, sharereport.LossRejected, true, 7200)

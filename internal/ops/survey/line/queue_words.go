@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/extension/finding"
 	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/text/words"
@@ -105,7 +106,7 @@ func (t *total) summarizeQueue(topic Word, lines []Line) Summary {
 	s := Summary{Bad, "", q.amounts()}
 	switch topic {
 	case Expired:
-		s.Text = atMost(t.expired) + " deleted unfinished" + t.where()
+		s.Text = bounded(t.expired, lines, finding.RecordsExpired) + " deleted unfinished" + t.where()
 	case Stalled:
 		s.Text = "stalled for " + took(t.ageMs) + t.where()
 	case Deserted:
@@ -168,6 +169,9 @@ func (l *Line) moveInQueue(f Finding) string {
 	case CommitAhead:
 		return fmt.Sprintf("the record at %v is finished and not known to be done. Tell what was accepted from what was given up (tidemark reconcile %s --group %s --effects ...)", l.Effect, l.Topic, group)
 	case Expired:
+		if l.hasLoss(finding.RecordsExpired) {
+			return l.moveOfLoss(finding.RecordsExpired)
+		}
 		return "unfinished records were deleted, and the share group has moved past them. " + raiseRetention
 	case Stalled:
 		return l.stalledQueue(f)
@@ -216,7 +220,7 @@ func (l *Line) stalledQueue(f Finding) string {
 
 // givenUp advises about the records that are in the verdict. The letters of older ones say nothing about these.
 func (l *Line) givenUp() string {
-	redrive := fmt.Sprintf("send them again from the group's dead-letter topic (tidemark quarantine redrive TOPIC --all), which its description names (tidemark queue describe %s)", words.Shell(l.Group))
+	redrive := fmt.Sprintf("send them again from the group's dead-letter topic (tidemark dlq redrive TOPIC --all), which its description names (tidemark queue describe %s)", words.Shell(l.Group))
 	read := fmt.Sprintf("Read them before retention takes them (tidemark consume %s --partition %d --from OFFSET --count 1)", l.Topic, l.Partition)
 	switch with, without := l.Queue.recentLetters(); {
 	case !with:

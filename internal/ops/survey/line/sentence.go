@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/extension/finding"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
@@ -68,7 +69,7 @@ func Summarize(lines []Line) Summary {
 	if len(lines) == 0 {
 		return Summary{Note, "nothing committed yet", ""}
 	}
-	t := total{lines: len(lines)}
+	t := total{lines: lines}
 	worst := Idle
 	for i := range lines {
 		l := &lines[i]
@@ -154,11 +155,12 @@ func (l *Line) age(w Word) Offset {
 
 // total adds up lines for a summary.
 type total struct {
-	lines, affected int
-	ageMs           int64        // the largest age among the affected lines
-	transaction     *Transaction // of the line with that age
-	left            bool         // the same
-	limitMs         int64        // the same, if that line is still within its limit
+	lines       []Line
+	affected    int
+	ageMs       int64        // the largest age among the affected lines
+	transaction *Transaction // of the line with that age
+	left        bool         // the same
+	limitMs     int64        // the same, if that line is still within its limit
 
 	waiting, beyond, replaced, expired, unstable int64
 	// At least aheadLeast and at most ahead records are committed and not done.
@@ -260,10 +262,10 @@ const noticedMs = 12_000
 
 // where says how many partitions a sentence is about, unless it is about all.
 func (t *total) where() string {
-	if t.affected == t.lines {
+	if t.affected == len(t.lines) {
 		return ""
 	}
-	return fmt.Sprintf(" in %d of %s", t.affected, words.Of(t.lines, "partition"))
+	return fmt.Sprintf(" in %d of %s", t.affected, words.Of(len(t.lines), "partition"))
 }
 
 func (t *total) summary(topic Word) Summary {
@@ -280,7 +282,7 @@ func (t *total) summary(topic Word) Summary {
 		}
 		return Summary{Bad, count + " committed but not done" + t.where(), "a restart would skip them"}
 	case Expired:
-		return Summary{Bad, atMost(t.expired) + " deleted before the commit" + t.where(), t.amounts()}
+		return Summary{Bad, bounded(t.expired, t.lines, finding.RecordsExpired) + " deleted before the commit" + t.where(), t.amounts()}
 	case Stalled:
 		if t.limitMs > 0 {
 			return Summary{Warning, "stalled for " + age + t.where(), t.amounts() + ", alerts at " + took(t.limitMs)}
@@ -322,10 +324,10 @@ func (t *total) summary(topic Word) Summary {
 		}
 		s.Text = "no commit for " + words.Time(time.Duration(t.stillMs)*time.Millisecond) + ", " + s.Text
 	case t.growing > 0 && t.oldestMs > DefaultStalledMs:
-		if s.Level = Warning; t.lines > 1 || !t.elsewhere {
+		if s.Level = Warning; len(t.lines) > 1 || !t.elsewhere {
 			s.Text = "falling behind, " + s.Text
 		}
-	case t.oldestMs > 0 && t.oldestMs < DefaultWorkingMs:
+	case t.oldestMs > 0 && t.oldestMs < DefaultWorkingMs && t.none == 0:
 		s.Level = Good // consumers commit every few seconds
 	}
 	return s
@@ -341,7 +343,7 @@ func (t *total) summaryOfReaders() Summary {
 	if t.unread > 0 {
 		s.Level, s.Text = Note, "lag "+words.Count(t.unread)
 	}
-	if t.lines > 1 {
+	if len(t.lines) > 1 {
 		s.Detail = "no commit in " + words.Of(t.readers, "partition")
 	}
 	return s
@@ -399,11 +401,11 @@ func (t *total) amounts() string {
 	lag := "lag " + words.Count(t.waiting)
 	switch {
 	case t.waiting == 0:
-	case t.unowned > 0 && t.lines == 1:
+	case t.unowned > 0 && len(t.lines) == 1:
 		return lag + ", unassigned"
 	case t.unowned > 0:
 		return lag + ", " + words.Of(t.unowned, "partition") + " unassigned"
-	case t.lines == 1 && t.none == 1 && t.read == 0 && (t.gone || t.stillMs < noticedMs):
+	case len(t.lines) == 1 && t.none == 1 && t.read == 0 && (t.gone || t.stillMs < noticedMs):
 		return lag + ", no commit yet"
 	case t.positions && t.unread == 0:
 		return lag + " (fetched, not committed)"
@@ -442,10 +444,10 @@ func (t *total) trend() string {
 	case t.growing >= 1:
 		parts = append(parts, "growing by "+words.Rate(t.growing)+"/s")
 	}
-	if t.elsewhere && t.lines == 1 {
+	if t.elsewhere && len(t.lines) == 1 {
 		parts = append(parts, "its consumer is busy with other partitions")
 	}
-	if t.none > 0 && t.lines > 1 {
+	if t.none > 0 && len(t.lines) > 1 {
 		parts = append(parts, "no commit in "+words.Of(t.none, "partition"))
 	}
 	return strings.Join(parts, ", ")

@@ -441,7 +441,7 @@ groups:
         expr: tidemark_group_incident{verdict="TOO-SLOW"} == 1 or ignoring (alertname, severity) tidemark:held_by_survey{alertname="ConsumerTooSlow"}
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.group }} is behind and does not catch up"
+          summary: "{{ $labels.group }} is lagging and not catching up"
           description: "`tidemark why {{ $labels.group }}` shows both rates, and whether more members would help."
       - alert: ConsumerSkipsRecords
         # SKIPPED and UNFINISHED are proved. COMMIT-AHEAD counts after two minutes, unless a reporter shows that the
@@ -463,20 +463,27 @@ groups:
       - alert: ConsumerKeepsFailing
         expr: >-
           max by (cluster, group) (tidemark_group_verdict{verdict!="PASS"}) == 1
-          unless on (cluster, group) ALERTS{alertstate="firing", alertname!="ConsumerKeepsFailing"}
+          unless on (cluster, group) ALERTS{alertstate="firing", alertname!~"ConsumerKeepsFailing|RecordsPossiblyLost"}
           unless on (cluster, group) tidemark_line_verdict{verdict="UNSTABLE"}
           or ignoring (alertname, severity) tidemark:held_by_survey{alertname="ConsumerKeepsFailing"}
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.group }} has not been well for ten minutes, for changing reasons"
-          description: "`tidemark why {{ $labels.group }}` tells the present one."
+          summary: "{{ $labels.group }} has been failing or undecided for ten minutes"
+          description: "`tidemark why {{ $labels.group }}` shows the current cause."
       - alert: RecordsExpiredUnread
         expr: max without (partition, verdict) (tidemark_line_verdict{verdict="EXPIRED"} == 1) unless on (cluster, group) tidemark_group_no_alert or ignoring (alertname, severity) tidemark:held_by_survey{alertname="RecordsExpiredUnread"}
         labels: {severity: critical}
         annotations:
           summary: "records of {{ $labels.topic }} were deleted before {{ $labels.group }} committed them"
           description: "Unless somebody deleted them, raise retention.ms of the topic until the group has caught up. Then run `tidemark history acknowledge --group {{ $labels.group }}`."
+      # Nothing is proved, so it must page nobody.
+      - alert: RecordsPossiblyLost
+        expr: max without (partition) (tidemark_line_possibly_lost_records > 0) unless on (cluster, group) tidemark_group_no_alert or ignoring (alertname, severity) tidemark:held_by_survey{alertname="RecordsPossiblyLost"}
+        labels: {severity: info}
+        annotations:
+          summary: "{{ $labels.group }} may have lost records of {{ $labels.topic }}"
+          description: "`tidemark why {{ $labels.group }}` shows the offsets and the reason. The alert resolves after a day, or after `tidemark history acknowledge --group {{ $labels.group }}`."
       - alert: ConsumerGivesUpRecords
         expr: >-
           max without (partition, verdict) (tidemark_line_verdict{verdict="GIVEN-UP"} == 1)
@@ -491,13 +498,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.group }} has quarantined records of {{ $labels.topic }}"
-          description: "They are not done. If the application uses a reporter, check its dead-letter topic. With the Go library or `push`, run `tidemark quarantine list`."
+          description: "They are not done. If the application uses a reporter, check its dead-letter topic. With the Go library or `push`, run `tidemark dlq list`."
       - alert: QueueGaveUpWithoutLetter
         expr: max without (partition, verdict) (tidemark_queue_given_up_without_letter > 0) unless on (cluster, group) tidemark_group_no_alert or ignoring (alertname, severity) tidemark:held_by_survey{alertname="QueueGaveUpWithoutLetter"}
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.group }} has given up records of {{ $labels.topic }}, and has no dead letters"
-          description: "They used up their deliveries. `tidemark queue describe {{ $labels.group }}` lists them; read them before retention does."
+          description: "They reached the delivery limit. `tidemark queue describe {{ $labels.group }}` lists them; read them before retention deletes them."
       # A series that begins above 0 has no increase. The verdict tells that its last record is from this hour.
       - alert: QueueGivesUpRecords
         expr: >-
@@ -508,29 +515,29 @@ groups:
           or ignoring (alertname, severity) tidemark:held_by_survey{alertname="QueueGivesUpRecords"}
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.group }} gives up records of {{ $labels.topic }}"
-          description: "`tidemark queue describe {{ $labels.group }}` says which and why, and `tidemark quarantine redrive` sends dead letters again."
+          summary: "{{ $labels.group }} is giving up records of {{ $labels.topic }}"
+          description: "`tidemark queue describe {{ $labels.group }}` shows which and why, and `tidemark dlq redrive` redelivers dead letters."
       - alert: QueueFull
         expr: max without (partition, verdict) (tidemark_line_verdict{verdict="FULL"} == 1) unless on (cluster, group) tidemark_group_no_alert or ignoring (alertname, severity) tidemark:held_by_survey{alertname="QueueFull"}
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.group }} gets no new records of {{ $labels.topic }}, because too many are unfinished"
-          description: "`tidemark why {{ $labels.group }}` tells whether they are held or wait for retries."
+          description: "`tidemark why {{ $labels.group }}` shows whether they are locked or awaiting a retry."
       - alert: StreamsGroupDoesNotRun
         expr: tidemark_group_not_running == 1 unless on (cluster, group) tidemark_group_no_alert or ignoring (alertname, severity) tidemark:held_by_survey{alertname="StreamsGroupDoesNotRun"}
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "the streams group {{ $labels.group }} has members, and does not run"
-          description: "`tidemark why {{ $labels.group }}` gives the reason, such as a topic that is missing."
+          summary: "the streams group {{ $labels.group }} has members but is not running"
+          description: "`tidemark why {{ $labels.group }}` gives the reason, such as a missing topic."
       - alert: LogWasTruncated
         expr: max without (partition, verdict) (tidemark_line_verdict{verdict=~"BEYOND-END|REPLACED"} == 1) unless on (cluster, group) tidemark_group_no_alert or ignoring (alertname, severity) tidemark:held_by_survey{alertname="LogWasTruncated"}
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.group }} has read records of {{ $labels.topic }} that the log no longer has"
-          description: "The log was truncated, or the topic was created again. Compare before you let the group go on."
+          description: "The log was truncated, or the topic was recreated. Run `tidemark why {{ $labels.group }}` before you reset the group."
       - alert: TransactionOpenForLong
         expr: >-
           max by (cluster, topic) (tidemark_line_verdict{verdict="UNSTABLE"} == 1 unless on (cluster, group) tidemark_group_no_alert)
@@ -563,4 +570,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the state of {{ or $labels.group \"some consumer groups\" }} is unknown"
-          description: "No alert can fire about what the exporter does not see. Its log names it, and so does `tidemark lines --once`."
+          description: "The group could not be read, or a limit prevents checking it for lost records. `tidemark lag --once` and the exporter's log show the cause."

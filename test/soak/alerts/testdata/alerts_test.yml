@@ -354,6 +354,11 @@ tests:
       - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="RecordsExpiredUnread"}', value: 1}]}
   - interval: 1m
     input_series:
+      - {series: 'tidemark_line_possibly_lost_records{group="billing",topic="orders",partition="0"}', values: 50x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="RecordsPossiblyLost"}', value: 1}]}
+  - interval: 1m
+    input_series:
       - {series: 'tidemark_line_verdict{group="billing",topic="orders",partition="0",verdict="QUARANTINED"}', values: 1x20}
     promql_expr_test:
       - {expr: *firing, eval_time: 20m, exp_samples: [{labels: '{alertname="RecordsQuarantined"}', value: 1}]}

@@ -1,0 +1,137 @@
+package watch
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/survey"
+	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
+)
+
+const (
+	// Each reading covers the active groups, and those dormant ones that were read longest ago: at least fewDormant, and
+	// enough to cover all within dormantEvery.
+	fewDormant   = 50
+	dormantEvery = 5 * time.Minute
+	// activeFor is how long a group stays active after it was last seen with a consumer, or was looked at.
+	activeFor = 15 * time.Minute
+)
+
+// Group is one consumer group.
+type Group struct {
+	survey.View
+	// Name and Members hide those of the view. Members is -1 if it could not be read.
+	Name    string
+	Members int
+	// Summary tells how the group is doing, in the words of the command line.
+	Summary line.Summary
+	// Topics has the lag in each topic.
+	Topics []TopicLag
+	// Brief is true if most lines were dropped, because the group is dormant. Watcher.LookAt brings them back.
+	Brief bool
+
+	quarantined bool
+	activeAt    time.Time
+}
+
+// TopicLag is the lag of a group in a topic.
+type TopicLag struct {
+	Topic string
+	Lag   int64
+}
+
+// groupOf sums a view up.
+func groupOf(v survey.View) Group {
+	g := Group{View: v, Name: v.Group, Members: -1, Summary: v.Summary()}
+	if n, ok := v.Members.Get(); ok {
+		g.Members = int(n)
+	}
+	for i := range v.Lines {
+		l := &v.Lines[i]
+		if i == 0 || l.Topic != v.Lines[i-1].Topic {
+			g.Topics = append(g.Topics, TopicLag{Topic: l.Topic})
+		}
+		n, _ := l.Lag().Get()
+		g.Topics[len(g.Topics)-1].Lag += n
+		g.quarantined = g.quarantined || !v.NoAlert && l.Verdict.Has(line.Quarantined)
+	}
+	return g
+}
+
+// Behind returns the lag, as far as it is known.
+func (g Group) Behind() int64 {
+	n, _ := g.Lag.Get()
+	return n
+}
+
+// Left returns how long the group needs to reach the end at its present pace. ok is false if it is not catching up.
+func (g *Group) Left() (d time.Duration, ok bool) {
+	if g.Status != survey.StatusCatchingUp || g.CommittedPerSec == nil || *g.CommittedPerSec <= *g.ProducedPerSec*1.02 {
+		return 0, false
+	}
+	return time.Duration(float64(g.Behind()) / (*g.CommittedPerSec - *g.ProducedPerSec) * float64(time.Second)), true
+}
+
+func (g *Group) isActive(now time.Time) bool { return now.Sub(g.activeAt) < activeFor }
+
+// shorten drops the lines of a dormant group.
+func (g *Group) shorten(now time.Time) {
+	if !g.Brief && !g.isActive(now) {
+		g.View, g.Brief = g.View.Brief(), true
+	}
+}
+
+// dueDormant returns the dormant groups that are to be read again.
+func (s *Snapshot) dueDormant(now time.Time) map[string]bool {
+	var dormant []*Group
+	for i := range s.Groups {
+		if g := &s.Groups[i]; !g.isActive(now) {
+			dormant = append(dormant, g)
+		}
+	}
+	slices.SortStableFunc(dormant, func(a, b *Group) int { return cmp.Compare(a.AtMs, b.AtMs) })
+	n := max(fewDormant, int(float64(len(dormant))*now.Sub(s.At).Seconds()/dormantEvery.Seconds()))
+	due := map[string]bool{}
+	for _, g := range dormant[:min(n, len(dormant))] {
+		due[g.Name] = true
+	}
+	return due
+}
+
+// addGroups reads the groups that are due, and takes the others from the previous snapshot.
+func (w *Watcher) addGroups(ctx context.Context, s, prev *Snapshot) {
+	now, wanted, dormant := time.Now(), w.takeWanted(), 0
+	due := prev.dueDormant(now)
+	s.Groups = make([]Group, 0, len(prev.Groups))
+	isDue := func(listed cluster.Listed) bool {
+		old := prev.Group(listed.Name)
+		if old == nil || old.isActive(now) || listed.State != "Empty" || due[listed.Name] || wanted[listed.Name] {
+			return true
+		}
+		s.Groups = append(s.Groups, *old)
+		s.Groups[len(s.Groups)-1].shorten(now)
+		return false
+	}
+	unlisted := w.groups.Each(ctx, survey.Scope{Match: isDue}, w.o.Lines, func(v *survey.View) {
+		g := groupOf(*v)
+		if old := prev.Group(g.Name); old != nil {
+			g.activeAt = old.activeAt
+		}
+		if v.Members.Present() && !v.Dormant() || wanted[g.Name] {
+			g.activeAt = now
+		} else if dormant++; dormant > 2*fewDormant {
+			g.shorten(now)
+		}
+		s.Groups = append(s.Groups, g)
+	})
+	slices.SortFunc(s.Groups, func(a, b Group) int { return cmp.Compare(a.Name, b.Name) })
+	views := make([]survey.View, len(s.Groups))
+	for i := range s.Groups {
+		views[i] = s.Groups[i].View
+	}
+	s.Gaps, s.groups = append(s.Gaps, unlisted...), survey.Judge(survey.Covering(views, unlisted...))
+	s.Unlisted, s.ListFailed = len(unlisted) > 0, len(unlisted.Failures()) > 0
+}
