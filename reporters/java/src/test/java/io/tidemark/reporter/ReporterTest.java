@@ -55,7 +55,7 @@ class ReporterTest {
     @AfterEach
     void close() {
         consumer.close();
-        reporter.tracker().reports(Map.of(PARTITION, 1L), 0);
+        reporter.tracker().reports(Map.of(PARTITION, 0L), 0); // a committed record would keep it reporting
         assertEquals(Set.of(), reporter.tracker().reportable());
     }
 
