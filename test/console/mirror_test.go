@@ -130,7 +130,7 @@ func TestMirrors(t *testing.T) {
 	tab.fill("#typed", "refunds")
 	tab.confirm("0\tcaught up\t10")
 
-	tab.preview("failover", "refunds/2", "still answers")
+	tab.preview("failover", "refunds/2", "still reachable")
 	tab.everywhere()
 	tab.fill("#typed", "old")
 	tab.confirm("1 mirror promoted", "tidemark mirror verify old refunds")
