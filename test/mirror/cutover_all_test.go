@@ -34,8 +34,9 @@ func TestAWholeClusterMovesAndReturnsWithThePrintedCommands(t *testing.T) {
 
 	const plan = "change plan %s --quiet 2s --watch 0s"
 	s.tm(plan, "cutover").wants(0)
-	listed := s.tm(plan, "cutover").wants(0, "of audit, orders from old", "Allowed loss: none", "ACLS", "CONNECT", "NO COMMIT", "--from-end billing")
+	listed := s.tm(plan, "cutover").wants(0, "of audit, orders from old", "Allowed loss: none", "ACLS", "CONNECT", "NO COMMIT: billing")
 	s.applyFixes(listed)
+	s.tm(plan, "cutover").wants(0, "User:app").lacks("^     tidemark")
 	run := s.start("change run --all --confirm --from-end billing")
 	testkit.Until(t, "the name of the overlooked producer", func() bool {
 		s.must(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "audit"}).FirstErr())
@@ -43,6 +44,7 @@ func TestAWholeClusterMovesAndReturnsWithThePrintedCommands(t *testing.T) {
 	})
 	testkit.Until(t, "the end of the cutover", func() bool { return !run.Running() })
 	answer{t: t, out: run.Log()}.wants(0, "^Now stop the consumers", "wrote .* audit", "^Now start", "cutover is complete")
+	s.tm("change status --format json").wants(0, `"client": "producer ID`)
 	s.wantCommits(s.fresh, "billing", "orders", map[int32]int64{0: 1, 1: 1})
 
 	s.send(s.fresh, "orders", "new")

@@ -43,7 +43,7 @@ func TestACutoverGivesAGroupACommitInEveryPartition(t *testing.T) {
 	s.awaitFollowing("refunds")
 
 	s.untilCode(0, "change plan cutover refunds --mirror old %s", briefly)
-	s.tm("change run change-cutover-refunds").wants(2, "NO COMMIT +3 groups", "earliest has none in refunds/1",
+	s.tm("change run change-cutover-refunds").wants(2, "NO COMMIT +2 groups", "--from-end idle", "earliest has none in refunds/1",
 		"idle has none in refunds/0", "latest has none in refunds/1")
 	toSecond() // nobody has read it when the consumers stop
 	idle.Close()

@@ -26,10 +26,13 @@ type checklist struct {
 	// lastShape is the last line of progress without its numbers, and lastAt when it was printed.
 	lastShape string
 	lastAt    time.Time
+	// listed has the clients that a table has shown, and hinted is true once it has said how to identify a producer.
+	listed map[string]bool
+	hinted bool
 }
 
 func newChecklist(a *app.App, c *change.Change, verbose bool) *checklist {
-	return &checklist{a: a, c: c, back: c.Plan.Kind.Rules().Direction == staged.ToSource, verbose: verbose, old: c.Plan.Handover.Mirror}
+	return &checklist{a: a, c: c, back: c.Plan.Kind.Rules().Direction == staged.ToSource, verbose: verbose, old: c.Plan.Handover.Mirror, listed: map[string]bool{}}
 }
 
 // openObstacles returns the obstacles that were listed, as long as no run has got past them.
@@ -82,7 +85,7 @@ func (l *checklist) task(name staged.Name) string {
 func (l *checklist) progress(name staged.Name) (mark, note string) {
 	mark = " "
 	for _, e := range l.c.Journal {
-		at := time.UnixMilli(e.AtMs).UTC().Format("15:04:05 MST")
+		at := clock(e.AtMs)
 		switch {
 		case e.Step != name:
 		case e.Event == staged.Done:
@@ -107,7 +110,7 @@ func (l *checklist) showOutlook() {
 	case s.Stopped != "" && !l.c.IsAtObstacles():
 		l.a.Printf("Next: %s\n", l.afterStop())
 	default:
-		if cue := l.cue(); cue != "" && s.Stopped == "" {
+		if cue := l.cue(); cue != "" && s.Stopped == "" && !l.showLastBlockers() {
 			l.a.PrintLines(cue + "\n")
 		}
 		l.showNextRun()
@@ -143,7 +146,7 @@ func (l *checklist) written() string {
 	case len(s.Handed.Denials) > 0:
 		return "Producers that connect here are on hold, and " + l.old + " has a write fence. " + undo
 	}
-	return "Producers that connect here are on hold. No records were written to " + l.old + ". " + undo
+	return "Producers that connect here are on hold until the switch. " + undo
 }
 
 // cue says what the operator has to do for the present step, or is "".
@@ -204,8 +207,8 @@ func (l *checklist) showNextRun() {
 		return
 	}
 	list := words.Shell(strings.Join(groups, ","))
-	l.a.Printf("  %s   # if auto.offset.reset=earliest\n", l.command(run+" --from-start "+list))
-	l.a.Printf("  %s     # if auto.offset.reset=latest\n", l.command(run+" --from-end "+list))
+	l.a.Printf("  With auto.offset.reset=earliest:\n    %s\n", l.command(run+" --from-start "+list))
+	l.a.Printf("  Or, with auto.offset.reset=latest:\n    %s\n", l.command(run+" --from-end "+list))
 }
 
 func (l *checklist) showFinished() {
@@ -239,36 +242,67 @@ func (l *checklist) afterStop() string {
 // narrate prints the progress of a step. While only numbers change, it prints a line every 15 seconds. A stop is left
 // to unfinished.
 func (l *checklist) narrate(step staged.Name, d staged.Decision) {
-	shape, every := string(step)+numbers.ReplaceAllString(d.Text, ""), 15*time.Second
-	if len(d.Blockers) > 0 { // their topics change all the time
-		shape, every = "", time.Minute
-		for _, b := range d.Blockers {
-			shape += b.Client + "\n"
-		}
-	}
-	if d.Word == staged.Halt || shape == l.lastShape && time.Since(l.lastAt) < every {
-		return
-	}
-	l.lastShape, l.lastAt = shape, time.Now()
+	text := d.Text
 	switch {
+	case d.Word == staged.Halt:
+		return
 	case d.Word == staged.Holds:
-		l.a.Printf("%-9s  Done. %s.\n", step, d.Text)
+		text = "Done. " + text + "."
+	case slices.ContainsFunc(d.Blockers, func(b staged.Blocker) bool { return !l.listed[b.Client] }):
+		left, _ := l.c.Plan.Sides()
+		l.a.Printf("%-9s  Waiting for %s to leave %s:\n", step, words.Of(len(d.Blockers), "client"), left)
+		l.showBlockers(strings.Repeat(" ", len(staged.Reconcile)), d.Blockers)
+		l.lastShape, l.lastAt = shapeOf(step, stillWaiting(d.Blockers)), time.Now()
+		return
 	case len(d.Blockers) > 0:
-		l.showBlockers(step, d.Blockers)
-	default:
-		l.a.Printf("%-9s  %s\n", step, d.Text)
+		text = stillWaiting(d.Blockers)
+	}
+	if shape := shapeOf(step, text); shape != l.lastShape || time.Since(l.lastAt) >= 15*time.Second {
+		l.a.Printf("%-9s  %s\n", step, text)
+		l.lastShape, l.lastAt = shape, time.Now()
 	}
 }
+
+func shapeOf(step staged.Name, text string) string {
+	return string(step) + numbers.ReplaceAllString(text, "")
+}
+
+// stillWaiting is the line for clients that a table has already shown. It names the last few.
+func stillWaiting(all []staged.Blocker) string {
+	const maxNamed = 3
+	if len(all) > maxNamed {
+		return "Still waiting for " + words.Of(len(all), "client")
+	}
+	var clients []string
+	for _, b := range all {
+		clients = append(clients, b.Client+" on "+obstacle.Some(b.Topics, ", "))
+	}
+	return "Still waiting for " + strings.Join(clients, "; ")
+}
+
+// showLastBlockers prints the clients that the drain last waited for, and reports whether there were any.
+func (l *checklist) showLastBlockers() bool {
+	for _, e := range slices.Backward(l.c.Journal) {
+		if e.Step == l.c.State.Step && e.Handed != nil && len(e.Handed.Blockers) > 0 {
+			left, _ := l.c.Plan.Sides()
+			l.a.Printf("\nAt %s, it was waiting for these clients to leave %s:\n", clock(e.AtMs), left)
+			l.showBlockers("", e.Handed.Blockers)
+			l.a.Printf("\n")
+			return true
+		}
+	}
+	return false
+}
+
+func clock(atMs int64) string { return time.UnixMilli(atMs).UTC().Format("15:04:05 MST") }
 
 // maxBlockers bounds the rows of the table of clients, unless the output is verbose.
 const maxBlockers = 20
 
-func (l *checklist) showBlockers(step staged.Name, all []staged.Blocker) {
-	left, _ := l.c.Plan.Sides()
-	l.a.Printf("%-9s  Waiting for %s to leave %s:\n", step, words.Of(len(all), "client"), left)
-	indent := strings.Repeat(" ", len(staged.Reconcile))
+func (l *checklist) showBlockers(indent string, all []staged.Blocker) {
 	table := app.NewTable(indent, "CLIENT", "ACTIVITY", "TOPICS")
 	for i, b := range all {
+		l.listed[b.Client] = true
 		if l.verbose {
 			table.Row("", b.Client, b.Activity, strings.Join(b.Topics, ", "))
 		} else if i < maxBlockers {
@@ -276,6 +310,18 @@ func (l *checklist) showBlockers(step staged.Name, all []staged.Blocker) {
 		}
 	}
 	l.a.Print(table)
+	if more := len(all) - table.Len(); more > 0 {
+		l.a.Printf("%s  and %d more, which --verbose lists\n", indent, more)
+	}
+	if i := slices.IndexFunc(all, func(b staged.Blocker) bool { return b.Anonymous }); i >= 0 && !l.hinted {
+		l.hinted = true
+		flags := " --context " + l.old
+		if l.back {
+			flags = l.a.ClusterFlags()
+		}
+		l.a.Printf("%[1]s  Brokers do not expose a producer's client ID or host. Its records may identify it:\n"+
+			"%[1]s    tidemark consume %[2]s --from end --count 1 --keys --headers%[3]s\n", indent, all[i].Topics[0], flags)
+	}
 }
 
 // unfinished returns the error of a step that has stopped, or still waits. again is true if it was already stopped

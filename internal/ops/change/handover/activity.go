@@ -20,6 +20,11 @@ const (
 	namingTimeout = 2 * time.Second
 	// unidentified stands for the producers that are not idempotent, which no request shows.
 	unidentified = -1
+	// transactional begins the name of a producer that has a transactional ID.
+	transactional = "transactional ID "
+	// The journal gets at most maxNotedBlockers clients, and at most once in noteBlockersEvery.
+	maxNotedBlockers  = 100
+	noteBlockersEvery = 5 * time.Second
 )
 
 // activity finds the clients that still use the cluster that is left, by comparing successive readings. It trusts no
@@ -53,10 +58,20 @@ func (h *Engine) markActive(ctx context.Context, r *staged.HandoverReading) {
 	if unnamed := a.unnamed(); len(unnamed) > 0 {
 		listed, _ := cover.Seen(txns.List(ctx, from, unnamed))
 		for _, l := range listed {
-			a.names[l.ProducerID] = "transactional ID " + l.ID
+			a.names[l.ProducerID] = transactional + l.ID
 		}
 	}
 	r.Writers = a.writers()
+}
+
+// noteBlockers writes the clients that a step waits for into the journal when they change, for "change status".
+func (h *Engine) noteBlockers(blockers []staged.Blocker) error {
+	blockers = blockers[:min(len(blockers), maxNotedBlockers)]
+	if len(blockers) == 0 || staged.SameClients(blockers, h.state.Handed.Blockers) || time.Since(h.blockersNotedAt) < noteBlockersEvery {
+		return nil
+	}
+	h.blockersNotedAt = time.Now()
+	return h.write(staged.Entry{Step: h.state.Step, Event: staged.Begun, Facts: staged.Facts{Handed: &staged.HandoverState{Blockers: blockers}}})
 }
 
 // grown returns the partitions whose end has changed since the last reading. In the first one, that is all.
@@ -140,7 +155,7 @@ func (a *activity) writers() (all []staged.Writer) {
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(topics)) {
-		all = append(all, staged.Writer{Name: a.names[id], Topics: topics[id]})
+		all = append(all, staged.Writer{Name: a.names[id], Topics: topics[id], Transactional: strings.HasPrefix(a.names[id], transactional)})
 	}
 	return all
 }

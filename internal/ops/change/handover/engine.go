@@ -56,6 +56,8 @@ type Engine struct {
 
 	schemas  schemaCheck
 	activity activity
+	// blockersNotedAt is when the journal last got the clients that the step waits for.
+	blockersNotedAt time.Time
 }
 
 // New returns the engine for the present step. write adds an entry to the journal, and replays it into s.
@@ -116,7 +118,7 @@ func (h *Engine) Do(ctx context.Context, o staged.Order) (loop.Outcome, error) {
 		h.actedAt = time.Now()
 	}
 	out.ActedAt = h.actedAt
-	return out, nil
+	return out, h.noteBlockers(o.Blockers)
 }
 
 // unnoted returns those of some groups that the journal does not have yet.

@@ -152,6 +152,8 @@ type HandoverState struct {
 	// is stopped at them. Until then nothing is accepted, so the change can safely check again.
 	Obstacles []obstacle.Obstacle `json:"obstacles,omitempty"`
 	OnResume  *HandoverState      `json:"on_resume,omitempty"`
+	// Blockers are the clients that a step last waited for.
+	Blockers []Blocker `json:"blockers,omitempty"`
 	// Proofs say how far the way back was compared.
 	Proofs back.Proofs `json:"proofs,omitempty"`
 	// SchemaUses says how far the records were searched for schema ids, and which they name.
@@ -175,6 +177,9 @@ func (h *HandoverState) replay(e *HandoverState) {
 	}
 	if e.SchemaUses != nil {
 		h.SchemaUses = e.SchemaUses
+	}
+	if e.Blockers != nil {
+		h.Blockers = e.Blockers
 	}
 	if e.OnResume != nil {
 		h.Obstacles, h.OnResume = e.Obstacles, e.OnResume

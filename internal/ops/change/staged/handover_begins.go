@@ -31,11 +31,17 @@ func noCommit(g Group) obstacle.Obstacle {
 	for _, l := range g.Uncommitted {
 		partitions = append(partitions, l.At.String())
 	}
-	return obstacle.Obstacle{
+	o := obstacle.Obstacle{
 		Level: obstacle.Cutover, Kind: NoCommit, Problem: "some partitions have no committed offset", Noun: "group", Names: []string{g.Name},
 		Details: []string{fmt.Sprintf("%s has none in %s", g.Name, obstacle.Some(partitions, ", "))},
-		Advice:  "Run the change with --from-start GROUP if it has auto.offset.reset=earliest or never commits, or else --from-end GROUP.",
+		Advice:  "Choose --from-start for a group that has auto.offset.reset=earliest or never commits, and --from-end for one with latest.",
 	}
+	// A group that is not running has no position to lose. But brokers do not show a consumer that uses assign().
+	if g.Members == 0 {
+		o.Level, o.Problem = obstacle.Confirm, "groups without members lack some offsets"
+		o.Advice = "If they are not in use, there is nothing to do. If one is, and has auto.offset.reset=latest, add --from-end GROUP."
+	}
+	return o
 }
 
 func (h *HandoverState) addBegins(group string, offsets map[string]int64) {

@@ -3,6 +3,7 @@ package staged
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/ops/mirror/obstacle"
@@ -17,12 +18,22 @@ type Writer struct {
 	// Name is "" if the brokers do not identify it.
 	Name   string
 	Topics []string
+	// Transactional is true if Name has its transactional ID.
+	Transactional bool
 }
 
 // Blocker is a client that keeps a drain waiting.
 type Blocker struct {
-	Client, Activity string
-	Topics           []string
+	Client   string   `json:"client"`
+	Activity string   `json:"activity"`
+	Topics   []string `json:"topics"`
+	// Anonymous is true for a producer of which only the topics are useful.
+	Anonymous bool `json:"anonymous,omitempty"`
+}
+
+// SameClients reports whether two lists have the same clients.
+func SameClients(a, b []Blocker) bool {
+	return slices.EqualFunc(a, b, func(x, y Blocker) bool { return x.Client == y.Client })
 }
 
 // blockers returns the clients that still use the cluster that is left.
@@ -43,7 +54,9 @@ func (r *HandoverReading) blockers() (all []Blocker) {
 		all = append(all, b)
 	}
 	for _, w := range r.Writers {
-		all = append(all, Blocker{Client: cmp.Or(w.Name, "unidentified producer"), Activity: "wrote" + recently, Topics: w.Topics})
+		all = append(all, Blocker{
+			Client: cmp.Or(w.Name, "unidentified producer"), Activity: "wrote" + recently, Topics: w.Topics, Anonymous: !w.Transactional,
+		})
 	}
 	return all
 }

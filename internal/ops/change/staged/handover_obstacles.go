@@ -42,11 +42,15 @@ func (p *Plan) obstacles(s *State, r, retained *HandoverReading) (found []obstac
 		accept.AcceptedUnread = unread
 	}
 	for _, g := range r.Groups {
+		if needsStart(s, g) {
+			o := noCommit(g)
+			if !slices.ContainsFunc(o.Keys(), func(key string) bool { return !accepted[key] }) {
+				continue // it was confirmed to be idle, so auto.offset.reset applies as it would have before
+			}
+			found = append(found, o)
+		}
 		for _, l := range g.Uncommitted {
 			accept.addBegins(g.Name, map[string]int64{l.At.String(): l.End})
-		}
-		if needsStart(s, g) {
-			found = append(found, noCommit(g))
 		}
 	}
 	return obstacle.Merge(found), accept

@@ -375,9 +375,9 @@ func TestAllObstaclesAreListedAtOnceAndOnlyAResumeAcceptsThem(t *testing.T) {
 			t.Errorf("%s: it stops at %v, want %v", when, kinds, want)
 		}
 	}
-	wantStop("at first", "QUOTAS", "EXPIRED", NoCommit, "ACLS")
+	wantStop("at first", "QUOTAS", "EXPIRED", "ACLS", NoCommit)
 	w.journal(Resumed, Facts{})
-	wantStop("checked again", "QUOTAS", "EXPIRED", NoCommit, "ACLS")
+	wantStop("checked again", "QUOTAS", "EXPIRED", "ACLS", NoCommit)
 	w.journal(Resumed, Facts{Handed: &HandoverState{AcceptedDifferences: w.plan.Confirmable(&w.state), FromEnd: []string{"billing"}}})
 	manual.Names = []string{"a"}
 	wantStop("confirmed", "QUOTAS", "EXPIRED")
@@ -387,6 +387,24 @@ func TestAllObstaclesAreListedAtOnceAndOnlyAResumeAcceptsThem(t *testing.T) {
 	}
 	manual.Names = []string{"a", "c"}
 	wantStop("with a topic that was never listed", "ACLS")
+}
+
+func TestOnlyAGroupWithoutMembersCanBeConfirmedToNeedNoCommit(t *testing.T) {
+	w := atStep(Rollback, Stop)
+	read := func(members int) *HandoverReading {
+		r := w.read()
+		r.NowMs += firstCommitMs
+		r.Groups[0].Members, r.Groups[0].Uncommitted = members, []Log{{At: r.Logs[1].At, End: 3}}
+		return r
+	}
+	w.plan.Handover.Obstacles = w.plan.Obstacles(read(0))
+	w.journal(Begun, Facts{Handed: &HandoverState{AcceptedDifferences: w.plan.Confirmable(&w.state)}})
+	if o := NextHandover(&w.plan, &w.state, read(0)); o.Word != Holds || len(o.Handed.Begins) > 0 {
+		t.Errorf("while it is idle: %s %q", o.Word, o.Text)
+	}
+	if o := NextHandover(&w.plan, &w.state, read(1)); o.Word != Halt {
+		t.Errorf("once it runs: %s %q", o.Word, o.Text)
+	}
 }
 
 func TestManualChecksThatAnEarlierReleaseAcceptedStayAccepted(t *testing.T) {

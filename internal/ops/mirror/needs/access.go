@@ -144,10 +144,24 @@ func onScopes(o obstacle.Obstacle, scopes []access.Scope) obstacle.Obstacle {
 
 // withGrants adds the fix for clients that have had access without ACLs. Brokers do not know who those are.
 func (m *Move) withGrants(o obstacle.Obstacle) obstacle.Obstacle {
-	o.Advice = "Each application needs a user and ACLs. If they have none yet, this creates one for all to share:"
-	o.Commands = []string{
-		"tidemark user add app --generate --client-file app.properties" + m.Target.Flags,
-		"tidemark acl allow app --produce '*' --consume '*' --group '*' --transactional-id '*'" + m.Target.Flags,
+	const shared = "app"
+	var granted []string
+	for _, e := range m.Target.Rules.Entries {
+		if e.Permission == acl.Allow {
+			granted = append(granted, e.Principal)
+		}
+	}
+	o.Advice = "Check that each application has a user and ACLs. No user has any yet."
+	if len(granted) > 0 {
+		o.Advice = "Check that each application has a user and ACLs. These have ACLs: " + Some(sortedSet(granted), ", ") + "."
+	}
+	if !slices.ContainsFunc(m.Target.Users, func(u access.User) bool { return u.Name == shared }) {
+		o.Commands = []string{"tidemark user add " + shared + " --generate --client-file app.properties" + m.Target.Flags}
+	}
+	if !slices.Contains(granted, access.Principal(shared)) {
+		o.Advice += " To create one for all to share:"
+		o.Commands = append(o.Commands,
+			"tidemark acl allow "+shared+" --produce '*' --consume '*' --group '*' --transactional-id '*'"+m.Target.Flags)
 	}
 	return o
 }
