@@ -137,6 +137,9 @@ func (p *partitionCheck) verifyCommits() {
 			p.verify(&c, isNew)
 		}
 		m.moves = m.moves || c.Repeated || m.seen && c.Client == 0 && c.To > c.From
+		if m.seen && c.To > c.From {
+			p.track.movedMs = p.nowMs
+		}
 		m.seen, m.seq, m.to, m.committed = true, c.Seq, c.To, c.To
 		m.movedMs = cmp.Or(p.MovedMs, c.AtMs)
 	}

@@ -37,7 +37,8 @@ type track struct {
 	topicID         types.UUID
 	firstMs, seenMs int64
 	sizeBytes       int
-	joins           bool // it has had members
+	joins           bool  // it has had members
+	movedMs         int64 // when a commit was last seen to advance
 	commits         map[int32]*commitMark
 	reporters       map[int32][]*reporter // instead of commits, for a companion
 }
@@ -128,12 +129,17 @@ func (d *Detector) begin(lg *Ledger, nowMs int64, s *series.Sample) *check {
 		c.topicID = s.TopicID
 	}
 	c.seenMs = nowMs
+	// Apache Kafka does not say when a group committed, so a consumer that joins no group must be seen to commit.
+	undated := !key.Companion && !s.Share && !slices.ContainsFunc(s.Partitions, func(o series.Offsets) bool { return o.CommitMs > 0 })
+	if undated && s.Members == 0 {
+		c.of.Idle = c.joins || nowMs-c.movedMs >= series.DormantAfterMs
+	}
 	for _, cause := range []Cause{MonitorFull, LedgerFull, TooManyReaders, OldBroker, SharedClientID, CommitterDoesNotFetch} {
 		if !key.Companion {
 			delete(d.blind, BlindSpot{key.Group, s.Topic, cause})
 		}
 	}
-	if !d.keep(key, c) && !c.of.Idle {
+	if !d.keep(key, c) && (!c.of.Idle || undated) {
 		c.cannotSee(MonitorFull)
 	}
 	return c

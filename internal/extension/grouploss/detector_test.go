@@ -9,6 +9,7 @@ import (
 	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/extension/series"
+	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 )
 
 type story struct {
@@ -148,6 +149,22 @@ func TestExpiredRecords(t *testing.T) {
 			w.pass(5)
 			w.deleteBelow(40, 40)
 			w.pass(600)
+		}},
+		{"but not for long", "expired up to 20 [20,40)", func(w *world) {
+			w.kafka = true
+			w.useAssign()
+			w.end = 20
+			w.read(10)
+			w.pass(5)
+			w.deleteBelow(40, 40)
+			w.pass(1000)
+		}},
+		{"a share group", "deleted_uncommitted [0,3); expired 47 [3,50)", func(w *world) {
+			queue := series.OffsetsOf(1)
+			queue.Delivery = &readerreport.Delivery{DataEnd: -1, Sent: &w.sent}
+			queue.Expired = []sharereport.Loss{{Last: 2, Deliveries: 1, AtMs: w.nowMs}, {First: 3, Last: 49, AtMs: w.nowMs}}
+			w.others = []series.Sample{{Group: "g", Topic: "jobs", Share: true, Partitions: []series.Offsets{queue}}}
+			w.pass(10)
 		}},
 		{"fetched in time, and committed later", "", func(w *world) { w.prefetch(60); w.deleteBelow(40, 40); w.pass(60); w.commitAt(60); w.pass(10) }},
 		{"also with assign", "", func(w *world) { w.useAssign(); w.prefetch(60); w.deleteBelow(40, 40); w.pass(600) }},

@@ -112,8 +112,13 @@ func (c *check) seeQueues() {
 	for i := range c.Partitions {
 		p := partitionCheck{check: c, Offsets: &c.Partitions[i], fetches: fetchesOf(c.Sample, &c.Partitions[i])}
 		for _, l := range p.Expired {
-			if r := p.lost(l.First, gap{from: l.First, to: l.Last + 1, proven: true}); c.nowMs-l.AtMs < warnMs {
-				lost = append(lost, r)
+			writtenOff := c.Members == 0 && c.ledger.has(&c.of, func(o *Loss) bool { return o.WritesOff(p.Partition, l.First) })
+			switch {
+			case writtenOff || c.nowMs-l.AtMs > warnMs:
+			case l.Deliveries > 0: // a worker had them, and may have finished them
+				p.suspect(l.First, l.Last+1, DeletedUncommitted)
+			default:
+				lost = append(lost, p.lost(l.First, gap{from: l.First, to: l.Last + 1, proven: true}))
 			}
 		}
 	}

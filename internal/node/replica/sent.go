@@ -8,8 +8,14 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
 )
 
-// crowdedMs is how recent the last fetch of a dropped run must be to show that the partition has too many consumers.
-const crowdedMs = 10_000
+const (
+	// crowdedMs is how recent the last fetch of a dropped run must be to show that the partition has too many consumers.
+	crowdedMs = 10_000
+	// A run that has ended stays for keepEndedMs, and after that while it is among the newest maxOldRuns. Those show
+	// how far the consumers of a stopped group had got.
+	keepEndedMs = 5 * 60_000
+	maxOldRuns  = 24
+)
 
 // sentLog remembers which offsets this replica has sent to consumers, as a leader or as a follower. The rule on lost
 // records compares them with the commits. Its times are by Options.SteadyMs.
@@ -106,22 +112,13 @@ func (s *sentLog) current(conn uint64) *sentRun {
 	return nil
 }
 
-// begin adds a run. If there are too many, the one with the oldest fetch makes room.
+// begin adds a run.
 func (s *sentLog) begin(c *Client, got response) *sentRun {
+	s.trim(got.nowMs)
 	if len(s.runs) == readerreport.MaxRuns {
-		oldest := 0
-		for i := range s.runs {
-			if s.runs[i].LastMs < s.runs[oldest].LastMs {
-				oldest = i
-			}
-		}
-		dropped := &s.runs[oldest]
-		if dropped.isOpen() && got.nowMs-dropped.LastMs < crowdedMs {
+		if dropped := s.dropOldest(func(*sentRun) bool { return true }); dropped.isOpen() && got.nowMs-dropped.LastMs < crowdedMs {
 			s.crowdedMs = got.nowMs
 		}
-		forgotten := readerreport.Horizon{Offset: dropped.To, SinceMs: dropped.LastMs + 1}
-		s.own, s.alone = s.own.Both(forgotten), s.alone.Both(forgotten)
-		s.runs = slices.Delete(s.runs, oldest, oldest+1)
 	}
 	run := readerreport.Run{
 		Client: readerreport.ClientHash(c.ID, c.Host), From: got.from, To: got.from, BeganMs: got.nowMs, LastMs: got.nowMs, Open: true,
@@ -130,12 +127,41 @@ func (s *sentLog) begin(c *Client, got response) *sentRun {
 	return &s.runs[len(s.runs)-1]
 }
 
+func (s *sentLog) trim(nowMs int64) {
+	isOld := func(r *sentRun) bool { return nowMs-r.LastMs > keepEndedMs && !r.isOpen() }
+	excess := -maxOldRuns
+	for i := range s.runs {
+		if isOld(&s.runs[i]) {
+			excess++
+		}
+	}
+	for range excess {
+		s.dropOldest(isOld)
+	}
+}
+
+// dropOldest forgets, among some runs, the one with the oldest fetch.
+func (s *sentLog) dropOldest(among func(*sentRun) bool) sentRun {
+	oldest := -1
+	for i := range s.runs {
+		if among(&s.runs[i]) && (oldest < 0 || s.runs[i].LastMs < s.runs[oldest].LastMs) {
+			oldest = i
+		}
+	}
+	dropped := s.runs[oldest]
+	forgotten := readerreport.Horizon{Offset: dropped.To, SinceMs: dropped.LastMs + 1}
+	s.own, s.alone = s.own.Both(forgotten), s.alone.Both(forgotten)
+	s.runs = slices.Delete(s.runs, oldest, oldest+1)
+	return dropped
+}
+
 func (r *sentRun) isOpen() bool { return r.Open && !(&Client{Gone: r.gone}).isGone() }
 
 // report returns a copy whose times count from now. followersServe is true if a follower is known to have consumers.
 func (s *sentLog) report(nowMs int64, followersServe bool) *readerreport.Sent {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.trim(nowMs)
 	sent := &readerreport.Sent{Own: s.own, All: s.alone, Crowded: s.crowdedMs > 0 && nowMs-s.crowdedMs < crowdedMs}
 	if followersServe {
 		sent.All = readerreport.Never

@@ -87,6 +87,20 @@ func TestAReplicaVouchesOnlyForWhatNoOtherHasServed(t *testing.T) {
 	expect("a reassignment", false, horizon{Offset: readerreport.Never.Offset, SinceMs: 3}, readerreport.Never)
 }
 
+func TestYearsOfDeploysLeaveFewRuns(t *testing.T) {
+	var s sentLog
+	paused, _ := client("paused", "h", 0)
+	s.note(paused, response{to: 1})
+	for day := range int64(1000) {
+		c, gone := client("app", fmt.Sprint("pod-", day), uint64(1+day))
+		s.note(c, response{from: day, to: day + 1, nowMs: day * 86_400_000})
+		close(gone)
+	}
+	if sent := s.report(1000*86_400_000, false); len(sent.Runs) != 1+maxOldRuns || !sent.Runs[0].Open || sent.Crowded {
+		t.Errorf("%+v", sent)
+	}
+}
+
 func BenchmarkNoteSent(b *testing.B) {
 	var s sentLog
 	var clients []*Client

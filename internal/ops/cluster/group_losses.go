@@ -19,11 +19,14 @@ const (
 	ledgerTimeout = 3 * time.Second
 	// ledgerProbeEvery is how soon a reader notices that the brokers were upgraded.
 	ledgerProbeEvery = time.Minute
+	// recorderID stands for a LocalLedger among the brokers.
+	recorderID = -1
 )
 
 // LocalLedger has the losses that a recorder has found in a cluster whose brokers keep none.
 type LocalLedger interface {
 	Losses() ([]grouploss.Loss, error)
+	BlindSpots() []grouploss.BlindSpot
 	Acknowledge(ids []string) error
 }
 
@@ -63,7 +66,7 @@ type LossReport struct {
 	// Losses include those that have ended. Do not change them.
 	Losses []grouploss.Loss
 
-	// spots has an entry for each broker that answered. Without a ledger on the brokers, everywhere replaces it.
+	// spots has an entry for each broker that answered. everywhere is set if the brokers keep no ledger.
 	spots      map[int32]map[string][]grouploss.BlindSpot
 	everywhere []grouploss.BlindSpot
 	err        error // set if no ledger was read
@@ -76,9 +79,9 @@ func (rep *LossReport) BlindSpots(group string, coordinator int32) []grouploss.B
 	case rep.err != nil, !answered && coordinator >= 0 && rep.everywhere == nil:
 		return []grouploss.BlindSpot{{Cause: grouploss.Unread}}
 	case rep.everywhere != nil:
-		return rep.everywhere
+		own = rep.spots[recorderID]
 	}
-	spots := slices.Clone(own[""])
+	spots := slices.Concat(rep.everywhere, own[""])
 	for _, broker := range slices.Sorted(maps.Keys(rep.spots)) { // a group's reports may have another coordinator
 		for _, spot := range rep.spots[broker][group] {
 			if group != "" && !slices.Contains(spots, spot) {
@@ -105,6 +108,7 @@ func (r *Reader) LossReport(ctx context.Context) (rep LossReport) {
 	onKafka := []grouploss.BlindSpot{{Cause: grouploss.ApacheKafka}}
 	if local != nil {
 		rep.Losses, rep.err = local.Losses()
+		rep.spots = map[int32]map[string][]grouploss.BlindSpot{recorderID: byGroup(local.BlindSpots())}
 	}
 	if local != nil || notKept {
 		rep.everywhere = onKafka
@@ -160,11 +164,16 @@ func (r *Reader) askLedger(ctx context.Context, broker int32, last ledgerAnswer)
 	if a.losses, a.digest, a.err = grouploss.LossesIn(resp); a.err == nil && a.digest == last.digest {
 		a.losses = last.losses
 	}
-	a.spots = map[string][]grouploss.BlindSpot{}
-	for _, spot := range grouploss.BlindSpotsIn(resp) {
-		a.spots[spot.Group] = append(a.spots[spot.Group], spot)
-	}
+	a.spots = byGroup(grouploss.BlindSpotsIn(resp))
 	return a
+}
+
+func byGroup(all []grouploss.BlindSpot) map[string][]grouploss.BlindSpot {
+	spots := map[string][]grouploss.BlindSpot{}
+	for _, spot := range all {
+		spots[spot.Group] = append(spots[spot.Group], spot)
+	}
+	return spots
 }
 
 func mergeLedgers(answers map[int32]ledgerAnswer) []grouploss.Loss {

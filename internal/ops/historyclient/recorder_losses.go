@@ -50,6 +50,9 @@ func (d Dir) Losses() ([]grouploss.Loss, error) {
 	return runningLedger{d, r.Keeper.Losses}.Losses()
 }
 
+// BlindSpots implements cluster.LocalLedger. Only a recorder that is running knows any.
+func (Dir) BlindSpots() []grouploss.BlindSpot { return nil }
+
 // runningLedger is the cluster.LocalLedger of a recorder in this process.
 type runningLedger struct {
 	Dir
@@ -60,6 +63,10 @@ func (l runningLedger) Losses() ([]grouploss.Loss, error) {
 	ids, err := l.acknowledged()
 	l.losses.Settle(time.Now().UnixMilli(), ids, nil)
 	return l.losses.All(), err
+}
+
+func (l runningLedger) BlindSpots() []grouploss.BlindSpot {
+	return l.losses.BlindSpots(time.Now().UnixMilli())
 }
 
 // isGone reports whether a reading proves that the group or the topic of a loss was deleted.

@@ -82,9 +82,14 @@ func (l *Losses) Settle(nowMs int64, acknowledged []string, isGone func(*grouplo
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	ended := false
+	acknowledged = slices.Sorted(slices.Values(acknowledged))
+	isAcknowledged := func(loss *grouploss.Loss) bool {
+		_, found := slices.BinarySearch(acknowledged, loss.ID())
+		return found
+	}
 	l.ledger.End(nowMs, func(loss *grouploss.Loss) (outcome string) {
 		switch {
-		case len(acknowledged) > 0 && slices.Contains(acknowledged, loss.ID()):
+		case len(acknowledged) > 0 && isAcknowledged(loss):
 			outcome = grouploss.Acknowledged
 		case isGone != nil && isGone(loss):
 			outcome = grouploss.Deleted
