@@ -197,6 +197,8 @@ func (l *Line) measureLosses(r *Reading, notes *sharereport.Notes, nowMs int64) 
 			recent = 0
 		}
 		switch {
+		case loss.Reason == sharereport.LossExpired && loss.Deliveries > 0: // the ledger has them as possibly lost
+			continue
 		case loss.Reason == sharereport.LossExpired:
 			expired += recent
 			continue

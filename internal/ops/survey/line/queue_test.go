@@ -44,6 +44,7 @@ func lose(rep *sharereport.Report, reason sharereport.LossReason, lettered bool,
 	}
 	rep.Notes.Losses = append(rep.Notes.Losses, sharereport.Loss{First: 9, Last: 9, AtMs: now - seconds*1000, Reason: reason, Deliveries: 5, Lettered: lettered})
 	if reason == sharereport.LossExpired {
+		rep.Notes.Losses[len(rep.Notes.Losses)-1].Deliveries = 0
 		rep.Notes.Expired++
 	} else {
 		rep.Notes.GivenUp++
