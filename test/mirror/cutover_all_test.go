@@ -47,6 +47,7 @@ func TestAWholeClusterMovesAndReturnsWithThePrintedCommands(t *testing.T) {
 	s.tm("change status --format json").wants(0, `"client": "producer ID`)
 	s.wantCommits(s.fresh, "billing", "orders", map[int32]int64{0: 1, 1: 1})
 
+	back := s.start("mirror back")
 	s.send(s.fresh, "orders", "new")
 	s.fresh.CreateTopic("born-here", 1)
 	s.tm("change plan rollback --quiet 1ms --watch 0s").wants(0, "LEFT OUT: born-here$", "^Nothing has been changed", "--all --confirm").
@@ -54,6 +55,9 @@ func TestAWholeClusterMovesAndReturnsWithThePrintedCommands(t *testing.T) {
 	s.tm("change run --confirm").wants(0).lacks("Nothing has been changed")
 	s.tm("change run --all").wants(0, "rollback is complete")
 	s.tm("consume orders --context old --exit-at-end").wants(0, "^new")
+	s.send(s.old, "orders", "home")
+	testkit.Until(t, "mirror back to notice the rollback", func() bool { return strings.Contains(back.Log(), "after a rollback") })
+	answer{t: t, out: back.Log()}.lacks("LATE")
 	s.tm("change plan rollback").wants(4, "no cutover to roll back")
 }
 

@@ -216,7 +216,7 @@ func (l *checklist) showFinished() {
 		l.a.Printf("Note: %s.\n", sentence)
 	}
 	if l.back {
-		l.a.Printf("The topics here still accept writes. Stop \"mirror run\" and \"mirror back\", then delete those topics.\n")
+		l.a.Printf("Stop \"mirror run\" and \"mirror back\". The topics here still accept writes, so remove each with \"tidemark topic delete\".\n")
 		return
 	}
 	if l.c.Plan.Handover.All {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -54,7 +56,7 @@ func goBack(ctx context.Context, a *app.App, args []string) error {
 	}
 	defer pair.Close()
 	way := back.New(pair.Here, pair.Source, pair.Name, handover.Topics, a.Timeout)
-	log := backLog{log: a.Logger()}
+	log := backLog{log: a.Logger(), returned: func() []string { return change.Returned(".", handover) }}
 	log.log.Info("running", "source", pair.Name)
 	for {
 		reading, err := way.Round(ctx, back.Write)
@@ -77,6 +79,8 @@ func goBack(ctx context.Context, a *app.App, args []string) error {
 type backLog struct {
 	log  *slog.Logger
 	said map[string]bool
+	// returned finds the topics that were rolled back. Their producers belong in the old cluster.
+	returned func() []string
 }
 
 // write reports whether records wait that can be written at once.
@@ -94,12 +98,15 @@ func (l *backLog) write(reading cover.Reading[[]back.Progress]) (more bool) {
 	for _, gap := range gaps {
 		once(slog.LevelWarn, "could not check %v", gap)
 	}
+	returned := sync.OnceValue(l.returned)
 	for _, p := range all {
 		if p.Gone > 0 {
 			once(slog.LevelError, "%v: GONE: records expired here before they were copied back, so this partition "+
 				"is blocked. A rollback counts them, and continues if its --loss allows that", p.Place())
 		}
-		if p.Late > 0 {
+		if p.Late > 0 && slices.Contains(returned(), p.Topic) {
+			once(slog.LevelInfo, "producers are back on the old cluster after a rollback. Stop this command once all topics are rolled back")
+		} else if p.Late > 0 {
 			once(slog.LevelWarn, "%v: LATE: other producers have written to the old cluster since the switch", p.Place())
 		}
 		if p.Drifted {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/ops/change/handover"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
+	"github.com/tidemark-io/tidemark/internal/ops/mirror/back"
 )
 
 // MayBeIn reports whether dir has the plan of a change, or cannot be looked into.
@@ -130,4 +131,20 @@ func FindWayBack(parent string, topics []string) (*staged.Handover, error) {
 		return nil, errors.New("the working directory has no cutover to roll back")
 	}
 	return way, nil
+}
+
+// Returned returns the names of those topics of a way back that a rollback in the folders of parent has handed over.
+func Returned(parent string, way *staged.Handover) (names []string) {
+	all, _ := list(parent) // then none is known to have returned
+	for _, c := range all {
+		if c.Plan.Kind.Rules().Direction != staged.ToSource || !c.State.Handed.Final {
+			continue
+		}
+		for _, t := range c.Plan.Handover.Topics {
+			if slices.ContainsFunc(way.Topics, func(own back.Topic) bool { return own.ID == t.ID }) {
+				names = append(names, t.Name)
+			}
+		}
+	}
+	return names
 }

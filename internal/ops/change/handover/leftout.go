@@ -56,7 +56,8 @@ func (h *Engine) readLeftOut(ctx context.Context, r *staged.HandoverReading) {
 		Advice: fmt.Sprintf("Mirror them with \"tidemark mirror run %s --all%s\", then plan again.", h.pair.Name, h.inTarget()),
 	}
 	if h.toSource() {
-		o.Level, o.Advice = obstacle.Confirm, "A rollback moves only the topics of its cutover. Check that these can stay here."
+		o.Level, o.Advice = obstacle.Confirm, "The cutover did not move these topics, so they stay here with their records. If their clients return to "+
+			h.pair.Name+", create the topics there."
 	}
 	r.Differences = append(r.Differences, o)
 }

@@ -183,7 +183,7 @@ func commitsCopied(where string, s *State, r *HandoverReading) (Order, bool) {
 	if len(due) == 0 {
 		return Order{}, true
 	}
-	o := order(Waits, "Copying the offsets of %s", words.Of(len(due), "group")).by(CopyCommits)
+	o := order(Waits, "Copying the offsets that differ, for %s", words.Of(len(due), "group")).by(CopyCommits)
 	o.Groups = due
 	if still, changed := s.Handed.commitsWithout(due); changed {
 		o = o.noting(HandoverState{Commits: still})
