@@ -30,8 +30,8 @@ func checkCommand(a *app.App) *cobra.Command {
 		Long: "Lists every obstacle to mirroring the source's topics and cutting them over, and how to fix it. It checks all topics\n" +
 			"unless you give --topics, and changes nothing. Some cutover checks need the mirrors, so run it again after\n" +
 			"\"mirror run\" has started.\n\n" +
-			"The exit code is 2 if a topic cannot be mirrored, and 3 if that could not be determined. Obstacles that block only\n" +
-			"the cutover do not change the exit code.",
+			"The exit code is 2 if the result is \"Not ready\", and 3 if the check is incomplete. With --topics, it reflects only\n" +
+			"whether those topics can be mirrored.",
 		Example:           "  tidemark mirror check old\n  tidemark mirror check old --topics 'orders.*' --verbose",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: app.CompleteContexts,
@@ -69,9 +69,16 @@ func (o checkOptions) check(ctx context.Context, a *app.App, source string) erro
 			app.Judged
 			mirror.Readiness
 		}{app.JudgedBy(verdict), found},
-		Text:    func() { o.show(a, source, found, len(gaps) == 0) },
-		Finding: "mirroring is blocked by " + words.Of(len(found.Obstacles), "obstacle"),
+		Text:    func() { o.show(a, source, found, len(gaps) == 0 && !found.CutoverUnchecked) },
+		Finding: blockedBy(found),
 	})
+}
+
+func blockedBy(r mirror.Readiness) string {
+	if len(r.Obstacles) > 0 {
+		return "mirroring is blocked by " + words.Of(len(r.Obstacles), "obstacle")
+	}
+	return "the cutover is blocked by " + words.Of(len(obstacle.At(r.Checklist, obstacle.Cutover)), "obstacle")
 }
 
 func (o checkOptions) show(a *app.App, source string, r mirror.Readiness, complete bool) {

@@ -27,6 +27,11 @@ type Readiness struct {
 	Users []string `json:"missing_users"`
 	// Missing has the quotas and group configs that this cluster lacks, in the same sense.
 	Missing []obstacle.Obstacle `json:"-"`
+	// CutoverUnchecked is true if some checks for the cutover did not complete.
+	CutoverUnchecked bool `json:"-"`
+	// judgesCutover is true for a check of the whole cluster once mirroring has started. A check of some topics has
+	// always judged only their mirrors, and scripts rely on that.
+	judgesCutover bool
 }
 
 // CheckedTopic is a selected topic of the source.
@@ -66,9 +71,11 @@ func adviceOf(all []obstacle.Obstacle) []Advice {
 	return advice
 }
 
-// JudgeReadiness fails if a topic cannot be mirrored.
+// JudgeReadiness fails if a topic cannot be mirrored, or if a cluster that is being mirrored cannot be cut over.
 func JudgeReadiness(r cover.Reading[Readiness]) cover.Verdict {
-	return cover.Judge(r, func(found Readiness) bool { return len(found.Obstacles) > 0 })
+	return cover.Judge(r, func(found Readiness) bool {
+		return len(found.Obstacles) > 0 || found.judgesCutover && len(obstacle.At(found.Checklist, obstacle.Cutover)) > 0
+	})
 }
 
 // CheckOptions configure Check.
@@ -121,6 +128,7 @@ func (p *Pair) Check(ctx context.Context, o CheckOptions) (cover.Reading[Readine
 	if err != nil {
 		return cover.Reading[Readiness]{}, err
 	}
+	c.judgesCutover = c.isWholeCluster() && slices.ContainsFunc(c.Topics, CheckedTopic.IsMirrored)
 	c.listMissing(ctx, names, here)
 	c.checkCutover(ctx, units, here)
 

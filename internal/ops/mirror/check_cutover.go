@@ -19,8 +19,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
-// This file finds what would stop a cutover. Mirroring does not depend on any of it, so what cannot be read here is an
-// entry of the checklist and not a gap.
+// This file finds what would stop a cutover. Mirroring does not depend on any of it, so what cannot be read here is a
+// gap only if the check judges the cutover.
 
 // checkCutover runs the cutover's own checks on the topics that have mirrors, or previews them if none has one.
 func (c *checker) checkCutover(ctx context.Context, reading cover.Reading[Units], here []Topic) {
@@ -136,6 +136,11 @@ func (c *checker) noteTies(units Units) {
 
 // unchecked adds what could not be read.
 func (c *checker) unchecked(gaps cover.Gaps) {
+	c.CutoverUnchecked = c.CutoverUnchecked || len(gaps) > 0
+	if c.judgesCutover {
+		c.gaps = append(c.gaps, gaps...)
+		return
+	}
 	for _, g := range gaps {
 		c.add(obstacle.Obstacle{
 			Level: obstacle.Confirm, Kind: "UNCHECKED", Problem: "some checks did not complete", Details: []string{g.String()},
