@@ -43,7 +43,8 @@ check() {
   echo "ok   $1 $2, $done cases ($((SECONDS - begin)) s)"
 }
 
-mapfile -t packages < <(grep -rl --include='*_test.go' 'pgregory.net/rapid"' "${@:-.}" | xargs -n1 dirname | sort -u)
+mapfile -t packages < <(grep -rl --include='*_test.go' 'pgregory.net/rapid"' "${@:-.}" | xargs -rn1 dirname | sort -u)
+[ ${#packages[@]} -gt 0 ] || { echo "no property tests found" >&2; exit 1; }
 for pkg in "${packages[@]}"; do
   pkg=./${pkg#./}
   $GO test -c -vet=off "${build[@]}" -o "$work/test" "$pkg"
