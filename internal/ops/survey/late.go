@@ -93,7 +93,7 @@ func (v *View) relatePartitions() {
 }
 
 // markOwnersThatKeepUp needs the timestamps of the readings. A slow librdkafka consumer drains its partitions in turn,
-// so a commit that has stopped in one of them proves nothing while the member is behind in another.
+// so a commit that has stopped in one of them proves nothing while the member works off a backlog in another.
 func (v *View) markOwnersThatKeepUp(nowMs int64) {
 	behind := map[*cluster.Member]bool{}
 	for i := range v.readings {
@@ -101,7 +101,7 @@ func (v *View) markOwnersThatKeepUp(nowMs int64) {
 		movedMs, _ := r.MovedMs().Get()
 		lag, _ := r.HighWatermark.Minus(r.Committed)
 		writtenMs, _ := r.UncommittedMs.Get() // a record without a timestamp counts as old
-		if nowMs-movedMs < line.DefaultStalledMs && lag > 0 && nowMs-writtenMs >= line.DefaultStalledMs && !isFresh(&r.Step) {
+		if sinceMs, _ := r.OwnerMovedMs.Minus(boundary.At(movedMs)); sinceMs < line.DefaultWorkingMs && lag > 0 && nowMs-writtenMs >= line.DefaultStalledMs && !isFresh(&r.Step) {
 			behind[v.ownerOf(r)] = true
 		}
 	}

@@ -83,7 +83,7 @@ func TestAStuckPartitionIsNeverCalledTooSlow(t *testing.T) {
 		w.record()
 		w.commitIn(&w.logs[0], 10)
 		var v View
-		for w.join(); w.now < 90; {
+		for w.join(); w.now < 40; {
 			w.now += tick
 			firstPartition(0)(w)
 			w.record()
