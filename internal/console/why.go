@@ -87,10 +87,8 @@ func (v *viewer) explain(ctx context.Context, group, topic string, partition int
 		return d, err
 	}
 	d.Rebalances = groups.LoadRebalances(ctx, v.reader, group).Notable()
-	if b := answer.Blocking; b != nil && b.TimestampMs != nil { // otherwise its note says why it cannot be read
-		if record, err := survey.Record(ctx, v.reader, answer.Line.Topic, answer.Line.Partition, b.Offset); err == nil && record.Offset == b.Offset {
-			d.Record = new(v.message(ctx, record))
-		}
+	if b := answer.Blocking; b != nil && b.Record != nil { // otherwise its note says why it cannot be read
+		d.Record = new(v.message(ctx, b.Record))
 	}
 	return d, nil
 }

@@ -112,7 +112,7 @@ func TestLinesCountsWhatTheEffectsLack(t *testing.T) {
 
 		s.expire(topic, 90)
 		s.serve("exporter").shows("/metrics", fmt.Sprintf(`^kafka_consumergroup_lag\{consumergroup=%q.* 60$`, expired))
-		s.both("lines %s --once", expired).wants(2, "up to 50 records deleted before the commit")
+		s.until("50 records deleted before the commit", "lines %s --once", expired).wants(2)
 		s.consume(expired, topic, 10)
 		// Tidemark's ledger keeps the loss, which fails the group. On Apache Kafka, only the gap is left.
 		after := s.tm("lines %s --once %s", expired, effects(expired))

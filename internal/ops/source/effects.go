@@ -233,19 +233,6 @@ func closed(outcome string) bool {
 	return false
 }
 
-// Watermarks returns only the watermarks of Search.
-func (s *Effects) Watermarks(ctx context.Context, group string, want []kadm.Offset) (kadm.ListedOffsets, error) {
-	found, err := s.Search(ctx, group, want)
-	marks := kadm.ListedOffsets{}
-	for topic, partitions := range found {
-		marks[topic] = map[int32]kadm.ListedOffset{}
-		for partition, p := range partitions {
-			marks[topic][partition] = kadm.ListedOffset{Topic: topic, Partition: partition, Offset: p.Watermark, Err: p.Err}
-		}
-	}
-	return marks, err
-}
-
 // Search finds out how far the effects of a group are complete in each partition of want, whose
 // offsets are the commits of the group, or -1. Partitions that do not occur in the source are
 // left out, and so are the lines of other groups.

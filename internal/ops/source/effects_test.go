@@ -487,3 +487,16 @@ func TestOnlyRegularFilesAreRead(t *testing.T) {
 		t.Error("a device was read")
 	}
 }
+
+// Watermarks returns only the watermarks of Search.
+func (s *Effects) Watermarks(ctx context.Context, group string, want []kadm.Offset) (kadm.ListedOffsets, error) {
+	found, err := s.Search(ctx, group, want)
+	marks := kadm.ListedOffsets{}
+	for topic, partitions := range found {
+		marks[topic] = map[int32]kadm.ListedOffset{}
+		for partition, p := range partitions {
+			marks[topic][partition] = kadm.ListedOffset{Topic: topic, Partition: partition, Offset: p.Watermark, Err: p.Err}
+		}
+	}
+	return marks, err
+}

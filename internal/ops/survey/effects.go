@@ -14,16 +14,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
-// EffectSource returns effect watermarks from outside a group. It is called once per
-// survey, for every partition that the group has committed.
+// EffectSource finds effect watermarks outside a group. It is source.Effects.
 type EffectSource interface {
-	// Watermarks returns the offset of the first record without an effect for each
-	// partition, or an error. A partition that the source does not know has no entry.
-	Watermarks(ctx context.Context, group string, want []kadm.Offset) (kadm.ListedOffsets, error)
-}
-
-// searcher is an EffectSource that also tells what lies around a watermark.
-type searcher interface {
 	Search(ctx context.Context, group string, want []kadm.Offset) (source.Found, error)
 }
 
@@ -81,18 +73,7 @@ func (s *Surveyor) search(ctx context.Context, g *cluster.Group) (source.Found, 
 			want = append(want, kadm.Offset{Topic: c.Topic, Partition: c.Partition, At: c.Offset, LeaderEpoch: c.LeaderEpoch, Metadata: c.Metadata})
 		}
 	}
-	if full, ok := s.effects.(searcher); ok {
-		return full.Search(ctx, g.Name, want)
-	}
-	marks, err := s.effects.Watermarks(ctx, g.Name, want)
-	found := source.Found{}
-	for topic, partitions := range marks {
-		found[topic] = map[int32]source.Progress{}
-		for number, m := range partitions {
-			found[topic][number] = source.Progress{Err: m.Err, Watermark: m.Offset, InLog: m.Offset, Owned: true}
-		}
-	}
-	return found, err
+	return s.effects.Search(ctx, g.Name, want)
 }
 
 // takeEffects copies the result of a search. Offsets that retention has removed may have been

@@ -2,7 +2,6 @@ package survey
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -18,7 +17,7 @@ type expected struct {
 	mu   sync.Mutex // held during a reading, so that others use its result
 	at   time.Time
 	set  grouphealth.Expectations // nil while the topic is not known to exist
-	fail error                    // why it was never read, although it exists
+	fail error                    // why it was never read
 }
 
 // expectations returns what is stated about groups.
@@ -31,16 +30,9 @@ func (s *Surveyor) expectations(ctx context.Context) (grouphealth.Expectations, 
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.timeout/2)
 	defer cancel()
-	defer func() { e.at = time.Now() }()
-	if e.set == nil {
-		// A question by name would be logged as a denial for every user with few rights, also without such a topic.
-		if names, _ := s.from.TopicNames(ctx); !slices.Contains(names, expect.Topic) {
-			e.fail = nil
-			return nil, nil
-		}
-	}
-	if set, err := expect.Read(ctx, s.from); err == nil || e.set == nil {
+	if set, err := expect.ReadIfListed(ctx, s.from); err == nil || e.set == nil {
 		e.set, e.fail = set, err
 	}
+	e.at = time.Now()
 	return e.set, e.fail
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/client/logread"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
@@ -17,29 +16,16 @@ import (
 // ErrNoRecord means that there is no record at or after an offset.
 var ErrNoRecord = errors.New("there is no record to read there")
 
-// Record reads the first record at or after an offset. In a compacted log there may be
-// none at the offset itself.
-func Record(ctx context.Context, cl logread.Client, topic string, partition int32, offset int64) (*kgo.Record, error) {
+// Record reads the first record at or after an offset and below end. In a compacted log there may be none at the offset.
+func Record(ctx context.Context, cl logread.Client, topic string, partition int32, offset, end int64) (*kgo.Record, error) {
 	ctx, cancel := context.WithTimeout(ctx, dateTimeout)
 	defer cancel()
-	logs, err := logbounds.Read(ctx, cl, topic)
-	if err != nil {
-		return nil, err
-	}
-	end, err := logs.Find(logs.HighWatermark, topic, partition)
-	if err != nil {
-		return nil, err
-	}
-	spans := logread.Spans{}
-	spans.Put(topic, partition, logread.Span{First: offset, End: end.Offset})
-	log := logread.New(cl, spans, kgo.ReadUncommitted())
+	log := logread.New(cl, logread.Spans{}, kgo.ReadUncommitted())
 	log.Bytes = dateBytes
-	for len(log.Left) > 0 {
-		records, err := log.Next(ctx)
-		if len(records) > 0 {
+	for log.Left.Put(topic, partition, logread.Span{First: offset, End: end}); len(log.Left) > 0; {
+		if records, err := log.Next(ctx); len(records) > 0 {
 			return records[0], nil
-		}
-		if err != nil {
+		} else if err != nil {
 			return nil, err
 		}
 	}

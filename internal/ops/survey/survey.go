@@ -133,7 +133,7 @@ func (s *Surveyor) Each(ctx context.Context, scope Scope, o line.Options, do fun
 }
 
 // Settle is Survey for a command that reads only once. If a verdict depends on how a group
-// moves, it calls waiting, lets some seconds pass and reads again.
+// moves, it calls waiting, lets some seconds pass and reads again. If waiting is nil, it does not wait.
 func (s *Surveyor) Settle(ctx context.Context, scope Scope, o line.Options, waiting func(time.Duration)) cover.Reading[[]View] {
 	return s.Confirm(ctx, s.Survey(ctx, scope, o), scope, o, waiting)
 }
@@ -141,7 +141,7 @@ func (s *Surveyor) Settle(ctx context.Context, scope Scope, o line.Options, wait
 // Confirm is the second half of Settle, for a command that has more to read in between.
 func (s *Surveyor) Confirm(ctx context.Context, first cover.Reading[[]View], scope Scope, o line.Options, waiting func(time.Duration)) cover.Reading[[]View] {
 	views, _ := cover.Seen(first)
-	if !slices.ContainsFunc(views, func(v View) bool { return v.unrated() }) {
+	if waiting == nil || !slices.ContainsFunc(views, func(v View) bool { return v.unrated() }) {
 		return first
 	}
 	waiting(PaceTime(o))

@@ -378,11 +378,11 @@ func (c *cluster) nothing() {
 	if !errors.As(err, &none) || !strings.Contains(err.Error(), "no offsets") {
 		c.t.Errorf("%v", err)
 	}
-	r, err := survey.Record(c.t.Context(), c.cl, "orders", 0, 17)
+	r, err := survey.Record(c.t.Context(), c.cl, "orders", 0, 17, 200)
 	if err != nil || r.Offset != 17 || string(r.Key) != "k" {
 		c.t.Errorf("%+v %v", r, err)
 	}
-	if _, err := survey.Record(c.t.Context(), c.cl, "orders", 0, 200); !errors.Is(err, survey.ErrNoRecord) {
+	if _, err := survey.Record(c.t.Context(), c.cl, "orders", 0, 200, 200); !errors.Is(err, survey.ErrNoRecord) {
 		c.t.Errorf("a record at the end: %v", err)
 	}
 }

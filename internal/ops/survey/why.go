@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/mask"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/capacity"
@@ -68,7 +69,8 @@ type Blocking struct {
 	AgeMs       *int64  `json:"age_ms"` // also null for a record without a timestamp
 	Note        string  `json:"note,omitempty"`
 
-	record *kgo.Record // nil if it was not read
+	// Record is nil if it was not read. Its key and value are not masked.
+	Record *kgo.Record `json:"-"`
 }
 
 // Role is What in the words of the manual.
@@ -85,8 +87,8 @@ func (a *Answer) MaskKeys(rules mask.Rules) {
 	if a.MoreMembers != nil && rules.AboutKeys() {
 		a.MoreMembers.HideKeys(mask.Hidden)
 	}
-	if b := a.Blocking; b != nil && b.record != nil {
-		if _, hidden := rules.Of(b.record).Key(b.record.Key); hidden {
+	if b := a.Blocking; b != nil && b.Key != nil && b.Record != nil {
+		if _, hidden := rules.Of(b.Record).Key(b.Record.Key); hidden {
 			b.Key = new(mask.Hidden)
 		}
 	}
@@ -124,12 +126,7 @@ func (e *NoLineError) Error() string {
 func (s *Surveyor) Why(ctx context.Context, group, topic string, partition int32, o line.Options, waiting func(time.Duration)) (Answer, error) {
 	scope := Scope{Groups: []string{group}, AllEffects: true}
 	o.Explains = true
-	var views []View
-	if waiting != nil {
-		views, _ = cover.Seen(s.Settle(ctx, scope, o, waiting))
-	} else {
-		views, _ = cover.Seen(s.Survey(ctx, scope, o))
-	}
+	views, _ := cover.Seen(s.Settle(ctx, scope, o, waiting))
 	v := views[0]
 	i, err := v.find(topic, partition)
 	if topic != "" && v.Err == nil { // what else may be hidden does not matter
@@ -237,7 +234,8 @@ func (v *View) find(topic string, partition int32) (int, error) {
 
 // readBlocking reads the key and the timestamp of the record.
 func (s *Surveyor) readBlocking(ctx context.Context, b *Blocking, l *line.Line, nowMs int64) {
-	r, err := Record(ctx, s.from, l.Topic, l.Partition, b.Offset)
+	end, _ := l.HighWatermark.Or(boundary.At(b.Offset + 1)).Get()
+	r, err := Record(ctx, s.from, l.Topic, l.Partition, b.Offset, end)
 	if err != nil {
 		b.Note = "the record was not read: " + strings.ReplaceAll(err.Error(), "\n", "; ")
 		if errors.Is(err, ErrNoRecord) {
@@ -254,8 +252,8 @@ func (s *Surveyor) readBlocking(ctx context.Context, b *Blocking, l *line.Line, 
 		b.Note = fmt.Sprintf("the log has no record at %d; the next one is at %d", b.Offset, r.Offset)
 		b.Offset = r.Offset
 	}
-	if r.Key != nil {
-		b.Key, b.record = new(quoted(r.Key)), r
+	if b.Record = r; r.Key != nil {
+		b.Key = new(quoted(r.Key))
 	}
 }
 

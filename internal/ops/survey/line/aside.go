@@ -77,14 +77,10 @@ func withQuarantine(s Summary, topic Word, lines []Line) Summary {
 	if waiting+recent > 0 {
 		s.Level = max(s.Level, Note)
 	}
-	switch {
-	case topic == Idle || topic == Committed:
-		s.Text = text + ", lag 0"
-	case s.Detail == "":
-		s.Detail = text
-	default:
-		s.Detail += ", " + text
+	if topic != Idle && topic != Committed {
+		return s.with(text)
 	}
+	s.Text = text + ", lag 0"
 	return s
 }
 

@@ -56,7 +56,8 @@ func (e *OldEpoch) See(r *Reading) *OldEpoch {
 	return e
 }
 
-// measureReplaced counts the committed offsets that hold other records than the group has read.
+// measureReplaced counts the committed offsets that hold other records than the group has read. A client that commits a
+// constant epoch looks the same after an election, so the line is UNKNOWN while that could be the cause.
 func (l *Line) measureReplaced(r Reading) {
 	n, ok := l.Committed.Minus(r.EpochEnd)
 	if !ok {

@@ -255,7 +255,7 @@ func withLosses(s Summary, worst Word, lines []Line) Summary {
 	if n, _ := Losses(lines, finding.RecordsPossiblyLost); n > 0 {
 		text := bounded(n, lines, finding.RecordsPossiblyLost) + " possibly lost"
 		if len(texts) == 0 && s.Level == Bad {
-			return Summary{Bad, s.Text, strings.TrimPrefix(s.Detail+", "+text, ", ")}
+			return s.with(text)
 		}
 		if len(texts) == 0 {
 			level = Warning

@@ -85,14 +85,9 @@ func (l *Line) judgeQueue(r Reading, o Options) {
 	}
 	l.measureQueue(r, o)
 	q, waits := l.Queue, l.judgeWaiting(r, o)
-	say := func(w Word, n Offset) {
-		if v, _ := n.Get(); v > 0 {
-			l.Verdict = append(l.Verdict, Finding{Word: w, N: n})
-		}
-	}
-	say(BeyondEnd, l.BeyondEnd)
-	say(CommitAhead, l.undone())
-	say(Expired, l.AllExpired())
+	l.say(BeyondEnd, l.BeyondEnd)
+	l.say(CommitAhead, l.undone())
+	l.say(Expired, l.AllExpired())
 	if at, age := l.stuck(); age >= r.Limits.HeldMs || o.Explains && age >= o.StalledMs && len(waits) == 0 {
 		l.Verdict = append(l.Verdict, Finding{Word: Stalled, Offset: at, AgeMs: boundary.At(age), WithinLimit: age < r.Limits.HeldMs})
 		if delayMs, _ := l.DelayMs.Get(); age > delayMs {
@@ -113,11 +108,11 @@ func (l *Line) judgeQueue(r Reading, o Options) {
 		if report.Full {
 			l.Verdict = append(l.Verdict, Finding{Word: Full})
 		}
-		say(Retrying, boundary.At(report.Retrying))
-		say(Working, boundary.At(report.Held+report.Letters+report.Storing))
-		say(Unread, l.Unread)
+		l.say(Retrying, boundary.At(report.Retrying))
+		l.say(Working, boundary.At(report.Held+report.Letters+report.Storing))
+		l.say(Unread, l.Unread)
 	} else if !l.failed(r) {
-		say(Uncommitted, l.Waiting())
+		l.say(Uncommitted, l.Waiting())
 	}
 	l.judgeRemote()
 	l.concludeQueue(r)
@@ -136,17 +131,7 @@ func (l *Line) concludeQueue(r Reading) {
 	if l.NotReported != "" {
 		l.Unknown = append(l.Unknown, l.NotReported)
 	}
-	switch {
-	case len(l.Gaps) > 0:
-		l.Verdict = append(l.Verdict, Finding{Word: Unknown})
-	case len(l.Verdict) > 0:
-	case l.Mirror.lags():
-		l.Verdict = Verdict{l.Mirror.finding()}
-	case l.NotReported == "":
-		l.Verdict = Verdict{{Word: Idle}}
-	default:
-		l.Verdict = Verdict{{Word: Committed}}
-	}
+	l.conclude(l.NotReported == "")
 }
 
 func (l *Line) measureQueue(r Reading, o Options) {

@@ -41,24 +41,13 @@ func (o Options) RunsEveryMs(group string) int64 {
 	return 0
 }
 
-// withSchedule adds to a summary that its group was given more time.
-func withSchedule(s Summary, lines []Line) Summary {
-	var shownMs int64
-	for i := range lines {
-		shownMs = max(shownMs, lines[i].CommitsEveryMs)
-	}
-	var text string
+// withSchedule adds to a summary that its group was given more time. All its lines have the same.
+func withSchedule(s Summary, l *Line) Summary {
 	switch {
-	case lines[0].RunsEveryMs > 0:
-		text = "expected to run every " + took(lines[0].RunsEveryMs)
-	case shownMs > 0:
-		text = "usual peak delay " + took(shownMs)
-	default:
-		return s
+	case l.RunsEveryMs > 0:
+		return s.with("expected to run every " + took(l.RunsEveryMs))
+	case l.CommitsEveryMs > 0:
+		return s.with("usual peak delay " + took(l.CommitsEveryMs))
 	}
-	if s.Detail != "" {
-		s.Detail += ", "
-	}
-	s.Detail += text
 	return s
 }

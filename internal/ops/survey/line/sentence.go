@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/tidemark-io/tidemark/internal/extension/finding"
 	"github.com/tidemark-io/tidemark/internal/text/words"
@@ -39,6 +38,12 @@ func (s Summary) String() string {
 		return s.Text
 	}
 	return s.Text + ", " + s.Detail
+}
+
+// with adds a detail.
+func (s Summary) with(detail string) Summary {
+	s.Detail = strings.TrimPrefix(s.Detail+", "+detail, ", ")
+	return s
 }
 
 // Summary tells how the partition is doing.
@@ -99,7 +104,7 @@ func Summarize(lines []Line) Summary {
 		s = withReports(t.summary(worst), worst, lines)
 		s = withRemote(withQuarantine(withOutage(s, worst, lines), worst, lines), lines)
 	}
-	return withLosses(withSchedule(s, lines), worst, lines)
+	return withLosses(withSchedule(s, &lines[0]), worst, lines)
 }
 
 // topic returns the word of the verdict that a sentence about the line explains. All
@@ -134,14 +139,7 @@ func (l *Line) topic() Word {
 // ranks lists the results of topic, the worst first.
 var ranks = []Word{BeyondEnd, Replaced, CommitAhead, Expired, Stalled, Deserted, TooSlow, GivenUp, Unstable, Unknown, Uncommitted, Upstream, Committed, Idle}
 
-func rank(w Word) int {
-	for i, r := range ranks {
-		if r == w {
-			return i
-		}
-	}
-	return len(ranks)
-}
+func rank(w Word) int { return slices.Index(ranks, w) }
 
 // age returns the age that belongs to a finding.
 func (l *Line) age(w Word) Offset {
@@ -269,7 +267,7 @@ func (t *total) where() string {
 }
 
 func (t *total) summary(topic Word) Summary {
-	age := words.Time(time.Duration(t.ageMs) * time.Millisecond)
+	age := took(t.ageMs)
 	switch topic {
 	case BeyondEnd:
 		return Summary{Bad, "committed beyond the end of the log" + t.where(), "records were lost and new ones may be skipped"}
@@ -322,7 +320,7 @@ func (t *total) summary(topic Word) Summary {
 		if t.members && !t.scheduled { // otherwise it may have been a single commit of a tool
 			s.Level = Warning
 		}
-		s.Text = "no commit for " + words.Time(time.Duration(t.stillMs)*time.Millisecond) + ", " + s.Text
+		s.Text = "no commit for " + took(t.stillMs) + ", " + s.Text
 	case t.growing > 0 && t.oldestMs > DefaultStalledMs:
 		if s.Level = Warning; len(t.lines) > 1 || !t.elsewhere {
 			s.Text = "falling behind, " + s.Text
@@ -420,7 +418,7 @@ func (t *total) amounts() string {
 // rest tells since when a group that has reached the end has had nothing to do.
 func (t *total) rest() string {
 	if ms, _ := t.unchangedMs.Get(); ms >= noticedMs {
-		return "idle for " + words.Time(time.Duration(ms)*time.Millisecond)
+		return "idle for " + took(ms)
 	}
 	return ""
 }
@@ -430,7 +428,7 @@ func (t *total) rest() string {
 func (t *total) trend() string {
 	var parts []string
 	if t.oldestMs > 0 {
-		age := words.Time(time.Duration(t.oldestMs) * time.Millisecond)
+		age := took(t.oldestMs)
 		if t.olderMaybe {
 			age = "at least " + age
 		}
@@ -440,7 +438,7 @@ func (t *total) trend() string {
 	case t.gone, t.stillMs >= noticedMs:
 	case t.oldestMs > 0 && t.oldestMs < DefaultWorkingMs: // the rise and fall between two commits
 	case t.leftMs > 0:
-		parts = append(parts, "catches up in about "+words.Time(time.Duration(t.leftMs)*time.Millisecond))
+		parts = append(parts, "catches up in about "+took(t.leftMs))
 	case t.growing >= 1:
 		parts = append(parts, "growing by "+words.Rate(t.growing)+"/s")
 	}

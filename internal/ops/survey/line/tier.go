@@ -44,11 +44,7 @@ func withRemote(s Summary, lines []Line) Summary {
 		s.Level = Bad
 		s.Text = "reads from the bucket fail; " + s.Text
 	}
-	if s.Detail != "" {
-		s.Detail += ", "
-	}
-	s.Detail += words.Count(remote) + " only in the bucket"
-	return s
+	return s.with(words.Count(remote) + " only in the bucket")
 }
 
 // Trouble is what is wrong with the tiered storage of a partition. The zero value means that nothing is.

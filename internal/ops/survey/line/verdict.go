@@ -141,12 +141,7 @@ func (v Verdict) String() string {
 
 // Has reports whether the verdict has the word.
 func (v Verdict) Has(w Word) bool {
-	for _, f := range v {
-		if f.Word == w {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(v, func(f Finding) bool { return f.Word == w })
 }
 
 // MarshalJSON writes the text and the findings.
@@ -197,16 +192,18 @@ func (v Verdict) Damaged() bool {
 	return false
 }
 
-func (l *Line) judge(r Reading, o Options) {
-	say := func(w Word, n Offset) {
-		if v, ok := n.Get(); ok && v > 0 {
-			l.Verdict = append(l.Verdict, Finding{Word: w, N: n})
-		}
+// say adds a word to the verdict, unless its number is 0 or unknown.
+func (l *Line) say(w Word, n Offset) {
+	if v, _ := n.Get(); v > 0 {
+		l.Verdict = append(l.Verdict, Finding{Word: w, N: n})
 	}
-	say(BeyondEnd, l.BeyondEnd)
-	say(Replaced, l.Replaced)
-	say(CommitAhead, l.undone())
-	say(Expired, l.AllExpired())
+}
+
+func (l *Line) judge(r Reading, o Options) {
+	l.say(BeyondEnd, l.BeyondEnd)
+	l.say(Replaced, l.Replaced)
+	l.say(CommitAhead, l.undone())
+	l.say(Expired, l.AllExpired())
 	l.judgeLosses()
 	l.judgeStandstill(r, o)
 	l.judgeUnfetched(r, o)
@@ -216,30 +213,34 @@ func (l *Line) judge(r Reading, o Options) {
 	l.judgeUnstable(o)
 	l.judgeStart(r)
 	if l.working(o) {
-		say(Working, boundary.At(l.InFlight.Total()))
+		l.say(Working, boundary.At(l.InFlight.Total()))
 	} else {
-		say(EffectBehind, l.EffectBehind)
+		l.say(EffectBehind, l.EffectBehind)
 	}
-	say(CommitBehind, l.CommitBehind)
+	l.say(CommitBehind, l.CommitBehind)
 	l.explain(r)
 	known := l.known()
 	if !known && !l.failed(r) {
-		say(Uncommitted, l.open())
+		l.say(Uncommitted, l.open())
 		l.unreported()
 	}
-	say(Unread, l.Unread)
+	l.say(Unread, l.Unread)
 	l.judgeRemote()
 	if f, found := l.quarantine(); found {
 		l.Verdict = append(l.Verdict, f)
 	}
-	if len(l.Gaps) > 0 {
-		l.Verdict = append(l.Verdict, Finding{Word: Unknown})
-	}
+	l.conclude(known || l.empty())
+}
+
+// conclude adds UNKNOWN, or the word for a line of which there is nothing else to say.
+func (l *Line) conclude(allDone bool) {
 	switch {
+	case len(l.Gaps) > 0:
+		l.Verdict = append(l.Verdict, Finding{Word: Unknown})
 	case len(l.Verdict) > 0:
 	case l.Mirror.lags():
 		l.Verdict = Verdict{l.Mirror.finding()}
-	case known || l.empty():
+	case allDone:
 		l.Verdict = Verdict{{Word: Idle}}
 	default:
 		l.Verdict = Verdict{{Word: Committed}}
