@@ -83,7 +83,7 @@ func TestOneCheckListsEveryObstacleOnceAndItsCommandsFixThem(t *testing.T) {
 	if len(found) != len(kinds) || len(found["UPGRADE"].Names) != len(topics) {
 		t.Errorf("the check lists %v", found)
 	}
-	s.tm("mirror check old").wants(2, `UPGRADE +25 topics`, `^ +tidemark cluster upgrade --context new$`)
+	s.tm("mirror check old").wants(2, `UPGRADE +25 topics`, `\(30 days\) in old`, `^ +tidemark cluster upgrade --context new$`)
 
 	s.logInToSource(s.old.Login(testkit.Superuser))
 	s.writeClientFile("shop.properties", s.old.Login("shop"))

@@ -5,8 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -113,10 +117,10 @@ func otherDefaultOf(name string, source []cluster.Setting, brokers []values) (wo
 }
 
 // obstacle has a command only for a default that keeps more records. Any other could harm the topics that live here.
-func (d otherDefault) obstacle(topics []string, flags string) obstacle.Obstacle {
+func (d otherDefault) obstacle(topics []string, source, flags string) obstacle.Obstacle {
 	o := obstacle.Obstacle{
 		Level: obstacle.Note, Kind: "DEFAULTS", Problem: "default configs differ, so mirrors get overrides", Noun: "topic", Names: topics,
-		Details: []string{fmt.Sprintf("%s: %s on the source, %s here", d.Name, d.Left, d.Target)},
+		Details: []string{fmt.Sprintf("%s is %s in %s, but %s here", d.Name, d.readable(d.Left), source, d.readable(d.Target))},
 		Advice:  "If Terraform or a similar tool manages your topics, declare these configs there, or it will remove them.",
 	}
 	if !d.protects {
@@ -126,14 +130,29 @@ func (d otherDefault) obstacle(topics []string, flags string) obstacle.Obstacle 
 	o.Advice = "Mirrors get an override. If a tool such as Terraform manages your topics, declare it there."
 	if d.Name != cleanupPolicy {
 		o.Level = obstacle.Cutover
-		o.Advice = "Mirrors get an override, but a tool such as Terraform would remove it. Use the source's default:"
+		o.Advice = "Mirrors get an override, but a tool such as Terraform would remove it. Use the same default:"
 		o.Commands = []string{fmt.Sprintf("tidemark config set --cluster %s=%s%s", defaultNames[d.Name], words.Shell(d.Left), flags)}
 	}
 	return o
 }
 
+// readable adds the meaning of a value in milliseconds or bytes.
+func (d otherDefault) readable(value string) string {
+	n, err := strconv.ParseInt(value, 10, 64)
+	switch isTime := strings.HasSuffix(d.Name, ".ms"); {
+	case err != nil:
+	case n < 0 && slices.Contains(limits, d.Name), n == math.MaxInt64:
+		return value + " (unlimited)"
+	case isTime && n >= 1000 && n <= math.MaxInt64/int64(time.Millisecond):
+		return value + " (" + words.Time(time.Duration(n)*time.Millisecond) + ")"
+	case strings.HasSuffix(d.Name, ".bytes") && n >= 1024:
+		return value + " (" + words.Bytes(n) + ")"
+	}
+	return value
+}
+
 // judgeDefaults takes the settings at the source and the overrides here by topic, and the defaults of each broker here.
-func judgeDefaults(theirs map[string][]cluster.Setting, overrides map[string]values, brokers []values, flags string) Defaults {
+func judgeDefaults(theirs map[string][]cluster.Setting, overrides map[string]values, brokers []values, source, flags string) Defaults {
 	found := Defaults{needless: map[string][]string{}}
 	var all []otherDefault
 	topics := map[otherDefault][]string{}
@@ -153,9 +172,9 @@ func judgeDefaults(theirs map[string][]cluster.Setting, overrides map[string]val
 	}
 	for _, d := range all {
 		if d.protects {
-			found.Risks = append(found.Risks, d.obstacle(topics[d], flags))
+			found.Risks = append(found.Risks, d.obstacle(topics[d], source, flags))
 		} else {
-			found.Others = append(found.Others, d.obstacle(topics[d], flags))
+			found.Others = append(found.Others, d.obstacle(topics[d], source, flags))
 		}
 	}
 	return found
@@ -179,7 +198,7 @@ func (p *Pair) compareDefaults(
 	if err != nil {
 		return Defaults{}, err
 	}
-	return judgeDefaults(theirs, overrides, brokers, flags), nil
+	return judgeDefaults(theirs, overrides, brokers, p.Name, flags), nil
 }
 
 // brokerDefaults returns the defaults of each broker here, by the names that topics have for them.

@@ -55,7 +55,7 @@ func TestAnAddedOverrideIsJudgedByWhatItsRemovalWouldDo(t *testing.T) {
 			brokers = append(brokers, overlaid(old, values{c.name: value}))
 		}
 		theirs := map[string][]cluster.Setting{"t": describedWith(old, c.declared)}
-		found := judgeDefaults(theirs, map[string]values{"t": {c.name: c.override}}, brokers, " -b x")
+		found := judgeDefaults(theirs, map[string]values{"t": {c.name: c.override}}, brokers, "old", " -b x")
 		got := "nothing"
 		switch {
 		case len(found.needless) > 0:
@@ -114,7 +114,7 @@ func TestAnUnchangedDeclarationCostsRecordsOnlyAfterAWarning(t *testing.T) {
 		if got := overlaid(here, first); !maps.Equal(got, valuesOf(source)) {
 			t.Fatalf("the mirror has %v in force", got)
 		}
-		found := judgeDefaults(map[string][]cluster.Setting{"t": source}, map[string]values{"t": first}, []values{here}, "")
+		found := judgeDefaults(map[string][]cluster.Setting{"t": source}, map[string]values{"t": first}, []values{here}, "old", "")
 		costs := Terms{valuesOf(source)}.Mismatches(Terms{overlaid(here, declared)})
 		if len(found.Risks) != len(costs) || len(found.needless) > 0 {
 			t.Fatalf("the declaration costs %v, and the judgement is %+v", costs, found)
