@@ -223,6 +223,11 @@ func (h *home) printInit(a *app.App, dir string, nodes []written, from *source) 
 		}
 		a.Printf("\n")
 	}
+	controllers := slices.DeleteFunc(slices.Clone(h.Nodes), func(n node) bool { return !n.Controller })
+	if len(h.Nodes) > 1 && len(controllers) < 3 {
+		a.Printf("With %s, the cluster cannot fail over if node %d goes down. Use three controllers in production.\n",
+			words.Of(len(controllers), "controller"), controllers[0].ID)
+	}
 	if h.Open {
 		a.Printf("The cluster is open: anyone who can reach a node can read, change and delete everything.\n")
 		return

@@ -166,6 +166,14 @@ func TestSettingsFitTheNumberOfNodes(t *testing.T) {
 	}
 }
 
+func TestInitWarnsOfAQuorumThatSurvivesNoFailure(t *testing.T) {
+	for nodes, want := range map[string]bool{"a.test": false, "a.test,b.test": true, "a.test,b.test,c.test": false} {
+		if _, out, err := run("init", "--dir", t.TempDir(), "--nodes", nodes); err != nil || strings.Contains(out, "cannot fail over") != want {
+			t.Errorf("%s: %v\n%s", nodes, err, out)
+		}
+	}
+}
+
 func TestSeparateControllersAreNoBrokers(t *testing.T) {
 	dir := t.TempDir()
 	mustRun(t, "init", "--dir", dir, "--controller-nodes", "k1.test,k2.test,k3.test", "--nodes", "a.test,b.test")
