@@ -181,7 +181,7 @@ func (p *partitionCheck) verify(c *series.Commit, isNew bool) {
 	from, to := p.m.base, min(c.To, p.end())
 	if len(p.own) == 0 {
 		if p.m.base = max(from, c.To); from < c.To && p.known && c.AtMs < p.All.SinceMs+lingerMs {
-			p.cannotSee(BrokerRestarted)
+			p.ledger.noteUnverified(p.of)
 		}
 		return
 	}
@@ -190,6 +190,9 @@ func (p *partitionCheck) verify(c *series.Commit, isNew bool) {
 	doubtful, doubt := from, StartedAhead
 	if isNew && c.TookOverMs > 0 && c.TookOverMs >= p.All.SinceMs {
 		doubtful = min(p.firstSince(c.Client, c.TookOverMs, p.Start), to)
+	}
+	if isNew && c.Inherited {
+		doubtful = max(doubtful, min(p.startInside(from), to))
 	}
 	if isNew && p.adoptPredecessor(from) {
 		doubtful = max(doubtful, min(p.firstSince(c.Client, 0, p.Start), to))
@@ -202,7 +205,7 @@ func (p *partitionCheck) verify(c *series.Commit, isNew bool) {
 	for _, g := range p.gaps(from, to) {
 		switch {
 		case !g.proven && g.to > doubtful:
-			p.cannotSee(BrokerRestarted)
+			p.ledger.noteUnverified(p.of)
 		case !g.proven:
 		case g.from < p.own[0].From && c.From >= 0 && g.from >= p.Start:
 			doubtful = max(doubtful, g.to) // it may have read them elsewhere, as before a migration
@@ -244,7 +247,14 @@ func (p *partitionCheck) lost(sent int64, g gap) Range {
 	r := Range{Partition: p.Partition, From: sent, To: g.to, Count: g.to - g.from, AtMs: p.nowMs, Bound: Exact}
 	switch {
 	case r.Count <= 0:
-	case p.Sparse || !g.proven:
+	case !g.proven || g.fresh && g.from < p.Start:
+		r.Count, r.Bound = r.To-r.From, AtMost
+		// The brokers have forgotten what they sent since the commit. If that is recent, its consumer may have had them.
+		movedMs := cmp.Or(p.was.movedMs, p.MovedMs)
+		if p.known && movedMs < p.All.SinceMs && p.nowMs-movedMs < series.DormantAfterMs {
+			r.Doubt = DeletedUncommitted
+		}
+	case p.Sparse:
 		r.Count, r.Bound = r.To-r.From, AtMost
 	case sent < g.from || g.cut:
 		r.Bound = AtLeast

@@ -68,7 +68,7 @@ const (
 
 var doubtTexts = map[Doubt]string{
 	ConsumerGone:       "the consumer went away before it reported them as done",
-	DeletedUncommitted: "they were fetched, then deleted before the commit, and the consumer went away",
+	DeletedUncommitted: "they were deleted before the commit, but a consumer that went away may have processed them",
 	StartedAhead:       "a new consumer started after them, and the previous one had not committed them",
 	OtherClient:        "the group skipped them, but another client fetched exactly these offsets",
 	Aborted:            "their transaction was aborted, and the consumer continued without fetching them again",

@@ -178,6 +178,9 @@ func (tr *track) startOver() {
 
 // claim enters records in the ledger.
 func (c *check) claim(kind finding.Kind, r Range) {
+	if r.Doubt != "" {
+		kind = finding.RecordsPossiblyLost
+	}
 	of := c.of
 	of.Kind, of.Ranges = kind, []Range{r}
 	if r.isEmpty() || c.skips && of.isSkip() {
@@ -191,9 +194,7 @@ func (c *check) claim(kind finding.Kind, r Range) {
 
 func (c *check) cannotSee(cause Cause) {
 	forMs := int64(blindMs)
-	if cause == BrokerRestarted {
-		forMs = restartedMs
-	} else if c.of.Idle {
+	if c.of.Idle {
 		forMs = forgetMs
 	}
 	c.detector.CannotSee(BlindSpot{c.of.Group, c.Topic, cause}, c.nowMs+forMs)
@@ -210,9 +211,15 @@ func (d *Detector) CannotSee(spot BlindSpot, untilMs int64) {
 	d.blind[spot] = untilMs
 }
 
-// BlindSpots returns them in order.
-func (d *Detector) BlindSpots() []BlindSpot {
-	return slices.SortedFunc(maps.Keys(d.blind), func(a, b BlindSpot) int {
+// BlindSpots returns its own and those of a ledger, in order.
+func (d *Detector) BlindSpots(lg *Ledger, nowMs int64) []BlindSpot {
+	spots := slices.Collect(maps.Keys(d.blind))
+	for _, e := range lg.entries() {
+		if e.Outcome == Unverified && nowMs-e.ChangedMs < restartedMs {
+			spots = append(spots, BlindSpot{e.Group, e.Topic, BrokerRestarted})
+		}
+	}
+	return slices.SortedFunc(slices.Values(spots), func(a, b BlindSpot) int {
 		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Cause, b.Cause))
 	})
 }

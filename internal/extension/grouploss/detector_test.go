@@ -92,6 +92,14 @@ func TestSkippedRecords(t *testing.T) {
 			w.reset(10)
 			w.resume(60)
 		}},
+		{"nor that it was replaced", "started_ahead [10,35)", func(w *world) {
+			w.prefetch(60)
+			w.join("app")
+			w.moveCoordinator()
+			w.fetch(w.client, 35, 60)
+			w.record(series.Commit{To: 60, Client: w.client, Member: true, Inherited: true})
+			w.pass(5)
+		}},
 		{"a deploy", "", func(w *world) { w.prefetch(30); w.stop(0); w.resume(10) }},
 		{"an operator's reset", "", func(w *world) { w.stop(50); w.reset(60); w.resume(60) }},
 		{"a member that lived between two samples", "", func(w *world) { w.stop(50); w.join("job"); w.read(10); w.resume(60) }},
@@ -103,6 +111,14 @@ func TestSkippedRecords(t *testing.T) {
 func TestBlindSpots(t *testing.T) {
 	playAll(t, []story{
 		{"the leader has forgotten", "broker_restarted", func(w *world) { w.prefetch(20); w.restartLeader(); w.read(30); w.pass(5) }},
+		{"which outlasts the coordinator", "broker_restarted", func(w *world) {
+			w.prefetch(20)
+			w.restartLeader()
+			w.read(30)
+			w.pass(5)
+			w.moveCoordinator()
+			w.pass(5)
+		}},
 		{"but the detector has not", "", func(w *world) { w.prefetch(30); w.restartLeader(); w.read(30); w.pass(5) }},
 		{"a restart is mentioned for an hour", "", func(w *world) { w.prefetch(20); w.restartLeader(); w.read(30); w.pass(3700) }},
 		{"a neighbor with the same client.id", "shared_client_id", func(w *world) {
@@ -130,7 +146,25 @@ func TestExpiredRecords(t *testing.T) {
 		{"and it resumes at the earliest offset", expired, func(w *world) { w.expire(); w.resume(40) }},
 		{"and at the latest", expired + "; skipped 20 [40,60)", func(w *world) { w.expire(); w.resume(60) }},
 		{"a neighbor with the same client.id reads on", expired, func(w *world) { w.stop(50); w.fetch(hash("app"), 0, 60); w.deleteBelow(40, 40); w.pass(10) }},
-		{"the brokers have restarted", "expired up to 30 [10,40)", func(w *world) { w.stop(50); w.restartLeader(); w.moveCoordinator(); w.deleteBelow(40, 40); w.pass(10) }},
+		{"the brokers restart just after a crash", "deleted_uncommitted [10,40)", func(w *world) {
+			w.prefetch(60)
+			w.deleteBelow(40, 40)
+			w.restartLeader()
+			w.moveCoordinator()
+			w.join("app")
+			w.fetch(w.client, 10, 10)
+			w.pass(5)
+			w.read(40)
+			w.pass(1000)
+		}},
+		{"or long after the group has stopped", "expired up to 30 [10,40)", func(w *world) {
+			w.stop(50)
+			w.pass(1000)
+			w.restartLeader()
+			w.moveCoordinator()
+			w.deleteBelow(40, 40)
+			w.pass(10)
+		}},
 		{"retention overtakes a running consumer", "expired 10 [30,40)", func(w *world) { w.prefetch(30); w.deleteBelow(40, 40); w.pass(5) }},
 		{"which goes on at the log start", "expired 10 [30,40)", func(w *world) { w.prefetch(30); w.deleteBelow(40, 40); w.read(40); w.pass(60) }},
 		{"or crashes", "expired at least 10 [10,40)", func(w *world) { w.prefetch(30); w.deleteBelow(40, 40); w.pass(5); w.crash(); w.pass(10) }},

@@ -24,6 +24,10 @@ func (p *partitionCheck) findExpired() (lost []Range) {
 		p.ledger.claim(noData, Range{Partition: p.Partition, From: p.Committed, To: to, Count: to - p.Committed, AtMs: p.nowMs})
 		return nil
 	}
+	if !slices.ContainsFunc(p.gaps(from, to), func(g gap) bool { return g.proven && !g.fresh }) {
+		// Without new evidence, what was possibly lost stays so.
+		from = p.ledger.pastDoubt(&p.of, p.Partition, from)
+	}
 	if p.Members == 0 && !p.isFetching() && p.ledger.has(&p.of, func(l *Loss) bool { return l.WritesOff(p.Partition, p.Committed) }) {
 		return nil
 	}
@@ -40,7 +44,6 @@ func (p *partitionCheck) findExpired() (lost []Range) {
 		lost = append(lost, p.dataIn(p.lost(from, gap{from: from, to: to, proven: true})))
 	case len(p.own) == 0:
 		// Nothing is known about the group's fetches, so only a partition that nobody has read gives an exact count.
-		from = p.ledger.pastDoubt(&p.of, p.Partition, from)
 		unread := len(gaps) > 0 && !slices.ContainsFunc(p.Runs, func(r readerreport.Run) bool { return r.From < to && from < r.To })
 		if mayRun := !p.hasMembers() && !p.of.Idle && (p.m.moves || p.known && len(p.Commits) == 0); unread || !mayRun {
 			lost = append(lost, p.dataIn(p.lost(from, gap{from: from, to: to, proven: unread})))
@@ -94,7 +97,7 @@ func (p *partitionCheck) dataIn(r Range) Range {
 func (c *check) claimExpired(lost []Range) {
 	lost = slices.DeleteFunc(lost, func(r Range) bool { return r.isEmpty() })
 	if c.of.Idle && len(lost) > 0 && c.ledger.wantsSummary(&c.of) {
-		summary := Range{Partition: AllPartitions, AtMs: c.nowMs}
+		summary := Range{Partition: AllPartitions, AtMs: c.nowMs} // doubts only make it an upper bound
 		for _, r := range lost {
 			summary.Count, summary.Bound = min(summary.Count+r.Count, maxLostCount), summary.Bound.Plus(r.Bound)
 		}

@@ -111,18 +111,21 @@ type gap struct {
 	from, to int64
 	// proven is false if a broker may have sent them, and has forgotten it.
 	proven bool
+	// fresh is true if the proof is only a fetch at the gap's start, which a new consumer may have sent.
+	fresh bool
 	// cut is true if the gap may begin a few batches earlier.
 	cut bool
 }
 
 // gaps returns those among the offsets [from, to).
 func (f *fetches) gaps(from, to int64) (gaps []gap) {
+	start := from
 	var before readerreport.Run // the run that has reached from, if any
 	add := func(end int64) {
 		// All that the group received after that run's last fetch is known, if the brokers remember as far back.
 		proven := from >= f.All.Offset || before.LastMs > 0 && before.LastMs >= f.All.SinceMs
 		if from < min(end, to) {
-			gaps = append(gaps, gap{from, min(end, to), proven, before.Cut})
+			gaps = append(gaps, gap{from, min(end, to), proven, from == start && from < f.All.Offset && before.From == from, before.Cut})
 		}
 	}
 	for _, r := range f.own {
@@ -149,6 +152,20 @@ func (f *fetches) end() int64 {
 func (f *fetches) firstSince(client uint32, sinceMs, logStart int64) int64 {
 	for _, r := range f.own {
 		if (r.Client == client || client == anyClient) && r.BeganMs >= max(sinceMs, 1) && (r.To > r.From || r.From >= logStart) {
+			return r.From
+		}
+	}
+	return series.Unknown
+}
+
+// startInside returns the offset above committed at which a run began inside an earlier one that has ended, or -1. A
+// consumer that only reconnects goes on at the end of its run.
+func (f *fetches) startInside(committed int64) int64 {
+	for _, r := range f.own {
+		isEarlier := func(e readerreport.Run) bool {
+			return !e.Open && !e.Cut && e.LastMs > 0 && e.LastMs <= r.BeganMs && e.From <= committed && r.From < e.To
+		}
+		if r.From > committed && slices.ContainsFunc(f.own, isEarlier) {
 			return r.From
 		}
 	}

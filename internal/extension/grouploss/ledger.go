@@ -217,6 +217,20 @@ func (lg *Ledger) claim(of Loss, claim Range) bool {
 	return true
 }
 
+// noteUnverified records that a group has committed past offsets of which the brokers have forgotten whether they sent them.
+func (lg *Ledger) noteUnverified(of Loss) {
+	for e := range lg.inTopic(&of) {
+		if e.Outcome == Unverified {
+			e.changed = true
+			return
+		}
+	}
+	of.Kind, of.Outcome, of.EndedMs = finding.RecordsPossiblyLost, Unverified, of.StartedMs
+	if lg.makeRoom(&of, lossBytes) {
+		lg.insert(of).changed = true
+	}
+}
+
 // confirm ends the warnings about records that are now known to be lost.
 func (lg *Ledger) confirm(of *Loss, lost Range) {
 	lg.update(of, lost.Partition, func(l *Loss, r *Range) {

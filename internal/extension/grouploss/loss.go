@@ -24,6 +24,8 @@ const (
 	// NoData marks expired offsets that had only transaction markers and aborted records. That is no finding and has no
 	// events. It is kept because the leader forgets it when it restarts.
 	NoData = "no_data"
+	// Unverified is no finding either, but the blind spot BrokerRestarted, which must outlast the next restart.
+	Unverified = "unverified"
 )
 
 const (
@@ -94,8 +96,8 @@ func (l *Loss) isSkip() bool {
 // Key identifies the loss on all nodes, and in its events.
 func (l *Loss) Key() string {
 	key := fmt.Sprintf("%s/%s/%s/%d", l.Kind, l.Group, l.Topic, l.StartedMs)
-	if l.Outcome == NoData {
-		key += "/" + NoData
+	if l.Outcome == NoData || l.Outcome == Unverified {
+		key += "/" + l.Outcome
 	}
 	return key
 }

@@ -208,7 +208,7 @@ func (w *world) findings() string {
 			}
 		}
 	}
-	for _, spot := range w.detector.BlindSpots() {
+	for _, spot := range w.detector.BlindSpots(&w.ledger, w.nowMs) {
 		texts = append(texts, string(spot.Cause))
 	}
 	return strings.Join(texts, "; ")

@@ -32,7 +32,7 @@ func (s *Sample) IsIdle(nowMs int64) bool {
 	isRecent := func(o Offsets) bool {
 		return o.Committed >= 0 && (o.CommitMs == 0 || nowMs-o.CommitMs < DormantAfterMs)
 	}
-	return s.Members == 0 && (s.Committers.Joins || !slices.ContainsFunc(s.Partitions, isRecent))
+	return s.Members == 0 && (s.Committers.Joins || s.Committers.Once || !slices.ContainsFunc(s.Partitions, isRecent))
 }
 
 // Offsets is one partition of a Sample.
@@ -73,6 +73,8 @@ type Commit struct {
 	Member, Repeated bool
 	// TookOverMs is 0, or else the committer has replaced another, and did not fetch the partition before that time.
 	TookOverMs int64
+	// Inherited is true if the commit before it was made at another coordinator, and so by an unknown committer.
+	Inherited bool
 	// Aborted is 0, or else the offset that the committer had put into a transaction at AbortedMs, which was aborted.
 	Aborted, AbortedMs int64
 }
@@ -83,6 +85,8 @@ type Committers struct {
 	Clients []uint32
 	// Joins is true if the group's consumers are members, as opposed to those that use assign().
 	Joins bool
+	// Once is true if the group has no members, and was only ever given its first offsets.
+	Once bool
 	// EmptyMs is since when such a group is known to have no members, or 0.
 	EmptyMs int64
 	// Closed is true if its last member left by itself, and so had the chance to commit all that it had processed.

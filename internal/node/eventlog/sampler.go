@@ -2,6 +2,7 @@ package eventlog
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -13,8 +14,12 @@ import (
 	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
-// patience is how long a round waits for the shards, and then for the leaders.
-const patience = 2 * time.Second
+const (
+	// patience is how long a round waits for the shards, and then for the leaders.
+	patience = 2 * time.Second
+	// takeoverPause limits the checks between two rounds.
+	takeoverPause = 200 * time.Millisecond
+)
 
 // Replicas is what a Sampler needs of replica.Manager.
 type Replicas interface {
@@ -22,17 +27,22 @@ type Replicas interface {
 	ListOffsets(*replica.ListOffsetsInput) []replica.ListOffsetsResult
 }
 
+// Groups is what a Sampler needs of groupservice.Progress.
+type Groups interface {
+	Samples(ctx context.Context, nowMs int64, all bool) (samples []series.Sample, complete bool)
+	SamplesOf(ctx context.Context, nowMs int64, ids []string) []series.Sample
+	Takeovers() <-chan string
+	IsGone(ctx context.Context, group string) bool
+}
+
 // Sampler feeds a monitor.
 type Sampler struct {
 	NodeID   int32
 	Monitor  *store.Monitor
 	Replicas Replicas
-	// Groups is groupservice.Progress.Samples.
-	Groups func(ctx context.Context, nowMs int64, all bool) (samples []series.Sample, complete bool)
-	// GroupIsGone is groupservice.Progress.IsGone.
-	GroupIsGone func(ctx context.Context, group string) bool
-	Image       func() *image.Image
-	Send        func(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error)
+	Groups   Groups
+	Image    func() *image.Image
+	Send     func(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error)
 
 	expected expectations
 	// incomplete counts the last rounds that have lacked active groups.
@@ -49,7 +59,7 @@ func (s *Sampler) Run(ctx context.Context) {
 	defer s.Monitor.End()
 	intervalMs := int64(store.IntervalMs)
 	var lastMs int64
-	for wait.Sleep(ctx, untilNext(intervalMs)) == nil {
+	for s.verifyTakeovers(ctx, untilNext(intervalMs)); ctx.Err() == nil; s.verifyTakeovers(ctx, untilNext(intervalMs)) {
 		nowMs := wholeSecondMs()
 		all := nowMs/store.AllEveryMs != lastMs/store.AllEveryMs
 		lastMs = nowMs
@@ -70,6 +80,28 @@ func (s *Sampler) Run(ctx context.Context) {
 	}
 }
 
+// verifyTakeovers spends the pause between two rounds on the groups whose consumer has just been replaced.
+func (s *Sampler) verifyTakeovers(ctx context.Context, pause time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, pause)
+	defer cancel()
+	for takeovers := s.Groups.Takeovers(); ; _ = wait.Sleep(ctx, takeoverPause) {
+		select {
+		case <-ctx.Done():
+			return
+		case id := <-takeovers:
+			ids := []string{id}
+			for range len(takeovers) {
+				ids = append(ids, <-takeovers)
+			}
+			atMs := wholeSecondMs()
+			samples := s.Groups.SamplesOf(ctx, atMs, slices.Compact(slices.Sorted(slices.Values(ids))))
+			if s.addEnds(ctx, samples); ctx.Err() == nil {
+				s.Monitor.Losses.Observe(atMs, samples)
+			}
+		}
+	}
+}
+
 // All brokers sample at the same whole seconds, so that their counts of a topic cover the same times.
 func wholeSecondMs() int64 { return time.Now().Unix() * 1000 }
 
@@ -82,7 +114,7 @@ func untilNext(intervalMs int64) time.Duration {
 func (s *Sampler) sampleGroups(ctx context.Context, nowMs int64, all bool) []series.Sample {
 	limited, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	samples, complete := s.Groups(limited, nowMs, all)
+	samples, complete := s.Groups.Samples(limited, nowMs, all)
 	if s.incomplete++; complete {
 		s.incomplete = 0
 	} else if s.incomplete > 1 { // the commits wait for one more round

@@ -78,7 +78,7 @@ func (s *Sampler) settleLosses(ctx context.Context) {
 	deleted := map[string]bool{}
 	s.settled++
 	for _, group := range s.Monitor.Losses.Groups(s.settled%roundsPerPass, roundsPerPass) {
-		deleted[group] = s.GroupIsGone(ctx, group)
+		deleted[group] = s.Groups.IsGone(ctx, group)
 	}
 	im := s.Image()
 	acknowledged, _ := im.Configs.Value(image.ResourceBroker, "", history.AcknowledgedSetting)

@@ -69,7 +69,8 @@ func (l *Losses) expect(stated grouphealth.Expectations) {
 	l.stated = stated
 }
 
-func (l *Losses) observe(nowMs int64, samples []series.Sample) {
+// Observe looks for losses in samples. It does no I/O.
+func (l *Losses) Observe(nowMs int64, samples []series.Sample) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.observedMs = nowMs
@@ -137,7 +138,7 @@ func (l *Losses) BlindSpots(nowMs int64) []grouploss.BlindSpot {
 	if l.observedMs > 0 && nowMs-l.observedMs > stalledMs {
 		return []grouploss.BlindSpot{{Cause: grouploss.Unread}}
 	}
-	return l.detector.BlindSpots()
+	return l.detector.BlindSpots(&l.ledger, nowMs)
 }
 
 // Groups returns the groups with open losses. Of many, it returns only one of several parts.

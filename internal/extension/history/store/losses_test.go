@@ -17,7 +17,7 @@ func TestAnOpenLossOutlastsAStormAndARestart(t *testing.T) {
 	noisy := grouploss.Loss{Kind: finding.RecordsExpired, Group: strings.Repeat("n", 100_000), Ranges: old.Ranges}
 	for noisy.ChangedMs = 1; noisy.ChangedMs < 200; noisy.ChangedMs++ { // more than the shelf holds
 		losses.Merge(noisy)
-		losses.observe(noisy.ChangedMs, nil)
+		losses.Observe(noisy.ChangedMs, nil)
 		if err := losses.store.Flush(); err != nil {
 			t.Fatal(err)
 		}
@@ -63,7 +63,7 @@ func TestAnOverfullLedgerOfAnEarlierReleaseOpensWholeAndComesToRest(t *testing.T
 			t.Fatalf("run %d has %d losses, of which the last is %+v", run, len(all), all[len(all)-1])
 		}
 		for round := range int64(12) {
-			losses.observe(10+20*run+round, nil)
+			losses.Observe(10+20*run+round, nil)
 			if waiting := losses.store.shelfOf(ledgerShelf).waitingBytes; round >= 10 && waiting > 0 {
 				t.Fatalf("round %d still writes %d bytes", round, waiting)
 			}

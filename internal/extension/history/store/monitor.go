@@ -46,7 +46,7 @@ func (k *Monitor) LimitTo(maxBytes int) {
 
 // Round takes the samples of one moment, and does no I/O. It returns the interval at which such rounds are affordable.
 func (k *Monitor) Round(nowMs int64, samples []series.Sample) (intervalMs int64) {
-	k.Losses.observe(nowMs, samples)
+	k.Losses.Observe(nowMs, samples)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	out := k.tracker.round(nowMs, samples)

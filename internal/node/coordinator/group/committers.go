@@ -34,7 +34,11 @@ type committers struct {
 	// vacantMs is when the group was last seen without members, or 0.
 	vacantMs int64
 	// conns has the connections on which members have last committed.
-	conns      []uint64
+	conns []uint64
+	// first has committed the offsets from the record firstSeq on that have no log. Most abandoned groups commit once,
+	// and would otherwise take more memory for their logs than for their offsets.
+	first      committer
+	firstSeq   int64
 	partitions map[types.TopicPartition]*commitLog
 }
 
@@ -68,44 +72,76 @@ func remember[T comparable](known []T, value T) []T {
 	return append(known[max(0, len(known)+1-maxCommitters):], value)
 }
 
-// NoteCommit must be called for a commit that was accepted, before its records are applied.
-func (s *Shard) NoteCommit(from Sender, req *kmsg.OffsetCommitRequest) {
-	c := &s.ensure(s.next, req.Group).committers
+// NoteCommit must be called for a commit that was accepted, before its records are applied. It reports whether the
+// commit is the first of a consumer that replaces another.
+func (s *Shard) NoteCommit(from Sender, req *kmsg.OffsetCommitRequest, transactional bool) (takesOver bool) {
+	g := s.ensure(s.next, req.Group)
+	c := &g.committers
 	by := committer{Sender: from, valid: true, reporter: companion.Is(req.Group)}
 	if client, isMember := s.clientOf(req.Group, req.MemberID); isMember {
 		by.Client, by.member = client, companion.MemberHash(req.MemberID)
 		c.add(client)
 		c.conns = remember(c.conns, from.Conn)
-		c.EmptyMs, c.Closed = 0, false
-	} else if !by.reporter {
-		c.Closed = false
+		c.EmptyMs = 0
+	}
+	c.Closed, c.Once = false, c.lastMs == 0 && !by.reporter
+	if c.Once && !transactional {
+		c.first, c.firstSeq = by, s.next+1
+		if len(c.partitions) == 0 {
+			return false
+		}
 	}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			c.logOf(types.TopicPartition{Topic: t.Topic, Partition: p.Partition}).next = by
+			l := g.logOf(types.TopicPartition{Topic: t.Topic, Partition: p.Partition})
+			l.next = by
+			takesOver = takesOver || !c.Once && !by.reporter && len(l.commits) == 0 || l.by.valid && !l.by.is(by) && !by.reporter
 		}
 	}
+	return takesOver
 }
 
-func (c *committers) logOf(tp types.TopicPartition) *commitLog {
+// logOf returns the log of a partition, and creates it if necessary.
+func (g *groupState) logOf(tp types.TopicPartition) *commitLog {
+	c := &g.committers
 	if c.partitions == nil {
 		c.partitions = map[types.TopicPartition]*commitLog{}
 	}
 	if c.partitions[tp] == nil {
-		c.partitions[tp] = &commitLog{}
+		o, _ := g.offsets.Get(tp, latest)
+		c.partitions[tp] = new(c.impliedLog(&o))
 	}
 	return c.partitions[tp]
 }
 
+// impliedLog returns the log of an offset that has none.
+func (c *committers) impliedLog(o *Offset) commitLog {
+	if !c.first.valid || o.CommitTimeMs == 0 || o.RecordOffset+1 < c.firstSeq {
+		return commitLog{}
+	}
+	return commitLog{commits: []series.Commit{c.first.event(o)}, by: c.first, heldMs: o.CommitTimeMs}
+}
+
+func (c committer) event(o *Offset) series.Commit {
+	return series.Commit{Seq: o.RecordOffset + 1, From: series.Unknown, To: o.Offset, AtMs: o.CommitTimeMs, Client: c.Client, Member: c.member != 0}
+}
+
 // noteOwner is called for each sample of a partition. A coordinator that has just loaded a running group takes the owner
 // for the last committer.
-func (c *committers) noteOwner(tp types.TopicPartition, member uint32, nowMs int64) {
-	l := c.logOf(tp)
-	if !l.by.valid && c.vacantMs == 0 {
+func (g *groupState) noteOwner(tp types.TopicPartition, member uint32, nowMs int64) {
+	l := g.logOf(tp)
+	if !l.by.valid && g.committers.vacantMs == 0 {
 		l.by = committer{member: member, valid: true}
 	}
 	if l.by.member == member {
 		l.heldMs = max(l.heldMs, nowMs)
+	}
+}
+
+// forgetLogs frees the logs of a group without consumers, whose commits have been sampled often enough.
+func (c *committers) forgetLogs(nowMs int64) {
+	if age := nowMs - c.lastMs; age >= series.DormantAfterMs || c.Joins && age >= keepCommitsMs && c.vacantMs > c.lastMs {
+		c.partitions, c.first, c.conns = nil, committer{}, c.conns[max(0, len(c.conns)-1):]
 	}
 }
 
@@ -117,12 +153,10 @@ func (c *committers) record(tp types.TopicPartition, old, o *Offset) {
 		return
 	}
 	by, isSame := l.next, l.by.valid && l.by.is(l.next)
-	event := series.Commit{
-		Seq: o.RecordOffset + 1, From: series.Unknown, To: o.Offset, AtMs: o.CommitTimeMs, Client: by.Client, Member: by.member != 0,
-		Aborted: l.aborted, AbortedMs: l.abortedMs,
-	}
+	event := by.event(o)
+	event.Aborted, event.AbortedMs = l.aborted, l.abortedMs
 	if old.CommitTimeMs != 0 && old.of(o.TopicID) {
-		event.From = old.Offset
+		event.From, event.Inherited = old.Offset, len(l.commits) == 0 && c.vacantMs == 0
 	}
 	switch {
 	case by.reporter:

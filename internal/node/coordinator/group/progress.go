@@ -36,7 +36,7 @@ func (s *Shard) ByActivity(nowMs int64, upTo Activity) (active, others []string)
 	for id, g := range s.groups.All(latest) {
 		isRecent := nowMs-g.committers.lastMs < series.DormantAfterMs
 		switch {
-		case s.membersOf(id) > 0 || isRecent && !s.joins(id, g):
+		case s.membersOf(id) > 0 || isRecent && !s.joins(id, g) && !g.committers.Once:
 			add(id, Active)
 		case isRecent:
 			add(id, Idle)
@@ -87,10 +87,10 @@ func (s *Shard) Progress(id string, nowMs int64) []series.Sample {
 	case members > 0:
 		c.EmptyMs, c.Closed = 0, false
 	case c.Joins:
+		c.forgetLogs(nowMs)
 		c.EmptyMs, c.vacantMs = cmp.Or(c.EmptyMs, nowMs), nowMs
-	}
-	if members == 0 && nowMs-c.lastMs >= series.DormantAfterMs {
-		c.partitions = nil
+	default:
+		c.forgetLogs(nowMs)
 	}
 	partitions := series.Partitions{}
 	for tp, o := range g.offsets.All(latest) {
@@ -102,9 +102,11 @@ func (s *Shard) Progress(id string, nowMs int64) []series.Sample {
 		at.CommitMs, at.MovedMs = o.CommitTimeMs, o.SinceMs
 		if l := c.partitions[tp]; l != nil {
 			at.Commits = l.recent(nowMs)
+		} else {
+			at.Commits = c.impliedLog(&o).commits
 		}
 	}
-	s.addOwners(id, nowMs, partitions, c)
+	s.addOwners(id, nowMs, partitions, g)
 	samples := partitions.Samples(id, int64(members))
 	for i := range samples {
 		samples[i].Committers = c.Committers
@@ -126,15 +128,15 @@ func (s *Shard) queueSamples(id string) (samples []series.Sample) {
 	return samples
 }
 
-func (s *Shard) addOwners(id string, nowMs int64, to series.Partitions, known *committers) {
+func (s *Shard) addOwners(id string, nowMs int64, to series.Partitions, state *groupState) {
 	own := func(owner *series.Client, topic string, partitions []int32) {
-		known.add(readerreport.ClientHash(owner.ID, owner.Host))
+		state.committers.add(readerreport.ClientHash(owner.ID, owner.Host))
 		member := companion.MemberHash(owner.MemberID)
 		t, _ := s.env.Metadata.Topic(topic)
 		for _, p := range partitions {
 			if 0 <= p && p < t.Partitions { // the leader of a classic group may assign anything
 				to.At(topic, p).Owner = owner
-				known.noteOwner(types.TopicPartition{Topic: topic, Partition: p}, member, nowMs)
+				state.noteOwner(types.TopicPartition{Topic: topic, Partition: p}, member, nowMs)
 			}
 		}
 	}

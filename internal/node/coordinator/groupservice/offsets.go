@@ -34,6 +34,7 @@ func senderIn(ctx context.Context) group.Sender {
 // the request.
 func (s *Service) Commit(ctx context.Context, req *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse {
 	var moved []history.Topic
+	var takesOver bool
 	resp, err := write(ctx, s, req.Group, func(g *group.Shard) (coordinator.Result[*kmsg.OffsetCommitResponse], error) {
 		if err := s.admitOffsets(g, req); err != nil {
 			return coordinator.Result[*kmsg.OffsetCommitResponse]{}, err
@@ -41,12 +42,18 @@ func (s *Service) Commit(ctx context.Context, req *kmsg.OffsetCommitRequest) *km
 		moved = g.ResetBy(senderIn(ctx), req)
 		out, err := g.CommitOffsets(s.runtime.Now(), req)
 		if len(out.Records) > 0 && err == nil {
-			g.NoteCommit(senderIn(ctx), req)
+			takesOver = g.NoteCommit(senderIn(ctx), req, false)
 		}
 		return out, err
 	})
 	if err != nil {
 		return refuseCommit(req, err)
+	}
+	if takesOver {
+		select {
+		case s.takeovers <- req.Group:
+		default: // the next round has it
+		}
 	}
 	s.tellReset(ctx, req.Group, moved, resp)
 	return resp
@@ -70,7 +77,7 @@ func (s *Service) CommitInTransaction(ctx context.Context, req *kmsg.OffsetCommi
 			}
 			out, err := g.CommitOffsetsInTransaction(s.runtime.Now(), req)
 			if len(out.Records) > 0 && err == nil {
-				g.NoteCommit(senderIn(ctx), req)
+				g.NoteCommit(senderIn(ctx), req, true)
 			}
 			return out, err
 		}, done)

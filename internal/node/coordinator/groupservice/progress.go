@@ -12,6 +12,8 @@ import (
 const (
 	// partitionsPerTurn is after how many partitions sampling lets the requests of a shard go first.
 	partitionsPerTurn = 128
+	// maxTakeovers limits those that wait to be verified.
+	maxTakeovers = 64
 	// These estimate the memory of a round.
 	sampleBytes  = 300
 	offsetsBytes = 200
@@ -71,6 +73,21 @@ func (p *Progress) Samples(ctx context.Context, nowMs int64, all bool) (samples 
 		p.nextPassMs, p.passBytes = nowMs+min(int64(p.passBytes>>20)*pauseMsPerMB, maxPauseMs), 0
 	}
 	return r.samples, complete
+}
+
+// Takeovers delivers the groups in which a new consumer has just made its first commit. That is when records are
+// skipped, so it is worth verifying before a restart can erase the evidence.
+func (p *Progress) Takeovers() <-chan string { return p.s.takeovers }
+
+// SamplesOf returns the samples of some groups.
+func (p *Progress) SamplesOf(ctx context.Context, nowMs int64, ids []string) []series.Sample {
+	r := round{p: p, nowMs: nowMs}
+	for _, id := range ids {
+		if tp, err := p.s.shardOf(id); err == nil {
+			r.take(ctx, []shardGroups{{tp, []string{id}}})
+		}
+	}
+	return r.samples
 }
 
 type round struct {

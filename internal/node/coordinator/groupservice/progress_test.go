@@ -61,6 +61,7 @@ func TestDormantGroupsNeverDisplaceAnActiveOne(t *testing.T) {
 			n.commit(fmt.Sprint("abandoned-", i), "t", 0, 1)
 		}
 		n.now.Add(series.DormantAfterMs + 1)
+		n.commit("job", "t", 0, 6)
 		n.commit("job", "t", 0, 7)
 		p, seen := n.s.Progress(10*(sampleBytes+offsetsBytes)), map[string]int{}
 		rounds := 0
@@ -112,6 +113,9 @@ func TestASampleHasTheCommitsAndReportsSinceTheLast(t *testing.T) {
 			for _, c := range s.Partitions[0].Commits {
 				got = append(got, cmp.Or(c.Metadata, fmt.Sprint(c.From, c.To, c.TookOverMs > 0, c.Client == readerreport.ClientHash("job", "/h"))))
 			}
+		}
+		if takeovers := n.s.takeovers; len(takeovers) != 1 || <-takeovers != "g" {
+			t.Error("the second connection's commit is not the only takeover")
 		}
 		want := []string{"-1 7 false true", "3 4 false true", "4 9 true true", "7 3 false true", "new 2", "old 2"}
 		if slices.Sort(got); !slices.Equal(got, want) {

@@ -63,6 +63,7 @@ type Options struct {
 // Service is the group coordinator of one broker. It is safe for concurrent use.
 type Service struct {
 	opts           Options
+	takeovers      chan string // see Progress.Takeovers
 	runtime        *runtime.Runtime[*group.Shard]
 	topics         atomic.Pointer[topics]
 	configs        groupConfigs[consumer.GroupConfig]
@@ -95,6 +96,7 @@ func New(o Options) *Service {
 	s := &Service{
 		opts: o, resolving: make(chan struct{}, maxResolving), matchPatience: matchPatience,
 		moves: moves{of: map[int32]move{}}, partnerReads: make(chan struct{}, maxPartnerReads), strayPatience: strayPatience,
+		takeovers: make(chan string, maxTakeovers),
 	}
 	s.stopping, s.halt = context.WithCancel(context.Background())
 	s.topics.Store(&topics{im: image.Empty()})
