@@ -125,6 +125,8 @@ func (l *checklist) written() string {
 	switch {
 	case s.Aborted && !p.HasWritten(s):
 		return "Aborted. Nothing was changed."
+	case !p.HasWritten(s) && l.back: // "mirror back" or an earlier plan may have copied records
+		return "Nothing has been changed by this plan yet."
 	case !p.HasWritten(s):
 		return "Nothing has been changed yet."
 	case s.Handed.Final && s.SwitchedAtMs == 0 && s.Aborted:
@@ -160,7 +162,8 @@ func (l *checklist) cue() string {
 		return "Now stop the producers and consumers."
 	case step == staged.Drain: // no request reveals a producer's library, so KafkaJS is always named
 		return "Now stop the consumers" + registry + ", and restart the producers against this cluster.\n" +
-			"They wait for the switch (Java: up to 2 min). KafkaJS producers cannot wait, so keep those stopped."
+			"An application that does both counts as a consumer.\n" +
+			"Producers wait for the switch (Java: up to 2 min). KafkaJS producers cannot wait, so keep those stopped."
 	case step == staged.Reconcile && l.back:
 		return "Now start all clients" + registry + " against " + words.Name(l.old) + "."
 	case step == staged.Reconcile:
@@ -236,7 +239,7 @@ func (l *checklist) command(args string) string {
 
 // afterStop says how to continue after a stop that needs --resume.
 func (l *checklist) afterStop() string {
-	return "once you have dealt with it, continue with: " + l.command("run --all --resume resolved")
+	return "fix it or accept it, then continue with: " + l.command("run --all --resume reviewed")
 }
 
 // narrate prints the progress of a step. While only numbers change, it prints a line every 15 seconds. A stop is left

@@ -92,7 +92,11 @@ func (o *planOptions) chooseSource(ctx context.Context, a *app.App) error {
 		case len(sources) > 1:
 			return app.Refused("this cluster mirrors several sources: %s", strings.Join(sources, ", ")).Fix("choose one with --mirror")
 		case time.Now().After(deadline) || wait.Sleep(ctx, time.Second) != nil:
-			return app.Refused("found no mirrors in this cluster").Fix("start \"tidemark mirror run\" first, and check its log")
+			source := "SOURCE"
+			if names, _ := app.CompleteContexts(nil, nil, ""); len(names) == 1 && names[0] != a.Context.Name {
+				source = names[0]
+			}
+			return app.Refused("found no mirrors in this cluster").Fix("start \"tidemark mirror run %s --all%s\" first", source, a.ClusterFlags())
 		}
 	}
 }

@@ -54,7 +54,7 @@ func Create(dir string, p staged.Plan) error {
 const maxSetAside = 10_000
 
 // SetAside renames the directory of a finished change to DIR.1, or the next free number, so that the same change
-// can be planned again. A handover that has written nothing is aborted first. It returns the new name, or "" if dir has
+// can be planned again. A replaceable handover is aborted first. It returns the new name, or "" if dir has
 // no such change.
 func SetAside(dir string) (string, error) {
 	c, err := Open(dir, true)
@@ -62,7 +62,7 @@ func SetAside(dir string) (string, error) {
 		return "", nil //nolint:nilerr // whatever is there stays, and Create refuses it
 	}
 	defer c.Close()
-	if c.Plan.Handover != nil && !c.State.Over() && !c.Plan.HasWritten(&c.State) {
+	if c.replaceable() {
 		if err := c.write(staged.Entry{Step: c.State.Step, Event: staged.Aborted, Note: "replaced by a new plan"}); err != nil {
 			return "", err
 		}
@@ -74,6 +74,13 @@ func SetAside(dir string) (string, error) {
 		}
 	}
 	return "", nil
+}
+
+// replaceable is true for a handover that an abort has nothing to undo for, and that no client has moved for.
+func (c *Change) replaceable() bool {
+	s := &c.State
+	stoppedAtOnce := c.Plan.Kind.Rules().Direction == staged.ToSource && s.Step == staged.Stop && s.Stopped != ""
+	return c.Plan.Handover != nil && !s.Over() && (stoppedAtOnce || !c.Plan.HasWritten(s))
 }
 
 // finished is true for a change that is over, and for a plan with nothing to move that nobody has begun to run.

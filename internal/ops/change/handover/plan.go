@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/ops/access"
 	"github.com/tidemark-io/tidemark/internal/ops/change/loop"
 	"github.com/tidemark-io/tidemark/internal/ops/change/staged"
@@ -68,6 +69,7 @@ func Plan(ctx context.Context, p *staged.Plan, t loop.Tools) (details []string, 
 // planNotes returns what the operator should know, although it stops nothing yet.
 func (h *Engine) planNotes(ctx context.Context, r *staged.HandoverReading) ([]string, error) {
 	notes := append(h.mayNoteMove(ctx), staged.SayAgain(r.Again())...)
+	notes = append(notes, initialCopy(r.Logs)...)
 	if h.toSource() && usesStreams(h.plan.Handover, r) {
 		h.plan.Handover.Streams = true
 		notes = append(notes, "Kafka Streams uses these topics. If offsets shift, the drain stops until you wipe state.dir on every instance")
@@ -77,6 +79,22 @@ func (h *Engine) planNotes(ctx context.Context, r *staged.HandoverReading) ([]st
 	}
 	more, err := h.tryFence(ctx)
 	return append(notes, more...), err
+}
+
+// initialCopy returns a note if some mirrors have not finished theirs.
+func initialCopy(logs []staged.Log) []string {
+	topics, lag := map[string]bool{}, int64(0)
+	for _, l := range logs {
+		if l.Copy != nil && l.Copy.State == mirroring.Starting && l.End > l.Copy.HighWatermark {
+			topics[l.At.Topic] = true
+			lag += l.End - max(l.Copy.HighWatermark, l.Start)
+		}
+	}
+	if len(topics) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("the initial copy of %s is still running (lag %s). The first step waits for it",
+		words.Of(len(topics), "topic"), words.Count(lag))}
 }
 
 func (h *Engine) planDetails(r *staged.HandoverReading) []string {

@@ -36,8 +36,8 @@ func SameClients(a, b []Blocker) bool {
 	return slices.EqualFunc(a, b, func(x, y Blocker) bool { return x.Client == y.Client })
 }
 
-// blockers returns the clients that still use the cluster that is left.
-func (r *HandoverReading) blockers() (all []Blocker) {
+// blockers returns the clients that still use the cluster that is left, and the groups that have moved too early.
+func (r *HandoverReading) blockers(s *State) (all []Blocker) {
 	recently := fmt.Sprintf(" in the last %d s", ActiveMs/1000)
 	for _, g := range r.Groups {
 		b := Blocker{Client: "group " + g.Name, Topics: g.Topics}
@@ -46,6 +46,8 @@ func (r *HandoverReading) blockers() (all []Blocker) {
 			b.Activity = strings.TrimSuffix(words.Of(g.Members, "member")+": "+obstacle.Some(g.Clients, ", "), ": ")
 		case g.Pending:
 			b.Activity = "committing in an open transaction"
+		case g.TargetMembers > 0 && s.Handed.Commits[g.Name] == nil:
+			b.Activity = "moved too early: stop it until the switch"
 		case g.Committing:
 			b.Activity = "committed" + recently
 		default:
@@ -76,12 +78,12 @@ func waitingFor(where string, blockers []Blocker) Order {
 func (p *Plan) silentIn(where string, s *State, r *HandoverReading) (Order, bool) {
 	for _, g := range r.Groups {
 		if g.Members > 0 || g.Pending {
-			return waitingFor(where, r.blockers()), false
+			return waitingFor(where, r.blockers(s)), false
 		}
 	}
 	unchanged := s.Handed.Ends != nil && r.Grown(&s.Handed) == 0 && r.committedSince(&s.Handed) == ""
 	quiet := unchanged || r.StillMs >= p.QuietMs
-	if blockers := r.blockers(); !quiet && len(blockers) > 0 {
+	if blockers := r.blockers(s); !quiet && len(blockers) > 0 {
 		return waitingFor(where, blockers), false
 	}
 	for _, l := range r.Logs {

@@ -152,7 +152,6 @@ func (r *HandoverReading) Unread() (offsets int64, sentence string) {
 
 // commitsCopied waits until every group has its commits in the target, which is called where, and orders that.
 func commitsCopied(where string, s *State, r *HandoverReading) (Order, bool) {
-	const keep = "If it has already moved, add --moved"
 	var due []Group
 	for _, g := range r.Groups {
 		var ahead, differs, lacks bool
@@ -171,11 +170,15 @@ func commitsCopied(where string, s *State, r *HandoverReading) (Order, bool) {
 		switch {
 		case handed && (g.TargetMembers > 0 || ahead || !lacks):
 		case g.TargetMembers > 0:
-			return order(Waits, "Group %s already has %s %s, so its offsets cannot be copied. Stop them. %s %s",
-				g.Name, words.Of(g.TargetMembers, "member"), where, keep, words.Shell(g.Name)), false
+			effect := "its offsets are not behind, so it re-reads nothing"
+			if lacks {
+				effect = "its offsets are behind or missing, so it may re-read or skip records"
+			}
+			return order(Waits, "Group %s already has %s %s, so its offsets cannot be copied. Stop it, or add --moved %s (%s)",
+				g.Name, words.Of(g.TargetMembers, "member"), where, words.Shell(g.Name), effect), false
 		case ahead && g.TargetUsed:
-			return order(Waits, "Group %s has consumed further %s, and would get records twice. Reset it there. %s %s",
-				g.Name, where, keep, words.Shell(g.Name)), false
+			return order(Waits, "Group %s has consumed further %s, and would get records twice. Reset it there, "+
+				"or add --moved %s if it has already moved", g.Name, where, words.Shell(g.Name)), false
 		case differs:
 			due = append(due, g)
 		}

@@ -15,7 +15,7 @@ func (p *Plan) Obstacles(r *HandoverReading) []obstacle.Obstacle {
 	if lost, details := p.lostOnTheWayBack(&State{}, r); lost > p.Loss {
 		found = append(found, obstacle.Obstacle{
 			Level: obstacle.Cutover, Kind: "LOSS", Problem: "groups would miss " + words.Of(lost, "record"), Details: details,
-			Advice: fmt.Sprintf("To accept that, plan again with --loss %d.", lost),
+			Advice: fmt.Sprintf("Resend any LATE records to this cluster if groups need them. Then plan again with --loss %d.", lost),
 		})
 	}
 	return found

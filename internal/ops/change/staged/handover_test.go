@@ -233,8 +233,8 @@ func TestWhatHoldsUpAHandover(t *testing.T) {
 		word Word
 		text string
 	}{
-		{Cutover, Stop, func(r *HandoverReading) { r.Logs[1].Copy.State = mirroring.Starting }, Waits, "first copy"},
-		{Cutover, Stop, func(r *HandoverReading) { r.Logs[1].Copy = nil }, Waits, "first copy"},
+		{Cutover, Stop, func(r *HandoverReading) { r.Logs[1].Copy.State = mirroring.Starting }, Waits, "initial copy"},
+		{Cutover, Stop, func(r *HandoverReading) { r.Logs[1].Copy = nil }, Waits, "initial copy"},
 		{Cutover, Stop, func(r *HandoverReading) { r.Logs[0].Copy.BehindMs = closeMs + 1 }, Waits, "Lag 9"},
 		{Cutover, Stop, func(r *HandoverReading) { r.Logs[1].Copy.Link = mirroring.LinkSilent }, Waits, "silent"},
 		{Cutover, Stop, func(r *HandoverReading) { r.Logs[0].Stuck = true }, Waits, `"tidemark txn list --context old"`},
@@ -249,6 +249,7 @@ func TestWhatHoldsUpAHandover(t *testing.T) {
 			r.Groups[0].Members, r.Groups[0].Topics, r.Groups[0].Clients = 1, []string{"0"}, []string{"app at host"}
 			r.Writers = []Writer{{Name: "producer ID 7", Topics: []string{"1"}}}
 		}, Waits, "group billing on 0 (1 member: app at host); producer ID 7 on 1"},
+		{Cutover, Drain, func(r *HandoverReading) { r.Groups[0].TargetMembers, r.StillMs = 1, 0 }, Waits, "too early"},
 		{Cutover, Drain, further, Waits, "Copying the offsets"},
 		{Cutover, Drain, func(r *HandoverReading) { further(r); r.Groups[0].TargetUsed = true }, Waits, "consumed further"},
 		{Cutover, Switch, func(r *HandoverReading) { further(r); r.Groups[0].TargetMembers = 1 }, Waits, "Stopping the mirrors"},

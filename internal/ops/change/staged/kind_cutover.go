@@ -54,7 +54,7 @@ func (p *Plan) mirrored(r *HandoverReading) (Order, bool) {
 	}
 	for _, l := range r.Logs {
 		if l.Copy == nil || l.Copy.State == mirroring.Starting {
-			return order(Waits, "Waiting for the first copy of %s. Keep \"tidemark mirror run\" running", l.At.Topic), false
+			return order(Waits, "Waiting for the initial copy of %s. Keep \"tidemark mirror run\" running", l.At.Topic), false
 		}
 	}
 	return Order{}, true

@@ -41,7 +41,7 @@ func (m *Move) logins(clients []string) []Item {
 		}
 		items = append(items, blocked(Logins, obstacle.Obstacle{
 			Level: obstacle.Cutover, Kind: "LOGINS", Problem: "SCRAM credentials are missing in " + m.Target.Name, Noun: "user", Names: missing,
-			Advice: "Import them from their client configs: tidemark user import FILE..." + flags,
+			Advice: "Delete any that are unused in " + m.Left.Name + ", and import the others: tidemark user import FILE..." + flags,
 		}))
 	}
 	return items
@@ -214,7 +214,7 @@ func (m *Move) unproved(d access.Difference) (items []Item) {
 	if !m.Left.Rules.SuperUsersKnown && !m.Left.allowsAll() {
 		advice := "If an application is a superuser there, give it ACLs in " + m.Target.Name + "."
 		if len(d.UnprovedSuperUsers) > 0 {
-			advice += " The superusers of " + m.Target.Name + " include " + Some(d.UnprovedSuperUsers, ", ") + "."
+			advice += " Besides you, these get full access: " + Some(d.UnprovedSuperUsers, ", ") + "."
 		}
 		items = append(items, noted(Rights, fmt.Sprintf(hidden, m.Left.Name), advice))
 	}

@@ -219,7 +219,7 @@ func TestAMoveComparesTheSettingsOfTheAuthorizers(t *testing.T) {
 		"one more":          {left: supers(), target: supers("User:eve"), stop: "superusers in new: User:eve"},
 		"one less":          {left: supers("User:app"), target: supers(), stop: "lose access in new: User:app"},
 		"a client is one":   {left: hidden, target: supers("User:shop"), stop: "superusers in new: User:shop", unproved: "old does not expose"},
-		"hidden":            {left: hidden, target: supers("User:node", "User:ops"), unproved: "include User:node"},
+		"hidden":            {left: hidden, target: supers("User:node", "User:ops"), unproved: "full access: User:node"},
 		"hidden on return":  {left: supers("User:node"), target: hidden, unproved: "new does not expose its super.users"},
 		"only observed":     {left: supers(), target: access.Rules{SuperUsersKnown: true, Observing: true}, stop: "new has authorizer.mode=observe"},
 		"both may be open":  {left: access.Rules{SuperUsersKnown: true, Open: true, Unsure: true}, target: access.Rules{SuperUsersKnown: true, Open: true}, stop: "UNCHECKED: old may allow clients"},
