@@ -69,3 +69,16 @@ func TestACutoverOfAllTopicsStopsAtOneThatWasCreatedSinceItsPlan(t *testing.T) {
 	s.tm("change run --all --confirm").wants(2, "LEFT OUT: late$", "^Nothing has been changed")
 	s.tm("change abort").wants(0, "Nothing was changed")
 }
+
+func TestAResumeAcceptsWhatThePlanListedAndTheLossIsReported(t *testing.T) {
+	t.Parallel()
+	s := mirrorOf(t, "orders")
+	s.tm("quota set --user shop producer_byte_rate=1000000 --yes --context old").wants(0)
+	s.tm("change plan cutover %s", briefly).wants(0, "QUOTAS", "--resume")
+	s.tm("change run --all --resume unused").wants(0)
+	s.send(s.old, "orders", "late")
+	s.tm("change plan rollback %s", briefly).wants(0, "LOSS")
+	s.tm("change run --all").wants(2, "LATE 1")
+	s.tm("change plan rollback %s", briefly).wants(0, "LOSS")
+	s.tm("change run --all --resume known").wants(0, "miss up to 1 record")
+}

@@ -187,11 +187,12 @@ func (l *checklist) showNextRun() {
 		run = "run"
 	}
 	var groups []string
+	fixable := false
 	for _, o := range obstacle.At(open, obstacle.Cutover) {
 		if o.Kind == staged.NoCommit {
 			groups = append(groups, o.Names...)
-		} else if len(when) == 0 {
-			when = append(when, "applied the fixes")
+		} else {
+			fixable, when = true, []string{"applied the fixes"}
 		}
 	}
 	if len(obstacle.At(open, obstacle.Confirm)) > 0 {
@@ -205,18 +206,28 @@ func (l *checklist) showNextRun() {
 	default:
 		l.a.Printf("Next:\n")
 	}
-	if len(groups) == 0 {
+	if list := words.Shell(strings.Join(groups, ",")); len(groups) == 0 {
 		l.a.Printf("  %s\n", l.command(run))
-		return
+	} else {
+		l.a.Printf("  With auto.offset.reset=earliest:\n    %s\n", l.command(run+" --from-start "+list))
+		l.a.Printf("  Or, with auto.offset.reset=latest:\n    %s\n", l.command(run+" --from-end "+list))
 	}
-	list := words.Shell(strings.Join(groups, ","))
-	l.a.Printf("  With auto.offset.reset=earliest:\n    %s\n", l.command(run+" --from-start "+list))
-	l.a.Printf("  Or, with auto.offset.reset=latest:\n    %s\n", l.command(run+" --from-end "+list))
+	if fixable && (l.c.Plan.Handover.All || l.c.IsAtObstacles()) {
+		l.a.Printf("To accept the listed obstacles without fixing them, add --resume REASON.\n")
+	}
 }
 
 func (l *checklist) showFinished() {
 	for _, sentence := range staged.SayAgain(l.c.State.Handed.Again) {
 		l.a.Printf("Note: %s.\n", sentence)
+	}
+	h := &l.c.State.Handed
+	lost := h.Unread + h.Lost
+	if !l.back {
+		lost += h.Accepted
+	}
+	if lost > 0 {
+		l.a.Printf("As you accepted, consumers may miss up to %s.\n", words.Of(lost, "record"))
 	}
 	if l.back {
 		l.a.Printf("Stop \"mirror run\" and \"mirror back\". The topics here still accept writes, so remove each with \"tidemark topic delete\".\n")
@@ -349,9 +360,5 @@ func (l *checklist) unfinished(step staged.Name, d staged.Decision, again bool) 
 	if again {
 		stop = app.Refused
 	}
-	e := stop("the %s is blocked by %s", kind, words.Of(len(open), "obstacle"))
-	if len(obstacle.At(open, obstacle.Cutover)) > 0 {
-		return e.Fix("resolve them and run it again, or accept them unfixed by adding --resume with a reason")
-	}
-	return e
+	return stop("the %s is blocked by %s", kind, words.Of(len(open), "obstacle"))
 }

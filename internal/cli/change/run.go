@@ -241,6 +241,8 @@ func (r *runner) continueAfterStop() (err error) {
 	switch c := r.c; {
 	case c.State.Over():
 		return app.Refused("%s has already ended", c.Dir).Fix("see \"tidemark change status %s\"", c.Dir)
+	case r.resume != "" && r.list != nil && c.Plan.Handover.All && len(c.Journal) == 0: // plans for named topics have always ignored it
+		err = c.AcceptListed(r.resume)
 	case c.State.Stopped == "":
 	case r.resume != "":
 		err = c.Resume(r.resume)

@@ -216,6 +216,11 @@ func (c *Change) Resume(why string) error {
 	return c.write(staged.Entry{Step: c.State.Step, Event: staged.Resumed, Note: why, Facts: staged.Facts{Handed: c.State.Handed.OnResume}})
 }
 
+// AcceptListed accepts the obstacles of the plan before its first step, as Resume would after a stop at them.
+func (c *Change) AcceptListed(why string) error {
+	return c.write(staged.Entry{Step: c.State.Step, Event: staged.Resumed, Note: why, Facts: staged.Facts{Handed: c.Plan.Handover.Accept}})
+}
+
 // IsAtObstacles reports whether the change is stopped at obstacles, which Recheck can look for again.
 func (c *Change) IsAtObstacles() bool { return c.State.Stopped != "" && c.State.Handed.OnResume != nil }
 

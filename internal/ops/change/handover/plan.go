@@ -59,7 +59,8 @@ func Plan(ctx context.Context, p *staged.Plan, t loop.Tools) (details []string, 
 	h.readSchemas(ctx, r)
 	h.readPrerequisites(ctx, r)
 	more, err := h.planNotes(limited, r)
-	p.Handover.Obstacles = append(p.Obstacles(r), obstacle.At(r.Differences, obstacle.Note)...)
+	p.Handover.Obstacles, p.Handover.Accept = p.Obstacles(r)
+	p.Handover.Obstacles = append(p.Handover.Obstacles, obstacle.At(r.Differences, obstacle.Note)...)
 	for _, note := range append(notes, more...) {
 		p.Handover.Obstacles = append(p.Handover.Obstacles, obstacle.Obstacle{Level: obstacle.Note, Kind: "NOTE", Problem: note})
 	}

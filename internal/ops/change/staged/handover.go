@@ -61,6 +61,8 @@ type Handover struct {
 	All bool `json:"all,omitempty"`
 	// Obstacles are the obstacles and notes that the plan has listed.
 	Obstacles []obstacle.Obstacle `json:"obstacles,omitempty"`
+	// Accept has the facts that accept them.
+	Accept *HandoverState `json:"accept,omitempty"`
 }
 
 // Names returns the names of the topics.
@@ -129,6 +131,8 @@ type HandoverState struct {
 	Again map[string]int64 `json:"again,omitempty"`
 	// Unread is the result of HandoverReading.Unread at those ends.
 	Unread int64 `json:"unread,omitempty"`
+	// Lost counts the GONE and LATE records of a rollback at those ends.
+	Lost int64 `json:"lost,omitempty"`
 	// Moved, Denials and Gone add up. Gone counts the offsets that retention has taken before they went back.
 	Moved   []string    `json:"moved,omitempty"`
 	Denials []acl.Entry `json:"denials,omitempty"`
@@ -167,7 +171,7 @@ func (h *HandoverState) replay(e *HandoverState) {
 	if e.Ends != nil {
 		h.Ends = e.Ends
 		h.Again = e.Again
-		h.Unread = e.Unread
+		h.Unread, h.Lost = e.Unread, e.Lost
 	}
 	if e.Ends != nil || e.Commits != nil {
 		h.Commits = e.Commits

@@ -9,16 +9,19 @@ import (
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
-// Obstacles returns everything in a reading at which a new handover would stop.
-func (p *Plan) Obstacles(r *HandoverReading) []obstacle.Obstacle {
-	found, _ := p.obstacles(&State{}, r, r)
+// Obstacles returns everything in a reading at which a new handover would stop, and the facts that would accept it.
+// Start offsets are not among those, because they must be current.
+func (p *Plan) Obstacles(r *HandoverReading) ([]obstacle.Obstacle, *HandoverState) {
+	found, accept := p.obstacles(&State{}, r, r)
+	accept.Begins = nil
 	if lost, details := p.lostOnTheWayBack(&State{}, r); lost > p.Loss {
+		accept.Accepted = lost
 		found = append(found, obstacle.Obstacle{
 			Level: obstacle.Cutover, Kind: "LOSS", Problem: "groups would miss " + words.Of(lost, "record"), Details: details,
-			Advice: fmt.Sprintf("Resend any LATE records to this cluster if groups need them. Then plan again with --loss %d.", lost),
+			Advice: "If groups need the LATE records, resend them to this cluster. Then accept the loss with --resume REASON.",
 		})
 	}
-	return found
+	return found, &accept
 }
 
 // obstacles returns those that nobody has accepted yet, and the facts that would accept them. The records that readers

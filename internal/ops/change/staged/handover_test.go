@@ -398,7 +398,7 @@ func TestOnlyAGroupWithoutMembersCanBeConfirmedToNeedNoCommit(t *testing.T) {
 		r.Groups[0].Members, r.Groups[0].Uncommitted = members, []Log{{At: r.Logs[1].At, End: 3}}
 		return r
 	}
-	w.plan.Handover.Obstacles = w.plan.Obstacles(read(0))
+	w.plan.Handover.Obstacles, _ = w.plan.Obstacles(read(0))
 	w.journal(Begun, Facts{Handed: &HandoverState{AcceptedDifferences: w.plan.Confirmable(&w.state)}})
 	if o := NextHandover(&w.plan, &w.state, read(0)); o.Word != Holds || len(o.Handed.Begins) > 0 {
 		t.Errorf("while it is idle: %s %q", o.Word, o.Text)

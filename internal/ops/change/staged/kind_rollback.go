@@ -149,6 +149,7 @@ func (p *Plan) drainedBack(s *State, r *HandoverReading) Order {
 	}
 	o := handedOver(p.Handover.Mirror+" has every committed record", r)
 	o.Handed.Proofs = r.Proof.Back
+	o.Handed.Lost, _ = p.lostOnTheWayBack(s, r)
 	return o
 }
 
