@@ -148,7 +148,7 @@ func (d *groupPage) rows(r *http.Request, lines []line.Line) {
 		d.HasLosses = d.HasLosses || len(l.Losses)+len(l.PossiblyLost) > 0
 		d.HasUndone = d.HasUndone || l.Verdict.Has(line.CommitAhead)
 		row := partRow{Line: l, Summary: l.Summary(), Bar: bar(&l, d.Window)}
-		row.Waits, _ = l.Waiting().Get()
+		row.Waits, _ = l.Lag().Get()
 		if row.Summary.Level == line.Good && row.Waits == 0 && !d.All {
 			d.Quiet++
 			continue

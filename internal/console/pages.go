@@ -58,7 +58,7 @@ type groupRow struct{ *watch.Group }
 func groupRows(s *watch.Snapshot) []groupRow {
 	rows := make([]groupRow, len(s.Groups))
 	for i := range s.Groups {
-		rows[i] = groupRow{&s.Groups[i]}
+		rows[i] = groupRow{s.Groups[i]}
 	}
 	return rows
 }

@@ -108,10 +108,9 @@ func (d *topicPage) partitions(r *http.Request) {
 
 func (d *topicPage) groups(r *http.Request, s *watch.Snapshot) {
 	var rows []topicGroup
-	d.MoreGroups = s.Unlisted || slices.ContainsFunc(s.Groups, func(g watch.Group) bool { return g.Error != "" })
-	d.GroupsFailed = s.ListFailed || slices.ContainsFunc(s.Groups, func(g watch.Group) bool { return g.Error != "" && !g.Forbidden() })
-	for i := range s.Groups {
-		g := &s.Groups[i]
+	d.MoreGroups = s.Unlisted || slices.ContainsFunc(s.Groups, func(g *watch.Group) bool { return g.Error != "" })
+	d.GroupsFailed = s.ListFailed || slices.ContainsFunc(s.Groups, func(g *watch.Group) bool { return g.Error != "" && !g.Forbidden() })
+	for _, g := range s.Groups {
 		if at := slices.IndexFunc(g.Topics, func(t watch.TopicLag) bool { return t.Topic == d.Name }); at >= 0 {
 			rows = append(rows, topicGroup{Group: g, Here: g.Topics[at].Lag})
 		}

@@ -110,7 +110,7 @@ func pages(t *testing.T, _ *scene, tab *tab) {
 		{"/topic?name=orders&tab=partitions", []string{"Leader", "In sync"}},
 		{"/topic?name=orders&tab=groups", []string{"shipping"}},
 		{"/topic?name=orders&tab=settings", []string{"retention.ms", "24 h"}},
-		{"/groups", []string{"search", "shipping", "Lag", "300"}},
+		{"/groups", []string{"search", "shipping", "Lag", "no commit in"}},
 		{"/group?name=shipping", []string{"shipping-1", "Partitions", "cooperative-sticky"}},
 		{"/why?group=shipping&topic=orders&partition=0", []string{"What to do", "Would more consumers help?", "Sample: "}},
 		{"/cluster", []string{"Broker 1", "Metadata quorum", "leader"}},

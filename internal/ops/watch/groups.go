@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/health"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
@@ -33,8 +35,9 @@ type Group struct {
 	// Brief is true if most lines were dropped, because the group is dormant. Watcher.LookAt brings them back.
 	Brief bool
 
-	quarantined bool
-	activeAt    time.Time
+	verdict  cover.Verdict
+	finding  *health.Finding // nil if there is nothing to report
+	activeAt time.Time
 }
 
 // TopicLag is the lag of a group in a topic.
@@ -44,8 +47,9 @@ type TopicLag struct {
 }
 
 // groupOf sums a view up.
-func groupOf(v survey.View) Group {
-	g := Group{View: v, Name: v.Group, Members: -1, Summary: v.Summary()}
+func groupOf(v survey.View) *Group {
+	g := &Group{View: v, Name: v.Group, Members: -1, Summary: v.Summary(), verdict: v.Verdict()}
+	quarantined := false
 	if n, ok := v.Members.Get(); ok {
 		g.Members = int(n)
 	}
@@ -56,7 +60,10 @@ func groupOf(v survey.View) Group {
 		}
 		n, _ := l.Lag().Get()
 		g.Topics[len(g.Topics)-1].Lag += n
-		g.quarantined = g.quarantined || !v.NoAlert && l.Verdict.Has(line.Quarantined)
+		quarantined = quarantined || !v.NoAlert && l.Verdict.Has(line.Quarantined)
+	}
+	if quarantined || g.Summary.Level >= line.Warning && g.verdict.Outcome() != cover.Undecided {
+		g.finding = g.worstFinding(quarantined)
 	}
 	return g
 }
@@ -77,22 +84,20 @@ func (g *Group) Left() (d time.Duration, ok bool) {
 
 func (g *Group) isActive(now time.Time) bool { return now.Sub(g.activeAt) < activeFor }
 
-// shorten drops the lines of a dormant group.
-func (g *Group) shorten(now time.Time) {
-	if !g.Brief && !g.isActive(now) {
-		g.View, g.Brief = g.View.Brief(), true
+// shortened returns a dormant group without most of its lines.
+func (g *Group) shortened(now time.Time) *Group {
+	if g.Brief || g.isActive(now) {
+		return g
 	}
+	brief := *g
+	brief.View, brief.Brief = g.View.Brief(), true
+	return &brief
 }
 
 // dueDormant returns the dormant groups that are to be read again.
 func (s *Snapshot) dueDormant(now time.Time) map[string]bool {
-	var dormant []*Group
-	for i := range s.Groups {
-		if g := &s.Groups[i]; !g.isActive(now) {
-			dormant = append(dormant, g)
-		}
-	}
-	slices.SortStableFunc(dormant, func(a, b *Group) int { return cmp.Compare(a.AtMs, b.AtMs) })
+	dormant := slices.DeleteFunc(slices.Clone(s.Groups), func(g *Group) bool { return g.isActive(now) })
+	slices.SortFunc(dormant, func(a, b *Group) int { return cmp.Compare(a.AtMs, b.AtMs) })
 	n := max(fewDormant, int(float64(len(dormant))*now.Sub(s.At).Seconds()/dormantEvery.Seconds()))
 	due := map[string]bool{}
 	for _, g := range dormant[:min(n, len(dormant))] {
@@ -105,14 +110,12 @@ func (s *Snapshot) dueDormant(now time.Time) map[string]bool {
 func (w *Watcher) addGroups(ctx context.Context, s, prev *Snapshot) {
 	now, wanted, dormant := time.Now(), w.takeWanted(), 0
 	due := prev.dueDormant(now)
-	s.Groups = make([]Group, 0, len(prev.Groups))
 	isDue := func(listed cluster.Listed) bool {
 		old := prev.Group(listed.Name)
 		if old == nil || old.isActive(now) || listed.State != "Empty" || due[listed.Name] || wanted[listed.Name] {
 			return true
 		}
-		s.Groups = append(s.Groups, *old)
-		s.Groups[len(s.Groups)-1].shorten(now)
+		s.Groups = append(s.Groups, old.shortened(now))
 		return false
 	}
 	unlisted := w.groups.Each(ctx, survey.Scope{Match: isDue}, w.o.Lines, func(v *survey.View) {
@@ -123,15 +126,18 @@ func (w *Watcher) addGroups(ctx context.Context, s, prev *Snapshot) {
 		if v.Members.Present() && !v.Dormant() || wanted[g.Name] {
 			g.activeAt = now
 		} else if dormant++; dormant > 2*fewDormant {
-			g.shorten(now)
+			g = g.shortened(now)
 		}
 		s.Groups = append(s.Groups, g)
 	})
-	slices.SortFunc(s.Groups, func(a, b Group) int { return cmp.Compare(a.Name, b.Name) })
-	views := make([]survey.View, len(s.Groups))
-	for i := range s.Groups {
-		views[i] = s.Groups[i].View
+	slices.SortFunc(s.Groups, func(a, b *Group) int { return cmp.Compare(a.Name, b.Name) })
+	var deciding []survey.View // those that are undecided, and the first that fails
+	fails := false
+	for _, g := range s.Groups {
+		if failsFirst := !fails && g.verdict.Outcome() == cover.Fail; failsFirst || len(g.verdict.Gaps()) > 0 {
+			deciding, fails = append(deciding, g.View), fails || failsFirst
+		}
 	}
-	s.Gaps, s.groups = append(s.Gaps, unlisted...), survey.Judge(survey.Covering(views, unlisted...))
+	s.Gaps, s.groups = append(s.Gaps, unlisted...), survey.Judge(survey.Covering(deciding, unlisted...))
 	s.Unlisted, s.ListFailed = len(unlisted) > 0, len(unlisted.Failures()) > 0
 }

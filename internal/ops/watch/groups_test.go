@@ -38,7 +38,7 @@ func TestDormantGroupsAreReadInTurnAndKeepOnlyASummary(t *testing.T) {
 		return current, lines
 	}
 	last := s.Groups[abandoned-1]
-	w.LookAt(&last)
+	w.LookAt(last)
 	if current, lines := count(); len(s.Groups) != abandoned || current >= abandoned/2 || lines > 4*current || len(s.Group(last.Name).Lines) != 4 {
 		t.Errorf("of %d groups, %d were read again, and they have %d lines", len(s.Groups), current, lines)
 	}

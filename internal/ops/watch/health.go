@@ -12,7 +12,6 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/historyclient"
 	"github.com/tidemark-io/tidemark/internal/ops/incident"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
-	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
 // Health is one reading of a cluster, with its findings.
@@ -61,26 +60,21 @@ func (h *Health) judge(reading cover.Reading[*cluster.Status], flags string) {
 // Findings returns what is wrong with the cluster and with its consumer groups, the largest impact first. Groups of one
 // severity are ordered by their lag. What could not be read is in Gaps, and is no finding.
 func (s *Snapshot) Findings() []health.Finding {
-	var groups []*Group
-	for i := range s.Groups {
-		if g := &s.Groups[i]; g.quarantined || g.Summary.Level >= line.Warning && g.Verdict().Outcome() != cover.Undecided {
-			groups = append(groups, g)
-		}
-	}
+	groups := slices.DeleteFunc(slices.Clone(s.Groups), func(g *Group) bool { return g.finding == nil })
 	slices.SortStableFunc(groups, func(a, b *Group) int { return cmp.Compare(b.Behind(), a.Behind()) })
-	all := slices.Clone(s.Cluster.Findings)
+	all := slices.Grow(slices.Clone(s.Cluster.Findings), len(groups))
 	for _, g := range groups {
-		all = append(all, g.finding())
+		all = append(all, *g.finding)
 	}
 	health.Sort(all)
 	return all
 }
 
-// finding renders the worst finding of package survey. A group can also fail without one.
-func (g *Group) finding() health.Finding {
-	f := health.Finding{
+// worstFinding renders the worst finding of package survey. A group can also fail without one.
+func (g *Group) worstFinding(quarantined bool) *health.Finding {
+	f := &health.Finding{
 		Kind: finding.GroupLate, Severity: cmp.Or(g.Severity, finding.Warning), Subject: health.Group(g.Name),
-		Summary: g.Summary.String(), FailsCheck: g.Verdict().Outcome() == cover.Fail,
+		Summary: g.Summary.String(), FailsCheck: g.verdict.Outcome() == cover.Fail,
 	}
 	switch {
 	case len(g.Findings) > 0 && g.Findings[0].Kind != finding.GroupLate:
@@ -89,7 +83,7 @@ func (g *Group) finding() health.Finding {
 		f.Kind = finding.RecordsLost
 	case g.Status == survey.StatusCommitAhead:
 		f.Kind = finding.RecordsUnfinished
-	case g.Severity == "" && g.quarantined:
+	case g.Severity == "" && quarantined:
 		f.Kind = recordsQuarantined
 	}
 	return f

@@ -34,8 +34,8 @@ type Snapshot struct {
 	Rated bool
 
 	Cluster Cluster
-	Topics  []Topic // by name
-	Groups  []Group // by name
+	Topics  []Topic  // by name
+	Groups  []*Group // by name
 	Losses  incident.Losses
 
 	groups  cover.Verdict
@@ -170,11 +170,11 @@ func (s *Snapshot) Topic(name string) *Topic {
 
 // Group returns the group with a name, or nil.
 func (s *Snapshot) Group(name string) *Group {
-	i, ok := slices.BinarySearchFunc(s.Groups, name, func(g Group, n string) int { return cmp.Compare(g.Name, n) })
+	i, ok := slices.BinarySearchFunc(s.Groups, name, func(g *Group, n string) int { return cmp.Compare(g.Name, n) })
 	if !ok {
 		return nil
 	}
-	return &s.Groups[i]
+	return s.Groups[i]
 }
 
 // Partition returns a partition, or nil.

@@ -17,8 +17,8 @@ import (
 
 // Options configure a Watcher. Zero values stand for the defaults.
 type Options struct {
-	// Interval is the time between two readings while somebody looks (3 s). A reading that
-	// takes long is followed by a pause that is as long.
+	// Interval is the time between two readings while somebody looks (3 s), and up to five times that in a large
+	// cluster. A reading that takes long is followed by a pause that is as long.
 	Interval time.Duration
 	// Unwatched is the time between two readings while nobody looks (30 s).
 	Unwatched time.Duration
@@ -130,7 +130,7 @@ func (w *Watcher) Run(ctx context.Context) {
 			return
 		}
 		w.latest.Store(s)
-		pause := time.NewTimer(max(w.interval(), time.Since(began)))
+		pause := time.NewTimer(max(w.interval(s), time.Since(began)))
 		select {
 		case <-ctx.Done():
 		case <-pause.C:
@@ -140,13 +140,19 @@ func (w *Watcher) Run(ctx context.Context) {
 	}
 }
 
-func (w *Watcher) interval() time.Duration {
+// interval grows with the size of the cluster, so that an open page costs about the same on a larger one.
+func (w *Watcher) interval(s *Snapshot) time.Duration {
+	const partitionsPerInterval, groupsPerPartition, mostIntervals = 1000, 4, 5
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if time.Since(w.looked) > audience {
 		return w.o.Unwatched
 	}
-	return w.o.Interval
+	size := len(s.Groups) / groupsPerPartition
+	for i := range s.Topics {
+		size += len(s.Topics[i].Partitions)
+	}
+	return min(max(w.o.Interval, w.o.Interval*time.Duration(size)/partitionsPerInterval), mostIntervals*w.o.Interval)
 }
 
 // pace keeps a distance between requests. It lets a few pass at once, so that a small

@@ -178,7 +178,7 @@ func TestALossIsNoSmallerForAGroupWithoutMembers(t *testing.T) {
 		views := []survey.View{{Group: "g", State: "Empty", Members: at(0), Lines: []line.Line{line.Judge(line.Reading{
 			State: "Empty", Committed: at(c.committed), LogStart: at(c.start), LastStable: at(c.end), HighWatermark: at(c.end),
 		}, line.Options{})}}}
-		s := &Snapshot{Groups: []Group{groupOf(views[0])}, groups: survey.Judge(survey.Covering(views))}
+		s := &Snapshot{Groups: []*Group{groupOf(views[0])}, groups: survey.Judge(survey.Covering(views))}
 		if got := s.Verdict().Outcome(); got != c.want || (s.Groups[0].Summary.Level == line.Bad) != (got == cover.Fail) {
 			t.Errorf("%s: %s, %+v", name, got, s.Groups[0].Summary)
 		}
@@ -191,7 +191,11 @@ func TestFindingsAboutGroupsAreOrderedAmongThoseOfTheCluster(t *testing.T) {
 		{Kind: finding.StrayLogs, Severity: finding.Info, Subject: health.Broker(2)},
 	}}}
 	for i, level := range []line.Level{line.Bad, line.Note, line.Bad} {
-		s.Groups = append(s.Groups, Group{Name: string(rune('a' + i)), View: survey.View{Row: survey.Row{Lag: boundary.At(int64(i + 1))}}, Summary: line.Summary{Level: level}})
+		g := &Group{Name: string(rune('a' + i)), View: survey.View{Row: survey.Row{Lag: boundary.At(int64(i + 1))}}, Summary: line.Summary{Level: level}}
+		if level == line.Bad {
+			g.finding = g.worstFinding(false)
+		}
+		s.Groups = append(s.Groups, g)
 	}
 	var got []health.Subject
 	for _, f := range s.Findings() {
