@@ -107,6 +107,9 @@ func diagnosis(ans survey.Answer) []string {
 	for _, f := range l.Causes() {
 		verdict = append(verdict, string(f.Word))
 	}
+	if len(l.PossiblyLost) > 0 {
+		verdict = append(verdict, "with records possibly lost")
+	}
 	return append(out, fmt.Sprintf("Verdict: %s (%s)", strings.Join(verdict, ", "), progress(l)))
 }
 

@@ -115,7 +115,7 @@ func TestOffsetsThatAToolHasSetProveNoConsumer(t *testing.T) {
 		w.assigns = true
 		w.write(100 * usual)
 		w.work(10)
-		for ; w.now < 10*minute; w.now += tick {
+		for ; w.now < 25*minute; w.now += tick {
 			if w.write(1); w.now == 3*minute {
 				w.work(80 * usual)
 			}

@@ -157,10 +157,10 @@ func (v *View) status() (Status, finding.Severity) {
 		return StatusNotRunning, finding.Warning
 	case v.Abandoned():
 		return StatusAbandoned, finding.Info
+	case cause == grouphealth.Deserted, cause == grouphealth.Stalled && !slices.ContainsFunc(v.Lines, stallsWithConsumer):
+		return StatusNoConsumers, finding.Warning
 	case cause == grouphealth.Stalled:
 		return StatusStalled, finding.Warning
-	case cause == grouphealth.Deserted:
-		return StatusNoConsumers, finding.Warning
 	case cause == grouphealth.TooSlow:
 		return StatusTooSlow, finding.Warning
 	case v.fails(line.Unstable, line.Remote):
@@ -178,6 +178,8 @@ func (v *View) status() (Status, finding.Severity) {
 	}
 	return StatusOK, ""
 }
+
+func stallsWithConsumer(l line.Line) bool { return l.Verdict.Has(line.Stalled) && !l.NoConsumer }
 
 // earlyStatus describes what is unusual about a group that is still within its limit. Otherwise it returns "".
 func (v *View) earlyStatus() (status Status) {

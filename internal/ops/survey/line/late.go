@@ -212,12 +212,12 @@ func (l *Line) judgeReader(r Reading, o Options) {
 
 // lacksConsumer reports whether a group that nobody has joined shows no sign of a consumer either. Its offsets may be
 // those of a reset or a mirror, so they do not prove one that uses assign().
-func (l *Line) lacksConsumer(r Reading, o Options) bool {
+func (l *Line) lacksConsumer(r Reading) bool {
 	stillMs, _ := l.StillMs.Get()
 	if l.State != "" || len(r.Gaps) > 0 || l.InFlight != nil || l.Mirror != nil {
 		return false
 	}
-	return r.NobodyFetches && stillMs >= noticedMs || !r.Consumes && stillMs >= o.StalledMs
+	return r.NobodyFetches && stillMs >= noticedMs || !r.Consumes && stillMs >= DefaultStalledMs
 }
 
 // UsualMs returns the delay that is normal for the group, as stated or learned.

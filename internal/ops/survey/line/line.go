@@ -599,7 +599,7 @@ func (l *Line) measure(r Reading, o Options) {
 		l.measureStandstill(r, o)
 	}
 	l.measureDelay(r, o)
-	l.NoConsumer = l.lacksConsumer(r, o)
+	l.NoConsumer = l.lacksConsumer(r)
 }
 
 func (l *Line) measureStandstill(r Reading, o Options) {

@@ -290,7 +290,8 @@ func (l *Line) moveOfLoss(kind finding.Kind) string {
 		if from < 0 || loss.From < from {
 			from = loss.From
 		}
-		replaying = replaying && loss.Replaying
+		ahead, known := l.Committed.Minus(boundary.At(loss.From)) // the ledger notices a reset only at its next sample
+		replaying = replaying && (loss.Replaying || known && ahead <= 0)
 		if text := fmt.Sprint(loss.From); loss.To == loss.From+1 {
 			ranges = append(ranges, text)
 		} else {
@@ -314,6 +315,8 @@ func (l *Line) moveOfLoss(kind finding.Kind) string {
 		return fmt.Sprintf("the log no longer has %s, which the group had not committed. Acknowledge the loss %s. %s", offsets, acknowledge, raiseRetention)
 	case from < start:
 		return fmt.Sprintf("%s cannot all be reprocessed: the log now starts at %d. Acknowledge the loss %s", offsets, start, acknowledge)
+	case replaying && l.Stopped():
+		return fmt.Sprintf("the group was reset to reprocess %s. Start the consumer", offsets)
 	case replaying:
 		return fmt.Sprintf("the group was reset to reprocess %s. The finding ends when it has processed them", offsets)
 	}

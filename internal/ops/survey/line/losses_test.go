@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/internal/extension/finding"
 	"github.com/tidemark-io/tidemark/internal/extension/grouploss"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
@@ -78,5 +79,24 @@ func TestTheSummaryOfATopicIsCountedOnce(t *testing.T) {
 	}
 	if n, _ := Losses(lines, finding.RecordsExpired); n != 90 || !lines[0].Verdict.Has(Expired) {
 		t.Errorf("%d lost: %s", n, lines[0].Verdict)
+	}
+}
+
+func TestAGroupThatWasResetIsNotToldToResetAgain(t *testing.T) {
+	for committed, resets := range map[int64]bool{8: true, 3: false} {
+		r := outside(8, committed)
+		r.State = "Empty"
+		r.TakeLoss(&grouploss.Loss{Kind: finding.RecordsUnfinished, Ranges: []grouploss.Range{{From: 3, To: 8, Count: 5}}})
+		if l := Judge(r, watching); strings.Contains(l.Advice()[0], "group reset") != resets {
+			t.Errorf("committed %d: %q", committed, l.Advice())
+		}
+	}
+}
+
+func TestAHungRecordBelowTheCommitWarnsOfARestartBeforeItIsAFinding(t *testing.T) {
+	r := outside(8, 8)
+	r.TakeReport(beacon.Beacon{AtMs: now, Committed: 8, Position: 8, Effect: 3, OldestOffset: 3, OldestAgeMs: 40_000, Running: 1, Delivered: 8})
+	if l := Judge(r, watching); l.Verdict.NeedsAttention() || !strings.Contains(l.Advice()[0], "a restart would skip") {
+		t.Errorf("%s: %q", l.Verdict, l.Advice())
 	}
 }

@@ -159,6 +159,10 @@ func (l *Line) move(f Finding) string {
 	case Stalled:
 		return l.standstill(f)
 	case EffectBehind:
+		// With auto-commit, that is COMMIT-AHEAD only after a minute. But a hung worker is often restarted sooner.
+		if early, _ := l.Committed.Minus(l.Effect); early > 0 && !l.Verdict.Has(CommitAhead) {
+			return fmt.Sprintf("%s. Offsets %v to %s are already committed, so a restart would skip those that are not done", l.inHand(), l.Effect, minusOne(l.Committed))
+		}
 		return l.inHand()
 	case Working:
 		return "records are being processed. No action is needed"

@@ -54,7 +54,7 @@ func (l *Line) Headline() string {
 	where := fmt.Sprintf("%s/%d", l.Topic, l.Partition)
 	worst := l.topic()
 	stalledMs, stalled := l.age(Stalled).Get()
-	if !stalled || worst != Stalled && worst != CommitAhead || l.inOutage() || l.Queue != nil || l.Verdict.Has(Skipped) || l.Verdict.Has(Remote) {
+	if !stalled || l.NoConsumer || worst != Stalled && worst != CommitAhead || l.inOutage() || l.Queue != nil || l.Verdict.Has(Skipped) || l.Verdict.Has(Remote) {
 		return fmt.Sprintf("%s on %s: %s", l.Group, where, l.Summary())
 	}
 	lag, _ := l.Lag().Get()
@@ -285,7 +285,10 @@ func (t *total) summary(topic Word) Summary {
 		if t.limitMs > 0 {
 			return Summary{Warning, "stalled for " + age + t.where(), t.amounts() + ", alerts at " + took(t.limitMs)}
 		}
-		return Summary{Bad, "stalled for " + age + t.where(), t.amounts()}
+		if !t.gone {
+			return Summary{Bad, "stalled for " + age + t.where(), t.amounts()}
+		}
+		fallthrough
 	case Deserted:
 		return Summary{Bad, t.deserted("consumer"), t.amounts() + ", oldest " + took(max(t.ageMs, t.oldestMs))}
 	case TooSlow:

@@ -126,7 +126,7 @@ func TestAdviceFitsWhatIsKnown(t *testing.T) {
 		{"a commit a moment ago", "no action is needed", "commits rarely", func(r *Reading) { still(r, 5) }},
 		{"no commit for a while", "commits rarely", "no action is needed", func(r *Reading) { still(r, 50) }},
 		{"an evicted member", "max.poll.interval.ms", "assign()", func(r *Reading) { still(r, 90); r.State = "Empty" }},
-		{"a consumer that assigns", "If it uses assign()", "no consumers", func(r *Reading) { still(r, 90); r.State, r.Owner = "", "" }},
+		{"a consumer that assigns", "If it uses assign()", "no consumers", func(r *Reading) { still(r, 90); r.State, r.Owner, r.Consumes = "", "", true }},
 		{"a topic that was left", "no consumer subscribes to the topic (no member subscribes", "group delete", func(r *Reading) { still(r, 90); r.Left = true }},
 		{"a commit that stands", "may be stuck near offset 180", "faster", func(r *Reading) { still(r, 90) }},
 		{"one partition of a member that keeps up with others", "is paused or stuck", "thread dump", func(r *Reading) {
