@@ -65,6 +65,7 @@ func (c *check) seeCommits(assigned bool) {
 		mark := c.commits[o.Partition]
 		p := partitionCheck{c, fetchesOf(c.Sample, o), o, *mark, *mark}
 		c.refused = false
+		c.fetchedLately = c.fetchedLately || len(p.own) > 0 && c.nowMs-o.CommitMs < series.DormantAfterMs
 		p.lookBack()
 		p.recall(p.was.base, p.was.sent)
 		p.verifyCommits()
@@ -83,15 +84,20 @@ func (c *check) seeCommits(assigned bool) {
 
 // lookBack warns of a jump in the group's fetches just before the detector began to watch it. The coordinator that
 // knew whether that was a reset has not verified the commit after it, or else the ledger has the loss already.
+// After a crash, the fetches are gone too.
 func (p *partitionCheck) lookBack() {
-	if p.m.knowsFetches || len(p.own) == 0 {
-		return
-	}
-	p.m.knowsFetches = true
 	loaded := p.Committed
 	if len(p.Commits) > 0 {
 		loaded = p.Commits[0].From
 	}
+	isInherited := len(p.Commits) == 0 && p.nowMs-p.MovedMs < series.DormantAfterMs || len(p.Commits) > 0 && loaded >= 0
+	if !p.was.seen && p.Crashed && isInherited && p.isKept {
+		p.ledger.noteUnverified(p.of)
+	}
+	if p.m.knowsFetches || len(p.own) == 0 {
+		return
+	}
+	p.m.knowsFetches = true
 	for _, g := range p.gaps(p.own[0].From, loaded) {
 		if g.proven && p.firstSince(anyClient, p.firstMs-lookBackMs, 0) == g.to && p.nowMs-p.firstMs < blindMs {
 			p.suspect(g.from, g.to, CoordinatorMoved)
@@ -247,11 +253,9 @@ func (p *partitionCheck) lost(sent int64, g gap) Range {
 	r := Range{Partition: p.Partition, From: sent, To: g.to, Count: g.to - g.from, AtMs: p.nowMs, Bound: Exact}
 	switch {
 	case r.Count <= 0:
-	case !g.proven || g.fresh && g.from < p.Start:
+	case !g.proven || g.from < p.Start && p.forgot(g.from):
 		r.Count, r.Bound = r.To-r.From, AtMost
-		// The brokers have forgotten what they sent since the commit. If that is recent, its consumer may have had them.
-		movedMs := cmp.Or(p.was.movedMs, p.MovedMs)
-		if p.known && movedMs < p.All.SinceMs && p.nowMs-movedMs < series.DormantAfterMs {
+		if p.known && p.forgot(g.from) && p.nowMs-p.committedMs() < series.DormantAfterMs {
 			r.Doubt = DeletedUncommitted
 		}
 	case p.Sparse:
@@ -260,6 +264,19 @@ func (p *partitionCheck) lost(sent int64, g gap) Range {
 		r.Bound = AtLeast
 	}
 	return r
+}
+
+// committedMs returns when the group moved to the commit that is being verified.
+func (p *partitionCheck) committedMs() int64 {
+	if p.was.seen && p.was.committed != p.Committed {
+		return p.was.movedMs
+	}
+	return p.MovedMs
+}
+
+// forgot reports whether an earlier consumer may have received an offset from a broker that has restarted since.
+func (p *partitionCheck) forgot(offset int64) bool {
+	return offset < p.All.Offset && p.committedMs() < p.All.SinceMs
 }
 
 func (p *partitionCheck) suspect(from, to int64, why Doubt) {

@@ -54,6 +54,8 @@ type check struct {
 	skips    bool
 	// refused is set when the ledger has no room for a claim.
 	refused bool
+	// isKept is true if there is room for the track. fetchedLately is true if the group has lately had a consumer.
+	isKept, fetchedLately bool
 }
 
 // Observe takes the samples of one round. skips reports whether a group skips records on purpose.
@@ -134,12 +136,12 @@ func (d *Detector) begin(lg *Ledger, nowMs int64, s *series.Sample) *check {
 	if undated && s.Members == 0 {
 		c.of.Idle = c.joins || nowMs-c.movedMs >= series.DormantAfterMs
 	}
-	for _, cause := range []Cause{MonitorFull, LedgerFull, TooManyReaders, OldBroker, SharedClientID, CommitterDoesNotFetch} {
+	for _, cause := range []Cause{MonitorFull, TooManyReaders, OldBroker, SharedClientID, CommitterDoesNotFetch} {
 		if !key.Companion {
 			delete(d.blind, BlindSpot{key.Group, s.Topic, cause})
 		}
 	}
-	if !d.keep(key, c) && (!c.of.Idle || undated) {
+	if c.isKept = d.keep(key, c); !c.isKept && (!c.of.Idle || undated) {
 		c.cannotSee(MonitorFull)
 	}
 	return c
@@ -214,10 +216,16 @@ func (d *Detector) CannotSee(spot BlindSpot, untilMs int64) {
 // BlindSpots returns its own and those of a ledger, in order.
 func (d *Detector) BlindSpots(lg *Ledger, nowMs int64) []BlindSpot {
 	spots := slices.Collect(maps.Keys(d.blind))
+	openBytes := 0
 	for _, e := range lg.entries() {
 		if e.Outcome == Unverified && nowMs-e.ChangedMs < restartedMs {
 			spots = append(spots, BlindSpot{e.Group, e.Topic, BrokerRestarted})
+		} else if e.IsOpen() && !e.Idle {
+			openBytes += e.sizeBytes
 		}
+	}
+	if openBytes > activeBytes-activeBytes/100 { // an earlier coordinator may have been refused
+		spots = append(spots, BlindSpot{Cause: LedgerFull})
 	}
 	return slices.SortedFunc(slices.Values(spots), func(a, b BlindSpot) int {
 		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Cause, b.Cause))

@@ -119,7 +119,14 @@ func TestBlindSpots(t *testing.T) {
 			w.moveCoordinator()
 			w.pass(5)
 		}},
-		{"but the detector has not", "", func(w *world) { w.prefetch(30); w.restartLeader(); w.read(30); w.pass(5) }},
+		{"a crash of the coordinator and the leader", "broker_restarted", func(w *world) {
+			w.restartLeader()
+			w.moveCoordinator()
+			w.sent.Crashed = true
+			w.pass(5)
+		}},
+		{"but not their clean restart", "", func(w *world) { w.restartLeader(); w.moveCoordinator(); w.pass(5) }},
+		{"the leader has forgotten, but the detector has not", "", func(w *world) { w.prefetch(30); w.restartLeader(); w.read(30); w.pass(5) }},
 		{"a restart is mentioned for an hour", "", func(w *world) { w.prefetch(20); w.restartLeader(); w.read(30); w.pass(3700) }},
 		{"a neighbor with the same client.id", "shared_client_id", func(w *world) {
 			w.sent.Runs = append(w.sent.Runs, readerreport.Run{Client: w.client, To: 10, BeganMs: w.tick(), LastMs: w.tick()})

@@ -5,6 +5,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/extension/finding"
 	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
+	"github.com/tidemark-io/tidemark/internal/extension/series"
 )
 
 // This file finds the records that were deleted before the group committed them.
@@ -24,7 +25,7 @@ func (p *partitionCheck) findExpired() (lost []Range) {
 		p.ledger.claim(noData, Range{Partition: p.Partition, From: p.Committed, To: to, Count: to - p.Committed, AtMs: p.nowMs})
 		return nil
 	}
-	if !slices.ContainsFunc(p.gaps(from, to), func(g gap) bool { return g.proven && !g.fresh }) {
+	if !slices.ContainsFunc(p.gaps(from, to), func(g gap) bool { return g.proven && !p.forgot(g.from) }) {
 		// Without new evidence, what was possibly lost stays so.
 		from = p.ledger.pastDoubt(&p.of, p.Partition, from)
 	}
@@ -45,7 +46,8 @@ func (p *partitionCheck) findExpired() (lost []Range) {
 	case len(p.own) == 0:
 		// Nothing is known about the group's fetches, so only a partition that nobody has read gives an exact count.
 		unread := len(gaps) > 0 && !slices.ContainsFunc(p.Runs, func(r readerreport.Run) bool { return r.From < to && from < r.To })
-		if mayRun := !p.hasMembers() && !p.of.Idle && (p.m.moves || p.known && len(p.Commits) == 0); unread || !mayRun {
+		isInherited := p.known && len(p.Commits) == 0 && p.nowMs-p.CommitMs < series.DormantAfterMs
+		if mayRun := !p.hasMembers() && (p.m.moves && !p.of.Idle || isInherited); unread || !mayRun {
 			lost = append(lost, p.dataIn(p.lost(from, gap{from: from, to: to, proven: unread})))
 		}
 	case len(gaps) > 0:
@@ -96,7 +98,7 @@ func (p *partitionCheck) dataIn(r Range) Range {
 // claimExpired claims what has expired in a topic. Once thousands of idle groups have, it claims only their counts.
 func (c *check) claimExpired(lost []Range) {
 	lost = slices.DeleteFunc(lost, func(r Range) bool { return r.isEmpty() })
-	if c.of.Idle && len(lost) > 0 && c.ledger.wantsSummary(&c.of) {
+	if c.of.Idle && len(lost) > 0 && c.ledger.wantsSummary(&c.of, c.fetchedLately) {
 		summary := Range{Partition: AllPartitions, AtMs: c.nowMs} // doubts only make it an upper bound
 		for _, r := range lost {
 			summary.Count, summary.Bound = min(summary.Count+r.Count, maxLostCount), summary.Bound.Plus(r.Bound)

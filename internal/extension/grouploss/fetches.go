@@ -85,17 +85,19 @@ func (f *fetches) adoptPredecessor(committed int64) (adopted bool) {
 
 // NeedsFollowers reports whether the leader's runs leave something about a partition unexplained.
 func (d *Detector) NeedsFollowers(s *series.Sample, o *series.Offsets) bool {
-	if o.Committed < 0 || len(o.Commits) == 0 && o.Committed >= o.Start || companion.Is(s.Group) {
+	if o.Committed < 0 || o.Delivery == nil || o.Delivery.Sent == nil || companion.Is(s.Group) {
 		return false
 	}
-	from, to := o.Committed, max(o.Committed, o.Start)
-	if tr := d.tracks[series.Key{Group: s.Group, Topic: s.Topic}]; tr != nil && tr.commits[o.Partition] != nil {
-		from = min(from, tr.commits[o.Partition].base)
-	} else if len(o.Commits) > 0 {
-		from = min(from, max(0, o.Commits[0].From))
+	tr := d.tracks[series.Key{Group: s.Group, Topic: s.Topic}]
+	switch {
+	case tr == nil || tr.commits[o.Partition] == nil:
+		return true
+	case len(o.Commits) == 0 && o.Committed >= o.Start:
+		return false
 	}
+	from, to := min(o.Committed, tr.commits[o.Partition].base), max(o.Committed, o.Start)
 	f := fetchesOf(s, o)
-	return f.known && !slices.ContainsFunc(f.own, func(r readerreport.Run) bool { return r.From <= from && to <= r.To })
+	return !slices.ContainsFunc(f.own, func(r readerreport.Run) bool { return r.From <= from && to <= r.To })
 }
 
 // byConsumer tells a consumer's commit from a reset: whoever made it is a member, or had fetched up to there.
@@ -111,21 +113,18 @@ type gap struct {
 	from, to int64
 	// proven is false if a broker may have sent them, and has forgotten it.
 	proven bool
-	// fresh is true if the proof is only a fetch at the gap's start, which a new consumer may have sent.
-	fresh bool
 	// cut is true if the gap may begin a few batches earlier.
 	cut bool
 }
 
 // gaps returns those among the offsets [from, to).
 func (f *fetches) gaps(from, to int64) (gaps []gap) {
-	start := from
 	var before readerreport.Run // the run that has reached from, if any
 	add := func(end int64) {
 		// All that the group received after that run's last fetch is known, if the brokers remember as far back.
 		proven := from >= f.All.Offset || before.LastMs > 0 && before.LastMs >= f.All.SinceMs
 		if from < min(end, to) {
-			gaps = append(gaps, gap{from, min(end, to), proven, from == start && from < f.All.Offset && before.From == from, before.Cut})
+			gaps = append(gaps, gap{from, min(end, to), proven, before.Cut})
 		}
 	}
 	for _, r := range f.own {

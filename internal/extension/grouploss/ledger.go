@@ -14,11 +14,9 @@ import (
 )
 
 const (
-	// activeBytes and idleBytes limit the JSON of the losses of active and of idle groups, which is several thousand
-	// each. Ended losses make room, the oldest first. A claim that finds none is a blind spot.
-	activeBytes, idleBytes = 2 << 20, 3 << 20
-	// detailBytes is the share of idleBytes from which the expiry of an idle group is only a summary.
-	detailBytes = 256 << 10
+	// These limit the JSON of the losses of active groups, of idle ones, and of the summaries of idle ones. That is
+	// several thousand of each. Ended losses make room, the oldest first. A claim that finds none is a blind spot.
+	activeBytes, idleBytes, summaryBytes = 2 << 20, 1 << 20, 2 << 20
 	// maxChangeBytes limits what one call of Changes returns.
 	maxChangeBytes = 2 << 20
 	// keepEndedMs is how long an ended loss is remembered, so that the same evidence does not open it again.
@@ -32,8 +30,8 @@ const (
 // Ledger has the losses of a cluster. Each broker keeps one, adds what it finds, and merges those of its peers, so a
 // loss outlives the broker that found it. Merging is commutative and idempotent. The zero value is empty.
 type Ledger struct {
-	byGroup      map[string][]*ledgerEntry
-	active, idle ledgerShare
+	byGroup                 map[string][]*ledgerEntry
+	active, idle, summaries ledgerShare
 }
 
 type ledgerShare struct {
@@ -93,10 +91,13 @@ func (lg *Ledger) charge(e *ledgerEntry, sizeBytes int) {
 }
 
 func (lg *Ledger) shareOf(l *Loss) (share *ledgerShare, maxBytes int) {
-	if l.Idle {
-		return &lg.idle, idleBytes
+	switch {
+	case !l.Idle:
+		return &lg.active, activeBytes
+	case len(l.Ranges) > 0 && l.Ranges[0].Partition == AllPartitions:
+		return &lg.summaries, summaryBytes
 	}
-	return &lg.active, activeBytes
+	return &lg.idle, idleBytes
 }
 
 func (lg *Ledger) seal(e *ledgerEntry) {
@@ -199,10 +200,10 @@ func (lg *Ledger) claim(of Loss, claim Range) bool {
 	} else if !into.IsOpen() || slices.ContainsFunc(into.Ranges, func(r Range) bool { return r.overlaps(&claim) }) {
 		growth = 0
 	}
-	if growth > 0 && !lg.makeRoom(&of, growth) {
+	if of.Ranges = []Range{claim}; growth > 0 && !lg.makeRoom(&of, growth) {
 		return false
 	}
-	if into == nil {
+	if of.Ranges = nil; into == nil {
 		into = lg.insert(of)
 	}
 	claim.AtMs = of.StartedMs
@@ -260,12 +261,18 @@ func (lg *Ledger) has(of *Loss, matches func(*Loss) bool) bool {
 	return false
 }
 
-// wantsSummary reports whether the expiry of an idle group is to be recorded without its offsets.
-func (lg *Ledger) wantsSummary(of *Loss) bool {
+// wantsSummary reports whether the expiry of an idle group is to be recorded without its offsets. Most of the room
+// for offsets is kept for groups that have only just stopped.
+func (lg *Ledger) wantsSummary(of *Loss, fetchedLately bool) bool {
+	maxBytes := idleBytes / 4
+	if fetchedLately {
+		maxBytes *= 3
+	}
 	hasOffsets := func(l *Loss) bool {
 		return l.Kind == finding.RecordsExpired && slices.ContainsFunc(l.Ranges, func(r Range) bool { return r.Partition != AllPartitions })
 	}
-	return lg.idle.sizeBytes > detailBytes && !lg.has(of, hasOffsets)
+	isExpiry := func(l *Loss) bool { return l.Kind == finding.RecordsExpired }
+	return (lg.idle.sizeBytes > maxBytes || lg.has(of, isExpiry) && !fetchedLately) && !lg.has(of, hasOffsets)
 }
 
 // pastDoubt returns the first offset from one on that was not found to be only possibly lost.
@@ -309,7 +316,7 @@ func (lg *Ledger) End(nowMs int64, outcome func(*Loss) string) {
 // Changes returns the JSON of the losses that have changed since the last call, and the events for the history. A loss
 // that keeps growing gets its event again, at intervals that grow with its age.
 func (lg *Ledger) Changes(nowMs int64) (changed [][]byte, events []history.Event) {
-	lg.active.allOpen, lg.idle.allOpen = false, false
+	lg.active.allOpen, lg.idle.allOpen, lg.summaries.allOpen = false, false, false
 	sizeBytes := 0
 	for _, e := range lg.entries() {
 		if e.changed {
@@ -340,7 +347,7 @@ func (lg *Ledger) Resave() (sizeBytes int) {
 	for _, e := range lg.entries() {
 		e.unsaved = true
 	}
-	return lg.active.sizeBytes + lg.idle.sizeBytes
+	return lg.active.sizeBytes + lg.idle.sizeBytes + lg.summaries.sizeBytes
 }
 
 // Encoded returns the JSON of the losses for which visible returns true, and a digest of them.

@@ -76,11 +76,11 @@ func TestAFullLedgerIsABlindSpotAndKeepsWhatItHas(t *testing.T) {
 	}
 	w.ledger.Merge(Loss{Kind: finding.RecordsSkipped, Group: "of a peer", Ranges: []Range{{To: 1, Count: 1}}})
 	w.skip()
-	if got := w.findings(); got != "ledger_full" || len(w.ledger.byGroup["of a peer"]) != 1 {
+	if got := w.findings(); got != "ledger_full; ledger_full" || len(w.ledger.byGroup["of a peer"]) != 1 {
 		t.Fatalf("got %q", got)
 	}
 	w.acknowledge()
-	w.pass(15)
+	w.pass(150)
 	if got := w.findings(); got != "skipped 50 [10,60)" {
 		t.Errorf("when there is room again: %q", got)
 	}
@@ -111,6 +111,12 @@ func TestAbandonedGroupsCostLittleAndDisplaceNobody(t *testing.T) {
 	}
 	if w.skip(); w.findings() != "skipped 50 [10,60)" {
 		t.Errorf("the active group has %q", w.findings())
+	}
+	w.stop(50)
+	w.deleteBelow(80, 80)
+	w.pass(10)
+	if got := w.findings(); got != "skipped 50 [10,60); expired 15 [65,80)" {
+		t.Errorf("a group that has only just stopped has %q", got)
 	}
 	w.acknowledge()
 	if expire(1000); slices.ContainsFunc(w.ledger.Losses(), func(l Loss) bool { return l.IsOpen() }) {

@@ -36,6 +36,8 @@ type Sent struct {
 	Sparse bool
 	// Crowded is true if runs that are still in use get dropped for lack of room.
 	Crowded bool
+	// Crashed is true if a replica has just lost its runs in a crash.
+	Crashed bool
 }
 
 // Horizon says that no response is missing that had offsets from Offset on, nor any that was sent from SinceMs on.
@@ -76,7 +78,7 @@ func (s *Sent) Join(followers []*Sent) {
 			continue
 		}
 		s.Runs = append(s.Runs, f.Runs...)
-		s.Crowded = s.Crowded || f.Crowded
+		s.Crowded, s.Crashed = s.Crowded || f.Crowded, s.Crashed || f.Crashed
 		all = all.Both(f.Own)
 	}
 	s.All = Horizon{min(s.All.Offset, all.Offset), min(s.All.SinceMs, all.SinceMs)}
@@ -95,12 +97,11 @@ func (s *Sent) Shift(deltaMs int64) {
 	}
 }
 
-func flags(first, second bool) (n int64) {
-	if first {
-		n |= 1
-	}
-	if second {
-		n |= 2
+func flags(bits ...bool) (n int64) {
+	for i, isSet := range bits {
+		if isSet {
+			n |= 1 << i
+		}
 	}
 	return n
 }
@@ -119,7 +120,7 @@ func (d *Delivery) Encode() []byte {
 	if s == nil {
 		return b
 	}
-	b = appendVarints(b, flags(s.Sparse, s.Crowded), s.Own.Offset, s.Own.SinceMs, s.All.Offset, s.All.SinceMs, int64(len(s.Runs)))
+	b = appendVarints(b, flags(s.Sparse, s.Crowded, s.Crashed), s.Own.Offset, s.Own.SinceMs, s.All.Offset, s.All.SinceMs, int64(len(s.Runs)))
 	for _, r := range s.Runs {
 		b = appendVarints(b, int64(r.Client), r.From, r.To, r.BeganMs, r.LastMs, flags(r.Open, r.Cut))
 	}
@@ -150,7 +151,7 @@ func ParseDelivery(b []byte) (*Delivery, error) {
 	}
 	if len(b) > 0 {
 		bits := atLeast(0)
-		s := &Sent{Sparse: bits&1 != 0, Crowded: bits&2 != 0}
+		s := &Sent{Sparse: bits&1 != 0, Crowded: bits&2 != 0, Crashed: bits&4 != 0}
 		s.Own, s.All = Horizon{atLeast(0), atLeast(past)}, Horizon{atLeast(0), atLeast(past)}
 		count := within(0, MaxRuns)
 		s.Runs = slices.Grow(s.Runs, int(count))

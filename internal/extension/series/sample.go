@@ -85,7 +85,7 @@ type Committers struct {
 	Clients []uint32
 	// Joins is true if the group's consumers are members, as opposed to those that use assign().
 	Joins bool
-	// Once is true if the group has no members, and was only ever given its first offsets.
+	// Once is true if the coordinator has seen no commit of the group, or only its first, as after an import of offsets.
 	Once bool
 	// EmptyMs is since when such a group is known to have no members, or 0.
 	EmptyMs int64

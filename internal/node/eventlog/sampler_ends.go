@@ -102,6 +102,8 @@ func (s *Sampler) addFollowers(ctx context.Context, im *image.Image, partitions 
 			others = append(others, nil)
 			if a := got[q][tp]; a != nil && a.Delivery != nil {
 				others[len(others)-1] = a.Delivery.Sent
+			} else if b, registered := im.Cluster.Broker(q.broker); registered && !b.InControlledShutdown {
+				sent.Crashed = true
 			}
 		}
 		sent.Join(others)

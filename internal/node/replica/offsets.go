@@ -128,8 +128,10 @@ func (p *Partition) listOffset(in *ListOffsetsInput, q *ListOffsetsPartition, re
 		start := l.LogStartOffset()
 		res.Delivery = &readerreport.Delivery{LogStart: start, DataEnd: l.DeletedDataEnd(start)}
 		if in.Readers {
-			res.Delivery.Sent = p.served.report(p.m.opts.SteadyMs(), p.followerConsumed.Load())
-			res.Delivery.Sent.Sparse = l.MayLackDeletions() || l.HasTransactions()
+			sent := p.served.report(p.m.opts.SteadyMs(), p.followerConsumed.Load())
+			sent.Crashed = !l.Dir().CleanStart && sent.Own.Offset > 0 && sent.Own.SinceMs > -keepEndedMs
+			sent.Sparse = l.MayLackDeletions() || l.HasTransactions()
+			res.Delivery.Sent = sent
 		}
 	}
 	client := in.ReplicaID == consumerReplica

@@ -11,7 +11,7 @@ import (
 
 // ledgerShelf has an entry for each change of a loss. After one file's worth of them the whole ledger is written
 // again, so no loss is pushed out.
-var ledgerShelf = Shelf{Name: "ledger", MaxBytes: 16 << 20}
+var ledgerShelf = Shelf{Name: "ledger", MaxBytes: 16 << 20, Durable: true}
 
 const (
 	// stalledMs is the time without a round after which no group counts as monitored.

@@ -31,6 +31,8 @@ type committers struct {
 	series.Committers
 	// lastMs is the time of the last commit, also of one that was loaded.
 	lastMs int64
+	// recurs is true if this coordinator has seen a commit that was not the group's first.
+	recurs bool
 	// vacantMs is when the group was last seen without members, or 0.
 	vacantMs int64
 	// conns has the connections on which members have last committed.
@@ -84,8 +86,9 @@ func (s *Shard) NoteCommit(from Sender, req *kmsg.OffsetCommitRequest, transacti
 		c.conns = remember(c.conns, from.Conn)
 		c.EmptyMs = 0
 	}
-	c.Closed, c.Once = false, c.lastMs == 0 && !by.reporter
-	if c.Once && !transactional {
+	isFirst := c.lastMs == 0 && !by.reporter
+	c.Closed, c.recurs = false, !isFirst
+	if isFirst && !transactional {
 		c.first, c.firstSeq = by, s.next+1
 		if len(c.partitions) == 0 {
 			return false
@@ -95,7 +98,7 @@ func (s *Shard) NoteCommit(from Sender, req *kmsg.OffsetCommitRequest, transacti
 		for _, p := range t.Partitions {
 			l := g.logOf(types.TopicPartition{Topic: t.Topic, Partition: p.Partition})
 			l.next = by
-			takesOver = takesOver || !c.Once && !by.reporter && len(l.commits) == 0 || l.by.valid && !l.by.is(by) && !by.reporter
+			takesOver = takesOver || !isFirst && !by.reporter && len(l.commits) == 0 || l.by.valid && !l.by.is(by) && !by.reporter
 		}
 	}
 	return takesOver

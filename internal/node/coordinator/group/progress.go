@@ -36,7 +36,7 @@ func (s *Shard) ByActivity(nowMs int64, upTo Activity) (active, others []string)
 	for id, g := range s.groups.All(latest) {
 		isRecent := nowMs-g.committers.lastMs < series.DormantAfterMs
 		switch {
-		case s.membersOf(id) > 0 || isRecent && !s.joins(id, g) && !g.committers.Once:
+		case s.membersOf(id) > 0 || isRecent && !s.joins(id, g) && (g.committers.recurs || companion.Is(id)):
 			add(id, Active)
 		case isRecent:
 			add(id, Idle)
@@ -82,7 +82,7 @@ func (s *Shard) Progress(id string, nowMs int64) []series.Sample {
 		return nil
 	}
 	c, members := &g.committers, s.membersOf(id)
-	c.Joins = members > 0 || s.joins(id, g)
+	c.Joins, c.Once = members > 0 || s.joins(id, g), !c.recurs && !companion.Is(id)
 	switch {
 	case members > 0:
 		c.EmptyMs, c.Closed = 0, false
