@@ -52,7 +52,7 @@ type totals struct {
 func (v *viewer) overview(r *http.Request) (page, error) {
 	s := v.watcher.Latest()
 	findings, verdict := s.Findings(), s.Verdict()
-	d := overviewPage{totals: totalsOf(s), Past: v.glanceAt(r, nil), Groups: groupRows(s), Outcome: verdict.Outcome()}
+	d := overviewPage{totals: totalsOf(s), Past: v.glanceAt(r, nil), Outcome: verdict.Outcome()}
 	d.Headline, d.Level = headline(verdict, findings)
 	d.Unseen = slices.Concat(s.Gaps.Failures(), verdict.Gaps().Forbidden())
 	aboutGroups := 0
@@ -65,8 +65,14 @@ func (v *viewer) overview(r *http.Request) (page, error) {
 		}
 		d.Findings = append(d.Findings, f)
 	}
-	slices.SortStableFunc(d.Groups, func(a, b groupRow) int { return worstFirst(&a, &b) })
-	d.Groups = d.Groups[:min(len(d.Groups), overviewRows)]
+	for _, row := range groupRows(s) { // thousands need not be sorted for the first few
+		at := slices.IndexFunc(d.Groups, func(other groupRow) bool { return worstFirst(&row, &other) < 0 })
+		if at < 0 {
+			at = len(d.Groups)
+		}
+		d.Groups = slices.Insert(d.Groups, at, row)
+		d.Groups = d.Groups[:min(len(d.Groups), overviewRows)]
+	}
 	if v.latency != nil && !s.DirsForbidden { // both need Describe on the cluster
 		if mean, known := v.latency.mean(time.Now()); known {
 			d.Latency, d.LatencyBroker = words.Rate(mean.Seconds()*1000), v.latency.broker

@@ -116,7 +116,7 @@ func (s *site) theRollbackCountsWhatGroupsWouldMiss() {
 	testkit.Until(s.t, "the warnings of back", func() bool {
 		return answer{out: back.Log()}.matches("(?s)GONE.*LATE")
 	})
-	s.tm("lag --once").wants(2, "^tidemark.back.old ", "deleted before the commit")
+	s.tm("lag --once").wants(2, "^tidemark.back.old +Lost records", "deleted before the commit")
 	s.tm("change plan rollback orders %s", briefly).wants(0, "GONE 1", "LATE 2")
 	s.tm("change run change-rollback-orders").wants(2, "GONE 1: .* LATE 2: ")
 	s.tm("change run change-rollback-orders --resume seen").wants(2, "ERASED: orders")

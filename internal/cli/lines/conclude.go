@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
+	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
@@ -14,12 +15,14 @@ import (
 )
 
 // conclude prints a reading and returns the error for its exit code. That names the worst line of the first
-// group that needs attention or is unknown, and the command that explains it, with the flags in given.
+// group that needs attention or is unknown, preferring one with members, and the command that explains it, with the flags in given.
 func conclude(a *app.App, all reading, end app.Ending, given string) error {
 	end.Verdict = all.verdict
 	more, unknown := 0, ""
 	first, others := "", map[string]bool{} // the group that the finding names, and the other groups with a problem
-	for _, v := range all.Groups {
+	active := slices.DeleteFunc(slices.Clone(all.Groups), func(v survey.View) bool { return v.Members == boundary.At(0) })
+	empty := slices.DeleteFunc(slices.Clone(all.Groups), func(v survey.View) bool { return v.Members != boundary.At(0) })
+	for _, v := range append(active, empty...) {
 		if v.NoAlert {
 			continue
 		}

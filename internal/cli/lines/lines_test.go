@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"flag"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -195,5 +196,18 @@ func TestASlowGroupIsExplainedByItsRatesUnlessAPartitionHasACause(t *testing.T) 
 		if got := strings.Contains(text, "41/s") && strings.Contains(text, "17/s"); got != want {
 			t.Errorf("%s:\n%s", word, text)
 		}
+	}
+}
+
+func TestAbandonedGroupsDoNotBuryTheOthers(t *testing.T) {
+	views := []survey.View{{Group: "running", State: "Stable", Members: boundary.At(1)}}
+	for i := range int64(100) {
+		v := survey.View{Group: fmt.Sprint("dead", i), State: "Empty", Members: boundary.At(0)}
+		v.Lines = []line.Line{{UnchangedMs: boundary.At(1000 - i), Verdict: line.Verdict{{Word: line.Expired, N: boundary.At(1)}}}}
+		views = append(views, v)
+	}
+	sorted := sortedGroups(views, false, worstFirst)
+	if len(sorted) != len(views) || sorted[fewDormant-1].Group != "dead99" || sorted[fewDormant].Group != "running" {
+		t.Errorf("%d rows, with %s and %s", len(sorted), sorted[fewDormant-1].Group, sorted[fewDormant].Group)
 	}
 }

@@ -89,7 +89,39 @@ func sortedGroups(views []survey.View, named bool, o order) []*survey.View {
 	slices.SortStableFunc(out, func(a, b *survey.View) int {
 		return cmp.Or([...]int{cmp.Compare(levels[b], levels[a]), descending(a.Lag, b.Lag), 0}[o], cmp.Compare(a.Group, b.Group))
 	})
+	if o == worstFirst {
+		return withDormantLast(out)
+	}
 	return out
+}
+
+// fewDormant is how many dormant groups keep their places in a table.
+const fewDormant = 10
+
+// withDormantLast keeps abandoned groups from burying the others. Those that committed last keep their places, because
+// their consumers may have just crashed.
+func withDormantLast(groups []*survey.View) []*survey.View {
+	dormant := slices.DeleteFunc(slices.Clone(groups), func(v *survey.View) bool { return !v.Dormant() })
+	if len(dormant) <= 2*fewDormant {
+		return groups
+	}
+	idleMs := map[*survey.View]boundary.Offset{}
+	for _, v := range dormant {
+		idleMs[v] = v.UnchangedMs().Or(v.DelayMs)
+	}
+	slices.SortStableFunc(dormant, func(a, b *survey.View) int { return descending(idleMs[b], idleMs[a]) })
+	for _, v := range dormant[:fewDormant] {
+		delete(idleMs, v)
+	}
+	var first, last []*survey.View
+	for _, v := range groups {
+		if _, moves := idleMs[v]; moves {
+			last = append(last, v)
+		} else {
+			first = append(first, v)
+		}
+	}
+	return append(first, last...)
 }
 
 // partition is a row of the table of partitions.

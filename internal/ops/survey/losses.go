@@ -3,10 +3,12 @@ package survey
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/extension/finding"
 	"github.com/tidemark-io/tidemark/internal/extension/grouploss"
 	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
+	"github.com/tidemark-io/tidemark/internal/extension/series"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
@@ -47,6 +49,9 @@ func (c Coverage) gaps() (gaps cover.Gaps) {
 	return gaps
 }
 
+// ownPrefix starts the groups of our own tools. Brokers do not track their fetches.
+const ownPrefix = "tidemark."
+
 // ledger has the losses of the cluster by group, and its blind spots.
 type ledger struct {
 	cluster.LossReport
@@ -68,10 +73,10 @@ func (s *Surveyor) readLedger(ctx context.Context) <-chan *ledger {
 
 // addTo gives a view its coverage, and each of its readings its losses and what the leader knows about deleted records.
 func (lg *ledger) addTo(v *View, coordinator int32, o *Offsets) {
-	monitored := true
+	monitored := !strings.HasPrefix(v.Group, ownPrefix)
 	for _, spot := range lg.BlindSpots(v.Group, coordinator) {
 		v.Coverage.BlindSpots = append(v.Coverage.BlindSpots, BlindSpot{spot.Cause, spot.Topic, spot.Cause.Undecided(), spot.Cause.Why()})
-		monitored = monitored && !spot.Cause.Undecided() && spot.Cause != grouploss.ApacheKafka && spot.Cause != grouploss.OldBroker
+		monitored = monitored && spot.Cause != grouploss.ApacheKafka && spot.Cause != grouploss.OldBroker
 	}
 	v.Coverage.Covered = len(v.Coverage.BlindSpots) == 0
 	for i := range v.readings {
@@ -81,7 +86,10 @@ func (lg *ledger) addTo(v *View, coordinator int32, o *Offsets) {
 			r.DeletedDataEnd = boundary.At(d.DataEnd)
 		}
 		readDeleted := func(reader readerreport.Reader) bool { return reader.Began < start }
-		r.LedgerDecides = monitored && (r.Owner != "" || slices.ContainsFunc(o.Logs.Readers[r.Topic][r.Partition], readDeleted))
+		sinceMs, _ := r.CommittedSinceMs.Get()
+		longGone := v.State == "Empty" && v.AtMs-sinceMs >= series.DormantAfterMs
+		mayHold := v.Members != boundary.At(0) || !longGone && slices.ContainsFunc(o.Logs.Readers[r.Topic][r.Partition], readDeleted)
+		r.LedgerDecides = monitored && mayHold
 		for _, l := range lg.byGroup[r.Group] {
 			if l.Topic == r.Topic && (l.TopicID == "" || r.Log.TopicID.IsZero() || l.TopicID == r.Log.TopicID.String()) {
 				r.TakeLoss(l)

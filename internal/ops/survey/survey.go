@@ -208,7 +208,6 @@ func (s *Surveyor) read(ctx context.Context, names []string, scope Scope, o line
 		}
 		v.readings = offsets.gather(g, v.State, epochs)
 		reports.addTo(v.readings, g, atMs, o)
-		lost.addTo(v, g.Coordinator, &offsets)
 		if v.someTopics || !g.AllTopics {
 			v.Gaps = hidden()
 		}
@@ -217,6 +216,7 @@ func (s *Surveyor) read(ctx context.Context, names []string, scope Scope, o line
 		} else if len(v.readings) == 0 {
 			v.Gaps = append(slices.Clone(v.Gaps), cluster.GapOf("the members of group "+g.Name, g.DescribeErr))
 		}
+		lost.addTo(v, g.Coordinator, &offsets)
 	}
 	s.readEffects(ctx, views, offsets.Groups, scope.AllEffects)
 	return views

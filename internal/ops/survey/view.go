@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/tidemark-io/tidemark/internal/extension/series"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
@@ -51,16 +52,25 @@ type View struct {
 	owners   map[cluster.TopicPartition]*cluster.Member
 }
 
-// dormantMs is how long a group that nobody has joined counts as active after a commit.
-const dormantMs = 15 * 60_000
-
 // Dormant reports whether the group has no members, and no recent commits from a consumer that uses assign().
 func (v *View) Dormant() bool {
-	idle := v.pace.WatchedMs >= dormantMs && v.pace.Rates != nil && v.pace.Rates.CommittedPerSec == 0
-	return v.Members == boundary.At(0) && (v.State != "" || !slices.ContainsFunc(v.Lines, func(l line.Line) bool {
-		unchangedMs, told := l.UnchangedMs.Get()
-		return !l.NoCommit && (told && unchangedMs < dormantMs || !told && !idle)
-	}))
+	recentMs := int64(line.DefaultStalledMs) // one commit may be a reset or a copy
+	if v.pace.Consumes {
+		recentMs = series.DormantAfterMs
+	}
+	unchangedMs, told := v.UnchangedMs().Get()
+	commits := told && unchangedMs < recentMs || v.pace.Consumes && v.pace.Rates != nil && v.pace.Rates.CommittedPerSec > 0
+	return v.Members == boundary.At(0) && (v.State != "" || !commits)
+}
+
+// UnchangedMs returns the time since any of the group's commits moved. Only Tidemark reports it.
+func (v *View) UnchangedMs() (least boundary.Offset) {
+	for i := range v.Lines {
+		if longer, known := v.Lines[i].UnchangedMs.Minus(least); !least.Present() || known && longer < 0 {
+			least = v.Lines[i].UnchangedMs
+		}
+	}
+	return least
 }
 
 // Brief returns the view with only those lines that its verdict and its gaps depend on. Its Row stays the same.

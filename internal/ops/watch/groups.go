@@ -11,14 +11,15 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/health"
 	"github.com/tidemark-io/tidemark/internal/ops/survey"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
+	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 const (
 	// Each reading covers the active groups, and those dormant ones that were read longest ago: at least fewDormant, and
-	// enough to cover all within dormantEvery.
-	fewDormant   = 50
-	dormantEvery = 5 * time.Minute
-	// activeFor is how long a group stays active after it was last seen with a consumer, or was looked at.
+	// enough to cover all within dormantEvery. So that active groups do not wait, it never covers more than manyDormant.
+	fewDormant, manyDormant = 50, 1000
+	dormantEvery            = 10 * time.Minute
+	// activeFor is how long a group stays active after it was last seen with members, or was looked at.
 	activeFor = 15 * time.Minute
 )
 
@@ -37,6 +38,7 @@ type Group struct {
 
 	verdict  cover.Verdict
 	finding  *health.Finding // nil if there is nothing to report
+	dormant  bool
 	activeAt time.Time
 }
 
@@ -48,7 +50,7 @@ type TopicLag struct {
 
 // groupOf sums a view up.
 func groupOf(v survey.View) *Group {
-	g := &Group{View: v, Name: v.Group, Members: -1, Summary: v.Summary(), verdict: v.Verdict()}
+	g := &Group{View: v, Name: v.Group, Members: -1, Summary: v.Summary(), verdict: v.Verdict(), dormant: v.Dormant() || v.Err != nil}
 	quarantined := false
 	if n, ok := v.Members.Get(); ok {
 		g.Members = int(n)
@@ -82,7 +84,7 @@ func (g *Group) Left() (d time.Duration, ok bool) {
 	return time.Duration(float64(g.Behind()) / (*g.CommittedPerSec - *g.ProducedPerSec) * float64(time.Second)), true
 }
 
-func (g *Group) isActive(now time.Time) bool { return now.Sub(g.activeAt) < activeFor }
+func (g *Group) isActive(now time.Time) bool { return !g.dormant || now.Sub(g.activeAt) < activeFor }
 
 // shortened returns a dormant group without most of its lines.
 func (g *Group) shortened(now time.Time) *Group {
@@ -100,7 +102,7 @@ func (s *Snapshot) dueDormant(now time.Time) map[string]bool {
 	slices.SortFunc(dormant, func(a, b *Group) int { return cmp.Compare(a.AtMs, b.AtMs) })
 	n := max(fewDormant, int(float64(len(dormant))*now.Sub(s.At).Seconds()/dormantEvery.Seconds()))
 	due := map[string]bool{}
-	for _, g := range dormant[:min(n, len(dormant))] {
+	for _, g := range dormant[:min(n, manyDormant, len(dormant))] {
 		due[g.Name] = true
 	}
 	return due
@@ -108,10 +110,15 @@ func (s *Snapshot) dueDormant(now time.Time) map[string]bool {
 
 // addGroups reads the groups that are due, and takes the others from the previous snapshot.
 func (w *Watcher) addGroups(ctx context.Context, s, prev *Snapshot) {
-	now, wanted, dormant := time.Now(), w.takeWanted(), 0
+	now, wanted := time.Now(), w.takeWanted()
+	var dormant, newEmpty int
 	due := prev.dueDormant(now)
 	isDue := func(listed cluster.Listed) bool {
 		old := prev.Group(listed.Name)
+		if old == nil && listed.State == "Empty" {
+			newEmpty++
+			return newEmpty <= manyDormant
+		}
 		if old == nil || old.isActive(now) || listed.State != "Empty" || due[listed.Name] || wanted[listed.Name] {
 			return true
 		}
@@ -123,13 +130,17 @@ func (w *Watcher) addGroups(ctx context.Context, s, prev *Snapshot) {
 		if old := prev.Group(g.Name); old != nil {
 			g.activeAt = old.activeAt
 		}
-		if v.Members.Present() && !v.Dormant() || wanted[g.Name] {
+		if g.Members > 0 || wanted[g.Name] {
 			g.activeAt = now
 		} else if dormant++; dormant > 2*fewDormant {
 			g = g.shortened(now)
 		}
 		s.Groups = append(s.Groups, g)
 	})
+	if newEmpty > manyDormant {
+		unlisted = append(unlisted, cover.Gap{Cause: cover.NotRead, What: words.Of(newEmpty-manyDormant, "group") + " without members", Why: "they are still being read"})
+		w.Refresh()
+	}
 	slices.SortFunc(s.Groups, func(a, b *Group) int { return cmp.Compare(a.Name, b.Name) })
 	var deciding []survey.View // those that are undecided, and the first that fails
 	fails := false

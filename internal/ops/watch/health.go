@@ -58,10 +58,12 @@ func (h *Health) judge(reading cover.Reading[*cluster.Status], flags string) {
 }
 
 // Findings returns what is wrong with the cluster and with its consumer groups, the largest impact first. Groups of one
-// severity are ordered by their lag. What could not be read is in Gaps, and is no finding.
+// severity are ordered by their lag, those with members first. What could not be read is in Gaps, and is no finding.
 func (s *Snapshot) Findings() []health.Finding {
 	groups := slices.DeleteFunc(slices.Clone(s.Groups), func(g *Group) bool { return g.finding == nil })
-	slices.SortStableFunc(groups, func(a, b *Group) int { return cmp.Compare(b.Behind(), a.Behind()) })
+	slices.SortStableFunc(groups, func(a, b *Group) int {
+		return cmp.Or(cmp.Compare(min(1, b.Members), min(1, a.Members)), cmp.Compare(b.Behind(), a.Behind()))
+	})
 	all := slices.Grow(slices.Clone(s.Cluster.Findings), len(groups))
 	for _, g := range groups {
 		all = append(all, *g.finding)

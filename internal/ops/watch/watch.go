@@ -142,7 +142,7 @@ func (w *Watcher) Run(ctx context.Context) {
 
 // interval grows with the size of the cluster, so that an open page costs about the same on a larger one.
 func (w *Watcher) interval(s *Snapshot) time.Duration {
-	const partitionsPerInterval, groupsPerPartition, mostIntervals = 1000, 4, 5
+	const partitionsPerInterval, groupsPerPartition, mostIntervals = 1000, 2, 5
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if time.Since(w.looked) > audience {

@@ -152,10 +152,10 @@ func (l *Line) measureExpired(r Reading, committed, gone int64) {
 			*count = boundary.At(max(0, n-(gone-(to-from))))
 		}
 	}
-	if r.LedgerDecides && !l.hasLoss(finding.RecordsExpired) && from < to {
-		if from = to; l.Stopped() && !r.summarized {
+	if (r.LedgerDecides || l.Left) && !l.hasLoss(finding.RecordsExpired) && from < to {
+		if from = to; l.State == "Empty" && !r.summarized {
 			l.Unrated = true
-			l.lacks("whether deleted records are lost", "the group had not committed them, and its coordinator has not checked them yet")
+			l.lacks("records that were deleted before the commit", "the coordinator has not yet checked whether they are lost")
 		}
 	}
 	l.Expired = boundary.At(to - from)

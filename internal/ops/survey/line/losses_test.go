@@ -100,3 +100,13 @@ func TestAHungRecordBelowTheCommitWarnsOfARestartBeforeItIsAFinding(t *testing.T
 		t.Errorf("%s: %q", l.Verdict, l.Advice())
 	}
 }
+
+func TestATopicThatTheMembersHaveLeftLosesNothing(t *testing.T) {
+	for _, monitored := range []bool{true, false} {
+		r := expiredAt("Stable")
+		r.Left, r.LedgerDecides = true, monitored
+		if l := Judge(r, watching); l.Verdict.Has(Expired) || l.Verdict.Has(Unknown) {
+			t.Error(l.Verdict)
+		}
+	}
+}
