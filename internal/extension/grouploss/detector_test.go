@@ -149,7 +149,15 @@ func TestExpiredRecords(t *testing.T) {
 	const expired = "expired 30 [10,40)"
 	playAll(t, []story{
 		{"retention passes a stopped group", expired, func(w *world) { w.expire() }},
-		{"which had prefetched them", expired, func(w *world) { w.prefetch(60); w.stop(0); w.deleteBelow(40, 40); w.pass(10) }},
+		{"which had prefetched them", "expired up to 30 [10,40)", func(w *world) { w.prefetch(60); w.stop(0); w.deleteBelow(40, 40); w.pass(10) }},
+		{"and then more", "expired at least 10 [10,50)", func(w *world) {
+			w.prefetch(40)
+			w.stop(0)
+			w.deleteBelow(40, 40)
+			w.pass(10)
+			w.deleteBelow(50, 50)
+			w.pass(10)
+		}},
 		{"and it resumes at the earliest offset", expired, func(w *world) { w.expire(); w.resume(40) }},
 		{"and at the latest", expired + "; skipped 20 [40,60)", func(w *world) { w.expire(); w.resume(60) }},
 		{"a neighbor with the same client.id reads on", expired, func(w *world) { w.stop(50); w.fetch(hash("app"), 0, 60); w.deleteBelow(40, 40); w.pass(10) }},

@@ -41,8 +41,6 @@ func (p *partitionCheck) findExpired() (lost []Range) {
 			}
 		}
 	case p.isHeld(from) || !p.isSettled(from):
-	case p.Members == 0 && p.Committers.Closed:
-		lost = append(lost, p.dataIn(p.lost(from, gap{from: from, to: to, proven: true})))
 	case len(p.own) == 0:
 		// Nothing is known about the group's fetches, so only a partition that nobody has read gives an exact count.
 		unread := len(gaps) > 0 && !slices.ContainsFunc(p.Runs, func(r readerreport.Run) bool { return r.From < to && from < r.To })
@@ -56,6 +54,11 @@ func (p *partitionCheck) findExpired() (lost []Range) {
 		p.suspect(last.to, to, DeletedUncommitted)
 	case p.end() < to: // a broker has forgotten whether it sent the rest
 		lost = append(lost, p.dataIn(p.lost(from, gap{from: from, to: to})))
+	case p.Members == 0 && p.Committers.Closed:
+		// The last member had the chance to commit what it had processed. Until then, a successor may tell more.
+		if p.nowMs-p.Committers.EmptyMs >= graceMs {
+			lost = append(lost, p.dataIn(Range{Partition: p.Partition, From: from, To: to, Count: to - from, AtMs: p.nowMs, Bound: AtMost}))
+		}
 	default:
 		p.suspect(from, to, DeletedUncommitted)
 	}

@@ -342,6 +342,15 @@ func (lg *Ledger) Changes(nowMs int64) (changed [][]byte, events []history.Event
 	return changed, events
 }
 
+// Renote makes Changes return the events of the open and the recently ended losses again, because a power cut may have
+// kept them from the history. Summaries are too many for that.
+func (lg *Ledger) Renote(sinceMs int64) {
+	for _, e := range lg.entries() {
+		hasEvents := e.Outcome != NoData && e.Outcome != Unverified && e.share != &lg.summaries
+		e.unnoted = e.unnoted || hasEvents && (e.IsOpen() || e.EndedMs >= sinceMs)
+	}
+}
+
 // Resave makes Changes return every loss again. It returns their size.
 func (lg *Ledger) Resave() (sizeBytes int) {
 	for _, e := range lg.entries() {

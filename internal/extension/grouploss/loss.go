@@ -165,6 +165,31 @@ func (r *Range) reopens(o Range) bool {
 
 func (r *Range) isEmpty() bool { return r.Count <= 0 || r.From >= r.To }
 
+func (r *Range) covers(o *Range) bool { return r.From <= o.From && o.To <= r.To }
+
+// merge takes in another view of some of the same records, and keeps the bound true.
+func (r *Range) merge(o Range) {
+	isUpper, knowsMore := r.CountBound() == AtMost, o.CountBound() != AtMost && !r.covers(&o)
+	switch {
+	case o.covers(r) && (o.Count >= r.Count || isUpper && knowsMore):
+		r.Count, r.Bound = o.Count, o.Bound
+	case r.covers(&o) && r.Count >= o.Count:
+	case isUpper || o.CountBound() == AtMost:
+		r.Count, r.Bound = min(max(r.To, o.To)-min(r.From, o.From), maxLostCount), AtMost
+	default:
+		r.Count, r.Bound = max(r.Count, o.Count), AtLeast
+	}
+	r.From, r.To = min(r.From, o.From), max(r.To, o.To)
+}
+
+// countAs returns the count, or what bounds it from above if a sum is to be an upper bound.
+func (r *Range) countAs(sum Bound) int64 {
+	if sum == AtMost && r.Bound == AtLeast {
+		return min(r.To-r.From, maxLostCount)
+	}
+	return r.Count
+}
+
 // add records a claim, and reports whether that has changed the loss. A claim that overlaps a range is a newer view of
 // the same records, so their counts do not add up.
 func (l *Loss) add(claim Range) bool {
@@ -184,10 +209,7 @@ func (l *Loss) add(claim Range) bool {
 			return grown
 		case r.overlaps(&claim):
 			before := *r
-			if claim.Count >= r.Count {
-				r.Bound = claim.Bound
-			}
-			r.From, r.To, r.Count = min(r.From, claim.From), max(r.To, claim.To), max(r.Count, claim.Count)
+			r.merge(claim)
 			l.absorb(i)
 			return l.Ranges[min(i, len(l.Ranges)-1)] != before
 		default:
@@ -203,9 +225,10 @@ func (l *Loss) add(claim Range) bool {
 	}
 	// The two oldest become one, so that the newest can still be compared with its next claim.
 	a, b := &l.Ranges[same[0]], l.Ranges[same[1]]
+	bound := a.CountBound().Plus(b.CountBound())
 	*a = Range{
-		Partition: a.Partition, From: min(a.From, b.From), To: max(a.To, b.To), Count: min(a.Count+b.Count, maxLostCount),
-		AtMs: claim.AtMs, GivenUp: a.GivenUp && b.GivenUp, Bound: a.CountBound().Plus(b.CountBound()), Doubt: b.Doubt,
+		Partition: a.Partition, From: min(a.From, b.From), To: max(a.To, b.To), Count: min(a.countAs(bound)+b.countAs(bound), maxLostCount),
+		AtMs: claim.AtMs, GivenUp: a.GivenUp && b.GivenUp, Bound: bound, Doubt: b.Doubt,
 	}
 	l.Ranges = append(slices.Delete(l.Ranges, same[1], same[1]+1), claim)
 	return true
@@ -218,7 +241,7 @@ func (l *Loss) absorb(i int) {
 		if o.Done || !r.overlaps(&o) {
 			return false
 		}
-		r.To, r.Count = max(r.To, o.To), max(r.Count, o.Count)
+		r.merge(o)
 		return true
 	})
 	l.Ranges = l.Ranges[:i+1+len(rest)]

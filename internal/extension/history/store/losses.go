@@ -41,7 +41,9 @@ func newLosses(st *Store) *Losses {
 // Load reads the losses of earlier runs. Call it once. The next change writes them all again.
 func (l *Losses) Load() {
 	defer close(l.loaded)
-	l.store.Scan(ledgerShelf, func(_ int64, payload []byte) bool {
+	var lastMs int64
+	l.store.Scan(ledgerShelf, func(atMs int64, payload []byte) bool {
+		lastMs = atMs
 		if loss, err := grouploss.ParseLoss(payload); err == nil {
 			l.mu.Lock()
 			defer l.mu.Unlock()
@@ -49,6 +51,9 @@ func (l *Losses) Load() {
 		}
 		return true
 	})
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.ledger.Renote(lastMs - maxIdleMs)
 }
 
 // Loaded is closed when Load has returned.
