@@ -30,6 +30,9 @@ var (
 // lagThreshold is the alert that most clusters have today.
 const lagThreshold = "LagThreshold"
 
+// possiblyLost pages nobody, so it is logged, but counts as neither a hit nor a false alarm.
+const possiblyLost = "RecordsPossiblyLost"
+
 const lagRule = `groups:
   - name: comparison
     rules:
@@ -174,7 +177,7 @@ func (f *fleet) collect(monitor prometheus.Server) (shipped, threshold firstAler
 			if a.Name() == lagThreshold {
 				first = threshold
 			}
-			if _, known := first[group]; !known {
+			if _, known := first[group]; !known && a.Name() != possiblyLost {
 				first[group] = after
 			}
 			f.t.Logf("%+5.1f min  %s", after.Minutes(), name)
