@@ -1,7 +1,6 @@
 package lossoracle
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -65,7 +64,7 @@ func Disagreement(g Group, why Why, history History) error {
 		Same("the group's findings", findings, lost),
 		Same("why's losses", why.Line.Losses, line.Losses),
 		Same("why's possible losses", why.Line.PossiblyLost, line.PossiblyLost),
-		Same("why's status", cmp.Or(why.Status, g.Status), g.Status),
+		Same("why's status", why.Status, g.Status),
 		Same("the history's open losses", openLosses(history.Entries), slices.Sorted(maps.Keys(lost))),
 	)
 }

@@ -35,6 +35,8 @@ type Loss struct {
 	From, To, Count int64
 	// Bound says whether Count is exact. An unmarked count is taken as exact.
 	Bound string
+	// Doubt says why the records are only possibly lost.
+	Doubt string
 }
 
 const (

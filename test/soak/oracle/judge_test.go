@@ -3,6 +3,7 @@ package oracle
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -25,15 +26,31 @@ type file struct {
 	// latest is from the last reading, and claims has each loss that any reading has shown.
 	latest lossoracle.Group
 	claims []lossoracle.Loss
-	// unmentioned and disagreement are the first violations of properties 2 and 3.
-	unmentioned, disagreement error
-	uncovered                 string
+	// violated is 1 for each property that has failed.
+	violated  map[property]int
+	uncovered string
+}
+
+type property string
+
+const (
+	falseLoss       property = "false loss"
+	unmentionedLoss property = "unmentioned loss"
+	disagreement    property = "views disagree"
+)
+
+// expect reports the first violation of each property.
+func (f *file) expect(t *testing.T, p property, violation error) {
+	if violation != nil && f.violated[p] == 0 {
+		f.violated[p] = 1
+		t.Errorf("%s: %v\n%v", p, violation, f.scenario)
+	}
 }
 
 func newJudge(s *site, groups []*group) *judge {
 	j := &judge{site: s, files: map[string]*file{}}
 	for _, g := range groups {
-		j.files[g.name] = &file{group: g}
+		j.files[g.name] = &file{group: g, violated: map[property]int{}}
 	}
 	return j
 }
@@ -68,7 +85,7 @@ func (f *file) unmentionedLoss() error {
 	return lossoracle.UnmentionedLoss(f.latest, f.unprocessed())
 }
 
-// settle reads until every real loss is mentioned, or patience runs out.
+// settle reads until every real loss is mentioned, or patience runs out. It then checks properties 1 and 2.
 func (j *judge) settle(t *testing.T) {
 	for began := time.Now(); wait.Sleep(t.Context(), readEvery) == nil; {
 		err := j.read(t.Context())
@@ -78,14 +95,16 @@ func (j *judge) settle(t *testing.T) {
 		}
 		isPending := err != nil || time.Since(began) < minWatch
 		for _, f := range j.files {
-			isPending = isPending || f.unmentioned == nil && f.unmentionedLoss() != nil
+			isPending = isPending || f.violated[unmentionedLoss] == 0 && f.unmentionedLoss() != nil
 		}
 		if !isPending || isLast {
 			break
 		}
 	}
-	for _, f := range j.files {
-		f.unmentioned = cmp.Or(f.unmentioned, f.unmentionedLoss())
+	for _, name := range slices.Sorted(maps.Keys(j.files)) {
+		f := j.files[name]
+		f.expect(t, falseLoss, lossoracle.FalseLoss(f.claims, &f.ledger, f.end))
+		f.expect(t, unmentionedLoss, f.unmentionedLoss())
 	}
 }
 
@@ -102,17 +121,24 @@ func (j *judge) compareViews(t *testing.T, groups []*group) {
 		err = cmp.Or(err, j.read(t.Context()))
 		var comparing errgroup.Group
 		comparing.SetLimit(8)
-		for _, g := range groups {
-			f := j.files[g.name]
+		differences := make([]error, len(groups))
+		for i, g := range groups {
 			comparing.Go(func() error {
-				f.disagreement = cmp.Or(err, j.site.compare(t.Context(), f.latest, listings))
+				differences[i] = cmp.Or(err, j.site.compare(t.Context(), j.files[g.name].latest, listings))
 				return nil
 			})
 		}
 		comparing.Wait()
-		groups = slices.DeleteFunc(groups, func(g *group) bool { return j.files[g.name].disagreement == nil })
-		if len(groups) > 0 && (attempt == attempts || wait.Sleep(t.Context(), readEvery) != nil) {
-			return
+		var differing []*group
+		for i, g := range groups {
+			if attempt == attempts {
+				j.files[g.name].expect(t, disagreement, differences[i])
+			} else if differences[i] != nil {
+				differing = append(differing, g)
+			}
+		}
+		if groups = differing; len(groups) > 0 {
+			_ = wait.Sleep(t.Context(), readEvery)
 		}
 	}
 }
@@ -125,16 +151,10 @@ func (j *judge) report(t *testing.T, cases []*group, total *score) {
 			continue // its subtest has failed
 		}
 		for _, g := range withNeighbors([]*group{c}) {
-			f := j.files[g.name]
-			count := func(sum *int, property string, violation error) {
-				if violation != nil {
-					*sum++
-					t.Errorf("%s of %s: %v\n\t%v", property, g.name, violation, c.scenario)
-				}
-			}
-			count(&total.falseLosses, "false loss", lossoracle.FalseLoss(f.claims, &f.ledger, f.end))
-			count(&total.unmentioned, "unmentioned loss", f.unmentioned)
-			count(&total.disagreements, "views disagree", f.disagreement)
+			violated := j.files[g.name].violated
+			total.falseLosses += violated[falseLoss]
+			total.unmentioned += violated[unmentionedLoss]
+			total.disagreements += violated[disagreement]
 		}
 		f := j.files[c.name]
 		total.cases++

@@ -98,13 +98,15 @@ func runSite(t *testing.T, scenarios []scenario, total *score) {
 
 		// The findings of earlier waves must have survived this one.
 		j.settle(t)
+		settled := time.Since(began)
 		j.compareViews(t, withNeighbors(wave))
 		var closing sync.WaitGroup
 		for _, g := range withNeighbors(wave) {
 			closing.Go(func() { g.close(false) })
 		}
 		closing.Wait()
-		t.Logf("%v: %d cases played in %.0f s, and judged after %.0f s", disturbances, len(wave), played.Seconds(), time.Since(began).Seconds())
+		t.Logf("%v: %d cases played after %.0f s, settled after %.0f s, compared after %.0f s",
+			disturbances, len(wave), played.Seconds(), settled.Seconds(), time.Since(began).Seconds())
 	}
 	j.report(t, cases, total)
 }
