@@ -110,13 +110,13 @@ func (j *judge) settle(t *testing.T) {
 
 // compareViews checks property 3. The views are read one after the other, so a difference must last to count.
 func (j *judge) compareViews(t *testing.T, groups []*group) {
-	const attempts = 3
 	groups = slices.DeleteFunc(slices.Clone(groups), func(g *group) bool { return !g.played })
 	for _, g := range groups {
 		f := j.files[g.name]
 		f.uncovered = f.latest.NotCovered()
 	}
-	for attempt := 1; len(groups) > 0; attempt++ {
+	for began, attempt := time.Now(), 1; len(groups) > 0; attempt++ {
+		isLast := attempt > 1 && time.Since(began) > *patience
 		listings, err := j.site.readListings(t.Context())
 		err = cmp.Or(err, j.read(t.Context()))
 		var comparing errgroup.Group
@@ -131,7 +131,7 @@ func (j *judge) compareViews(t *testing.T, groups []*group) {
 		comparing.Wait()
 		var differing []*group
 		for i, g := range groups {
-			if attempt == attempts {
+			if isLast {
 				j.files[g.name].expect(t, disagreement, differences[i])
 			} else if differences[i] != nil {
 				differing = append(differing, g)

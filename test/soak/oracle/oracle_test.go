@@ -17,7 +17,7 @@ import (
 var (
 	caseCount = flag.Int("oracle.cases", 240, "how many cases to generate")
 	only      = flag.String("oracle.only", "", "run only the cases whose description matches")
-	patience  = flag.Duration("oracle.patience", 2*time.Minute, "how long a loss may take to be reported")
+	patience  = flag.Duration("oracle.patience", 2*time.Minute, "how long a loss may take to be reported, and the views to agree")
 )
 
 const (

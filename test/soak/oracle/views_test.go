@@ -108,15 +108,18 @@ func (s *site) compare(ctx context.Context, g lossoracle.Group, l listings) erro
 	if g.Group == "" {
 		return errors.New("lag does not list the group")
 	}
+	err := errors.Join(
+		lossoracle.Same("the exporter's losses", l.exportedLost[g.Group], lossoracle.CountsOf(g.First().Losses)),
+		lossoracle.Same("the console's status", l.consoleStatus[g.Group], g.Status),
+		lossoracle.Same("the lag in group list", l.listedLag[g.Group], g.Lag),
+	)
+	if err != nil {
+		return err // which spares two commands while the console catches up
+	}
 	var why lossoracle.Why
 	var history lossoracle.History
 	if err := cmp.Or(s.decode(ctx, &why, "why", g.Group), s.decode(ctx, &history, "history", "--group", g.Group)); err != nil {
 		return err
 	}
-	return errors.Join(
-		lossoracle.Disagreement(g, why, history),
-		lossoracle.Same("the exporter's losses", l.exportedLost[g.Group], lossoracle.CountsOf(g.First().Losses)),
-		lossoracle.Same("the console's status", l.consoleStatus[g.Group], g.Status),
-		lossoracle.Same("the lag in group list", l.listedLag[g.Group], g.Lag),
-	)
+	return lossoracle.Disagreement(g, why, history)
 }
