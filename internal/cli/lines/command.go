@@ -13,9 +13,9 @@ import (
 
 type options struct {
 	Flags
-	once     bool
-	interval time.Duration
-	topics   []string
+	once, all bool
+	interval  time.Duration
+	topics    []string
 	// given are the flags of the command line that "why" needs too.
 	given string
 	// connection are those that every command needs.
@@ -57,6 +57,7 @@ could not be read. docs/reference/lines.md lists the verdict words of --format j
 	cmd.Flags().BoolVar(&o.once, "once", false, "print the table once; the exit code is the verdict")
 	cmd.Flags().DurationVar(&o.interval, "interval", 2*time.Second, "refresh interval; in a pipe, keep printing the table")
 	cmd.Flags().StringSliceVar(&o.topics, "topic", nil, "only these topics")
+	cmd.Flags().BoolVar(&o.all, "all", false, "list every dormant group, even if there are more than 20")
 	return cmd
 }
 

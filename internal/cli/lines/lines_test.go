@@ -210,4 +210,8 @@ func TestAbandonedGroupsDoNotBuryTheOthers(t *testing.T) {
 	if len(sorted) != len(views) || sorted[fewDormant-1].Group != "dead99" || sorted[fewDormant].Group != "running" {
 		t.Errorf("%d rows, with %s and %s", len(sorted), sorted[fewDormant-1].Group, sorted[fewDormant].Group)
 	}
+	var out strings.Builder
+	if show(&app.App{Out: &out}, reading{Groups: views}, false); strings.Count(out.String(), "dead") != fewDormant || !strings.Contains(out.String(), "90 more") {
+		t.Error(out.String())
+	}
 }

@@ -3,6 +3,7 @@ package lines
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -17,10 +18,17 @@ import (
 // show prints the table of groups and, if one was named, the table of its partitions.
 func show(a *app.App, all reading, named bool) {
 	groups := sortedGroups(all.Groups, named, worstFirst)
+	var folded []*survey.View
+	if !all.unfolded {
+		groups, folded = splitDormant(groups)
+	}
 	if len(groups) > 0 {
 		a.Print(groupTable(groups))
 	} else if len(all.Groups) == 0 && all.Missing == "" {
 		a.Note("no consumer groups")
+	}
+	if len(folded) > 0 {
+		a.Printf("\n%s\n", foldedNote(folded))
 	}
 	if named && len(groups) > 0 && len(groups[0].Lines) > 0 {
 		a.Printf("\n")
@@ -90,7 +98,8 @@ func sortedGroups(views []survey.View, named bool, o order) []*survey.View {
 		return cmp.Or([...]int{cmp.Compare(levels[b], levels[a]), descending(a.Lag, b.Lag), 0}[o], cmp.Compare(a.Group, b.Group))
 	})
 	if o == worstFirst {
-		return withDormantLast(out)
+		first, last := splitDormant(out)
+		return append(first, last...)
 	}
 	return out
 }
@@ -98,12 +107,12 @@ func sortedGroups(views []survey.View, named bool, o order) []*survey.View {
 // fewDormant is how many dormant groups keep their places in a table.
 const fewDormant = 10
 
-// withDormantLast keeps abandoned groups from burying the others. Those that committed last keep their places, because
+// splitDormant keeps abandoned groups from burying the others. Those that committed last keep their places, because
 // their consumers may have just crashed.
-func withDormantLast(groups []*survey.View) []*survey.View {
+func splitDormant(groups []*survey.View) (first, last []*survey.View) {
 	dormant := slices.DeleteFunc(slices.Clone(groups), func(v *survey.View) bool { return !v.Dormant() })
 	if len(dormant) <= 2*fewDormant {
-		return groups
+		return groups, nil
 	}
 	idleMs := map[*survey.View]boundary.Offset{}
 	for _, v := range dormant {
@@ -113,7 +122,6 @@ func withDormantLast(groups []*survey.View) []*survey.View {
 	for _, v := range dormant[:fewDormant] {
 		delete(idleMs, v)
 	}
-	var first, last []*survey.View
 	for _, v := range groups {
 		if _, moves := idleMs[v]; moves {
 			last = append(last, v)
@@ -121,7 +129,20 @@ func withDormantLast(groups []*survey.View) []*survey.View {
 			first = append(first, v)
 		}
 	}
-	return append(first, last...)
+	return first, last
+}
+
+// foldedNote counts the groups that a table leaves out, by status.
+func foldedNote(groups []*survey.View) string {
+	counts := map[survey.Status]int64{}
+	for _, v := range groups {
+		counts[v.Status]++
+	}
+	var parts []string
+	for _, status := range slices.Sorted(maps.Keys(counts)) {
+		parts = append(parts, fmt.Sprintf("%s: %s", status, words.Count(counts[status])))
+	}
+	return fmt.Sprintf("%s not shown (%s). --all lists them.", words.Of(len(groups), "more dormant group"), strings.Join(parts, ", "))
 }
 
 // partition is a row of the table of partitions.

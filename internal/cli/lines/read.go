@@ -21,6 +21,7 @@ type reading struct {
 
 	// unlisted is true if groups may be missing for another reason than the rights of the user.
 	unlisted bool
+	unfolded bool // the table lists all dormant groups
 	verdict  cover.Verdict
 }
 
@@ -67,7 +68,7 @@ func (r *reader) read(ctx context.Context, done func(n, of int)) (reading, error
 	} else {
 		all = readingOf(r.surveyor.Survey(ctx, scope, r.o.Options()))
 	}
-	if ctx.Err() != nil {
+	if all.unfolded = r.o.all; ctx.Err() != nil {
 		return reading{}, ctx.Err()
 	}
 	if len(all.Groups) == 0 && len(all.Gaps) > 0 {

@@ -76,26 +76,35 @@ func (lg *ledger) addTo(v *View, coordinator int32, o *Offsets) {
 	monitored := !strings.HasPrefix(v.Group, ownPrefix)
 	for _, spot := range lg.BlindSpots(v.Group, coordinator) {
 		v.Coverage.BlindSpots = append(v.Coverage.BlindSpots, BlindSpot{spot.Cause, spot.Topic, spot.Cause.Undecided(), spot.Cause.Why()})
-		monitored = monitored && spot.Cause != grouploss.ApacheKafka && spot.Cause != grouploss.OldBroker
+		monitored = monitored && spot.Cause != grouploss.ApacheKafka
 	}
 	v.Coverage.Covered = len(v.Coverage.BlindSpots) == 0
 	for i := range v.readings {
 		r := &v.readings[i]
-		start, _ := r.LogStart.Get()
 		if d := o.Logs.Deliveries[r.Topic][r.Partition]; d != nil && d.DataEnd >= 0 && r.LogStart == boundary.At(d.LogStart) {
 			r.DeletedDataEnd = boundary.At(d.DataEnd)
 		}
-		readDeleted := func(reader readerreport.Reader) bool { return reader.Began < start }
-		sinceMs, _ := r.CommittedSinceMs.Get()
-		longGone := v.State == "Empty" && v.AtMs-sinceMs >= series.DormantAfterMs
-		mayHold := v.Members != boundary.At(0) || !longGone && slices.ContainsFunc(o.Logs.Readers[r.Topic][r.Partition], readDeleted)
-		r.LedgerDecides = monitored && mayHold
+		r.LedgerDecides = monitored && v.mayHoldDeleted(r, o.Logs.Readers[r.Topic][r.Partition])
 		for _, l := range lg.byGroup[r.Group] {
 			if l.Topic == r.Topic && (l.TopicID == "" || r.Log.TopicID.IsZero() || l.TopicID == r.Log.TopicID.String()) {
 				r.TakeLoss(l)
 			}
 		}
 	}
+}
+
+// mayHoldDeleted reports whether a consumer of the group may have fetched records before they were deleted. A leader
+// forgets its readers when it restarts, so any reader could be a running consumer that has joined no group.
+func (v *View) mayHoldDeleted(r *line.Reading, readers []readerreport.Reader) bool {
+	start, _ := r.LogStart.Get()
+	sinceMs, _ := r.CommittedSinceMs.Get()
+	switch {
+	case v.Members != boundary.At(0):
+		return true
+	case v.State == "":
+		return len(readers) > 0
+	}
+	return v.AtMs-sinceMs < series.DormantAfterMs && slices.ContainsFunc(readers, func(r readerreport.Reader) bool { return r.Began < start })
 }
 
 // lossFindings returns a finding for each way in which the group has lost records, or may have. It includes what the

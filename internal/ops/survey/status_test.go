@@ -6,6 +6,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/extension/finding"
 	"github.com/tidemark-io/tidemark/internal/extension/grouphealth"
 	"github.com/tidemark-io/tidemark/internal/extension/grouploss"
+	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
@@ -132,6 +133,21 @@ func TestOnlyABlindSpotOfOurOwnMakesAGroupUndecided(t *testing.T) {
 		status, _ := v.status()
 		if brief := v.Brief(); v.Verdict().Outcome() != want || brief.Verdict().Outcome() != want || (status == StatusUnknown) != (len(v.Coverage.Notes()) == 0) {
 			t.Errorf("%s: %s, %s, %q", cause, v.Verdict().Outcome(), status, v.Coverage.Notes())
+		}
+	}
+}
+
+func TestARunningConsumerMayHoldDeletedRecordsThatItsLeaderHasForgotten(t *testing.T) {
+	r := &line.Reading{LogStart: boundary.At(40), CommittedSinceMs: boundary.At(msOf(0))}
+	afterRestart := []readerreport.Reader{{Began: 40}}
+	for _, c := range []struct {
+		state   string
+		members int64
+		readers []readerreport.Reader
+		want    bool
+	}{{"Stable", 1, nil, true}, {"", 0, afterRestart, true}, {"", 0, nil, false}, {"Empty", 0, afterRestart, false}} {
+		if v := (View{State: c.state, Members: boundary.At(c.members), AtMs: msOf(1)}); v.mayHoldDeleted(r, c.readers) != c.want {
+			t.Errorf("%+v", c)
 		}
 	}
 }

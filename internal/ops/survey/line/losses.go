@@ -152,6 +152,9 @@ func (l *Line) measureExpired(r Reading, committed, gone int64) {
 			*count = boundary.At(max(0, n-(gone-(to-from))))
 		}
 	}
+	if f := r.Fetches; f != nil && f.Began <= committed && !l.hasLoss(finding.RecordsExpired) { // its owner has these
+		from = min(max(from, f.Position), to)
+	}
 	if (r.LedgerDecides || l.Left) && !l.hasLoss(finding.RecordsExpired) && from < to {
 		if from = to; l.State == "Empty" && !r.summarized {
 			l.Unrated = true

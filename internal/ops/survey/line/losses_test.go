@@ -110,3 +110,11 @@ func TestATopicThatTheMembersHaveLeftLosesNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestWithoutALedgerTheOwnerStillHasWhatItFetched(t *testing.T) {
+	r := expiredAt("Stable")
+	r.Fetches = &Fetches{Position: 35}
+	if l := Judge(r, watching); l.Expired != boundary.At(5) {
+		t.Error(l.Verdict)
+	}
+}
