@@ -144,7 +144,7 @@ func TestNobodyIsStoppedForADrainThatWouldNotEnd(t *testing.T) {
 		s.run("orders")
 		s.awaitFollowing("orders")
 		s.untilCode(0, "change plan cutover orders --mirror old %s", briefly)
-		s.until(`^stop .*open transaction in orders/0 \(from offset 0`, "change run change-cutover-orders --wait 1s")
+		s.until(`^prepare .*open transaction in orders/0 \(from offset 0`, "change run change-cutover-orders --wait 1s")
 		s.must(open.EndTransaction(t.Context(), kgo.TryCommit))
 		s.tm("change run change-cutover-orders --all").wants(0)
 

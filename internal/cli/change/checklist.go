@@ -54,7 +54,7 @@ func (l *checklist) show() {
 	l.a.Printf("Plan: %s. Reason: %s. Allowed loss: %s.\n\n", l.c.Dir, p.Why, loss)
 	for _, name := range staged.Steps(p.Kind) {
 		mark, note := l.progress(name)
-		l.a.Printf("[%s] %-9s  %s%s\n", mark, name, l.task(name), note)
+		l.a.Printf("[%s] %-9s  %s%s\n", mark, label(name), l.task(name), note)
 	}
 	if open := openObstacles(l.c); len(open) > 0 {
 		l.a.Printf("\n")
@@ -63,6 +63,14 @@ func (l *checklist) show() {
 		l.a.Printf("\nStopped: %s.\n", l.c.State.Stopped)
 	}
 	l.showOutlook()
+}
+
+// label names a step for people. Nothing stops in the first one, although the journal and JSON call it "stop".
+func label(name staged.Name) string {
+	if name == staged.Stop {
+		return "prepare"
+	}
+	return string(name)
 }
 
 // task says what a step does.
@@ -75,8 +83,10 @@ func (l *checklist) task(name staged.Name) string {
 		return "Verify the mirrors while all clients keep running"
 	case name == staged.Drain:
 		return "Wait for clients to leave " + left + ", then copy their offsets"
+	case name == staged.Switch && l.back:
+		return "Hand the topics over to " + target + " (point of no return)"
 	case name == staged.Switch:
-		return "Hand the topics over to " + target + " (cannot be undone)"
+		return "Hand the topics over to " + target + " (going back then takes a rollback)"
 	}
 	return "Watch " + left + " for late writes"
 }
@@ -142,7 +152,7 @@ func (l *checklist) written() string {
 	case l.back && s.Aborted:
 		return "Aborted. Clients belong on this cluster. Records and offsets already copied to " + l.old + " stay there."
 	case l.back:
-		return "Records and offsets already copied to " + l.old + " stay there, but clients can still remain here. To cancel: " + l.command("abort")
+		return "This cluster is still the live one. To cancel: " + l.command("abort") + " (what was copied to " + l.old + " stays there)"
 	case s.Aborted:
 		return "Aborted. Clients belong on " + l.old + ", and the topics here are read-only mirrors again."
 	case len(s.Handed.Denials) > 0:
@@ -264,7 +274,7 @@ func (l *checklist) narrate(step staged.Name, d staged.Decision) {
 		text = "Done. " + text + "."
 	case slices.ContainsFunc(d.Blockers, func(b staged.Blocker) bool { return !l.listed[b.Client] }):
 		left, _ := l.c.Plan.Sides()
-		l.a.Printf("%-9s  Waiting for %s to leave %s:\n", step, words.Of(len(d.Blockers), "client"), left)
+		l.a.Printf("%-9s  Waiting for %s to leave %s:\n", label(step), words.Of(len(d.Blockers), "client"), left)
 		l.showBlockers(strings.Repeat(" ", len(staged.Reconcile)), d.Blockers)
 		l.lastShape, l.lastAt = shapeOf(step, stillWaiting(d.Blockers)), time.Now()
 		return
@@ -272,7 +282,7 @@ func (l *checklist) narrate(step staged.Name, d staged.Decision) {
 		text = stillWaiting(d.Blockers)
 	}
 	if shape := shapeOf(step, text); shape != l.lastShape || time.Since(l.lastAt) >= 15*time.Second {
-		l.a.Printf("%-9s  %s\n", step, text)
+		l.a.Printf("%-9s  %s\n", label(step), text)
 		l.lastShape, l.lastAt = shape, time.Now()
 	}
 }
@@ -299,7 +309,7 @@ func (l *checklist) showLastBlockers() bool {
 	for _, e := range slices.Backward(l.c.Journal) {
 		if e.Step == l.c.State.Step && e.Handed != nil && len(e.Handed.Blockers) > 0 {
 			left, _ := l.c.Plan.Sides()
-			l.a.Printf("\nAt %s, it was waiting for these clients to leave %s:\n", clock(e.AtMs), left)
+			l.a.Printf("\nThe drain last reported these clients in %s (at %s):\n", left, clock(e.AtMs))
 			l.showBlockers("", e.Handed.Blockers)
 			l.a.Printf("\n")
 			return true
@@ -333,8 +343,8 @@ func (l *checklist) showBlockers(indent string, all []staged.Blocker) {
 		if l.back {
 			flags = l.a.ClusterFlags()
 		}
-		l.a.Printf("%[1]s  Brokers do not expose a producer's client ID or host. Its records may identify it:\n"+
-			"%[1]s    tidemark consume %[2]s --from end --count 1 --keys --headers%[3]s\n", indent, all[i].Topics[0], flags)
+		l.a.Printf("%[1]s  The Kafka protocol does not expose a producer's client ID or host. Its records may identify it:\n"+
+			"%[1]s    tidemark consume %[2]s --from end --count 1 --format json%[3]s\n", indent, all[i].Topics[0], flags)
 	}
 }
 
@@ -344,11 +354,12 @@ func (l *checklist) unfinished(step staged.Name, d staged.Decision, again bool) 
 	kind := l.c.Plan.Kind
 	switch {
 	case d.Word != staged.Halt && l.a.JSON():
-		return app.Inconclusive("the %s step is not done: %s", step, d.Text)
+		return app.Inconclusive("the %s step is not done: %s", label(step), d.Text)
 	case d.Word != staged.Halt:
-		return app.Inconclusive("the %s step is not done yet", step).Fix("keep waiting with: %s", l.command("run --all"))
+		l.a.Printf("\n%s\n", l.written()) // producers may be on hold
+		return app.Inconclusive("the %s step is not done yet", label(step)).Fix("keep waiting with: %s", l.command("run --all"))
 	case !l.c.IsAtObstacles():
-		return app.Finding("the %s stopped in the %s step: %s", kind, step, d.Text).Fix("%s", l.afterStop())
+		return app.Finding("the %s stopped in the %s step: %s", kind, label(step), d.Text).Fix("%s", l.afterStop())
 	}
 	open := openObstacles(l.c)
 	if !l.a.JSON() {

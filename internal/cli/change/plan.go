@@ -221,7 +221,7 @@ func (o *planOptions) create(a *app.App) error {
 			return app.Failed("%w", err)
 		}
 		if moved != "" {
-			a.Note("note: the earlier change in %s was moved to %s", o.dir, moved)
+			a.Note("note: the earlier change in %s is no longer in effect, and was moved to %s", o.dir, moved)
 		}
 	}
 	switch err := change.Create(o.dir, o.Plan); {

@@ -57,7 +57,7 @@ func goBack(ctx context.Context, a *app.App, args []string) error {
 	defer pair.Close()
 	way := back.New(pair.Here, pair.Source, pair.Name, handover.Topics, a.Timeout)
 	log := backLog{log: a.Logger(), returned: func() []string { return change.Returned(".", handover) }}
-	log.log.Info("running", "source", pair.Name)
+	log.log.Info("copying new records back to " + pair.Name)
 	for {
 		reading, err := way.Round(ctx, back.Write)
 		if ctx.Err() != nil {
@@ -89,8 +89,8 @@ func (l *backLog) write(reading cover.Reading[[]back.Progress]) (more bool) {
 	l.said = map[string]bool{}
 	once := func(level slog.Level, format string, args ...any) {
 		text := fmt.Sprintf(format, args...)
-		l.said[text] = true
-		if !before[text] {
+		fresh := !before[text] && !l.said[text]
+		if l.said[text] = true; fresh {
 			l.log.Log(context.Background(), level, text)
 		}
 	}
@@ -106,11 +106,14 @@ func (l *backLog) write(reading cover.Reading[[]back.Progress]) (more bool) {
 		}
 		if p.Late > 0 && slices.Contains(returned(), p.Topic) {
 			once(slog.LevelInfo, "producers are back on the old cluster after a rollback. Stop this command once all topics are rolled back")
-		} else if p.Late > 0 {
+			continue
+		}
+		if p.Late > 0 {
 			once(slog.LevelWarn, "%v: LATE: other producers have written to the old cluster since the switch", p.Place())
 		}
 		if p.Drifted {
-			once(slog.LevelInfo, "%v: offsets differ in the old cluster, so records get the header %s", p.Place(), mirroring.OffsetHeader)
+			once(slog.LevelInfo, "%v: offsets shift in the old cluster, usually because transaction markers are not copied. "+
+				"A rollback translates committed offsets, so this matters only to applications that store their own", p.Place())
 		}
 		if p.RaisedToBytes > 0 {
 			once(slog.LevelInfo, "%s: max.message.bytes is %d in the old cluster now, to fit that header",

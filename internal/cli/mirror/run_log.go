@@ -66,7 +66,7 @@ func (l *roundLog) progress(r mirror.Round) {
 		l.log.Info("created " + countAndName(r.Created, "mirror"))
 	}
 	if len(r.Skipped) > 0 {
-		l.once(slog.LevelInfo, "already cut over or otherwise present here, so not mirrored: "+countAndName(r.Skipped, "topic"), "")
+		l.once(slog.LevelInfo, "writable here, and so not mirrored: "+countAndName(r.Skipped, "topic")+". That is expected after a cutover", "")
 	}
 	copying := slices.DeleteFunc(slices.Clone(r.Mirrors), func(s mirror.Status) bool {
 		return s.State != mirroring.Starting || slices.Contains(r.CaughtUp, s.Topic)

@@ -35,14 +35,15 @@ func (m *Move) logins(clients []string) []Item {
 	// Clients that return to an open cluster without users had no credentials there.
 	anonymous := m.Back && len(m.Target.Users) == 0 && m.Target.Rules.Open && !m.Left.Rules.Open
 	if len(missing) > 0 && !anonymous {
-		flags := m.Target.Flags
-		if !m.Back { // it tests each password first
-			flags = " --mirror " + m.Left.Name + flags
-		}
-		items = append(items, blocked(Logins, obstacle.Obstacle{
+		o := obstacle.Obstacle{
 			Level: obstacle.Cutover, Kind: "LOGINS", Problem: "SCRAM credentials are missing in " + m.Target.Name, Noun: "user", Names: missing,
-			Advice: "Delete any that are unused in " + m.Left.Name + ", and import the others: tidemark user import FILE..." + flags,
-		}))
+			Advice: fmt.Sprintf("Import them: tidemark user import FILE... --mirror %s%s. If one is unused, delete it in %[1]s.", m.Left.Name, m.Target.Flags),
+		}
+		if m.Back { // their old configs may use PLAIN, a certificate or a token, which no request shows
+			o.Level = obstacle.Confirm
+			o.Advice = "That is fine if their old configs use another mechanism, such as PLAIN. A user that is new since the cutover needs a login there."
+		}
+		items = append(items, blocked(Logins, o))
 	}
 	return items
 }
@@ -208,13 +209,16 @@ func (s *Side) allowsAll() bool {
 	return s.Rules.Observing || s.Rules.Open && !s.Rules.Unsure && len(s.Rules.Entries) == 0
 }
 
+// nodePrincipal is that of the brokers themselves in a cluster from "tidemark cluster init".
+const nodePrincipal = "User:CN=tidemark-node"
+
 // unproved names a cluster that hides its super users, as Apache Kafka does.
 func (m *Move) unproved(d access.Difference) (items []Item) {
 	const hidden = "%s does not expose its super.users, so they were not compared"
 	if !m.Left.Rules.SuperUsersKnown && !m.Left.allowsAll() {
 		advice := "If an application is a superuser there, give it ACLs in " + m.Target.Name + "."
-		if len(d.UnprovedSuperUsers) > 0 {
-			advice += " Besides you, these get full access: " + Some(d.UnprovedSuperUsers, ", ") + "."
+		if others := slices.DeleteFunc(slices.Clone(d.UnprovedSuperUsers), func(p string) bool { return p == nodePrincipal }); len(others) > 0 {
+			advice += " Besides you, these get full access: " + Some(others, ", ") + "."
 		}
 		items = append(items, noted(Rights, fmt.Sprintf(hidden, m.Left.Name), advice))
 	}

@@ -72,7 +72,7 @@ func (s *Side) valuesOf(name string) (found []brokerSetting) {
 func (s *Side) obeys(name string) bool {
 	serves := func(mechanism string) bool {
 		hasIt := func(v brokerSetting) bool { return slices.Contains(elementsOf(v.value), mechanism) }
-		return s.SASL && slices.ContainsFunc(s.valuesOf("sasl.enabled.mechanisms"), hasIt)
+		return s.SASL && slices.ContainsFunc(s.valuesOf(mechanismsSetting), hasIt)
 	}
 	switch {
 	case strings.HasPrefix(name, "ssl."):
@@ -100,7 +100,7 @@ func (m *Move) limits() (items []Item) {
 		if len(lefts) == 0 || len(targets) == 0 || !m.Left.obeys(l.name) || !m.Target.obeys(l.name) {
 			continue
 		}
-		if m.Back && l.name == "sasl.enabled.mechanisms" { // clients return with the mechanism that they had
+		if m.Back && l.name == mechanismsSetting { // clients return with the mechanism that they had
 			continue
 		}
 		if o, found := m.refusal(l, lefts, targets); found {
@@ -128,9 +128,12 @@ func (m *Move) refusal(l brokerLimit, lefts, targets []brokerSetting) (obstacle.
 			if !l.isStricter(target.value, left.value) {
 				continue
 			}
+			if l.name == mechanismsSetting {
+				return m.missingMechanisms(left.value, target.value), true
+			}
 			o.Problem = "brokers are stricter in " + m.Target.Name
 			o.Details = []string{fmt.Sprintf("%s=%s in %s, but %s in %s",
-				target.name, words.Shell(left.value), m.Left.Name, words.Shell(target.value), m.Target.Name)}
+				l.name, words.Shell(left.value), m.Left.Name, words.Shell(target.value), m.Target.Name)}
 			// Only the operator knows whether a restart is worth it. What Apache Kafka can change at runtime is not known.
 			if l.remedy != atRunTime || m.Back {
 				o.Advice = "If a client depends on it, use the same value on each broker, and restart them."
@@ -142,6 +145,24 @@ func (m *Move) refusal(l brokerLimit, lefts, targets []brokerSetting) (obstacle.
 		}
 	}
 	return o, false
+}
+
+const mechanismsSetting = "sasl.enabled.mechanisms"
+
+// missingMechanisms returns the obstacle for clients that log in with a mechanism which the target has not enabled.
+func (m *Move) missingMechanisms(left, target string) obstacle.Obstacle {
+	enabled := elementsOf(target)
+	o := obstacle.Obstacle{
+		Level: obstacle.Confirm, Kind: "CONNECT", Problem: "SASL mechanisms are not enabled in " + m.Target.Name, Noun: "mechanism",
+		Advice: fmt.Sprintf("Clients that use one need another sasl.mechanism (%s), and in Java its login module. Or add it to %s.",
+			strings.ToUpper(strings.Join(enabled, " or ")), mechanismsSetting),
+	}
+	for _, name := range elementsOf(left) {
+		if !slices.Contains(enabled, name) {
+			o.Names = append(o.Names, strings.ToUpper(name))
+		}
+	}
+	return o
 }
 
 // entrance names what a client file needs beside another address. Clients that go back still have their old files.
