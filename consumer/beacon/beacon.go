@@ -130,6 +130,8 @@ type Beacon struct {
 	// Left is true if the consumer has closed, or has lost the partition. It goes on reporting for as long as it has
 	// committed records to finish, so those in its last report were never finished.
 	Left bool
+	// JumpFrom and JumpTo name the last offsets, [JumpFrom, JumpTo), that were missing between two delivered records.
+	JumpFrom, JumpTo int64
 }
 
 // HomeOf returns a number that stands for the name of a topic on a cluster.
@@ -235,6 +237,8 @@ func (b Beacon) head(full bool) string {
 		s = append(s, " untracked="...)
 		s = strconv.AppendQuoteToASCII(s, clip(b.Untracked, maxErrorBytes))
 	}
+	num("jump", b.JumpFrom, false)
+	num("to", b.JumpTo, false)
 	if b.Left {
 		s = append(s, " left=1"...)
 	}
@@ -421,6 +425,10 @@ func (b *Beacon) set(key, value string) (err error) {
 		b.GivenUpError = value
 	case "untracked":
 		b.Untracked = value
+	case "jump":
+		b.JumpFrom, err = offset(value)
+	case "to":
+		b.JumpTo, err = offset(value)
 	case "left":
 		b.Left = value == "1"
 	}

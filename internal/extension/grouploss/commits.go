@@ -126,6 +126,9 @@ func (p *partitionCheck) verifyCommits() {
 	m := &p.m
 	for _, c := range p.events() {
 		isNew := c.Seq != m.seq
+		if isNew {
+			m.movedMs = cmp.Or(c.FromMs, m.movedMs)
+		}
 		switch {
 		case !p.byConsumer(&c), p.Mirrored && !c.Member:
 			p.rewind(&c, true)
@@ -192,23 +195,27 @@ func (p *partitionCheck) verify(c *series.Commit, isNew bool) {
 		return
 	}
 	p.m.base = max(from, to)
+	p.ledger.update(&p.of, p.Partition, func(_ *Loss, r *Range) {
+		r.Done = !isNew && r.Doubt == DeletedUncommitted && from < r.To && r.To <= to // the consumer was only disconnected
+	})
+	gaps := p.gaps(from, to)
 	// The offsets [from, doubtful) were perhaps sent, but nothing shows that they were processed.
 	doubtful, doubt := from, StartedAhead
-	if isNew && c.TookOverMs > 0 && c.TookOverMs >= p.All.SinceMs {
+	if isNew && c.TookOverMs > 0 && (c.TookOverMs >= p.All.SinceMs || len(gaps) > 0) {
 		doubtful = min(p.firstSince(c.Client, c.TookOverMs, p.Start), to)
 	}
 	if isNew && c.Inherited {
 		doubtful = max(doubtful, min(p.startInside(from), to))
 	}
-	if isNew && p.adoptPredecessor(from) {
-		doubtful = max(doubtful, min(p.firstSince(c.Client, 0, p.Start), to))
+	if isNew && p.adoptPredecessor(from, p.m.movedMs) {
+		doubtful, gaps = max(doubtful, min(p.firstSince(c.Client, 0, p.Start), to)), p.gaps(from, to)
 	}
 	if isNew && c.Aborted > from && c.AbortedMs >= p.All.SinceMs {
 		if again := p.firstSince(c.Client, c.AbortedMs, p.Start); again < 0 || again > from {
 			doubtful, doubt = min(c.Aborted, to), Aborted
 		}
 	}
-	for _, g := range p.gaps(from, to) {
+	for _, g := range gaps {
 		switch {
 		case !g.proven && g.to > doubtful:
 			p.ledger.noteUnverified(p.of)
@@ -219,25 +226,17 @@ func (p *partitionCheck) verify(c *series.Commit, isNew bool) {
 			p.suspect(from, g.to, OtherClient)
 			from = g.to
 		default:
-			p.claimGap(from, g, g.to <= doubtful)
+			p.claimGap(from, g)
 			from = g.to
 		}
 	}
 	p.suspect(from, doubtful, doubt)
-	if !isNew {
-		p.ledger.update(&p.of, p.Partition, func(_ *Loss, r *Range) {
-			r.Done = r.Doubt == DeletedUncommitted && c.To >= r.To // the consumer was only disconnected
-		})
-	}
 }
 
-// claimGap claims offsets that the group has passed. The offsets from sent up to them were in its prefetch buffer. A
-// consumer discards that when it seeks or stops, but works it off before it finds that the next records are deleted.
-func (p *partitionCheck) claimGap(sent int64, g gap, wasReplaced bool) {
+// claimGap claims offsets that the group has passed. The offsets from sent up to them were in its prefetch buffer, which
+// a consumer discards when it seeks or stops, and librdkafka also when it resets its position.
+func (p *partitionCheck) claimGap(sent int64, g gap) {
 	if g.from < p.Start {
-		if !wasReplaced {
-			sent = g.from
-		}
 		deleted := g
 		deleted.to = min(g.to, p.Start)
 		p.claim(finding.RecordsExpired, p.dataIn(p.lost(sent, deleted)))
@@ -255,7 +254,7 @@ func (p *partitionCheck) lost(sent int64, g gap) Range {
 	case r.Count <= 0:
 	case !g.proven || g.from < p.Start && p.forgot(g.from):
 		r.Count, r.Bound = r.To-r.From, AtMost
-		if p.known && p.forgot(g.from) && p.nowMs-p.committedMs() < series.DormantAfterMs {
+		if p.known && p.forgot(g.from) && p.nowMs-p.m.movedMs < series.DormantAfterMs {
 			r.Doubt = DeletedUncommitted
 		}
 	case p.Sparse:
@@ -266,23 +265,17 @@ func (p *partitionCheck) lost(sent int64, g gap) Range {
 	return r
 }
 
-// committedMs returns when the group moved to the commit that is being verified.
-func (p *partitionCheck) committedMs() int64 {
-	if p.was.seen && p.was.committed != p.Committed {
-		return p.was.movedMs
-	}
-	return p.MovedMs
-}
-
 // forgot reports whether an earlier consumer may have received an offset from a broker that has restarted since.
 func (p *partitionCheck) forgot(offset int64) bool {
-	return offset < p.All.Offset && p.committedMs() < p.All.SinceMs
+	return offset < p.All.Offset && p.m.movedMs < p.All.SinceMs
 }
 
 func (p *partitionCheck) suspect(from, to int64, why Doubt) {
 	r := Range{Partition: p.Partition, From: from, To: to, Count: to - from, AtMs: p.nowMs, Bound: AtMost, Doubt: why}
 	if to <= p.Start {
-		r = p.dataIn(r)
+		if r = p.dataIn(r); why == StartedAhead {
+			r.Doubt = DeletedUncommitted
+		}
 	} else if p.Sparse && r.Count == 1 {
 		return // it is probably the marker after the last record
 	}
@@ -332,7 +325,7 @@ func (p *partitionCheck) noteBlindSpots() {
 		p.cannotSee(TooManyReaders)
 	case p.shared(p.nowMs):
 		p.cannotSee(SharedClientID)
-	case len(p.own) == 0 && (last.Repeated || last.Member && last.From >= 0) && last.To > last.From && last.AtMs > p.Own.SinceMs:
+	case len(p.own) == 0 && (last.Repeated || last.Member && last.From >= 0) && last.To > last.From && last.AtMs > p.All.SinceMs:
 		p.cannotSee(CommitterDoesNotFetch)
 	}
 }

@@ -27,7 +27,7 @@ var causeTexts = map[Cause]string{
 	TooManyReaders:        "the partition has more consumers than its leader tracks",
 	ApacheKafka:           "these brokers do not report what they have sent, so skipped records cannot be detected",
 	OldBroker:             "a broker runs an earlier release, so skipped records may go undetected",
-	SharedClientID:        "another consumer on the same host uses the same client.id, which can hide skipped records",
+	SharedClientID:        "another consumer on the same host uses the same client.id, which can hide skipped records; give each application its own client.id",
 	CommitterDoesNotFetch: "offsets are committed by a client that does not fetch, so skipped records cannot be detected",
 	BrokerRestarted:       "a broker restarted or was replaced in the last hour, so some commits could not be verified",
 }
@@ -63,6 +63,7 @@ const (
 	StartedAhead       Doubt = "started_ahead"
 	OtherClient        Doubt = "other_client"
 	Aborted            Doubt = "aborted"
+	Seek               Doubt = "seek"
 	CoordinatorMoved   Doubt = "coordinator_moved"
 )
 
@@ -72,6 +73,7 @@ var doubtTexts = map[Doubt]string{
 	StartedAhead:       "a new consumer started after them, and the previous one had not committed them",
 	OtherClient:        "the group skipped them, but another client fetched exactly these offsets",
 	Aborted:            "their transaction was aborted, and the consumer continued without fetching them again",
+	Seek:               "the consumer jumped over them, so the application never received them",
 	CoordinatorMoved:   "the group never fetched them, and a move of its coordinator has hidden whether that was a reset",
 }
 

@@ -180,8 +180,8 @@ func TestExpiredRecords(t *testing.T) {
 			w.deleteBelow(40, 40)
 			w.pass(10)
 		}},
-		{"retention overtakes a running consumer", "expired 10 [30,40)", func(w *world) { w.prefetch(30); w.deleteBelow(40, 40); w.pass(5) }},
-		{"which goes on at the log start", "expired 10 [30,40)", func(w *world) { w.prefetch(30); w.deleteBelow(40, 40); w.read(40); w.pass(60) }},
+		{"retention overtakes a running consumer", "expired at least 10 [30,40)", func(w *world) { w.prefetch(30); w.deleteBelow(40, 40); w.pass(5) }},
+		{"which goes on at the log start", "expired at least 10 [10,40)", func(w *world) { w.prefetch(30); w.deleteBelow(40, 40); w.read(40); w.pass(60) }},
 		{"or crashes", "expired at least 10 [10,40)", func(w *world) { w.prefetch(30); w.deleteBelow(40, 40); w.pass(5); w.crash(); w.pass(10) }},
 		{"an acknowledged expiry", "", func(w *world) { w.expire(); w.acknowledge(); w.moveCoordinator(); w.pass(30); w.resume(40) }},
 		{"and more while the group stays unused", "", func(w *world) { w.expire(); w.acknowledge(); w.deleteBelow(49, 49); w.pass(30) }},
@@ -228,6 +228,31 @@ func TestExpiredRecords(t *testing.T) {
 			w.pass(5)
 		}},
 		{"fetched in time by a consumer that crashes", "deleted_uncommitted [10,40)", func(w *world) { w.prefetch(60); w.deleteBelow(40, 40); w.crash(); w.pass(10) }},
+		{"while its coordinator moves", "deleted_uncommitted [10,40)", func(w *world) {
+			w.prefetch(60)
+			w.deleteBelow(40, 40)
+			w.crash()
+			w.moveCoordinator()
+			w.pass(10)
+			w.join("other-pod")
+			w.fetch(w.client, 10, 10)
+			w.pass(10)
+			w.read(40)
+			w.pass(10)
+			w.end += 5
+			w.read(60)
+			w.pass(10)
+		}},
+		{"or all restarts, and its successor commits before the first sample", "deleted_uncommitted [10,40)", func(w *world) {
+			w.prefetch(60)
+			w.deleteBelow(40, 40)
+			w.restartLeader()
+			w.moveCoordinator()
+			w.join("app")
+			w.fetch(w.client, 10, 10)
+			w.read(40)
+			w.pass(10)
+		}},
 		{"and is replaced", "deleted_uncommitted [10,40)", func(w *world) { w.prefetch(60); w.deleteBelow(40, 40); w.pass(60); w.join("app"); w.pass(5) }},
 		{"which a restart does not make certain", "deleted_uncommitted [10,40)", func(w *world) {
 			w.prefetch(60)
@@ -261,6 +286,10 @@ func TestUnfinishedRecords(t *testing.T) {
 			if w.pass(60); len(w.events) > 0 {
 				t.Errorf("%+v", w.events)
 			}
+		}},
+		{"a seek past prefetched records", "seek [4,9)", func(w *world) {
+			w.report.Delivery = &readerreport.Delivery{Sent: &w.sent}
+			w.pass(10, func(int64) { w.tell(1, 5, beacon.Beacon{OldestOffset: -1, JumpFrom: 4, JumpTo: 9}) })
 		}},
 		{"a crash", "consumer_gone [3,4)", func(w *world) { w.hang(10); w.pass(60) }},
 		{"a crash after later commits", "consumer_gone [10,20)", func(w *world) { w.finish(1, 0); w.end = 25; w.finish(2, 20); w.pass(30) }},

@@ -25,6 +25,7 @@ func (p *partitionCheck) findExpired() (lost []Range) {
 		p.ledger.claim(noData, Range{Partition: p.Partition, From: p.Committed, To: to, Count: to - p.Committed, AtMs: p.nowMs})
 		return nil
 	}
+	p.adoptPredecessor(from, p.m.movedMs)
 	if !slices.ContainsFunc(p.gaps(from, to), func(g gap) bool { return g.proven && !p.forgot(g.from) }) {
 		// Without new evidence, what was possibly lost stays so.
 		from = p.ledger.pastDoubt(&p.of, p.Partition, from)
@@ -37,6 +38,7 @@ func (p *partitionCheck) findExpired() (lost []Range) {
 	case p.isHeld(from) && len(p.own) > 0:
 		for _, g := range gaps {
 			if !p.filledByOther(from, g) || p.hasMembers() {
+				g.cut = g.cut || from < g.from // the consumer may yet discard what it has prefetched
 				lost = append(lost, p.dataIn(p.lost(g.from, g)))
 			}
 		}
@@ -45,7 +47,12 @@ func (p *partitionCheck) findExpired() (lost []Range) {
 		// Nothing is known about the group's fetches, so only a partition that nobody has read gives an exact count.
 		unread := len(gaps) > 0 && !slices.ContainsFunc(p.Runs, func(r readerreport.Run) bool { return r.From < to && from < r.To })
 		isInherited := p.known && len(p.Commits) == 0 && p.nowMs-p.CommitMs < series.DormantAfterMs
-		if mayRun := !p.hasMembers() && (p.m.moves && !p.of.Idle || isInherited); unread || !mayRun {
+		isSent := slices.ContainsFunc(p.Runs, func(r readerreport.Run) bool { return r.From <= from && to <= r.To })
+		switch {
+		case !unread && !p.hasMembers() && (p.m.moves && !p.of.Idle || isInherited): // its consumer may still run
+		case isInherited && isSent: // perhaps to the consumer that an earlier coordinator knew
+			p.suspect(from, to, DeletedUncommitted)
+		default:
 			lost = append(lost, p.dataIn(p.lost(from, gap{from: from, to: to, proven: unread})))
 		}
 	case len(gaps) > 0:

@@ -69,13 +69,16 @@ func (f *fetches) reach(from int64) int64 {
 
 // adoptPredecessor handles a commit that none of the group's known clients has fetched up to. A new coordinator does not
 // know who made it, so that may have been any client that had stopped when the group's present ones began.
-func (f *fetches) adoptPredecessor(committed int64) (adopted bool) {
-	first := f.own[0]
-	if first.From <= committed {
+func (f *fetches) adoptPredecessor(committed, committedMs int64) (adopted bool) {
+	explains := func(r readerreport.Run) bool {
+		return r.From <= committed && (committed < r.To || r.BeganMs <= committedMs)
+	}
+	if len(f.own) == 0 || slices.ContainsFunc(f.own, explains) {
 		return false
 	}
+	first := f.own[0]
 	for _, r := range f.Runs {
-		if r.From < first.From && committed < r.To && r.LastMs <= first.BeganMs && r.Client != first.Client {
+		if r.From <= first.From && committed < r.To && r.LastMs <= first.BeganMs && r.Client != first.Client {
 			f.add(r)
 			adopted = true
 		}

@@ -88,7 +88,7 @@ func (l *Loss) IsOpen() bool { return l.Outcome == "" }
 // isSkip reports whether a group that skips records on purpose is expected to have this loss.
 func (l *Loss) isSkip() bool {
 	isOther := func(r Range) bool {
-		return r.Doubt != StartedAhead && r.Doubt != OtherClient && r.Doubt != CoordinatorMoved
+		return r.Doubt == ConsumerGone || r.Doubt == DeletedUncommitted || r.Doubt == Aborted
 	}
 	return l.Kind == finding.RecordsSkipped || l.Kind == finding.RecordsPossiblyLost && !slices.ContainsFunc(l.Ranges, isOther)
 }

@@ -90,7 +90,7 @@ func (c *check) seeReports(busy map[reporterKey]bool) {
 		}
 		for _, report := range reports {
 			if b, err := ReadReport(report.Metadata); err == nil {
-				c.seeReport(o.Partition, &b, min(cmp.Or(report.AtMs, c.nowMs), c.nowMs))
+				c.seeReport(o, &b, min(cmp.Or(report.AtMs, c.nowMs), c.nowMs))
 			}
 		}
 		for _, r := range c.reporters[o.Partition] {
@@ -107,7 +107,8 @@ func ReadReport(metadata string) (beacon.Beacon, error) {
 	return beacon.Decode(head)
 }
 
-func (c *check) seeReport(partition int32, b *beacon.Beacon, reportedMs int64) {
+func (c *check) seeReport(o *series.Offsets, b *beacon.Beacon, reportedMs int64) {
+	partition := o.Partition
 	all := c.reporters[partition]
 	if slices.ContainsFunc(all, func(r *reporter) bool { return r.By == b.By && (r.AtMs == b.AtMs || r.reportedMs > reportedMs) }) {
 		return
@@ -146,11 +147,19 @@ func (c *check) seeReport(partition int32, b *beacon.Beacon, reportedMs int64) {
 	r.LastError, r.GivenUpError = "", ""
 	c.followHeld(r, isNew, began)
 	c.followGivenUp(r, &was)
+	// Where every offset is a record, a jump is a seek. The brokers cannot see one that skips only prefetched records.
+	isNewJump := b.Committed >= b.JumpTo && (was.JumpTo != b.JumpTo || was.Committed < b.JumpTo)
+	if isNewJump && !fetchesOf(c.Sample, o).Sparse && c.nowMs-reportedMs < warnMs {
+		jump := Range{Partition: partition, From: b.JumpFrom, To: b.JumpTo, Count: b.JumpTo - b.JumpFrom, AtMs: reportedMs, Bound: AtMost, Doubt: Seek}
+		c.claim(finding.RecordsPossiblyLost, jump)
+	}
 }
 
 // firstHeld returns where a consumer began to read, by its first report. A process that has rejoined its group keeps
 // counting, so that is before the records that it held under its former member id.
-func firstHeld(b *beacon.Beacon) int64 { return max(0, min(b.Effect, b.Position-b.Delivered)) }
+func firstHeld(b *beacon.Beacon) int64 {
+	return max(0, min(b.Effect, b.Position-b.Delivered-(b.JumpTo-b.JumpFrom)))
+}
 
 // followHeld ends the ranges that a reporter has finished after all, or has read again and finished.
 func (c *check) followHeld(by *reporter, isNew bool, began int64) {

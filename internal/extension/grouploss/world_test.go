@@ -100,7 +100,7 @@ func (w *world) fetch(client uint32, from, to int64) {
 }
 
 func (w *world) record(c series.Commit) {
-	c.Seq, c.AtMs, c.From = w.tick(), w.nowMs, w.commit.Committed
+	c.Seq, c.AtMs, c.From, c.FromMs = w.tick(), w.nowMs, w.commit.Committed, w.commit.MovedMs
 	w.commit.Committed, w.commit.CommitMs, w.commit.MovedMs = c.To, w.nowMs, w.nowMs
 	if n := len(w.commit.Commits) - 1; n >= 0 && !w.isNew && c.Aborted == 0 {
 		if last := &w.commit.Commits[n]; last.Client == c.Client && last.From <= last.To && last.To <= c.To {

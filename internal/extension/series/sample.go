@@ -63,8 +63,8 @@ type Offsets struct {
 type Commit struct {
 	// Seq rises with each Commit of a partition.
 	Seq int64
-	// From is Unknown if there was no offset.
-	From, To int64
+	// From is Unknown if there was no offset. Otherwise the group had committed it since FromMs.
+	From, To, FromMs int64
 	// AtMs and Metadata are those of the last commit.
 	AtMs     int64
 	Metadata string

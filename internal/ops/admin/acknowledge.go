@@ -56,6 +56,9 @@ func PlanAcknowledge(ctx context.Context, r *cluster.Reader, group string) (*Pla
 	p.count("losses", int64(len(ids)))
 	p.note("Their alerts end, and they stay in the history. No record or offset changes.")
 	p.Done = "acknowledged " + words.Of(len(ids), "loss")
+	if len(ids) == history.MaxAcknowledged {
+		p.Done += ", which is the limit for one run. Run the command again for any others"
+	}
 	if local != nil {
 		return p.OnApply(func(context.Context) error { return local.Acknowledge(ids) }), nil
 	}
@@ -84,7 +87,6 @@ func (p *Plan) listGroupLosses(ctx context.Context, r *cluster.Reader, group str
 	for _, l := range losses {
 		if l.IsOpen() && (group == "" || l.Group == group) && !slices.Contains(ids, l.ID()) {
 			if len(ids) == history.MaxAcknowledged {
-				p.note("There are more open losses than can be acknowledged at once. Run the command again for the rest.")
 				break
 			}
 			lost, how := "lost", lostHow[l.Kind]

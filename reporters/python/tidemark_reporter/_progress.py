@@ -58,6 +58,8 @@ class Progress:
         self._given_up_offset = 0
         self._given_up_error = ""
         self._position = 0
+        # The last offsets that were missing between two records: after a seek, or where the log has no records.
+        self._jump: tuple[int, int] | None = None
         self._delivered = 0
         self._succeeded = 0
         # The commit that the last report has seen, and when.
@@ -76,6 +78,8 @@ class Progress:
     def receive(self, offset: int, now_ms: int) -> None:
         if offset < self._position:
             self._rewind(offset)
+        elif offset > self._position > 0 and not self._resumes_at_commit:
+            self._jump = (self._position, offset)
         self._position = offset + 1
         self._resumes_at_commit = False
         self._delivered += 1
@@ -90,6 +94,8 @@ class Progress:
 
     def _rewind(self, offset: int) -> None:
         """The records from this offset on will be delivered again."""
+        if self._jump is not None and offset < self._jump[1]:
+            self._jump = None
         self._open = {o: e for o, e in self._open.items() if o < offset or e.stage is not _Stage.QUEUED}
         self._unfollowed = max(0, min(self._unfollowed, offset - self._blind_from))
 
@@ -212,6 +218,8 @@ class Progress:
             text += f" last={self._given_up_offset} cause={quote(self._given_up_error)}"
         if untracked:
             text += f" untracked={quote(clip(untracked))}"
+        if self._jump is not None:
+            text += f" jump={self._jump[0]} to={self._jump[1]}"
         return Report(effect, text if is_owner else text + " left=1")
 
     def _stages(self, now_ms: int) -> str:

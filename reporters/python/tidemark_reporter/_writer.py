@@ -89,7 +89,13 @@ class Writer:
 
     def _try_to_write(self) -> None:
         try:
-            self._write()
+            try:
+                self._write()
+            except Exception:
+                if self._is_failing or self._is_exiting:
+                    raise
+                self._disconnect()  # the coordinator may have moved, which a new connection finds out
+                self._write()
             self._is_failing = False
         except Exception as error:
             if not self._is_failing and not self._is_exiting:  # asyncio cannot connect while Python exits

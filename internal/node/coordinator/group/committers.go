@@ -159,7 +159,7 @@ func (c *committers) record(tp types.TopicPartition, old, o *Offset) {
 	event := by.event(o)
 	event.Aborted, event.AbortedMs = l.aborted, l.abortedMs
 	if old.CommitTimeMs != 0 && old.of(o.TopicID) {
-		event.From, event.Inherited = old.Offset, len(l.commits) == 0 && c.vacantMs == 0
+		event.From, event.FromMs, event.Inherited = old.Offset, old.SinceMs, len(l.commits) == 0 && c.vacantMs == 0
 	}
 	switch {
 	case by.reporter:

@@ -71,6 +71,9 @@ final class Progress {
     private boolean ownsNextCommit;
     /** How many records were unfinished at the last report, or -1 if another report is due anyway. */
     private long reportedUnfinished;
+    /** The last offsets that were missing between two records, as after a seek. jumpTo is 0 if there are none. */
+    private long jumpFrom;
+    private long jumpTo;
     private int limit;
     /** Records that found no room are only counted. None is below blindFrom. */
     private long unfollowed;
@@ -90,6 +93,10 @@ final class Progress {
     void receive(long offset, long nowMs) {
         if (offset < position) {
             rewind(offset);
+            jumpTo = offset < jumpTo ? 0 : jumpTo;
+        } else if (offset > position && position > 0 && !resumesAtCommit) {
+            jumpFrom = position;
+            jumpTo = offset;
         }
         position = offset + 1;
         resumesAtCommit = false;
@@ -310,6 +317,9 @@ final class Progress {
         }
         if (!untracked.isEmpty()) {
             text.append(" untracked=" + Beacon.quote(Beacon.clip(untracked)));
+        }
+        if (jumpTo > 0) {
+            text.append(" jump=" + jumpFrom + " to=" + jumpTo);
         }
         if (!isOwner) {
             text.append(" left=1");
