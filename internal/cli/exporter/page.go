@@ -1,23 +1,18 @@
 package exporter
 
 import (
-	"bufio"
 	"encoding/binary"
-	"io"
+	"iter"
 	"maps"
 	"math"
 	"math/bits"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"unicode/utf8"
 
-	"github.com/klauspost/compress/gzip"
-
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
-	"github.com/tidemark-io/tidemark/internal/security/httplimit"
 )
 
 // family describes the series of one name. Those that end in _total are counters.
@@ -88,81 +83,44 @@ func (p *page) counter(f *family, v boundary.Offset, labels ...string) {
 	}
 }
 
-// write writes the families with the given names, or all without any, in Prometheus's text format. If cluster is not
-// empty, every series gets it as a label.
-func (p *page) write(w *bufio.Writer, cluster string, names []string) {
-	for _, f := range slices.SortedFunc(maps.Keys(p.series), func(a, b *family) int { return strings.Compare(a.name, b.name) }) {
-		if len(names) == 0 || slices.Contains(names, f.name) {
-			p.writeFamily(w, f, cluster)
-		}
-	}
+// families returns the families with the given names, or all without any, in order.
+func (p *page) families(names []string) []*family {
+	all := slices.SortedFunc(maps.Keys(p.series), func(a, b *family) int { return strings.Compare(a.name, b.name) })
+	return slices.DeleteFunc(all, func(f *family) bool { return len(names) > 0 && !slices.Contains(names, f.name) })
 }
 
-func (p *page) writeFamily(w *bufio.Writer, f *family, cluster string) {
-	kind := "gauge"
-	if strings.HasSuffix(f.name, "_total") {
-		kind = "counter"
+// label is a name and its escaped value.
+type label struct{ name, value string }
+
+// all yields the series of a family, with their labels sorted by name as the library does. The slice is reused. If
+// cluster is not empty, every series gets it as a label.
+func (p *page) all(f *family, cluster string) iter.Seq2[[]label, float64] {
+	var labels []label
+	for _, name := range f.labels {
+		labels = append(labels, label{name: name})
 	}
-	text := []byte("# HELP " + f.name + " " + f.help + "\n# TYPE " + f.name + " " + kind + "\n")
-	labels, values := f.labels, make([]string, len(f.labels))
 	if cluster != "" {
-		labels, values = append(slices.Clip(labels), "cluster"), append(values, labelValue(cluster))
+		labels = append(labels, label{"cluster", labelValue(cluster)})
 	}
-	var order []int // of the labels by name, as the library writes them
-	for _, name := range slices.Sorted(slices.Values(labels)) {
-		order = append(order, slices.Index(labels, name))
+	slices.SortFunc(labels, func(a, b label) int { return strings.Compare(a.name, b.name) })
+	positions := make([]int, len(f.labels))
+	for i, name := range f.labels {
+		positions[i] = slices.IndexFunc(labels, func(l label) bool { return l.name == name })
 	}
-	b := *p.series[f]
-	next := func() uint64 {
-		v, n := binary.Uvarint(b)
-		b = b[n:]
-		return v
+	return func(yield func([]label, float64) bool) {
+		b := *p.series[f]
+		next := func() uint64 {
+			v, n := binary.Uvarint(b)
+			b = b[n:]
+			return v
+		}
+		for len(b) > 0 {
+			for _, position := range positions {
+				labels[position].value = p.values[next()]
+			}
+			if !yield(labels, math.Float64frombits(bits.ReverseBytes64(next()))) {
+				return
+			}
+		}
 	}
-	for len(b) > 0 {
-		for i := range f.labels {
-			values[i] = p.values[next()]
-		}
-		text = append(text, f.name...)
-		for n, i := range order {
-			text = append(append(append(text, "{,"[min(n, 1)]), labels[i]...), `="`...)
-			text = append(append(text, values[i]...), '"')
-		}
-		if len(order) > 0 {
-			text = append(text, '}')
-		}
-		text = strconv.AppendFloat(append(text, ' '), math.Float64frombits(bits.ReverseBytes64(next())), 'g', -1, 64)
-		text = append(text, '\n')
-		if _, err := w.Write(text); err != nil {
-			return // the client has left
-		}
-		text = text[:0]
-	}
-}
-
-// source returns pages that no longer change. No two pages of a handler have the same family.
-type source interface{ pages() []*page }
-
-// handler serves the pages of some sources, which it asks concurrently.
-func handler(cluster string, sources ...source) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		pages := make([][]*page, len(sources))
-		var reading sync.WaitGroup
-		for i, s := range sources {
-			reading.Go(func() { pages[i] = s.pages() })
-		}
-		reading.Wait()
-		w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
-		var body io.Writer = w
-		if httplimit.PrefersGzip(r) {
-			packed, _ := gzip.NewWriterLevel(w, gzip.BestSpeed) // the level is valid
-			defer packed.Close()
-			w.Header().Set("Content-Encoding", "gzip")
-			body = packed
-		}
-		buffered := bufio.NewWriterSize(body, 64<<10)
-		for _, p := range slices.Concat(pages...) {
-			p.write(buffered, cluster, r.URL.Query()["name[]"])
-		}
-		_ = buffered.Flush() // it fails only if the client has left
-	})
 }
