@@ -19,7 +19,9 @@ import (
 const (
 	everything = math.MaxInt32
 	// fromCommit starts a member where its group has committed, or at the log start.
-	fromCommit     = -1
+	fromCommit = -1
+	// A member commits after so many records, and whenever it gets none.
+	commitEvery    = 50
 	sessionTimeout = 20 * time.Second
 )
 
@@ -109,13 +111,15 @@ func (m *franzMember) run(ctx context.Context) {
 	if m.protocol == assign && m.assignItself(ctx) != nil {
 		return
 	}
-	var next int64
+	var next, polledFrom, committed int64
 	var uncommitted *kgo.Record
 	for ctx.Err() == nil {
-		if uncommitted != nil && !m.withholdsCommits.Load() {
+		isDue := next == polledFrom || next >= m.limit.Load() || next-committed >= commitEvery
+		polledFrom = next
+		if uncommitted != nil && isDue && !m.withholdsCommits.Load() {
 			switch err := m.commit(ctx, uncommitted); {
 			case err == nil:
-				uncommitted = nil
+				uncommitted, committed = nil, next
 			case errors.Is(err, errAborted): // the session has gone back to the last commit
 				uncommitted, next = nil, 0
 			}

@@ -362,7 +362,7 @@ func (g *group) awaitOffset(group string, want int64) {
 	await(g.t, fmt.Sprintf("%s to commit %d", group, want), func(ctx context.Context) error {
 		got, err := g.committed(ctx, group)
 		if err == nil && got < want {
-			return fmt.Errorf("it is at %d", got)
+			return fmt.Errorf("it is at %d; not processed: %v", got, g.ledger.Missing(0, g.end))
 		}
 		return err
 	})

@@ -82,7 +82,7 @@ func (s *site) producerOptions() []kgo.Opt {
 // await is testkit.Await at a pace that a hundred concurrent cases can afford.
 func await(t *testing.T, what string, try func(context.Context) error) {
 	t.Helper()
-	for deadline := time.Now().Add(testkit.Patience / 2); ; {
+	for deadline := time.Now().Add(testkit.Patience); ; {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		err := try(ctx)
 		cancel()
