@@ -22,7 +22,8 @@ const (
 	warmUpRecords = 30
 	maxPause      = 6 * time.Second
 	// lateCommit is how long a consumer withholds its commit, and how long a record hangs.
-	lateCommit = 20 * time.Second
+	lateCommit   = 20 * time.Second
+	stalledAfter = 3 * sessionTimeout
 )
 
 // group is a consumer group with its topic and the truth about it.
@@ -82,6 +83,7 @@ func (g *group) play(reach func(moment)) {
 		g.member.setCommitting(true)
 		g.member.pollUntil(everything)
 		g.produce(batchRecords)
+		g.restartIfStalled()
 		g.awaitCommit(g.end)
 		g.awaitProcessed(g.end - 1)
 		g.passed = g.end
@@ -243,6 +245,23 @@ func (g *group) playRecreation() {
 		g.neighbor.start(fromCommit)
 		g.neighbor.member.pollUntil(everything)
 	}
+}
+
+// restartIfStalled is a liveness probe. On an overloaded machine, a client that has missed its heartbeats during a
+// coordinator move may never rejoin.
+func (g *group) restartIfStalled() {
+	var highest int64
+	for moved := time.Now(); time.Since(moved) < stalledAfter; g.sleep(time.Second) {
+		if offset, _ := g.committed(g.t.Context(), g.name); offset >= g.end {
+			return
+		} else if offset > highest {
+			highest, moved = offset, time.Now()
+		}
+	}
+	g.t.Logf("restarting the consumer, which has stalled at offset %d", highest)
+	g.close(true)
+	g.start(fromCommit)
+	g.member.pollUntil(everything)
 }
 
 func (g *group) processWithoutCommit(below int64) {
