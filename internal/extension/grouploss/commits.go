@@ -136,7 +136,7 @@ func (p *partitionCheck) verifyCommits() {
 		case c.To < c.From:
 			p.rewind(&c, false)
 			m.base = c.To
-		case c.From < 0 && (!m.seen || isNew && m.base > c.To):
+		case c.From < 0 && !c.Recreated && (!m.seen || isNew && m.base > c.To):
 			m.base = min(c.To, max(0, p.firstSince(c.Client, 0, p.Start))) // a new group starts wherever it likes
 			p.verify(&c, false)
 		default:
@@ -202,7 +202,7 @@ func (p *partitionCheck) verify(c *series.Commit, isNew bool) {
 	// The offsets [from, doubtful) were perhaps sent, but nothing shows that they were processed.
 	doubtful, doubt := from, StartedAhead
 	if isNew && c.TookOverMs > 0 && (c.TookOverMs >= p.All.SinceMs || len(gaps) > 0) {
-		doubtful = min(p.firstSince(c.Client, c.TookOverMs, p.Start), to)
+		doubtful = min(p.successorStart(c, from, p.Start), to)
 	}
 	if isNew && c.Inherited {
 		doubtful = max(doubtful, min(p.startInside(from), to))

@@ -58,6 +58,20 @@ func TestSkippedRecords(t *testing.T) {
 			w.read(10)
 			w.pass(5)
 		}},
+		{"also for a new coordinator", "skipped 10 [0,10)", func(w *world) {
+			w.commit, w.sent, w.end = series.OffsetsOf(0), readerreport.Sent{}, 20
+			w.moveCoordinator()
+			w.fetch(w.client, 10, 20)
+			w.record(series.Commit{To: 20, Client: w.client, Member: true, Recreated: true})
+			w.pass(5)
+		}},
+		{"a slow answer makes the predecessor's run seem new", "started_ahead [10,35)", func(w *world) {
+			w.prefetch(40)
+			w.join("app")
+			w.sent.Runs[0].BeganMs, w.sent.Runs[0].LastMs = w.tick(), w.nowMs
+			w.read(35)
+			w.pass(5)
+		}},
 		{"an abort without a rewind", "aborted [10,60)", func(w *world) {
 			w.prefetch(60)
 			w.record(series.Commit{To: 60, Client: w.client, Member: true, Aborted: 60, AbortedMs: w.tick()})

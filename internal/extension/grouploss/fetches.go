@@ -160,6 +160,13 @@ func (f *fetches) firstSince(client uint32, sinceMs, logStart int64) int64 {
 	return series.Unknown
 }
 
+// successorStart returns where a consumer that took over began to read, or -1. Times from other brokers are late by the
+// latency of their answer, so a run that has ended and began below the commit counts as the predecessor's anyway.
+func (f *fetches) successorStart(c *series.Commit, committed, logStart int64) int64 {
+	later := fetches{own: slices.DeleteFunc(slices.Clone(f.own), func(r readerreport.Run) bool { return !r.Open && r.From < committed && r.To < c.To })}
+	return later.firstSince(c.Client, c.TookOverMs, logStart)
+}
+
 // startInside returns the offset above committed at which a run began inside an earlier one that has ended, or -1. A
 // consumer that only reconnects goes on at the end of its run.
 func (f *fetches) startInside(committed int64) int64 {

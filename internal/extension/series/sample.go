@@ -75,6 +75,8 @@ type Commit struct {
 	TookOverMs int64
 	// Inherited is true if the commit before it was made at another coordinator, and so by an unknown committer.
 	Inherited bool
+	// Recreated is true if the group had lately committed in a deleted topic of the same name.
+	Recreated bool
 	// Aborted is 0, or else the offset that the committer had put into a transaction at AbortedMs, which was aborted.
 	Aborted, AbortedMs int64
 }

@@ -17,6 +17,8 @@ const (
 	// maxCommits limits the events of a partition. Each stays for keepCommitsMs, or for as long as it is the last.
 	maxCommits    = 6
 	keepCommitsMs = 3 * 60_000
+	// maxRemovals limits the deleted offsets that a shard remembers, one for each group and topic.
+	maxRemovals = 1024
 )
 
 // Sender is the connection on which a commit has arrived.
@@ -51,6 +53,7 @@ type commitLog struct {
 	by, next           committer
 	heldMs             int64
 	aborted, abortedMs int64
+	recreated          bool
 }
 
 type committer struct {
@@ -74,9 +77,26 @@ func remember[T comparable](known []T, value T) []T {
 	return append(known[max(0, len(known)+1-maxCommitters):], value)
 }
 
+// removals has the last offset that each group had in a topic before it was deleted.
+type removals map[series.Key]Offset
+
+// noteRemoval is called before an offset is deleted, also while the shard loads.
+func (s *Shard) noteRemoval(id, topic string, o Offset) {
+	if s.removals == nil || len(s.removals) == maxRemovals {
+		s.removals = removals{}
+	}
+	s.removals[series.Key{Group: id, Topic: topic}] = Offset{TopicID: o.TopicID, CommitTimeMs: o.CommitTimeMs}
+}
+
+// readFormerTopic reports whether a group has lately committed in another topic with this name.
+func (s *Shard) readFormerTopic(id string, t *kmsg.OffsetCommitRequestTopic, nowMs int64) bool {
+	former, had := s.removals[series.Key{Group: id, Topic: t.Topic}]
+	return had && !former.of(t.TopicID) && nowMs-former.CommitTimeMs < series.DormantAfterMs
+}
+
 // NoteCommit must be called for a commit that was accepted, before its records are applied. It reports whether the
 // commit is the first of a consumer that replaces another.
-func (s *Shard) NoteCommit(from Sender, req *kmsg.OffsetCommitRequest, transactional bool) (takesOver bool) {
+func (s *Shard) NoteCommit(nowMs int64, from Sender, req *kmsg.OffsetCommitRequest, transactional bool) (takesOver bool) {
 	g := s.ensure(s.next, req.Group)
 	c := &g.committers
 	by := committer{Sender: from, valid: true, reporter: companion.Is(req.Group)}
@@ -86,7 +106,8 @@ func (s *Shard) NoteCommit(from Sender, req *kmsg.OffsetCommitRequest, transacti
 		c.conns = remember(c.conns, from.Conn)
 		c.EmptyMs = 0
 	}
-	isFirst := c.lastMs == 0 && !by.reporter
+	resumes := func(t kmsg.OffsetCommitRequestTopic) bool { return s.readFormerTopic(req.Group, &t, nowMs) }
+	isFirst := c.lastMs == 0 && !by.reporter && !slices.ContainsFunc(req.Topics, resumes)
 	c.Closed, c.recurs = false, !isFirst
 	if isFirst && !transactional {
 		c.first, c.firstSeq = by, s.next+1
@@ -95,9 +116,10 @@ func (s *Shard) NoteCommit(from Sender, req *kmsg.OffsetCommitRequest, transacti
 		}
 	}
 	for _, t := range req.Topics {
+		recreated := resumes(t)
 		for _, p := range t.Partitions {
 			l := g.logOf(types.TopicPartition{Topic: t.Topic, Partition: p.Partition})
-			l.next = by
+			l.next, l.recreated = by, recreated
 			takesOver = takesOver || !isFirst && !by.reporter && len(l.commits) == 0 || l.by.valid && !l.by.is(by) && !by.reporter
 		}
 	}
@@ -161,9 +183,12 @@ func (c *committers) record(tp types.TopicPartition, old, o *Offset) {
 	if old.CommitTimeMs != 0 && old.of(o.TopicID) {
 		event.From, event.FromMs, event.Inherited = old.Offset, old.SinceMs, len(l.commits) == 0 && c.vacantMs == 0
 	}
+	event.Recreated = l.recreated && event.From < 0
 	switch {
 	case by.reporter:
-		event.Metadata = o.Metadata
+		if event.Metadata = o.Metadata; len(l.commits) == 0 && event.From >= 0 { // the last report that was loaded
+			l.commits = []series.Commit{{AtMs: old.CommitTimeMs, Metadata: old.Metadata}}
+		}
 	case l.by.valid && !isSame:
 		event.TookOverMs = l.heldMs
 	case !l.by.valid && event.Member:

@@ -146,6 +146,9 @@ func (s *Shard) removeOffset(offset int64, group string, tp types.TopicPartition
 	if !ok {
 		return // compaction has removed the record that this tombstone deletes
 	}
+	if o, had := g.offsets.Get(tp, latest); had {
+		s.noteRemoval(group, tp.Topic, o)
+	}
 	g.offsets.Delete(offset, tp)
 	delete(g.committers.partitions, tp)
 	s.dropPending(offset, g, group, tp)

@@ -67,6 +67,7 @@ type Shard struct {
 	env        consumer.Env              // shared by all consumer groups
 	streamsEnv streams.Env
 	history    *history.Log
+	removals   removals
 }
 
 // groupState is what the log contains about one group.

@@ -42,7 +42,7 @@ func (s *Service) Commit(ctx context.Context, req *kmsg.OffsetCommitRequest) *km
 		moved = g.ResetBy(senderIn(ctx), req)
 		out, err := g.CommitOffsets(s.runtime.Now(), req)
 		if len(out.Records) > 0 && err == nil {
-			takesOver = g.NoteCommit(senderIn(ctx), req, false)
+			takesOver = g.NoteCommit(s.runtime.Now().WallMs, senderIn(ctx), req, false)
 		}
 		return out, err
 	})
@@ -77,7 +77,7 @@ func (s *Service) CommitInTransaction(ctx context.Context, req *kmsg.OffsetCommi
 			}
 			out, err := g.CommitOffsetsInTransaction(s.runtime.Now(), req)
 			if len(out.Records) > 0 && err == nil {
-				g.NoteCommit(senderIn(ctx), req, true)
+				g.NoteCommit(s.runtime.Now().WallMs, senderIn(ctx), req, true)
 			}
 			return out, err
 		}, done)

@@ -1,0 +1,32 @@
+package group
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/extension/companion"
+	"github.com/tidemark-io/tidemark/internal/extension/series"
+	"github.com/tidemark-io/tidemark/internal/protocol/types"
+)
+
+func TestANewCoordinatorKnowsWhatItsLogShows(t *testing.T) {
+	s, tp := NewShard(Config{}), types.TopicPartition{Topic: "t"}
+	commit := func(id string, o Offset) []series.Commit {
+		topic := kmsg.OffsetCommitRequestTopic{Topic: "t", TopicID: o.TopicID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{}}}
+		s.NoteCommit(o.CommitTimeMs, Sender{Conn: 1}, &kmsg.OffsetCommitRequest{Group: id, Topics: []kmsg.OffsetCommitRequestTopic{topic}}, false)
+		g := s.ensure(3, id)
+		g.commit(3, tp, o)
+		return g.logOf(tp).commits
+	}
+	s.ensure(0, companion.Of("g")).commit(0, tp, Offset{CommitTimeMs: 1, Metadata: "of the dead"})
+	s.ensure(1, "g").commit(1, tp, Offset{Offset: 30, CommitTimeMs: 1, TopicID: types.UUID{1}})
+	s.removeOffset(2, "g", tp)
+
+	if got := commit(companion.Of("g"), Offset{CommitTimeMs: 2, Metadata: "of the successor"}); len(got) != 2 || got[0].Metadata != "of the dead" {
+		t.Errorf("the reports are %+v", got)
+	}
+	if got := commit("g", Offset{Offset: 40, CommitTimeMs: 2, TopicID: types.UUID{2}}); len(got) != 1 || !got[0].Recreated {
+		t.Errorf("the commits in a re-created topic are %+v", got)
+	}
+}
