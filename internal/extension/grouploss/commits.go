@@ -189,7 +189,8 @@ func (p *partitionCheck) rewind(c *series.Commit, isReset bool) {
 func (p *partitionCheck) verify(c *series.Commit, isNew bool) {
 	from, to := p.m.base, min(c.To, p.end())
 	if len(p.own) == 0 {
-		if p.m.base = max(from, c.To); from < c.To && p.known && c.AtMs < p.All.SinceMs+lingerMs {
+		isForgotten := p.known && from < p.All.Offset && c.AtMs < p.All.SinceMs+lingerMs
+		if p.m.base = max(from, c.To); isForgotten && from < c.To && (c.From >= 0 || c.Repeated) {
 			p.ledger.noteUnverified(p.of)
 		}
 		return

@@ -153,6 +153,11 @@ func TestBlindSpots(t *testing.T) {
 			w.commit.Commits = nil
 			w.pass(15, func(int64) { w.fetch(hash("executor"), w.end, w.end+5); w.end += 5; w.commitAt(w.end) })
 		}},
+		{"a first commit without a fetch in a new topic", "", func(w *world) {
+			w.commit, w.detector.tracks, w.sent = series.OffsetsOf(0), nil, readerreport.Sent{All: readerreport.Horizon{SinceMs: w.nowMs}}
+			w.commitAt(10)
+			w.stop(0)
+		}},
 		{"too many readers", "too_many_readers", func(w *world) { w.sent.Crowded = true; w.pass(5) }},
 		{"no room for the group", "monitor_full", func(w *world) { w.detector.MaxBytes = 0; w.pass(5) }},
 		{"until there is", "", func(w *world) { w.detector.MaxBytes = 0; w.pass(5); w.detector.MaxBytes = 1 << 20; w.pass(5) }},
