@@ -93,7 +93,7 @@ func (d *Detector) NeedsFollowers(s *series.Sample, o *series.Offsets) bool {
 	}
 	tr := d.tracks[series.Key{Group: s.Group, Topic: s.Topic}]
 	switch {
-	case tr == nil || tr.commits[o.Partition] == nil:
+	case tr == nil || tr.commits[o.Partition] == nil || tr.topicID != s.TopicID:
 		return true
 	case len(o.Commits) == 0 && o.Committed >= o.Start:
 		return false
