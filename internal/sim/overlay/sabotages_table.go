@@ -12,6 +12,21 @@ var sabotageTable = []struct {
 		edits: []edit{{"storage/log/scheduled.go", "case cfg.Durability == config.Replicated,", "case cfg.Durability == config.Replicated && !BROKEN,"}},
 	},
 	{
+		name: "unsent-tail", kind: Rule, what: "forget the last record of each fetch response",
+		needs: "theme=gentle single-node lossy-groups",
+		edits: []edit{{"replica/fetch.go", "to: res.sentEnd,", "to: either(BROKEN, max(fp.FetchOffset, res.sentEnd-1), res.sentEnd),"}},
+	},
+	{
+		name: "no-doubt", kind: Rule, what: "say nothing of records that are only possibly lost",
+		needs: "theme=gentle single-node lossy-groups",
+		edits: []edit{{"../extension/grouploss/commits.go", "p.claim(finding.RecordsPossiblyLost, r)", "if !BROKEN { $0 }"}},
+	},
+	{
+		name: "closed-loss", kind: Rule, what: "show an open finding as ended in the history",
+		needs: "theme=gentle single-node lossy-groups",
+		edits: []edit{{"../ops/incident/findings.go", "new(*h.Finding), true", "new(*h.Finding), !BROKEN"}},
+	},
+	{
 		name: "clean-the-newest", kind: Rule, what: "compact the newest record of a key away",
 		needs: "theme=gentle single-node topic:table",
 		edits: []edit{{"storage/cleaner/round.go", "ok && k.Offset < newest {", "ok && (k.Offset < newest || BROKEN) {"}},

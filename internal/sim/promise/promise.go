@@ -67,6 +67,13 @@ var (
 	AllTasksRun           = list("all tasks of a streams group run", "the threads, after the faults", "no-tasks")
 )
 
+// The detection of a group's lost records.
+var (
+	NoFalseLoss    = list("a record that is reported as lost was never processed", "lag, against what the consumers have processed", "unsent-tail")
+	LossIsReported = list("a record that was never processed is reported, or its group is not covered", "lag, against the same", "no-doubt")
+	LossViewsAgree = list("all views agree on a group's lost records", "lag, why and the history, after the faults", "closed-loss")
+)
+
 // Share groups.
 var (
 	QueueGetsAll           = list("a share group gets every record", "all that its workers have accepted, after the faults", "never-again")

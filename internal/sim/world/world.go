@@ -61,6 +61,8 @@ type world struct {
 	// sideTopics are read in the end like topics, but the workloads do not know them.
 	sideTopics []*topic
 	scratch    scratch
+	// lossyGroups each have one of them.
+	lossyGroups []*lossyGroup
 	// transactions are those of the workload, by id.
 	transactions []*transaction
 

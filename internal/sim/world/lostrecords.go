@@ -1,0 +1,253 @@
+package world
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/tidemark-io/tidemark/internal/sim/promise"
+	"github.com/tidemark-io/tidemark/internal/testkit/lossoracle"
+)
+
+// This file has groups that really lose records. They fall behind DeleteRecords and retention, and restart ahead of
+// their commit. After the faults, the commands must report exactly that (package lossoracle).
+
+// monitorSettles is how long the monitor gets for the last commits, and for a false loss that comes late.
+const monitorSettles = 20 * time.Second
+
+// lossyGroup has one consumer at a time, and a topic of the same name.
+type lossyGroup struct {
+	*world
+	name      string
+	partition *partition
+	protocol  string
+
+	// processed has every offset that a consumer has handled. forward leaves out those below a commit that the group
+	// had sent before. Only a commit that has gone back delivers them, so they may rightly have been lost until then.
+	processed, forward []int64
+	// first is the first confirmed commit, before which the group is owed nothing, and confirmed the last. Both start
+	// at -1. highestSent includes the commits that got no answer.
+	first, confirmed, highestSent int64
+	// isLast is set once the consumer has started that stays until the end.
+	isLast bool
+}
+
+func prepareLossyGroups(w *world) {
+	if w.generation > 0 {
+		return // a restore brings back their topics, but not their model
+	}
+	for _, name := range []string{"lossy-a", "lossy-b"} {
+		kindName := choose(w, name+".topic", "ledger", "purged", "recent")
+		kind := topicKinds[slices.IndexFunc(topicKinds, func(k topicKind) bool { return k.name == kindName })]
+		t := w.createTopic(kind, name, 1)
+		w.sideTopics = append(w.sideTopics, t)
+		w.lossyGroups = append(w.lossyGroups, &lossyGroup{
+			world: w, name: name, partition: t.partitions[0], first: -1, confirmed: -1,
+			protocol: choose(w, name+".protocol", "classic", "consumer", "assign"),
+		})
+	}
+}
+
+func loseRecords(w *world) {
+	for _, g := range w.lossyGroups {
+		w.produce(g.partition.topic, g.partition)
+		go g.keepConsumer()
+		w.checkInTheEnd(promise.GroupGetsAll, g.hasCaughtUp)
+	}
+	w.endings = append(w.endings, func() {
+		time.Sleep(monitorSettles)
+		for _, g := range w.lossyGroups {
+			g.judgeReports()
+		}
+	})
+}
+
+func (g *lossyGroup) keepConsumer() {
+	for !g.isOver {
+		var client *kgo.Client
+		skips := g.first >= 0 && g.Chance(40)
+		consumer := g.clientHost.Start(func() {
+			client = g.newConsumer(skips)
+			g.consume(client)
+		})
+		time.Sleep(2*time.Second + g.UpTo(20*time.Second))
+		if client != nil && g.protocol != "assign" && g.Chance(60) {
+			g.try(client.LeaveGroupContext)
+		}
+		consumer.Kill()
+		g.tell("the consumer of %s ends", g.name)
+		time.Sleep(g.UpTo(8 * time.Second))
+	}
+	g.isLast = true
+	g.consume(g.newConsumer(false))
+}
+
+// newConsumer starts at the group's commit, or if it skips, somewhere between that and the high watermark.
+func (g *lossyGroup) newConsumer(skips bool) *kgo.Client {
+	atStart := kgo.NewOffset().AtStart()
+	options := []kgo.Opt{kgo.ClientID(g.name), kgo.ConsumeResetOffset(atStart), kgo.FetchMaxPartitionBytes(choose[int32](g.world, g.name+".fetch-bytes", 500, 1<<20))}
+	startAt := func(commit int64) kgo.Offset {
+		if ahead := g.partition.committed - commit; skips && commit >= 0 && ahead > 0 {
+			skips, commit = false, commit+1+g.Random.Int64N(ahead)
+			g.tell("the consumer of %s skips to offset %d", g.name, commit)
+		}
+		if commit < 0 {
+			return atStart
+		}
+		return kgo.NewOffset().At(commit)
+	}
+	if g.protocol == "assign" {
+		client := g.client(options...)
+		client.AddConsumePartitions(map[string]map[int32]kgo.Offset{g.name: {0: startAt(g.fetchCommit(client))}})
+		return client
+	}
+	if g.protocol == "consumer" {
+		options = append(options, kgo.ServerSideBalancer())
+	}
+	return g.client(append(options,
+		kgo.ConsumerGroup(g.name), kgo.ConsumeTopics(g.name), kgo.DisableAutoCommit(),
+		kgo.SessionTimeout(6*time.Second), kgo.RebalanceTimeout(6*time.Second), kgo.HeartbeatInterval(time.Second),
+		kgo.AdjustFetchOffsetsFn(func(_ context.Context, offsets map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
+			if commit, isAssigned := offsets[g.name][0]; isAssigned && skips {
+				offsets[g.name][0] = startAt(commit.EpochOffset().Offset)
+			}
+			return offsets, nil
+		}))...)
+}
+
+// fetchCommit returns -1 if the group has none.
+func (g *lossyGroup) fetchCommit(client *kgo.Client) int64 {
+	for ; ; time.Sleep(200 * time.Millisecond) {
+		commits, err := kadm.NewClient(client).FetchOffsets(context.Background(), g.name)
+		if err != nil || commits.Error() != nil {
+			continue
+		}
+		if commit, ok := commits.Lookup(g.name, 0); ok {
+			return commit.At
+		}
+		return -1
+	}
+}
+
+// consume commits only what it has processed, but sometimes late.
+func (g *lossyGroup) consume(client *kgo.Client) {
+	var uncommitted *kgo.Record
+	for {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		records := client.PollRecords(ctx, 5).Records()
+		cancel()
+		for _, r := range records {
+			g.fetched(g.partition, r)
+			g.tell("%s processes offset %d", g.name, r.Offset)
+			g.processed = append(g.processed, r.Offset)
+			if r.Offset >= g.highestSent {
+				g.forward = append(g.forward, r.Offset)
+			}
+			uncommitted = r
+		}
+		if uncommitted != nil && (g.isLast || g.Chance(40)) && g.commit(client, uncommitted) == nil {
+			uncommitted = nil
+		}
+		if !g.isLast {
+			time.Sleep(g.UpTo(pick(g.world, 100*time.Millisecond, 100*time.Millisecond, 2*time.Second)))
+		}
+	}
+}
+
+func (g *lossyGroup) commit(client *kgo.Client, last *kgo.Record) (err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), stepTimeout)
+	defer cancel()
+	g.highestSent = max(g.highestSent, last.Offset+1)
+	if g.protocol == "assign" {
+		err = kadm.NewClient(client).CommitAllOffsets(ctx, g.name, kadm.OffsetsFromRecords(*last))
+	} else {
+		err = client.CommitRecords(ctx, last)
+	}
+	g.tell("%s commits offset %d: %v", g.name, last.Offset+1, err)
+	if err != nil {
+		return err
+	}
+	g.confirmed = last.Offset + 1
+	if g.first < 0 {
+		g.first = g.confirmed
+	}
+	return nil
+}
+
+// isJudgeable is false if the cluster itself may have lost records or commits. An offset may then mean two records.
+func (g *lossyGroup) isJudgeable() bool {
+	hasLost := func(p *partition) bool { return p != nil && (p.mayHaveLost || p.losses > 0 || p.maySetGroupsBack) }
+	return !hasLost(g.partition) && !hasLost(g.onlyPartitionOf(offsetsLog))
+}
+
+func (g *lossyGroup) hasCaughtUp(context.Context) error {
+	p := g.partition
+	if g.isJudgeable() && (!g.isLast || g.confirmed < p.committed && p.highestStart < p.committed) {
+		return fmt.Errorf("%s has committed offset %d of %d", g.name, g.confirmed, p.committed)
+	}
+	return nil
+}
+
+func ledgerOf(offsets []int64) *lossoracle.Ledger {
+	ledger := &lossoracle.Ledger{}
+	for _, offset := range offsets {
+		ledger.Add(offset)
+	}
+	return ledger
+}
+
+func (g *lossyGroup) judgeReports() {
+	if !g.isJudgeable() || g.first < 0 {
+		return
+	}
+	unprocessed := ledgerOf(g.processed).Missing(g.first, g.confirmed)
+	var view lossoracle.Group
+	check := func(kept promise.Promise, property func(context.Context) error) {
+		g.await(kept, func(ctx context.Context) error {
+			var lag lossoracle.Lag
+			err := g.decode(&lag, "lag", g.name, "--once")
+			if err == nil && len(lag.Groups) == 1 {
+				view = lag.Groups[0]
+				if err := lossoracle.FalseLoss(view.First().Losses, ledgerOf(g.forward), g.partition.committed); err != nil {
+					g.fail(promise.NoFalseLoss, "%s: %v", g.name, err)
+				}
+				if err = property(ctx); err == nil {
+					return nil
+				}
+			}
+			time.Sleep(10 * time.Second) // a command costs much more than a request
+			return errors.Join(fmt.Errorf("group %s", g.name), err)
+		})
+	}
+	check(promise.LossIsReported, func(context.Context) error { return lossoracle.UnmentionedLoss(view, unprocessed) })
+	check(promise.LossViewsAgree, func(context.Context) error {
+		var why lossoracle.Why
+		var history lossoracle.History
+		return errors.Join(g.decode(&why, "why", g.name), g.decode(&history, "history", "--group", g.name), lossoracle.Disagreement(view, why, history))
+	})
+	g.count("lossy groups judged")
+	if len(unprocessed) > 0 {
+		g.count("lossy groups with a loss")
+	}
+	if view.NotCovered() == "" {
+		g.count("lossy groups covered")
+	}
+}
+
+// decode reads the JSON of a command, whatever its exit code. Notes may precede and follow it.
+func (w *world) decode(into any, args ...string) error {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	_, output := w.command(ctx, append(args, "--format", "json")...)
+	if err := json.NewDecoder(strings.NewReader(output[max(0, strings.Index(output, "{")):])).Decode(into); err != nil {
+		return fmt.Errorf("tidemark %s: %w: %s", args[0], err, output)
+	}
+	return nil
+}
