@@ -349,15 +349,19 @@ func (l *checklist) showBlockers(indent string, all []staged.Blocker) {
 }
 
 // unfinished returns the error of a step that has stopped, or still waits. again is true if it was already stopped
-// when this run began.
-func (l *checklist) unfinished(step staged.Name, d staged.Decision, again bool) error {
+// when this run began, and interrupted if a signal has ended the wait.
+func (l *checklist) unfinished(step staged.Name, d staged.Decision, again, interrupted bool) error {
 	kind := l.c.Plan.Kind
 	switch {
 	case d.Word != staged.Halt && l.a.JSON():
 		return app.Inconclusive("the %s step is not done: %s", label(step), d.Text)
 	case d.Word != staged.Halt:
 		l.a.Printf("\n%s\n", l.written()) // producers may be on hold
-		return app.Inconclusive("the %s step is not done yet", label(step)).Fix("keep waiting with: %s", l.command("run --all"))
+		prefix := ""
+		if interrupted {
+			prefix = "interrupted; "
+		}
+		return app.Inconclusive("%sthe %s step is not done yet", prefix, label(step)).Fix("keep waiting with: %s", l.command("run --all"))
 	case !l.c.IsAtObstacles():
 		return app.Finding("the %s stopped in the %s step: %s", kind, label(step), d.Text).Fix("%s", l.afterStop())
 	}

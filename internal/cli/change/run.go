@@ -333,7 +333,7 @@ func (r *runner) step(ctx context.Context, t change.Tools) error {
 		return app.Undecided(d.Gaps)
 	}
 	if r.list != nil {
-		return r.list.unfinished(name, d, r.rechecking == name)
+		return r.list.unfinished(name, d, r.rechecking == name, ctx.Err() != nil)
 	}
 	if d.Word == staged.Halt {
 		return app.Finding("%s stopped: %s", name, d.Text).

@@ -65,9 +65,7 @@ func (l *roundLog) progress(r mirror.Round) {
 	if len(r.Created) > 0 {
 		l.log.Info("created " + countAndName(r.Created, "mirror"))
 	}
-	if len(r.Skipped) > 0 {
-		l.once(slog.LevelInfo, "writable here, and so not mirrored: "+countAndName(r.Skipped, "topic")+". That is expected after a cutover", "")
-	}
+	l.skipped(r)
 	copying := slices.DeleteFunc(slices.Clone(r.Mirrors), func(s mirror.Status) bool {
 		return s.State != mirroring.Starting || slices.Contains(r.CaughtUp, s.Topic)
 	})
@@ -77,6 +75,19 @@ func (l *roundLog) progress(r mirror.Round) {
 			words.Of(len(r.Mirrors), "mirror"), slowest(copying)), "")
 	case len(r.CaughtUp) > 0 && len(r.Created)+len(r.Withheld) == 0:
 		l.log.Info("initial copy complete: " + words.Of(len(r.Mirrors), "mirror"))
+	}
+}
+
+// skipped logs the topics that are not mirrored, or that no others are left.
+func (l *roundLog) skipped(r mirror.Round) {
+	active := len(r.Created)+len(r.Withheld) > 0 || slices.ContainsFunc(r.Mirrors, func(s mirror.Status) bool { return !s.RolledBack })
+	switch {
+	case len(r.Skipped) == 0:
+	case active:
+		l.once(slog.LevelInfo, "not mirrored: "+countAndName(r.Skipped, "topic")+" already in this cluster", "")
+	case len(r.Errors)+len(r.Gaps) == 0:
+		l.once(slog.LevelInfo, "nothing left to mirror from "+l.source+": the selected topics already exist here. "+
+			"After a cutover or rollback, you can stop this command", "")
 	}
 }
 

@@ -51,6 +51,11 @@ func HasGoneBack(topic logstate.Identity) bool {
 	return topic.Mirror.State == mirroring.Stopped && wasPromotedFrom(topic, topic.Mirror.ID.TopicID)
 }
 
+// isRolledBack is HasGoneBack for any topic. NoteRolledBack's note would not do, because it lasts into the next cutover.
+func isRolledBack(ctx context.Context, here *cluster.Reader, t Topic) bool {
+	return t.Name == SchemasTopic && t.Mirror.State == mirroring.Stopped && HasGoneBack(here.Identity(ctx, &cluster.Topic{Name: t.Name, ID: t.ID}))
+}
+
 func wasPromotedFrom(topic logstate.Identity, source types.UUID) bool {
 	return slices.ContainsFunc(topic.Predecessors, func(p lineage.Predecessor) bool { return p.ID == source })
 }
@@ -60,11 +65,11 @@ func (s Status) whyStopped() string {
 	if _, isRestoring := (mirroring.Settings{Source: s.Source, State: s.State}).RestorePointMs(); isRestoring {
 		return "it is being restored, and producers are blocked. If \"tidemark tiered restore\" was interrupted, rerun it or delete the topic"
 	}
-	const why = "the mirror is stopped, and producers are blocked. Finish the cutover or failover"
-	if s.Topic == SchemasTopic {
-		return why + ". After a rollback this is normal, and \"tidemark mirror check\" shows how to mirror it again"
+	if s.RolledBack {
+		return "it was rolled back to " + s.Source + ", so it is read-only here and no longer mirrored. " +
+			"To mirror it again, see \"tidemark mirror check " + s.Source + "\""
 	}
-	return why
+	return "the mirror is stopped, and producers are blocked. Finish the cutover or failover"
 }
 
 // checkRegistry checks a SchemasTopic here that does not get the source's schemas. A registry with ids of its own must

@@ -25,5 +25,6 @@ func ReadTopicStatus(ctx context.Context, here *cluster.Reader, topic string) (c
 	}
 	notes, unread := cover.Seen(ReadNotes(ctx, here, topics[0].Mirror.Source))
 	status := statusOf(topics[0], notes, time.Now().UnixMilli())
+	status.RolledBack = isRolledBack(ctx, here, topics[0])
 	return cover.Of(&status, slices.Concat(gaps, unread, statusGaps([]Status{status}))...), nil
 }

@@ -22,7 +22,7 @@ const (
 	unidentified = -1
 	// transactional begins the name of a producer that has a transactional ID.
 	transactional = "transactional ID "
-	// The journal gets at most maxNotedBlockers clients, and at most once in noteBlockersEvery.
+	// The journal gets at most maxNotedBlockers clients. Unless one has left, it gets them at most once in noteBlockersEvery.
 	maxNotedBlockers  = 100
 	noteBlockersEvery = 5 * time.Second
 )
@@ -67,11 +67,20 @@ func (h *Engine) markActive(ctx context.Context, r *staged.HandoverReading) {
 // noteBlockers writes the clients that a step waits for into the journal when they change, for "change status".
 func (h *Engine) noteBlockers(blockers []staged.Blocker) error {
 	blockers = blockers[:min(len(blockers), maxNotedBlockers)]
-	if len(blockers) == 0 || staged.SameClients(blockers, h.state.Handed.Blockers) || time.Since(h.blockersNotedAt) < noteBlockersEvery {
+	if !isNoteDue(h.state.Handed.Blockers, blockers, time.Since(h.blockersNotedAt)) {
 		return nil
 	}
 	h.blockersNotedAt = time.Now()
 	return h.write(staged.Entry{Step: h.state.Step, Event: staged.Begun, Facts: staged.Facts{Handed: &staged.HandoverState{Blockers: blockers}}})
+}
+
+// isNoteDue reports whether the present clients replace those noted some time ago. One that has left is dropped at once,
+// or the operator would look for it after an interrupt.
+func isNoteDue(noted, present []staged.Blocker, age time.Duration) bool {
+	hasLeft := func(n staged.Blocker) bool {
+		return !slices.ContainsFunc(present, func(b staged.Blocker) bool { return b.Client == n.Client })
+	}
+	return len(present) > 0 && !staged.SameClients(present, noted) && (age >= noteBlockersEvery || slices.ContainsFunc(noted, hasLeft))
 }
 
 // grown returns the partitions whose end has changed since the last reading. In the first one, that is all.

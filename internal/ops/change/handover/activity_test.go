@@ -45,3 +45,13 @@ func TestOnlyClientsThatAreStillActiveAreNamed(t *testing.T) {
 		}
 	}
 }
+
+func TestAClientThatHasLeftIsDroppedFromTheJournalAtOnce(t *testing.T) {
+	both := []staged.Blocker{{Client: "producer ID 0"}, {Client: "producer ID 2"}}
+	if !isNoteDue(both, both[:1], 0) {
+		t.Error("a client that has left stays listed")
+	}
+	if isNoteDue(both[:1], both, 0) || !isNoteDue(both[:1], both, noteBlockersEvery) {
+		t.Error("a new client must be noted after the interval, and no sooner")
+	}
+}

@@ -152,16 +152,19 @@ const mechanismsSetting = "sasl.enabled.mechanisms"
 // missingMechanisms returns the obstacle for clients that log in with a mechanism which the target has not enabled.
 func (m *Move) missingMechanisms(left, target string) obstacle.Obstacle {
 	enabled := elementsOf(target)
-	o := obstacle.Obstacle{
-		Level: obstacle.Confirm, Kind: "CONNECT", Problem: "SASL mechanisms are not enabled in " + m.Target.Name, Noun: "mechanism",
-		Advice: fmt.Sprintf("Clients that use one need another sasl.mechanism (%s), and in Java its login module. Or add it to %s.",
-			strings.ToUpper(strings.Join(enabled, " or ")), mechanismsSetting),
-	}
+	o := obstacle.Obstacle{Level: obstacle.Confirm, Kind: "CONNECT", Problem: "some SASL mechanisms are not enabled in " + m.Target.Name, Noun: "mechanism"}
 	for _, name := range elementsOf(left) {
 		if !slices.Contains(enabled, name) {
 			o.Names = append(o.Names, strings.ToUpper(name))
 		}
 	}
+	verb, pronoun := "is", "it"
+	if len(o.Names) > 1 {
+		verb, pronoun = "are", "them"
+	}
+	missing := strings.Join(o.Names, " and ")
+	o.Advice = fmt.Sprintf("%s %s not enabled in %s. Clients that use %s need sasl.mechanism=%s, and in Java the matching login module. Or add %s to %s.",
+		missing, verb, m.Target.Name, pronoun, strings.ReplaceAll(strings.ToUpper(strings.Join(enabled, ",")), ",", " or "), missing, mechanismsSetting)
 	return o
 }
 

@@ -43,7 +43,7 @@ func TestAMoveStopsAtBrokersThatRefuseMore(t *testing.T) {
 		"only stored":          {"transaction.two.phase.commit.enable=true", "transaction.two.phase.commit.enable=true", "does not support"},
 		"classes of Kafka 3":   {"group.consumer.assignors=org.apache.kafka.coordinator.group.assignor.RangeAssignor", "group.consumer.assignors=uniform,range", ""},
 		"of the listener":      {scram, "sasl.enabled.mechanisms=GSSAPI listener.name.clients." + scram, ""},
-		"the listener lacks":   {scram, scram + " listener.name.clients.sasl.enabled.mechanisms=PLAIN", "not enabled in new: SCRAM-SHA-512. Clients that use one need another sasl.mechanism (PLAIN)"},
+		"the listener lacks":   {scram, scram + " listener.name.clients.sasl.enabled.mechanisms=PLAIN", "SCRAM-SHA-512 is not enabled in new. Clients that use it need sasl.mechanism=PLAIN"},
 		"of another listener":  {"ssl.client.auth=none", "ssl.client.auth=none listener.name.internal.ssl.client.auth=required", ""},
 		"of an idle mechanism": {scram + " sasl.oauthbearer.sub.claim.name=a", scram + " sasl.oauthbearer.sub.claim.name=b", ""},
 	} {
