@@ -123,21 +123,27 @@ type gap struct {
 // gaps returns those among the offsets [from, to).
 func (f *fetches) gaps(from, to int64) (gaps []gap) {
 	var before readerreport.Run // the run that has reached from, if any
-	add := func(end int64) {
-		// All that the group received after that run's last fetch is known, if the brokers remember as far back.
-		proven := from >= f.All.Offset || before.LastMs > 0 && before.LastMs >= f.All.SinceMs
+	add := func(end int64, followsBefore bool) {
+		// All that a consumer received after that run's last fetch is known, if the brokers remember as far back.
+		proven := from >= f.All.Offset || followsBefore && before.LastMs > 0 && before.LastMs >= f.All.SinceMs
 		if from < min(end, to) {
 			gaps = append(gaps, gap{from, min(end, to), proven, before.Cut})
 		}
 	}
 	for _, r := range f.own {
-		add(r.From)
+		add(r.From, r.From > from && f.jumped(&before, r.From))
 		if r.To > from || r.To == from && r.LastMs > before.LastMs {
 			from, before = r.To, r
 		}
 	}
-	add(to)
+	add(to, true)
 	return gaps
+}
+
+// jumped reports whether a consumer may have left a run to continue at an offset. If anybody was already fetching there,
+// the runs are those of two consumers with one client.id, and one says nothing about what the other had received.
+func (f *fetches) jumped(left *readerreport.Run, to int64) bool {
+	return !left.Open && !slices.ContainsFunc(f.own, func(r readerreport.Run) bool { return r.From == to && r.BeganMs < left.LastMs })
 }
 
 // end returns the offset after the last that the group has received or asked for, or -1.
