@@ -236,12 +236,12 @@ func (m *mirror) runCutover() {
 	const exitStopped = 2
 	run := []string{"change", "run", "change-cutover-" + mirroredTopic, "--all"}
 	exitCode, output := m.command(context.Background(), run...)
-	namesRights := strings.Contains(output, "ACLS: "+sourceName+" lets everybody")
+	namesRights := strings.Contains(output, sourceName+" is open, but")
 	namesErased := !m.followsLogStart() && strings.Contains(output, "ERASED: ")
 	switch {
 	case m.security != nil && !namesRights:
 		m.fail(promise.MoveKeepsRights, "the cut-over has the exit code %d: %s", exitCode, output)
-	case exitCode == exitStopped && (namesRights || namesErased || strings.Contains(output, "QUOTAS: only")):
+	case exitCode == exitStopped && (namesRights || namesErased || strings.Contains(output, "quotas exist only in")):
 		m.succeed(promise.MirrorIsPromoted, append(run, "--resume", "simulated")...)
 	case exitCode != 0:
 		m.fail(promise.MirrorIsPromoted, "the cut-over has the exit code %d: %s", exitCode, output)
