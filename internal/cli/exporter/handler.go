@@ -57,7 +57,7 @@ func handler(cluster string, sources ...source) http.Handler {
 func acceptsOnlyProtobuf(r *http.Request) bool {
 	accept := r.Header.Get("Accept")
 	acceptsText := strings.Contains(accept, "text/") || strings.Contains(accept, "*/*")
-	return !acceptsText && expfmt.Negotiate(r.Header).FormatType() == expfmt.TypeProtoDelim
+	return !acceptsText && expfmt.NegotiateAccept(r.Header, expfmt.DefaultAcceptedFormats()...).FormatType() == expfmt.TypeProtoDelim
 }
 
 func (f *family) isCounter() bool { return strings.HasSuffix(f.name, "_total") }
