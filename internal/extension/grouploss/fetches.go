@@ -140,10 +140,10 @@ func (f *fetches) gaps(from, to int64) (gaps []gap) {
 	return gaps
 }
 
-// jumped reports whether a consumer may have left a run to continue at an offset. If anybody was already fetching there,
+// jumped reports whether a consumer may have left a run to continue at an offset. If anybody had already got that far,
 // the runs are those of two consumers with one client.id, and one says nothing about what the other had received.
 func (f *fetches) jumped(left *readerreport.Run, to int64) bool {
-	return !left.Open && !slices.ContainsFunc(f.own, func(r readerreport.Run) bool { return r.From == to && r.BeganMs < left.LastMs })
+	return !left.Open && !slices.ContainsFunc(f.own, func(r readerreport.Run) bool { return r.From >= to && r.BeganMs < left.LastMs })
 }
 
 // end returns the offset after the last that the group has received or asked for, or -1.

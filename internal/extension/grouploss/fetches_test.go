@@ -12,6 +12,7 @@ func TestANeighborWithTheSameClientIDProvesNoGap(t *testing.T) {
 	stillOpen := before
 	stillOpen.Open = true
 	earlier := readerreport.Run{From: 110, To: 110, BeganMs: 1100, LastMs: 1100, Open: true}
+	further := readerreport.Run{From: 120, To: 126, BeganMs: 1100, LastMs: 1100, Open: true}
 	later := readerreport.Run{From: 110, To: 126, BeganMs: 3000, LastMs: 4000, Open: true}
 	for name, c := range map[string]struct {
 		runs   []readerreport.Run
@@ -19,6 +20,7 @@ func TestANeighborWithTheSameClientIDProvesNoGap(t *testing.T) {
 	}{
 		"one consumer jumps":                  {[]readerreport.Run{before, later}, true},
 		"the group was already past the gap":  {[]readerreport.Run{before, earlier, later}, false},
+		"the group was further ahead":         {[]readerreport.Run{before, further, later}, false},
 		"the other consumer is still reading": {[]readerreport.Run{stillOpen, later}, false},
 	} {
 		f := fetches{known: true, Sent: readerreport.Sent{All: readerreport.Horizon{Offset: 110, SinceMs: 1000}}}
