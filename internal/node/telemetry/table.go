@@ -68,7 +68,7 @@ var (
 
 // Storage.
 var (
-	fsyncSeconds = define("tidemark_fsync_seconds", histogram, "fsync latency; log is data or metadata.", "log")
+	fsyncSeconds = define("tidemark_fsync_seconds", histogram, "Latency of fsyncs; log is data or metadata.", "log")
 	fsyncRunning = define("tidemark_fsync_running_seconds", gauge, "Age of the oldest in-flight fsync or other disk call, or 0. It grows while a disk is hung.", "dir")
 	fsyncSlow    = define("tidemark_fsync_slow_seconds", gauge, "Median latency of a durable write over the last 15 seconds. 0 unless it recently reached 0.1 s.", "dir")
 	diskRead     = define("tidemark_disk_read_bytes_total", counter, "Bytes that the process has read from disks, and not from the page cache. Exact only on Linux.")
