@@ -300,7 +300,7 @@ func expired(in *incident) {
 	if b := run(13); b.Expired.Count != 6 {
 		in.t.Errorf("after a restart: %+v, want 6", b.Expired)
 	}
-	in.tm.run(2, "up to 6 records deleted before the commit", "lines", in.name, "--once")
+	in.tm.run(2, "6 records deleted before the commit", "lines", in.name, "--once")
 }
 
 func (in *incident) addRow(db *sql.DB, id string, value []byte, created time.Time) {
