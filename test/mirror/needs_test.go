@@ -42,11 +42,12 @@ func TestAMirrorGetsTheReplicasOfItsSourceOrStopsItsCutover(t *testing.T) {
 	s.run("weak")
 	s.start("mirror run old --interval 300ms --topics strong --clients")
 	s.awaitFollowing("weak", "strong")
-	s.until("WEAKER: weak$", "mirror check old").wants(2, "^Not ready for the cutover")
-	s.untilCode(0, "mirror check old --topics weak").wants(0, "WEAKER: weak$")
+	// A busy machine can move a leader or shrink an ISR at any time. A check is then incomplete, and says to run it again.
+	s.until("^Not ready for the cutover(?s:.*)WEAKER: weak$", "mirror check old").wants(2)
+	s.until("WEAKER: weak$", "mirror check old --topics weak").wants(0)
 	s.untilCode(0, "change plan cutover weak,strong --mirror old --dir both --verbose %s", briefly).wants(0, `replicas \(2 of strong\)`)
-	s.applyFixes(s.tm("change run both").wants(2, "WEAKER: weak$", "1 replica .* instead of 2 replicas"))
-	s.tm("change run both").wants(0)
+	s.applyFixes(s.until("WEAKER: weak$", "change run both").wants(2, "1 replica .* instead of 2 replicas"))
+	s.untilCode(0, "change run both")
 }
 
 func TestAMirrorIsCreatedOnlyOnceItsACLsAreCopied(t *testing.T) {

@@ -277,9 +277,9 @@ func (m *Move) weaker(topic string, left, target Replicas) obstacle.Obstacle {
 	case brokers > 0 && brokers < left.Factor:
 		o.Advice = "Add brokers, then raise the replication factor."
 		return o
-	case target.Factor < left.Factor:
+	case target.Factor < left.Factor: // a mirror has no clients yet, so there is nothing to watch afterwards
 		o.Commands = []string{
-			fmt.Sprintf("tidemark change plan replicas %s --to %d --why migration --loss none%s", topic, left.Factor, m.Target.Flags),
+			fmt.Sprintf("tidemark change plan replicas %s --to %d --why migration --loss none --watch 0s%s", topic, left.Factor, m.Target.Flags),
 			fmt.Sprintf("tidemark change run change-replicas-%s --all%s", topic, m.Target.Flags),
 		}
 	}
