@@ -11,6 +11,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/groups"
+	"github.com/tidemark-io/tidemark/internal/ops/logstate"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/ops/watch"
 	"github.com/tidemark-io/tidemark/internal/text/words"
@@ -73,7 +74,7 @@ func (p partRow) Offsets() string {
 }
 
 // Store returns what is wrong with the tiered storage of the partition, or "".
-func (p partRow) Store() string { return line.TroubleOf(p.Tier).Text }
+func (p partRow) Store() string { return logstate.TierTroubleOf(p.Tier).Text }
 
 // fewPartitions is how many partitions of a consumer group are all listed, with their offsets, even if nothing waits.
 const fewPartitions = 12

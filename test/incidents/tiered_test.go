@@ -38,7 +38,7 @@ func TestToolsReadATieredTopicWholeOrNameTheStore(t *testing.T) {
 	read := s.tieredTopic("read")
 	cold := s.tieredTopic("cold")
 
-	s.until(`oldest at least 6\d min, \d+ only in the bucket`, "why %s -v %s", read, unhurried).
+	s.until(`\d+ records only in the bucket, lag \d+, oldest at least 6\d min`, "why %s -v %s", read, unhurried).
 		wants(0, `REMOTE \d+$`, `local start \d+, tiered end 200`).lacks("store fails")
 	s.tm("lines %s --once --format json %s", read, unhurried).wants(0, `"word": ?"REMOTE"`)
 	s.tm("reconcile %s --sent %[1]s.sent", read).wants(0)

@@ -20,6 +20,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/ops/evidence"
 	"github.com/tidemark-io/tidemark/internal/ops/historyclient"
+	"github.com/tidemark-io/tidemark/internal/ops/logstate"
 	"github.com/tidemark-io/tidemark/internal/ops/source"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
@@ -242,8 +243,8 @@ func trouble(p *evidence.Partition) string {
 		return "is under-replicated, in sync {" + app.Ints(p.ISR) + "}" + elr
 	case p.Log().State().NeedsAttention(), p.Log().Obstructed():
 		return p.Log().State().Text
-	case line.TroubleOf(p.Tier).Text != "":
-		return "is tiered, and " + line.TroubleOf(p.Tier).Text
+	case logstate.TierTroubleOf(p.Tier).Text != "":
+		return "is tiered, and " + logstate.TierTroubleOf(p.Tier).Text
 	}
 	return ""
 }

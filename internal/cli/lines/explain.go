@@ -43,7 +43,7 @@ func Explanation(ans survey.Answer, verbose bool) []string {
 
 // isHealthy reports whether an answer has nothing to explain.
 func isHealthy(ans survey.Answer) bool {
-	return ans.Line.Summary().Level == line.Good && !ans.Line.Refused && ans.Obstacle == "" && ans.Store == "" && len(ans.Elsewhere) == 0
+	return ans.Line.Level() == line.Good && !ans.Line.Refused && ans.Obstacle == "" && ans.Store == "" && len(ans.Elsewhere) == 0
 }
 
 func healthy(ans survey.Answer) string {
@@ -59,9 +59,7 @@ func healthy(ans survey.Answer) string {
 // ofWholeGroup explains a lag for which no single partition is to blame. Otherwise it returns nil.
 func ofWholeGroup(ans survey.Answer) []string {
 	l, g := &ans.Line, ans.Group
-	plainLag := []line.Word{line.Working, line.EffectBehind, line.CommitBehind, line.Uncommitted, line.Unread}
-	hasCause := slices.ContainsFunc(l.Verdict, func(f line.Finding) bool { return !slices.Contains(plainLag, f.Word) })
-	if hasCause || len(l.PossiblyLost) > 0 || l.Queue != nil || l.Refused || ans.Store != "" || l.InFlight != nil && l.InFlight.LastError != "" {
+	if !l.Verdict.OnlyLag() || len(l.PossiblyLost) > 0 || l.Queue != nil || l.Refused || ans.Store != "" || l.InFlight != nil && l.InFlight.LastError != "" {
 		return nil
 	}
 	lag := fmt.Sprintf("Lag %s, delay %s.", count(g.Lag, "?"), delay(g.DelayMs))

@@ -156,7 +156,7 @@ func sortedPartitions(groups []*survey.View, o order) []partition {
 	var out []partition
 	for _, v := range groups {
 		for i := range v.Lines {
-			out = append(out, partition{&v.Lines[i], v, max(v.Lines[i].Summary().Level, line.Note)})
+			out = append(out, partition{&v.Lines[i], v, max(v.Lines[i].Level(), line.Note)})
 		}
 	}
 	slices.SortStableFunc(out, func(a, b partition) int {

@@ -34,6 +34,9 @@ func (o Offset) Or(other Offset) Offset {
 	return other
 }
 
+// OrZero returns the offset, or 0 if it is absent.
+func (o Offset) OrZero() int64 { return o.value }
+
 // Minus returns o - other. ok is false if either is absent.
 func (o Offset) Minus(other Offset) (n int64, ok bool) {
 	return o.value - other.value, o.ok && other.ok

@@ -67,7 +67,7 @@ type Row struct {
 func (v *View) row() Row {
 	var row Row
 	row.Status, row.Severity = v.status()
-	row.Lag, row.DelayMs = v.lagAndDelay()
+	row.Lag, row.DelayMs = line.Backlog(v.Lines)
 	if v.pace.limitMs > 0 && v.Error == "" {
 		row.LimitMs = boundary.At(v.pace.limitMs)
 	}
@@ -77,30 +77,15 @@ func (v *View) row() Row {
 	return row
 }
 
-func (v *View) lagAndDelay() (lag, delayMs boundary.Offset) {
-	for i := range v.Lines {
-		l := &v.Lines[i]
-		if n, ok := l.Lag().Get(); ok {
-			sum, _ := lag.Get()
-			lag = boundary.At(sum + n)
-		}
-		if ms, ok := l.DelayMs.Get(); ok {
-			longest, _ := delayMs.Get()
-			delayMs = boundary.At(max(longest, ms))
-		}
-	}
-	if lag == boundary.At(0) && slices.ContainsFunc(v.Lines, func(l line.Line) bool { return l.StartUnknown }) {
-		return boundary.Offset{}, delayMs
-	}
-	return lag, delayMs
+// has reports whether a line has the word.
+func (v *View) has(w line.Word) bool {
+	return slices.ContainsFunc(v.Lines, func(l line.Line) bool { return l.Verdict.Has(w) })
 }
 
 // fails reports whether a line has one of the words, and fails because of it.
 func (v *View) fails(words ...line.Word) bool {
 	return slices.ContainsFunc(v.Lines, func(l line.Line) bool {
-		return slices.ContainsFunc(l.Verdict, func(f line.Finding) bool {
-			return slices.Contains(words, f.Word) && line.Verdict{f}.NeedsAttention()
-		})
+		return slices.ContainsFunc(l.Verdict, func(f line.Finding) bool { return f.Fails() && slices.Contains(words, f.Word) })
 	})
 }
 
@@ -129,7 +114,7 @@ func (v *View) Abandoned() bool {
 }
 
 func (v *View) lateFinding(cause grouphealth.Cause) Finding {
-	_, delay := v.lagAndDelay()
+	_, delay := line.Backlog(v.Lines)
 	f := Finding{Kind: finding.GroupLate, Severity: finding.Warning, Cause: string(cause), Abandoned: v.Abandoned(), LimitMs: v.pace.limitMs}
 	f.DelayMs, _ = delay.Get()
 	if f.Abandoned || v.NoAlert {
@@ -143,7 +128,7 @@ func (v *View) status() (Status, finding.Severity) {
 		inFlight := f.Kind == finding.RecordsUnfinished && v.fails(line.CommitAhead)
 		return f.Kind != finding.GroupLate && f.Severity == finding.Critical && !inFlight
 	})
-	lag, delay := v.lagAndDelay()
+	lag, delay := line.Backlog(v.Lines)
 	delayMs, _ := delay.Get()
 	lagUnread := slices.ContainsFunc(v.Lines, func(l line.Line) bool { return len(l.Gaps) > 0 && !l.Lag().Present() })
 	switch cause, gaps := v.lateCause(), v.allGaps(); {

@@ -3,6 +3,7 @@ package survey
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/tidemark-io/tidemark/internal/extension/series"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
@@ -102,7 +103,7 @@ func (v *View) allGaps() cover.Gaps {
 		l := &v.Lines[i]
 		lacking := l.Gaps
 		if len(lacking) == 0 && l.Verdict.Has(line.Unknown) {
-			lacking = cover.Gaps{{Cause: cover.NotRead, What: "the verdict", Why: l.Summary().Detail}}
+			lacking = cover.Gaps{{Cause: cover.NotRead, What: "the verdict", Why: strings.Join(l.Unknown, "; ")}}
 		}
 		for _, g := range lacking {
 			if where[g] == nil {
@@ -183,41 +184,41 @@ func unreportedLosses(views []View) (gaps cover.Gaps) {
 func (v *View) Verdict() cover.Verdict { return Judge(Covering([]View{*v})) }
 
 // Summary tells people how the group is doing. Its level is Bad exactly if the verdict fails,
-// and Warning if it is undecided for another reason than the rights of the user.
+// and at least Warning if its status is unusual, or it is undecided for another reason than the rights of the user.
 func (v *View) Summary() line.Summary {
 	s := v.summary()
 	if v.NoAlert && s.Level > line.Note {
-		return line.Summary{Level: line.Note, Text: "alerts are off", Detail: s.String()}
+		return line.Summary{Level: line.Note, Text: "alerts are off, " + s.Text}
 	}
 	return s
 }
 
 func (v *View) summary() line.Summary {
-	if v.Forbidden() {
+	switch {
+	case v.Forbidden():
 		return line.Summary{Level: line.Note, Text: "your user may see none of its offsets"}
-	}
-	if v.Error != "" {
+	case v.Error != "":
 		return line.Summary{Level: line.Warning, Text: "not read: " + v.Error}
-	}
-	if v.Obstacle != "" {
-		return line.Summary{Level: line.Bad, Text: "not running", Detail: v.Obstacle}
+	case v.Obstacle != "":
+		return line.Summary{Level: line.Bad, Text: "not running, " + v.Obstacle}
 	}
 	s := line.Summarize(v.Lines)
-	switch verdict := v.Verdict(); verdict.Outcome() {
-	case cover.Fail:
-		s.Level = line.Bad
-	case cover.Undecided:
-		switch {
-		case len(verdict.Gaps().Failures()) == 0:
-			return s
-		case len(v.Lines) == 0: // it may well have committed
-			s.Text, s.Detail = "not everything was seen", "and none of its offsets"
-		case !slices.ContainsFunc(v.Lines, func(l line.Line) bool { return l.Verdict.Has(line.Unknown) }):
-			s.Text, s.Detail = "not everything was seen", "as far as it was: "+s.String()
-		}
-		s.Level = line.Warning
+	if v.Status == StatusFallingBehind {
+		s.Text = "falling behind, " + s.Text
 	}
-	return s
+	if v.Severity != "" && v.Status != StatusUnknown {
+		s.Level = max(s.Level, line.Warning)
+	}
+	if s.Level == line.Bad || len(v.Verdict().Gaps().Failures()) == 0 {
+		return s
+	}
+	switch {
+	case len(v.Lines) == 0: // it may well have committed
+		s.Text = "not everything was seen, and none of its offsets"
+	case !v.has(line.Unknown):
+		s.Text = "not everything was seen, as far as it was: " + s.Text
+	}
+	return line.Summary{Level: line.Warning, Text: s.Text}
 }
 
 // Forbidden reports whether the view is empty, and may be so only because the user lacks a right.

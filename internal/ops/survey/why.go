@@ -13,6 +13,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
+	"github.com/tidemark-io/tidemark/internal/ops/logstate"
 	"github.com/tidemark-io/tidemark/internal/ops/messages/mask"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/capacity"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
@@ -169,7 +170,7 @@ func (s *Surveyor) Why(ctx context.Context, group, topic string, partition int32
 	if l.Queue == nil && obstacle == "" {
 		answer.Suspects = suspectsOf(&whole.Lines[i], whole.Lines)
 	}
-	trouble := line.TroubleOf(l.Tier)
+	trouble := logstate.TierTroubleOf(l.Tier)
 	answer.Store = trouble.Text
 	answer.StoreFix = trouble.Fix
 	if obstacle != "" {

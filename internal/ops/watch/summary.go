@@ -5,6 +5,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/extension/finding"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/logstate"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
@@ -37,19 +38,22 @@ func (t *Topic) Summary() line.Summary {
 
 // storeSummary tells the worst trouble with tiered storage, and in how many partitions there is any.
 func (t *Topic) storeSummary() line.Summary {
-	var worst line.Trouble
-	troubled := 0
+	var worst logstate.TierTrouble
+	level, troubled := line.Good, 0
 	for i := range t.Partitions {
-		trouble := line.TroubleOf(t.Partitions[i].Tier)
-		if trouble.Level > line.Good {
-			troubled++
+		trouble := logstate.TierTroubleOf(t.Partitions[i].Tier)
+		if trouble.Text == "" {
+			continue
 		}
-		if trouble.Level > worst.Level {
-			worst = trouble
+		troubled++
+		if trouble.Severe {
+			worst, level = trouble, line.Bad
+		} else if level == line.Good {
+			worst, level = trouble, line.Warning
 		}
 	}
 	text := fmt.Sprintf("tiered storage is failing for %d of %s: %s", troubled, words.Of(len(t.Partitions), "partition"), worst.Text)
-	return line.Summary{Level: worst.Level, Text: text}
+	return line.Summary{Level: level, Text: text}
 }
 
 // Summary describes the state of a data directory.

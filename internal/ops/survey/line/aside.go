@@ -2,12 +2,10 @@ package line
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/internal/extension/finding"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
-	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // This file is about records that the commit has passed although they are not done.
@@ -47,68 +45,22 @@ func (l *Line) quarantine() (f Finding, found bool) {
 	return Finding{Word: Quarantined, N: l.SetAside, AgeMs: l.SetAsideAgeMs}, l.SetAside.Present()
 }
 
-// withQuarantine adds the quarantined records of some lines to their summary.
-func withQuarantine(s Summary, topic Word, lines []Line) Summary {
-	var waiting, recent, earlier int64
-	for i := range lines {
-		l := &lines[i]
-		n, isRecent := l.SetAside.Get()
-		switch {
-		case l.Ledger != nil:
-			waiting += l.Ledger.InQuarantine
-		case isRecent:
-			recent += n
-		default: // more than an hour ago, or by a consumer that does not say when
-			n, _ = l.Quarantined.Get()
-			earlier += n
-		}
-	}
-	var text string
-	switch {
-	case recent > 0:
-		text = words.Of(waiting+recent+earlier, "record") + " quarantined"
-	case waiting > 0:
-		text = words.Of(waiting, "record") + " still in quarantine"
-	case earlier > 0:
-		text = words.Of(earlier, "record") + " quarantined earlier"
-	default:
-		return s
-	}
-	if waiting+recent > 0 {
-		s.Level = max(s.Level, Note)
-	}
-	if topic != Idle && topic != Committed {
-		return s.with(text)
-	}
-	s.Text = text + ", lag 0"
-	return s
-}
-
 // raiseRetention names no cause, because a log start does not show whether retention or DeleteRecords has moved it.
 const raiseRetention = "Unless somebody deleted the records, raise the retention"
 
-// afterExpiry tells what to do about records that were deleted before their commit.
-func (l *Line) afterExpiry() string {
-	above, _ := l.Expired.Get()
+// adviseOnExpiry is about records that were deleted before their commit.
+func (l *Line) adviseOnExpiry() string {
 	switch {
 	case l.hasLoss(finding.RecordsExpired):
-		return l.moveOfLoss(finding.RecordsExpired)
-	case l.MayBeMarker && above > 0:
-		return fmt.Sprintf("offset %v is gone from the log. On a transactional topic it may have been only a transaction marker, and then "+
-			"nothing is lost. Commit %v or later to end the finding", l.Committed, l.LogStart)
-	case above == 0:
+		return l.adviseOnLoss(finding.RecordsExpired)
+	case l.Queue != nil:
+		return "unfinished records were deleted, and the share group has moved past them. " + raiseRetention
+	case l.Expired.OrZero() == 0:
 		return fmt.Sprintf("the consumer skipped %v offsets that had been deleted. Find out what was lost "+
 			"(tidemark reconcile %s). %s. This finding clears after an hour", l.ExpiredEarlier, l.Topic, raiseRetention)
+	case l.MayBeMarker:
+		return fmt.Sprintf("offset %v is gone from the log. On a transactional topic it may have been only a transaction marker, and then "+
+			"nothing is lost. Commit %v or later to end the finding", l.Committed, l.LogStart)
 	}
-	return fmt.Sprintf("the log no longer has offsets %v to %s. "+
-		"Reset the group to %v or later. %s", l.Committed, minusOne(l.LogStart), l.LogStart, raiseRetention)
-}
-
-// withoutQuarantine returns the findings that are about the progress of a group.
-func (v Verdict) withoutQuarantine() Verdict {
-	isPast := func(f Finding) bool { return f.Word == Quarantined || f.Word == Skipped || f.Word == Unfinished }
-	if !slices.ContainsFunc(v, isPast) {
-		return v
-	}
-	return slices.DeleteFunc(slices.Clone(v), isPast)
+	return fmt.Sprintf("the log no longer has %s. Reset the group to %v or later. %s", Offsets(l.Committed.OrZero(), l.LogStart.OrZero()-1), l.LogStart, raiseRetention)
 }

@@ -20,12 +20,12 @@ func TestWhatWasSetAsideIsNotCalledDone(t *testing.T) {
 		{"QUARANTINED 7 (5m0s)", "7 records quarantined, lag 0", Note, func(r *Reading) {
 			r.Beacon.SetAside, r.Beacon.AtMs, r.State = tally(7, 5), now-120_000, "Empty"
 		}},
-		{"UNREAD 5, QUARANTINED 7 (5m0s)", "lag 5 (unread), 7 records quarantined", Note, func(r *Reading) {
+		{"UNREAD 5, QUARANTINED 7 (5m0s)", "7 records quarantined, lag 5", Note, func(r *Reading) {
 			r.Beacon.SetAside, r.HighWatermark, r.LastStable = tally(7, 5), boundary.At(105), boundary.At(105)
 		}},
 		{"IDLE", done, Good, func(r *Reading) { r.Beacon.SetAside = tally(7, 61) }},
-		{"IDLE", "7 records quarantined earlier, lag 0", Good, func(r *Reading) { r.Beacon.Quarantined = 7 }},
-		{"QUARANTINED 2", "2 records still in quarantine, lag 0", Note, func(r *Reading) {
+		{"IDLE", "caught up", Good, func(r *Reading) { r.Beacon.Quarantined = 7 }},
+		{"QUARANTINED 2", "2 records quarantined, lag 0", Note, func(r *Reading) {
 			r.Beacon.SetAside, r.Ledger = tally(7, 5), &Ledger{InQuarantine: 2}
 		}},
 		{"IDLE", done, Good, func(r *Reading) { r.Beacon.SetAside, r.Ledger = tally(7, 5), &Ledger{} }}, // all were redriven

@@ -3,6 +3,7 @@ package line
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/tidemark-io/tidemark/internal/extension/grouphealth"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
@@ -125,8 +126,14 @@ func (l *Line) Lag() Offset {
 
 // Abandoned reports whether the line has had no consumer and no progress for a day.
 func (l *Line) Abandoned() bool {
-	ageMs, _ := l.age(Deserted).Or(l.age(Stalled)).Get()
-	return l.Owner == "" && l.RunsEveryMs == 0 && ageMs >= grouphealth.AbandonedMs
+	return l.Owner == "" && l.RunsEveryMs == 0 && slices.ContainsFunc(l.Verdict, func(f Finding) bool {
+		return (f.Word == Deserted || f.Word == Stalled) && f.AgeMs.OrZero() >= grouphealth.AbandonedMs
+	})
+}
+
+// needsNoCommit reports whether the consumer does well without one: it reads on, or has got no record yet.
+func (l *Line) needsNoCommit() bool {
+	return !l.Verdict.NeedsAttention() && (l.WithoutCommits || l.Began.Present() && l.awaitsFirstRecord())
 }
 
 // lacksRates reports whether members work on a backlog, and it is not known how fast.

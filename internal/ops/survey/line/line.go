@@ -416,6 +416,9 @@ func (l *Line) Stopped() bool { return l.State == "Empty" || l.State == "Dead" |
 // Unattended reports whether the partition has no consumer, as far as anything shows.
 func (l *Line) Unattended() bool { return l.Stopped() || l.NoConsumer }
 
+// inOutage reports whether the consumer has paused because a system that it needs is away.
+func (l *Line) inOutage() bool { return l.Paused == beacon.PausedOutage && l.InFlight != nil }
+
 // Judge computes the line for a reading.
 func Judge(r Reading, o Options) Line {
 	o = o.withDefaults()

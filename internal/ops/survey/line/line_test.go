@@ -292,7 +292,7 @@ func TestMoves(t *testing.T) {
 		{held("quarantine held, the budget is spent: 500", 3), "with push, answer 422"},
 		{stuck, "stuck near offset 180"},
 		{hangs, "the consumer has stopped fetching"},
-		{nothing, "the consumer has no records in flight"},
+		{nothing, "a restart would skip offsets 195 to 199"},
 		{owned, "no action is needed"},
 	} {
 		l := Judge(c.r, Options{NowMs: now})

@@ -3,6 +3,7 @@ package line
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -165,13 +166,14 @@ func (l *Line) measureExpired(r Reading, committed, gone int64) {
 }
 
 // silentlyLost is Lost without the records that were given up, which have a word of their own.
-func (l *Line) silentlyLost(kind finding.Kind) (n int64) {
+func (l *Line) silentlyLost(kind finding.Kind) Offset {
+	var n int64
 	for _, loss := range l.Losses {
 		if loss.Kind == kind && !loss.GivenUp {
 			n += loss.Count
 		}
 	}
-	return n
+	return boundary.At(n)
 }
 
 func (l *Line) hasLoss(kind finding.Kind) bool { return l.Lost(kind) > 0 }
@@ -220,115 +222,41 @@ func (l *Line) LostSoFar(kind finding.Kind) int64 {
 	return max(shown, l.Lost(kind))
 }
 
-// lossWords has the words that only the ledger gives.
-var lossWords = []struct {
-	word Word
-	kind finding.Kind
-	what string
-}{
-	{Skipped, finding.RecordsSkipped, "skipped (committed, but never fetched)"},
-	{Unfinished, finding.RecordsUnfinished, "committed, but never finished"},
-}
-
-func (l *Line) judgeLosses() {
-	for _, w := range lossWords {
-		if n := l.silentlyLost(w.kind); n > 0 {
-			l.Verdict = append(l.Verdict, Finding{Word: w.word, N: boundary.At(n)})
-		}
-	}
-}
-
-// withLosses puts skipped and unfinished records first in the summary of some lines. worst is the word that s is about.
-func withLosses(s Summary, worst Word, lines []Line) Summary {
-	if worst == Expired && !slices.ContainsFunc(lines, func(l Line) bool { return l.Verdict.Has(Expired) && !l.MayBeMarker }) {
-		s.Detail = strings.TrimSuffix("it may have been only a transaction marker, "+s.Detail, ", ")
-	}
-	var texts []string
-	for _, w := range lossWords {
-		var n int64
-		for i := range lines {
-			n += lines[i].silentlyLost(w.kind)
-		}
-		// A consumer that still reports the records says more about them.
-		if reported := w.word == Unfinished && worst == CommitAhead; n > 0 && !reported {
-			texts = append(texts, bounded(n, lines, w.kind)+" "+w.what)
-		}
-	}
-	level := Bad
-	if n, _ := Losses(lines, finding.RecordsPossiblyLost); n > 0 {
-		text := bounded(n, lines, finding.RecordsPossiblyLost) + " possibly lost"
-		if len(texts) == 0 && s.Level == Bad {
-			return s.with(text)
-		}
-		if len(texts) == 0 {
-			level = Warning
-		}
-		texts = append(texts, text)
-	}
-	if len(texts) == 0 {
-		return s
-	}
-	lost := Summary{level, strings.Join(texts, "; "), ""}
-	if s.Level >= level {
-		lost.Detail = s.String()
-	}
-	return lost
-}
-
-// withDoubts adds to some advice why records are possibly lost, and how to end the warning.
-func (l *Line) withDoubts(moves []string) []string {
-	if len(l.PossiblyLost) == 0 {
-		return moves
-	}
-	moves = slices.DeleteFunc(moves, func(text string) bool { return strings.Contains(strings.ToLower(text), "no action is needed") })
-	why := "records may be lost: " + l.PossiblyLost[len(l.PossiblyLost)-1].Doubt.Why() + ". The warning ends after a day"
-	return append(moves, why, l.moveOfLoss(finding.RecordsPossiblyLost))
-}
-
-// moveOfLoss says how to end the losses of one kind.
-func (l *Line) moveOfLoss(kind finding.Kind) string {
+// adviseOnLoss says how to end the losses of one kind.
+func (l *Line) adviseOnLoss(kind finding.Kind) string {
 	var ranges []string
-	from, replaying := int64(-1), true
+	from, replaying := int64(math.MaxInt64), true
 	for _, loss := range l.lossesOf(kind) {
-		if from < 0 || loss.From < from {
-			from = loss.From
-		}
+		from = min(from, loss.From)
 		ahead, known := l.Committed.Minus(boundary.At(loss.From)) // the ledger notices a reset only at its next sample
 		replaying = replaying && (loss.Replaying || known && ahead <= 0)
-		if text := fmt.Sprint(loss.From); loss.To == loss.From+1 {
-			ranges = append(ranges, text)
-		} else {
-			ranges = append(ranges, fmt.Sprintf("%s to %d", text, loss.To-1))
+		if loss.To > loss.From { // the summary of a topic has no range
+			ranges = append(ranges, Offsets(loss.From, loss.To-1))
 		}
 	}
-	offsets := "offsets " + strings.Join(ranges, ", ")
-	if len(ranges) == 1 && !strings.Contains(ranges[0], " ") {
-		offsets = "offset " + ranges[0]
-	}
-	if slices.ContainsFunc(l.Losses, func(loss Loss) bool { return loss.Kind == kind && loss.To <= loss.From }) { // a summary
-		offsets = "some offsets"
-	}
+	offsets := cmp.Or(strings.Join(ranges, ", "), "some offsets")
 	acknowledge := fmt.Sprintf("(tidemark history acknowledge --group %s)", words.Shell(l.Group))
-	start, _ := l.LogStart.Get()
 	switch {
 	case kind == finding.RecordsExpired && l.Stopped():
 		return fmt.Sprintf("the log no longer has %s, which the group had not committed. Start the consumer, and acknowledge the loss %s. If the group is unused, delete it (tidemark group delete %s)",
 			offsets, acknowledge, words.Shell(l.Group))
 	case kind == finding.RecordsExpired:
 		return fmt.Sprintf("the log no longer has %s, which the group had not committed. Acknowledge the loss %s. %s", offsets, acknowledge, raiseRetention)
-	case from < start:
-		return fmt.Sprintf("%s cannot all be reprocessed: the log now starts at %d. Acknowledge the loss %s", offsets, start, acknowledge)
+	case from < l.LogStart.OrZero():
+		return fmt.Sprintf("%s cannot all be reprocessed: the log now starts at %v. Acknowledge the loss %s", offsets, l.LogStart, acknowledge)
 	case replaying && l.Stopped():
 		return fmt.Sprintf("the group was reset to reprocess %s. Start the consumer", offsets)
 	case replaying:
 		return fmt.Sprintf("the group was reset to reprocess %s. The finding ends when it has processed them", offsets)
 	}
-	return fmt.Sprintf("to reprocess %s, stop the group and reset it (tidemark group reset %s --topic %s:%d --to %d). Or acknowledge the loss %s",
-		offsets, words.Shell(l.Group), l.Topic, l.Partition, from, acknowledge)
+	return fmt.Sprintf("to reprocess %s, stop the group and reset it (%s). Or acknowledge the loss %s", offsets, l.reset(from), acknowledge)
 }
 
-// afterGivingUp says what to do about records that the application has given up.
-func (l *Line) afterGivingUp() string {
+// adviseOnGivenUp is about records that the application or a share group has given up.
+func (l *Line) adviseOnGivenUp() string {
+	if l.Queue != nil {
+		return l.adviseOnLetters()
+	}
 	text := fmt.Sprintf("the application gave up the record at %v, and is not known to have kept it", l.Report.GivenUpOffset)
 	if l.Report.GivenUpError != "" {
 		text += fmt.Sprintf(": %q", l.Report.GivenUpError)
@@ -336,5 +264,5 @@ func (l *Line) afterGivingUp() string {
 	if !l.hasLoss(finding.RecordsUnfinished) {
 		return text + ". Fix the cause, and send the record again. Its log may name earlier ones"
 	}
-	return text + ". Fix the cause; " + l.moveOfLoss(finding.RecordsUnfinished)
+	return text + ". Fix the cause; " + l.adviseOnLoss(finding.RecordsUnfinished)
 }

@@ -43,7 +43,7 @@ func (m *Mirror) finding() Finding {
 	return Finding{Word: Upstream}
 }
 
-func (m *Mirror) move(w Word) string {
+func (m *Mirror) advise(w Word) string {
 	status := "tidemark mirror status " + words.Shell(m.Source)
 	switch {
 	case m.Obstacle != "":
@@ -55,19 +55,12 @@ func (m *Mirror) move(w Word) string {
 	return fmt.Sprintf("the group is caught up, but the mirror is still copying from its source (%s)", status)
 }
 
-// summarizeUpstream is the summary of a group that is at the end everywhere, and waits for a mirror.
-func summarizeUpstream(lines []Line) Summary {
-	var lag int64
+// upstream says why a group that is at the end of a mirror lacks records, which are n offsets while the copy runs.
+func upstream(lines []Line, n int64) string {
 	for i := range lines {
-		m := lines[i].Mirror
-		if m == nil {
-			continue
+		if l := &lines[i]; l.Mirror != nil && l.Mirror.Obstacle != "" {
+			return fmt.Sprintf("the mirror %s/%d %s", l.Topic, l.Partition, l.Mirror.Obstacle)
 		}
-		if m.Obstacle != "" {
-			return Summary{Warning, caughtUp, fmt.Sprintf("but the mirror %s/%d %s", lines[i].Topic, lines[i].Partition, m.Obstacle)}
-		}
-		n, _ := m.Lag.Get()
-		lag += n
 	}
-	return Summary{Note, caughtUp, "but the mirror is " + words.Of(lag, "offset") + " behind its source"}
+	return "the mirror is " + words.Of(n, "offset") + " behind its source"
 }

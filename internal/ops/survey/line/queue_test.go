@@ -70,7 +70,7 @@ var queueCases = func() []queueCase {
 			r.Pace = &grouphealth.Rates{CommittedPerSec: 2, InPerSec: 5}
 		}},
 		{"deserted", "DESERTED 20 (10m0s), UNREAD 20", "no workers, 20 waiting, oldest 10 min", true, func(r R, q Q) { backlog(r, q, 600); r.State, q.Loaded = "Empty", false }},
-		{"a letter that is being written", "WORKING 1", "the broker is finishing", false, func(_ R, q Q) {
+		{"a letter that is being written", "WORKING 1", "1 being finished", false, func(_ R, q Q) {
 			q.Start = 5
 			q.Letters = 1
 			q.Runs = append(q.Runs, sharereport.Run{First: 5, Last: 5, State: sharereport.RunLetter})
@@ -79,7 +79,7 @@ var queueCases = func() []queueCase {
 			q.Start, q.Letters, q.Trouble, q.TroubleMs = 5, 1, "no such topic", 120_000
 			q.Runs = append(q.Runs, sharereport.Run{First: 5, Last: 5, State: sharereport.RunLetter})
 		}},
-		{"rejected", "GIVEN-UP 1 (4m0s)", "1 given up 4 min ago", false, func(_ R, q Q) { lose(q, sharereport.LossRejected, false, 240) }},
+		{"rejected", "GIVEN-UP 1 (4m0s)", "1 given up (latest 4 min ago)", false, func(_ R, q Q) { lose(q, sharereport.LossRejected, false, 240) }},
 		{"used up, with a letter", "GIVEN-UP 1 (4m0s)", "dlq redrive", false, func(_ R, q Q) { lose(q, sharereport.LossExhausted, true, 240) }},
 		{"used up", "GIVEN-UP 1 (4m0s)", "without a dead letter", true, func(_ R, q Q) { lose(q, sharereport.LossExhausted, false, 240) }},
 		{"rejected, long after one with a letter", "GIVEN-UP 2 (4m0s)", "they have no dead letter", false, func(_ R, q Q) {
@@ -90,7 +90,7 @@ var queueCases = func() []queueCase {
 			lose(q, sharereport.LossRejected, false, 300)
 			lose(q, sharereport.LossRejected, true, 240)
 		}},
-		{"used up long ago", "IDLE", "1 given up 2 h ago", false, func(_ R, q Q) { lose(q, sharereport.LossExhausted, false, 7200) }},
+		{"used up long ago", "IDLE", "1 given up (latest 2 h ago)", false, func(_ R, q Q) { lose(q, sharereport.LossExhausted, false, 7200) }},
 		{"expired", "EXPIRED 1", "deleted unfinished", true, func(_ R, q Q) { lose(q, sharereport.LossExpired, false, 240) }},
 		{"behind a transaction", "UNSTABLE 9 (10m0s)", "hidden by", true, func(r R, _ Q) { r.HighWatermark, r.UnstableMs = boundary.At(209), ago(600) }},
 		{"after Apache Kafka", "COMMITTED", "not reported", false, func(_ R, q Q) { q.Notes = nil }},

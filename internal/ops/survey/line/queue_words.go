@@ -5,67 +5,49 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/tidemark-io/tidemark/internal/extension/finding"
 	"github.com/tidemark-io/tidemark/internal/extension/sharereport"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
-
-func took(ms int64) string { return words.Time(time.Duration(ms) * time.Millisecond) }
 
 // QueueTotal adds up the lines of a share group.
 type QueueTotal struct {
 	// Waiting, Held, Retrying and Finishing are of the partitions that have a report, and Unfinished of the others.
 	Waiting, Held, Retrying, Finishing, Unfinished int64
 	GivenUp, Unlettered                            int64
-	// Holders counts the workers that hold records.
-	Holders int
 	// Reported is false if it is not known for some partition what is held or was given up.
 	Reported bool
 
-	givenUpAgeMs int64
-	notBegun     int64 // records of partitions that the group has never read
-	full         int
+	holders      map[string]bool // the workers that hold records
+	givenUpAgeMs Offset          // of the last record
 	trouble      string
 }
 
 // TotalOfQueues adds up the lines of a share group.
-func TotalOfQueues(lines []Line) QueueTotal {
-	t, holders := QueueTotal{Reported: true, givenUpAgeMs: -1}, map[string]bool{}
+func TotalOfQueues(lines []Line) *QueueTotal {
+	t := &QueueTotal{Reported: true, holders: map[string]bool{}}
 	for i := range lines {
 		l, q := &lines[i], lines[i].Queue
 		t.Reported = t.Reported && (l.NoCommit || q.allLossesCounted())
-		switch n, _ := l.Waiting().Get(); {
-		case l.NoCommit:
-			t.notBegun += n
-			continue
-		case !q.Begun():
-			t.Unfinished += n
+		if l.NoCommit || !q.Begun() {
+			t.Unfinished += l.Waiting().OrZero()
 			continue
 		}
-		waiting, _ := l.Unread.Get()
-		givenUp, _ := q.GivenUp.Get()
-		unlettered, _ := q.Unlettered.Get()
-		t.Waiting += waiting
+		t.Waiting += l.Unread.OrZero()
 		t.Held += q.Report.Held
 		t.Retrying += q.Report.Retrying
 		t.Finishing += q.Report.Letters + q.Report.Storing
-		t.GivenUp += givenUp
-		t.Unlettered += unlettered
-		t.trouble = cmp.Or(t.trouble, q.Report.Trouble)
-		if age, ok := q.GivenUpAgeMs.Get(); ok && (t.givenUpAgeMs < 0 || age < t.givenUpAgeMs) {
-			t.givenUpAgeMs = age
-		}
-		if q.Report.Full {
-			t.full++
+		t.GivenUp += q.GivenUp.OrZero()
+		t.Unlettered += q.Unlettered.OrZero()
+		t.trouble = cmp.Or(t.trouble, q.trouble())
+		if older, known := q.GivenUpAgeMs.Minus(t.givenUpAgeMs); !t.givenUpAgeMs.Present() || known && older < 0 {
+			t.givenUpAgeMs = q.GivenUpAgeMs
 		}
 		for _, w := range q.Report.Workers {
-			holders[w.Member] = true
+			t.holders[w.Member] = true
 		}
 	}
-	t.Holders = len(holders)
 	return t
 }
 
@@ -78,21 +60,20 @@ func (t *QueueTotal) amounts() string {
 		}
 	}
 	add(t.Waiting, "waiting")
-	add(t.Held, "held by "+words.Of(t.Holders, "worker"))
+	add(t.Held, "held by "+words.Of(len(t.holders), "worker"))
 	add(t.Retrying, "retrying")
 	add(t.Finishing, "being finished")
 	add(t.Unfinished, "unfinished")
-	add(t.notBegun, "in partitions not yet started")
 	if len(parts) == 0 {
 		parts = []string{"nothing is unfinished"}
 	}
-	switch {
-	case t.givenUpAgeMs < 0:
+	if ageMs, known := t.givenUpAgeMs.Get(); known {
+		add(t.GivenUp, "given up (latest "+took(ageMs)+" ago)")
+	} else {
 		add(t.GivenUp, "given up")
-	case t.GivenUp == 1:
-		add(t.GivenUp, "given up "+took(t.givenUpAgeMs)+" ago")
-	default:
-		add(t.GivenUp, "given up (the last "+took(t.givenUpAgeMs)+" ago)")
+	}
+	if t.trouble != "" {
+		parts = append(parts, t.trouble)
 	}
 	if !t.Reported {
 		parts = append(parts, "what is held or given up is not reported")
@@ -100,52 +81,11 @@ func (t *QueueTotal) amounts() string {
 	return strings.Join(parts, ", ")
 }
 
-// summarizeQueue returns the summary of a share group. t has its lines, and topic is the worst of them.
-func (t *total) summarizeQueue(topic Word, lines []Line) Summary {
-	q := TotalOfQueues(lines)
-	s := Summary{Bad, "", q.amounts()}
-	switch topic {
-	case Expired:
-		s.Text = bounded(t.expired, lines, finding.RecordsExpired) + " deleted unfinished" + t.where()
-	case Stalled:
-		s.Text = "stalled for " + took(t.ageMs) + t.where()
-	case Deserted:
-		s.Text, s.Detail = t.deserted("worker"), s.Detail+", oldest "+took(t.ageMs)
-	case TooSlow:
-		s.Text = "too slow" + t.where()
-	case GivenUp:
-		s.Text = words.Of(q.Unlettered, "record") + " used up all deliveries without a dead letter" + t.where()
-	case BeyondEnd, CommitAhead, Unstable, Unknown:
-		return t.summary(topic)
-	default:
-		return t.summarizeQuietQueue(&q)
-	}
-	return s
-}
-
-func (t *total) summarizeQuietQueue(q *QueueTotal) Summary {
-	switch amounts := q.amounts(); {
-	case q.trouble != "":
-		return Summary{Warning, "the broker cannot finish records: " + words.Name(q.trouble), amounts}
-	case q.full > 0:
-		return Summary{Warning, "full: no new record is delivered until others are finished", amounts}
-	case t.gone:
-		return Summary{Note, "no workers", amounts}
-	case t.waiting == 0 && q.Reported && (q.givenUpAgeMs < 0 || q.givenUpAgeMs >= RecentMs):
-		return Summary{Good, amounts, ""}
-	case t.waiting == 0:
-		return Summary{Note, amounts, ""}
-	default:
-		t.none = 0 // amounts has them
-		return Summary{Note, amounts, t.trend()}
-	}
-}
-
 // blockingInQueue is Blocking for a share group.
 func (l *Line) blockingInQueue() (at Offset, what string) {
 	q := l.Queue
-	if i := slices.IndexFunc(l.Verdict, func(f Finding) bool { return f.Word == Stalled }); i >= 0 {
-		return l.Verdict[i].Offset, "unfinished"
+	if stall, found := l.Verdict.find(Stalled); found {
+		return stall.Offset, "unfinished"
 	}
 	unfinished, _ := q.Unfinished.Get()
 	unlettered, _ := q.Unlettered.Get()
@@ -162,64 +102,28 @@ func (l *Line) blockingInQueue() (at Offset, what string) {
 	return Offset{}, ""
 }
 
-// moveInQueue is move for a share group. It returns "" for a word whose advice is that for every group.
-func (l *Line) moveInQueue(f Finding) string {
-	group := words.Shell(l.Group)
-	switch f.Word {
-	case CommitAhead:
-		return fmt.Sprintf("the record at %v is finished and not known to be done. Tell what was accepted from what was given up (tidemark reconcile %s --group %s --effects ...)", l.Effect, l.Topic, group)
-	case Expired:
-		if l.hasLoss(finding.RecordsExpired) {
-			return l.moveOfLoss(finding.RecordsExpired)
-		}
-		return "unfinished records were deleted, and the share group has moved past them. " + raiseRetention
-	case Stalled:
-		return l.stalledQueue(f)
-	case Deserted:
-		if l.Left {
-			return l.waitingInQueue()
-		}
-		return fmt.Sprintf("the group has no workers: start them. If it is not used any more, delete it (tidemark queue delete %s)", group)
-	case TooSlow:
-		return "producers are faster than the workers. Add workers (they may outnumber the partitions), or speed them up"
-	case GivenUp:
-		return l.givenUp()
-	case Full:
-		return "the share group is at its limit of unfinished records. If they are being retried, fix the failures. If workers hold them, raise share.partition.max.record.locks"
-	case Retrying:
-		return "records were released or their locks expired, and they are being redelivered. Check the workers' logs"
-	case Working:
-		if q := l.Queue; q.Report.Trouble != "" {
-			return l.stalledQueue(Finding{Offset: l.Position})
-		}
-		if l.Queue.Report.Held == 0 {
-			return "the broker is finishing the records. No action is needed"
-		}
-		return "records are being processed. No action is needed"
-	case Unread, Uncommitted:
-		return l.waitingInQueue()
-	case Committed, Idle:
-		if !l.hidden() {
-			return "no action is needed: all records are finished"
-		}
+// trouble says why the broker cannot finish a record, or returns "". q may be nil.
+func (q *Queue) trouble() string {
+	if q == nil || !q.Begun() || q.Report.Trouble == "" {
+		return ""
 	}
-	return ""
+	return "the broker cannot finish a record, and tries again until this is fixed: " + words.Name(q.Report.Trouble)
 }
 
-func (l *Line) stalledQueue(f Finding) string {
+func (l *Line) adviseOnStalledQueue(f Finding) string {
 	switch q := l.Queue; {
-	case q.Begun() && q.Report.Trouble != "" && f.Offset == l.Position:
-		return "the broker cannot finish the record, and tries again until this is fixed: " + words.Name(q.Report.Trouble)
-	case q.Begun() && f.Offset == q.Longest:
+	case !q.Begun():
+		return fmt.Sprintf("the first unfinished offset stays at %v: a worker keeps that record, or none polls any more. Look at the workers' logs", f.Offset)
+	case q.trouble() != "" && f.Offset == l.Position:
+		return q.trouble()
+	case f.Offset == q.Longest:
 		return "a worker keeps the record locked. Check its log, or stop it to release the record. If records may take this long, raise --stalled-after"
-	case q.Begun():
-		return "no worker is finishing records. Check that they still poll, and why they release records"
 	}
-	return fmt.Sprintf("the first unfinished offset stays at %v: a worker keeps that record, or none polls any more. Look at the workers' logs", f.Offset)
+	return "no worker is finishing records. Check that they still poll, and why they release records"
 }
 
-// givenUp advises about the records that are in the verdict. The letters of older ones say nothing about these.
-func (l *Line) givenUp() string {
+// adviseOnLetters is about the records that are in the verdict. The letters of older ones say nothing about these.
+func (l *Line) adviseOnLetters() string {
 	redrive := fmt.Sprintf("send them again from the group's dead-letter topic (tidemark dlq redrive TOPIC --all), which its description names (tidemark queue describe %s)", words.Shell(l.Group))
 	read := fmt.Sprintf("Read them before retention takes them (tidemark consume %s --partition %d --from OFFSET --count 1)", l.Topic, l.Partition)
 	switch with, without := l.Queue.recentLetters(); {
@@ -241,18 +145,6 @@ func (q *Queue) recentLetters() (with, without bool) {
 		}
 	}
 	return with, without
-}
-
-func (l *Line) waitingInQueue() string {
-	switch group := words.Shell(l.Group); {
-	case l.Left:
-		return fmt.Sprintf("no worker reads the topic: subscribe to it again or, if that is meant, delete its offsets (tidemark queue delete %s --topic %s)", group, l.Topic)
-	case l.Stopped():
-		return "the group has no workers: start them"
-	case l.NoCommit:
-		return "the group has stored no start here, so it begins where its share.auto.offset.reset says, and by default skips these records"
-	}
-	return "no action is needed. If the lag keeps growing, add workers: they may outnumber the partitions"
 }
 
 // maxTold bounds the runs, the workers and the losses of an Account.

@@ -5,7 +5,6 @@ import (
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
-	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
 // This file is about beacons that a reporter writes apart from the application's commits. The commit overtakes such a
@@ -131,49 +130,6 @@ func (l *Line) judgeGivenUp() {
 	if r := l.Report; r != nil && r.GivenUp.Present() {
 		l.Verdict = append(l.Verdict, Finding{Word: GivenUp, N: r.GivenUp, AgeMs: r.GivenUpAgeMs, Unlettered: true})
 	}
-}
-
-// withReports rewrites a summary that would call a lag of 0 the whole truth.
-func withReports(s Summary, topic Word, lines []Line) Summary {
-	var givenUp, inHand, waiting int64
-	for i := range lines {
-		l := &lines[i]
-		n, _ := l.Waiting().Get()
-		waiting += n
-		if l.Report == nil {
-			continue
-		}
-		n, _ = l.Report.GivenUp.Get()
-		givenUp += n
-		if l.InFlight != nil {
-			inHand += l.InFlight.Total()
-		}
-	}
-	switch {
-	case topic == GivenUp:
-		return Summary{Bad, words.Of(givenUp, "record") + " given up and not done", ""}
-	case topic == Uncommitted && waiting == 0 && inHand > 0:
-		return Summary{s.Level, words.Of(inHand, "record") + " not done yet", "lag 0"}
-	}
-	return s
-}
-
-// moveOfReport returns the advice that differs for an application with a reporter, or "".
-func (l *Line) moveOfReport(word Word) string {
-	f := l.InFlight
-	aboutRecord := (word == Stalled || word == EffectBehind) && f != nil && f.Oldest.Present()
-	switch {
-	case l.Report == nil:
-	case word == GivenUp:
-		return l.afterGivingUp()
-	case word == Quarantined && l.Ledger == nil:
-		return "the application has set records aside: check its dead-letter topic"
-	case aboutRecord && f.Attempts > 0:
-		return fmt.Sprintf("the record failed %s and is not done. Fix the error", times(f.Attempts))
-	case aboutRecord && f.Running == 0:
-		return "no handler has started the record: all may be busy with other partitions. If the application skips records, it must report them as done"
-	}
-	return ""
 }
 
 // ReportNotes returns what else is known about the reports on a partition. It changes no verdict.

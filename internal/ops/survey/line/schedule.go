@@ -40,14 +40,3 @@ func (o Options) RunsEveryMs(group string) int64 {
 	}
 	return 0
 }
-
-// withSchedule adds to a summary that its group was given more time. All its lines have the same.
-func withSchedule(s Summary, l *Line) Summary {
-	switch {
-	case l.RunsEveryMs > 0:
-		return s.with("expected to run every " + took(l.RunsEveryMs))
-	case l.CommitsEveryMs > 0:
-		return s.with("usual peak delay " + took(l.CommitsEveryMs))
-	}
-	return s
-}

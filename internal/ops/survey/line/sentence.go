@@ -3,10 +3,13 @@ package line
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/tidemark-io/tidemark/internal/extension/finding"
+	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
@@ -17,7 +20,7 @@ type Level int
 const (
 	Good    Level = iota // nothing to do
 	Note                 // records wait
-	Warning              // it gets worse, or could not be read
+	Warning              // it may get worse, or could not be read
 	Bad                  // somebody has to act
 )
 
@@ -27,40 +30,55 @@ func (l Level) String() string { return [...]string{"good", "note", "warning", "
 // Summary tells people how a group is doing.
 type Summary struct {
 	Level Level
-	// Text tells the main thing. Detail adds how much it is about and since when; it may
-	// be empty.
-	Text, Detail string
+	Text  string
 }
 
-// String returns the whole sentence.
-func (s Summary) String() string {
-	if s.Detail == "" {
-		return s.Text
+// String returns the text.
+func (s Summary) String() string { return s.Text }
+
+// Level returns how urgent the state of the partition is.
+func (l *Line) Level() Level {
+	v, q := l.Verdict, l.Queue
+	switch {
+	case v.NeedsAttention():
+		return Bad
+	case v.Has(Stalled), v.Has(Full), v.Has(Unknown), len(l.PossiblyLost) > 0, l.inOutage(),
+		v.Has(Upstream) && !l.Mirror.CatchesUp(), q.trouble() != "":
+		return Warning
+	case !v.OnlyLag(), l.DelayMs.OrZero() >= DefaultWorkingMs, q != nil && l.NotReported != "":
+		return Note
+	case l.Lag() == boundary.At(0), l.DelayMs.Present() && l.Committed.Present() && !l.Unattended(): // it commits every few seconds
+		return Good
 	}
-	return s.Text + ", " + s.Detail
+	return Note
 }
 
-// with adds a detail.
-func (s Summary) with(detail string) Summary {
-	s.Detail = strings.TrimPrefix(s.Detail+", "+detail, ", ")
+// Summary tells how the partition is doing, and where its lag is going.
+func (l *Line) Summary() Summary {
+	s := Summarize([]Line{*l})
+	switch {
+	case l.Elsewhere:
+		s.Text += ", its consumer is busy with other partitions"
+	case l.Unattended(), l.stands(), l.DelayMs.OrZero() < DefaultWorkingMs: // the lag rises and falls between two commits
+	case l.LeftMs.Present():
+		s.Text += ", catches up in about " + took(l.LeftMs.OrZero())
+	case l.Growing >= 1:
+		s.Text += ", growing by " + words.Rate(l.Growing) + "/s"
+	}
 	return s
 }
-
-// Summary tells how the partition is doing.
-func (l *Line) Summary() Summary { return Summarize([]Line{*l}) }
 
 // Headline returns the first line of an explanation: the state of the group in this partition, and its lag.
 func (l *Line) Headline() string {
 	where := fmt.Sprintf("%s/%d", l.Topic, l.Partition)
-	worst := l.topic()
-	stalledMs, stalled := l.age(Stalled).Get()
-	if !stalled || l.NoConsumer || worst != Stalled && worst != CommitAhead || l.inOutage() || l.Queue != nil || l.Verdict.Has(Skipped) || l.Verdict.Has(Remote) {
+	stall, stalled := l.Verdict.find(Stalled)
+	hasMore := slices.ContainsFunc([]Word{BeyondEnd, Replaced, Expired, Skipped, Remote}, l.Verdict.Has)
+	if !stalled || hasMore || l.NoConsumer || l.inOutage() || l.Queue != nil {
 		return fmt.Sprintf("%s on %s: %s", l.Group, where, l.Summary())
 	}
-	lag, _ := l.Lag().Get()
-	text := fmt.Sprintf("%s has been stalled on %s for %s. Lag %s", l.Group, where, took(stalledMs), words.Count(lag))
-	if undone, _ := l.undone().Get(); undone > 0 {
-		return text + ", with " + atMost(undone) + " committed but not done"
+	text := fmt.Sprintf("%s has been stalled on %s for %s. Lag %s", l.Group, where, took(stall.AgeMs.OrZero()), words.Count(l.Lag().OrZero()))
+	if undone := l.undone().OrZero(); undone > 0 {
+		return text + ", with up to " + words.Of(undone, "record") + " committed but not done"
 	}
 	if !l.Verdict.NeedsAttention() {
 		return text + ". The alert threshold is " + took(l.LimitMs)
@@ -68,388 +86,287 @@ func (l *Line) Headline() string {
 	return text
 }
 
-// Summarize tells how a group is doing in some partitions. The worst partitions decide what
-// the text is about, and the detail counts all of them.
+// Summarize tells how a group is doing in some partitions: a phrase for each word of their verdicts, the worst first,
+// and then the lag.
 func Summarize(lines []Line) Summary {
 	if len(lines) == 0 {
-		return Summary{Note, "nothing committed yet", ""}
+		return Summary{Note, "nothing committed yet"}
 	}
-	t := total{lines: lines}
-	worst := Idle
+	var level Level
 	for i := range lines {
-		l := &lines[i]
-		t.add(l)
-		if w := l.topic(); rank(w) < rank(worst) {
-			worst = w
+		level = max(level, lines[i].Level())
+	}
+	var phrases []string
+	if i := slices.IndexFunc(lines, func(l Line) bool { return l.inOutage() }); i >= 0 {
+		phrases = append(phrases, "paused: "+words.Name(lines[i].InFlight.LastError))
+	}
+	for _, w := range allWords {
+		if t := tallyOf(lines, w); t.count > 0 {
+			phrases = append(phrases, t.phrase(w))
 		}
 	}
+	if n, _ := Losses(lines, finding.RecordsPossiblyLost); n > 0 {
+		phrases = append(phrases, bounded(n, lines, finding.RecordsPossiblyLost)+" possibly lost")
+	}
+	causes := join("; ", phrases...)
+	lag := describeLag(lines, causes == "")
+	return Summary{level, join(", ", causes, lag, lines[0].habit())}
+}
+
+// join leaves out the parts that are empty.
+func join(separator string, parts ...string) string {
+	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), separator)
+}
+
+func took(ms int64) string { return words.Time(time.Duration(ms) * time.Millisecond) }
+
+// tally adds up the findings with one word in the lines of a group.
+type tally struct {
+	lines []Line
+	count int   // of the lines that have the word
+	n     int64 // the sum of its numbers
+	fails bool
+	// oldest is the line with the oldest finding, and ageMs is the age of that.
+	oldest *Line
+	ageMs  int64
+}
+
+func tallyOf(lines []Line, w Word) tally {
+	t := tally{lines: lines}
 	for i := range lines {
-		if l := &lines[i]; l.topic() == worst {
-			t.affected++
-			if age, _ := l.age(worst).Get(); age > t.ageMs || t.affected == 1 {
-				t.ageMs, t.transaction, t.left = age, l.Transaction, l.Left
-				if t.limitMs = 0; !l.Verdict.NeedsAttention() {
-					t.limitMs = l.LimitMs
-				}
-			}
+		f, found := lines[i].Verdict.find(w)
+		if !found {
+			continue
+		}
+		t.count++
+		t.n += f.N.OrZero()
+		t.fails = t.fails || f.Fails()
+		if t.oldest == nil || f.AgeMs.OrZero() > t.ageMs {
+			t.oldest, t.ageMs = &lines[i], f.AgeMs.OrZero()
 		}
 	}
-	var s Summary
-	switch {
-	case worst == Upstream:
-		s = withQuarantine(summarizeUpstream(lines), worst, lines)
-	case lines[0].Queue != nil:
-		s = withRemote(t.summarizeQueue(worst, lines), lines)
-	default:
-		s = withReports(t.summary(worst), worst, lines)
-		s = withRemote(withQuarantine(withOutage(s, worst, lines), worst, lines), lines)
-	}
-	return withLosses(withSchedule(s, &lines[0]), worst, lines)
+	return t
 }
 
-// topic returns the word of the verdict that a sentence about the line explains. All
-// words that only mean that records wait are returned as Uncommitted.
-func (l *Line) topic() Word {
-	progress := l.Verdict.withoutQuarantine()
-	if len(progress) == 0 {
-		return Idle
-	}
-	first := progress[0].Word
-	if first == GivenUp && !l.Verdict[0].Unlettered && len(l.Verdict) > 1 {
-		first = l.Verdict[1].Word
-	}
-	switch first {
-	case GivenUp:
-		if l.Verdict[0].Unlettered {
-			return first
-		}
-	case BeyondEnd, Replaced, CommitAhead, Expired, Stalled, Deserted, TooSlow, Upstream, Committed, Idle:
-		return first
-	case Unstable:
-		if l.Verdict.NeedsAttention() || !l.Verdict.Has(Unknown) {
-			return first
-		}
-	}
-	if l.Verdict.Has(Unknown) {
-		return Unknown
-	}
-	return Uncommitted
-}
-
-// ranks lists the results of topic, the worst first.
-var ranks = []Word{BeyondEnd, Replaced, CommitAhead, Expired, Stalled, Deserted, TooSlow, GivenUp, Unstable, Unknown, Uncommitted, Upstream, Committed, Idle}
-
-func rank(w Word) int { return slices.Index(ranks, w) }
-
-// age returns the age that belongs to a finding.
-func (l *Line) age(w Word) Offset {
-	for _, f := range l.Verdict {
-		if f.Word == w {
-			return f.AgeMs
-		}
-	}
-	return Offset{}
-}
-
-// total adds up lines for a summary.
-type total struct {
-	lines       []Line
-	affected    int
-	ageMs       int64        // the largest age among the affected lines
-	transaction *Transaction // of the line with that age
-	left        bool         // the same
-	limitMs     int64        // the same, if that line is still within its limit
-
-	waiting, beyond, replaced, expired, unstable int64
-	// At least aheadLeast and at most ahead records are committed and not done.
-	ahead, aheadLeast int64
-	// read counts what is read and not committed, and unread the rest. Both are only known
-	// if every position is.
-	read, unread int64
-	positions    bool
-	unowned      int // partitions with records and without an owner
-	none         int // partitions with records and without a commit
-	readers      int // partitions in which records do not wait for a commit
-	oldestMs     int64
-	olderMaybe   bool // an age is only a bound
-	leftMs       int64
-	stillMs      int64  // since when no commit has moved in any partition where records wait
-	unchangedMs  Offset // since when no commit has moved in any partition
-	growing      float64
-	gone         bool // nobody reads
-	members      bool // some group has members, as far as its coordinator tells
-	scheduled    bool // the group runs only now and then
-	elsewhere    bool // the owner of a partition is busy with others
-	problem      string
-}
-
-func (t *total) add(l *Line) {
-	first := t.waiting == 0
-	n, _ := l.Waiting().Get()
-	if l.needsNoCommit() {
-		n = 0
-		t.readers++
-	}
-	t.waiting += n
-	for _, f := range []struct {
-		to   *int64
-		from Offset
-	}{{&t.beyond, l.BeyondEnd}, {&t.replaced, l.Replaced}, {&t.ahead, l.undone()}, {&t.expired, l.AllExpired()}, {&t.unstable, l.Unstable}, {&t.unread, l.Unread}} {
-		v, _ := f.from.Get()
-		*f.to += v
-	}
-	if l.Verdict.Has(Unknown) && t.problem == "" {
-		t.problem = slices.Concat(l.Problems, l.Unknown)[0]
-	}
-	if l.Ledger != nil {
-		t.aheadLeast += l.Ledger.UndoneAtLeast
-	}
-	if ms, ok := l.UnchangedMs.Get(); ok {
-		if least, known := t.unchangedMs.Get(); !known || ms < least {
-			t.unchangedMs = l.UnchangedMs
-		}
-	}
-	if n == 0 {
-		return
-	}
-	t.positions = (first || t.positions) && l.Position.Present() && !l.PositionAtLeast && !l.Stopped()
-	t.gone = (first || t.gone) && l.Unattended()
-	t.members = t.members || l.State != "" && !l.Stopped()
-	t.scheduled = l.UsualMs() > 0
-	t.read += l.read()
-	if l.NoCommit {
-		t.none++
-	}
-	if l.Unowned {
-		t.unowned++
-	}
-	age, _ := l.DelayMs.Get()
-	t.oldestMs = max(t.oldestMs, age)
-	t.olderMaybe = t.olderMaybe || l.AgeAtLeast
-	left, ok := l.LeftMs.Get()
-	if !ok {
-		left = -1
+// phrase explains a word. It returns "" for one that the lag explains.
+func (t *tally) phrase(w Word) string {
+	l, records, where := t.oldest, words.Of(t.n, "record"), ""
+	if t.count < len(t.lines) {
+		where = fmt.Sprintf(" in %d of %s", t.count, words.Of(len(t.lines), "partition"))
 	}
 	switch {
-	case first:
-		t.leftMs = left
-	case left < 0 || t.leftMs < 0:
-		t.leftMs = -1
-	default:
-		t.leftMs = max(t.leftMs, left)
+	case w == BeyondEnd:
+		return "committed beyond the end of the log" + where + ", records were lost and new ones may be skipped"
+	case w == Replaced:
+		return "up to " + records + " below the commit replaced" + where + ", the old ones were lost and the new ones are skipped"
+	case w == CommitAhead:
+		if t.n > provedUndone(t.lines) { // some of the offsets may be done, or be markers
+			records = "up to " + records
+		}
+		return records + " committed but not done" + where + ", a restart would skip them"
+	case w == Expired && l.Queue != nil:
+		return bounded(t.n, t.lines, finding.RecordsExpired) + " deleted unfinished" + where
+	case w == Expired:
+		if l.MayBeMarker && t.n == int64(t.count) {
+			where += " (it may have been only a transaction marker)"
+		}
+		return bounded(t.n, t.lines, finding.RecordsExpired) + " deleted before the commit" + where
+	case w == Skipped:
+		return bounded(t.n, t.lines, finding.RecordsSkipped) + " skipped (committed, but never fetched)"
+	case w == Unfinished && !l.Verdict.Has(CommitAhead): // which is about the same records
+		return bounded(t.n, t.lines, finding.RecordsUnfinished) + " committed, but never finished"
+	case w == Stalled && !t.fails:
+		return "stalled for " + took(t.ageMs) + where + " (alerts at " + took(l.LimitMs) + ")"
+	case w == Stalled && !l.Unattended():
+		return "stalled for " + took(t.ageMs) + where
+	case w == Deserted && l.Left:
+		return "no " + l.reader() + " subscribes to the topic" + where
+	case w == Deserted, w == Stalled:
+		return "no " + l.reader() + "s" + where
+	case w == TooSlow:
+		return "too slow" + where
+	case w == GivenUp && l.Queue == nil:
+		return records + " given up and not done"
+	case w == GivenUp && t.fails:
+		return words.Of(TotalOfQueues(t.lines).Unlettered, "record") + " used up all deliveries without a dead letter"
+	case w == Unstable && t.ageMs > 0:
+		return records + " hidden by " + l.Transaction.String() + where + ", open for " + took(t.ageMs)
+	case w == Unstable:
+		return records + " hidden by " + l.Transaction.String() + where
+	case w == Full:
+		return "full: no new record is delivered until others are finished"
+	case w == Remote && t.fails:
+		return "reads from the bucket fail, " + records + " only in the bucket"
+	case w == Remote:
+		return records + " only in the bucket"
+	case w == Quarantined:
+		return records + " quarantined"
+	case w == Upstream:
+		return upstream(t.lines, t.n)
+	case w == Unknown:
+		return "unknown" + where + ", " + slices.Concat(l.Problems, l.Unknown)[0]
 	}
-	t.growing += l.Growing
-	if left > 0 { // many consumers catch up in one partition while the others grow
-		t.growing -= float64(n) * 1000 / float64(left)
-	}
-	still, _ := l.StillMs.Get()
-	if l.Elsewhere {
-		still, t.elsewhere = 0, true
-	}
-	if t.stillMs = min(t.stillMs, still); first {
-		t.stillMs = still
-	}
+	return ""
 }
 
-// caughtUp is the summary of a lag of 0.
-const caughtUp = "caught up"
+// provedUndone counts the committed records that a source of effects proves not to be done.
+func provedUndone(lines []Line) (n int64) {
+	for i := range lines {
+		if ledger := lines[i].Ledger; ledger != nil {
+			n += ledger.UndoneAtLeast
+		}
+	}
+	return n
+}
+
+// reader returns the name for a member of the group.
+func (l *Line) reader() string {
+	if l.Queue != nil {
+		return "worker"
+	}
+	return "consumer"
+}
 
 // noticedMs is how long no commit may move before a summary mentions it. Many consumers
 // commit every five seconds.
 const noticedMs = 12_000
 
-// where says how many partitions a sentence is about, unless it is about all.
-func (t *total) where() string {
-	if t.affected == len(t.lines) {
-		return ""
-	}
-	return fmt.Sprintf(" in %d of %s", t.affected, words.Of(len(t.lines), "partition"))
+// stands reports whether the commit has noticeably stopped, and is not just waiting for its turn.
+func (l *Line) stands() bool {
+	return l.StillMs.OrZero() >= noticedMs && !l.Elsewhere && !l.WithoutCommits
 }
 
-func (t *total) summary(topic Word) Summary {
-	age := took(t.ageMs)
-	switch topic {
-	case BeyondEnd:
-		return Summary{Bad, "committed beyond the end of the log" + t.where(), "records were lost and new ones may be skipped"}
-	case Replaced:
-		return Summary{Bad, atMost(t.replaced) + " below the commit replaced" + t.where(), "the old ones were lost and the new ones are skipped"}
-	case CommitAhead:
-		count := atMost(t.ahead)
-		if t.aheadLeast == t.ahead {
-			count = words.Of(t.ahead, "record")
-		}
-		return Summary{Bad, count + " committed but not done" + t.where(), "a restart would skip them"}
-	case Expired:
-		return Summary{Bad, bounded(t.expired, t.lines, finding.RecordsExpired) + " deleted before the commit" + t.where(), t.amounts()}
-	case Stalled:
-		if t.limitMs > 0 {
-			return Summary{Warning, "stalled for " + age + t.where(), t.amounts() + ", alerts at " + took(t.limitMs)}
-		}
-		if !t.gone {
-			return Summary{Bad, "stalled for " + age + t.where(), t.amounts()}
-		}
-		fallthrough
-	case Deserted:
-		return Summary{Bad, t.deserted("consumer"), t.amounts() + ", oldest " + took(max(t.ageMs, t.oldestMs))}
-	case TooSlow:
-		return Summary{Bad, "too slow" + t.where() + ", " + t.amounts(), t.trend()}
-	case Unstable:
-		text := words.Of(t.unstable, "record") + " hidden by " + t.transaction.String() + t.where()
-		switch {
-		case t.ageMs > 0:
-			return Summary{Bad, text, "open for " + age}
-		case t.transaction != nil && t.transaction.Hanging:
-			return Summary{Bad, text, ""}
-		}
-		return Summary{Note, text, ""}
-	case Unknown:
-		return Summary{Warning, "unknown" + t.where(), t.problem}
-	case Committed:
-		return Summary{Good, caughtUp, t.rest()}
-	case Idle:
-		return Summary{Good, caughtUp + ", all records done", t.rest()}
-	}
-	if t.readers > 0 && t.waiting == 0 {
-		return t.summaryOfReaders()
-	}
-	s := Summary{Note, t.amounts(), t.trend()}
-	switch {
-	case t.gone:
-		s.Text = "no consumers, " + s.Text
-		if t.oldestMs >= DefaultStalledMs && !t.scheduled {
-			s.Level = Warning
-		}
-	case t.stillMs >= noticedMs:
-		if t.members && !t.scheduled { // otherwise it may have been a single commit of a tool
-			s.Level = Warning
-		}
-		s.Text = "no commit for " + took(t.stillMs) + ", " + s.Text
-	case t.growing > 0 && t.oldestMs > DefaultStalledMs:
-		if s.Level = Warning; len(t.lines) > 1 || !t.elsewhere {
-			s.Text = "falling behind, " + s.Text
-		}
-	case t.oldestMs > 0 && t.oldestMs < DefaultWorkingMs && t.none == 0:
-		s.Level = Good // consumers commit every few seconds
-	}
-	return s
-}
-
-// needsNoCommit reports whether the consumer does well without one: it reads on, or has got no record yet.
-func (l *Line) needsNoCommit() bool {
-	return !l.Verdict.NeedsAttention() && (l.WithoutCommits || l.Began.Present() && l.awaitsFirstRecord())
-}
-
-func (t *total) summaryOfReaders() Summary {
-	s := Summary{Good, "at the end of the log", "no commit yet"}
-	if t.unread > 0 {
-		s.Level, s.Text = Note, "lag "+words.Count(t.unread)
-	}
-	if len(t.lines) > 1 {
-		s.Detail = "no commit in " + words.Of(t.readers, "partition")
-	}
-	return s
-}
-
-// deserted says that the group has no reader, which is a "consumer" or a "worker".
-func (t *total) deserted(reader string) string {
-	if t.left {
-		return "no " + reader + " subscribes to the topic" + t.where()
-	}
-	return "no " + reader + "s" + t.where()
-}
-
-// atMost writes a number of offsets, some of which may be markers or gaps and not records.
-func atMost(n int64) string { return "up to " + words.Of(n, "record") }
-
-// Sort puts the worst partitions first, and those with more records that wait before
-// others of the same kind.
-func Sort(lines []Line) {
-	sums := make(map[*Line]Summary, len(lines))
-	order := make([]*Line, len(lines))
+// Backlog returns the lag of some partitions, and the longest of their delays. What is not known is absent.
+func Backlog(lines []Line) (lag, delayMs Offset) {
+	doubted := false
 	for i := range lines {
-		order[i], sums[&lines[i]] = &lines[i], lines[i].Summary()
+		l := &lines[i]
+		if n, ok := l.Lag().Get(); ok {
+			lag = boundary.At(lag.OrZero() + n)
+		}
+		if ms, ok := l.DelayMs.Get(); ok {
+			delayMs = boundary.At(max(delayMs.OrZero(), ms))
+		}
+		doubted = doubted || l.StartUnknown
 	}
-	slices.SortStableFunc(order, func(a, b *Line) int { return Compare(a, sums[a], b, sums[b]) })
-	sorted := make([]Line, len(lines))
-	for i, l := range order {
-		sorted[i] = *l
+	if doubted && lag == boundary.At(0) {
+		return Offset{}, delayMs
 	}
-	copy(lines, sorted)
+	return lag, delayMs
 }
 
-// Compare is the order of Sort, for lines whose summaries are known.
-func Compare(a *Line, x Summary, b *Line, y Summary) int {
-	m, _ := a.Waiting().Get()
-	n, _ := b.Waiting().Get()
-	return cmp.Or(cmp.Compare(y.Level, x.Level), cmp.Compare(rank(a.topic()), rank(b.topic())),
-		cmp.Compare(b.evidence(), a.evidence()), cmp.Compare(n, m),
-		cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-}
-
-// evidence ranks how well a line explains a stall. One record can stall all partitions of a single-threaded consumer.
-func (l *Line) evidence() int {
-	if stillMs, _ := l.StillMs.Get(); stillMs < noticedMs && !l.Verdict.Has(Stalled) || !l.KnowsBlocking() {
-		return 0
+// describeLag returns the lag and its age. If no cause is known, they follow the state of the group.
+func describeLag(lines []Line, withState bool) string {
+	lag, delayMs := Backlog(lines)
+	partial := slices.ContainsFunc(lines, func(l Line) bool { return !l.Lag().Present() })
+	var state, amount, age, uncommitted, unassigned string
+	if withState {
+		state = stateOf(lines)
 	}
-	if l.InFlight != nil && l.InFlight.Running+l.InFlight.RetryWait > 0 {
-		return 2
-	}
-	return 1
-}
-
-// amounts returns the lag, and how much of it has been read.
-func (t *total) amounts() string {
-	lag := "lag " + words.Count(t.waiting)
 	switch {
-	case t.waiting == 0:
-	case t.unowned > 0 && len(t.lines) == 1:
-		return lag + ", unassigned"
-	case t.unowned > 0:
-		return lag + ", " + words.Of(t.unowned, "partition") + " unassigned"
-	case len(t.lines) == 1 && t.none == 1 && t.read == 0 && (t.gone || t.stillMs < noticedMs):
-		return lag + ", no commit yet"
-	case t.positions && t.unread == 0:
-		return lag + " (fetched, not committed)"
-	case t.positions && t.read > 0:
-		return lag + " (" + words.Count(t.read) + " read)"
-	case t.positions:
-		return lag + " (unread)"
+	case partial && lag.OrZero() == 0:
+		amount = "lag unknown"
+	case partial:
+		amount = "lag at least " + words.Count(lag.OrZero())
+	case lines[0].Queue != nil:
+		amount = TotalOfQueues(lines).amounts()
+	case lag.OrZero() == 0 && withState && state == "":
+		amount = caughtUp(lines)
+	default:
+		amount = "lag " + words.Count(lag.OrZero())
 	}
-	return lag
+	if ms := delayMs.OrZero(); ms > 0 {
+		age = "oldest " + took(ms)
+		if slices.ContainsFunc(lines, func(l Line) bool { return l.AgeAtLeast }) {
+			age = "oldest at least " + took(ms)
+		}
+	}
+	switch n := count(lines, func(l *Line) bool { return l.NoCommit && l.Waiting().OrZero() > 0 }); {
+	case n == len(lines):
+		uncommitted = "no commit yet"
+	case n > 0:
+		uncommitted = "no commit in " + words.Of(n, "partition")
+	}
+	if n := count(lines, func(l *Line) bool { return l.Unowned && l.Waiting().OrZero() > 0 }); n > 0 {
+		unassigned = words.Of(n, "partition") + " unassigned"
+	}
+	return join(", ", state, amount, age, uncommitted, unassigned)
 }
 
-// rest tells since when a group that has reached the end has had nothing to do.
-func (t *total) rest() string {
-	if ms, _ := t.unchangedMs.Get(); ms >= noticedMs {
-		return "idle for " + took(ms)
+func count(lines []Line, is func(*Line) bool) (n int) {
+	for i := range lines {
+		if is(&lines[i]) {
+			n++
+		}
+	}
+	return n
+}
+
+// stateOf returns what all partitions with lag have in common, or what a lag of 0 would hide, or "".
+func stateOf(lines []Line) string {
+	var lagging int
+	var inFlight int64
+	unattended, standing, stillMs := true, true, int64(math.MaxInt64)
+	for i := range lines {
+		l := &lines[i]
+		if l.InFlight != nil {
+			inFlight += l.InFlight.Total()
+		}
+		if l.Lag().OrZero() > 0 {
+			lagging++
+			unattended, standing, stillMs = unattended && l.Unattended(), standing && l.stands(), min(stillMs, l.StillMs.OrZero())
+		}
+	}
+	switch {
+	case lagging == 0 && inFlight > 0:
+		return words.Of(inFlight, "record") + " not done yet"
+	case lagging == 0:
+	case unattended:
+		return "no " + lines[0].reader() + "s"
+	case standing && lines[0].Queue == nil:
+		return "no commit for " + took(stillMs)
 	}
 	return ""
 }
 
-// trend tells how old the oldest waiting record is, and how long the group will need to
-// catch up.
-func (t *total) trend() string {
-	var parts []string
-	if t.oldestMs > 0 {
-		age := took(t.oldestMs)
-		if t.olderMaybe {
-			age = "at least " + age
-		}
-		parts = append(parts, "oldest "+age)
+// caughtUp describes a lag of 0. A record that was quarantined long ago is in no verdict, and is not done either.
+func caughtUp(lines []Line) string {
+	done := count(lines, func(l *Line) bool { return l.Verdict.Has(Idle) && (l.Ledger != nil || l.Quarantined.OrZero() == 0) })
+	if done == len(lines) {
+		return "caught up, all records done"
 	}
+	return "caught up"
+}
+
+// habit says why the group has more time, or returns "".
+func (l *Line) habit() string {
 	switch {
-	case t.gone, t.stillMs >= noticedMs:
-	case t.oldestMs > 0 && t.oldestMs < DefaultWorkingMs: // the rise and fall between two commits
-	case t.leftMs > 0:
-		parts = append(parts, "catches up in about "+took(t.leftMs))
-	case t.growing >= 1:
-		parts = append(parts, "growing by "+words.Rate(t.growing)+"/s")
+	case l.RunsEveryMs > 0:
+		return "expected to run every " + took(l.RunsEveryMs)
+	case l.CommitsEveryMs > 0:
+		return "usual peak delay " + took(l.CommitsEveryMs)
 	}
-	if t.elsewhere && len(t.lines) == 1 {
-		parts = append(parts, "its consumer is busy with other partitions")
+	return ""
+}
+
+// Sort puts the worst partitions first, and among those of one kind the one that explains the most.
+func Sort(lines []Line) {
+	slices.SortFunc(lines, func(a, b Line) int {
+		return cmp.Or(cmp.Compare(b.Level(), a.Level()), cmp.Compare(a.Verdict.rank(), b.Verdict.rank()),
+			cmp.Compare(b.evidence(), a.evidence()), cmp.Compare(b.Waiting().OrZero(), a.Waiting().OrZero()),
+			cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+}
+
+// evidence ranks how well a line explains a stall. One record can stall all partitions of a single-threaded consumer.
+func (l *Line) evidence() int {
+	switch {
+	case !l.stands() && !l.Verdict.Has(Stalled):
+		return 0
+	case !l.KnowsBlocking():
+		return 1
+	case l.InFlight == nil || l.InFlight.Running+l.InFlight.RetryWait == 0:
+		return 2
 	}
-	if t.none > 0 && len(t.lines) > 1 {
-		parts = append(parts, "no commit in "+words.Of(t.none, "partition"))
-	}
-	return strings.Join(parts, ", ")
+	return 3
 }

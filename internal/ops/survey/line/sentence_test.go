@@ -35,7 +35,6 @@ func TestSummaries(t *testing.T) {
 	gone := outside(200, 180)
 	gone.LogStart = boundary.At(187)
 	failed := Reading{Group: "g", Topic: "orders", State: "Stable", Problems: []string{"log end: not leader"}}
-	fetching := reading(300, 175, 200, 175)
 	for _, c := range []struct {
 		name, want string
 		level      Level
@@ -43,32 +42,35 @@ func TestSummaries(t *testing.T) {
 	}{
 		{"finished", "caught up", Good, []Reading{done}},
 		{"finished and reported", "caught up, all records done", Good, []Reading{reading(200, 200, 200, 200)}},
-		{"finished a while ago", "caught up, idle for 3 min", Good, []Reading{since(done, 600_000), since(done, 180_000)}},
-		{"keeping up", "caught up", Good, []Reading{since(done, 600_000), since(done, 2000)}},
+		{"finished a while ago", "caught up", Good, []Reading{since(done, 600_000), since(done, 180_000)}},
 		{"one partition reports", "caught up", Good, []Reading{done, reading(200, 200, 200, 200)}},
 		{"slow", "lag 1,402, oldest 3 min, catches up in about 116 s", Note, []Reading{slow}},
-		{"slow and falling behind", "falling behind, lag 1,402, oldest 3 min, growing by 12/s", Warning, []Reading{growing, done}},
+		{"slow and falling behind", "lag 1,402, oldest 3 min, growing by 12/s", Note, []Reading{growing}},
 		{"catching up in turns", "lag 2,804, oldest 3 min", Note, []Reading{growing, itsTurn}},
 		{"all partitions in one commit", "lag 1,402, oldest 3 min, catches up in about 116 s", Note, []Reading{even}},
-		{"stuck", "stalled for 4 min, lag 1,002", Bad, []Reading{stuck}},
-		{"one of three is stuck", "stalled for 4 min in 1 of 3 partitions, lag 2,404", Bad, []Reading{done, slow, stuck}},
-		{"perhaps stuck", "no commit for 20 s, lag 1,002, oldest 4 min", Warning, []Reading{quick, done}},
+		{"stuck", "stalled for 4 min, lag 1,002, oldest 4 min", Bad, []Reading{stuck}},
+		{"one of three is stuck", "stalled for 4 min in 1 of 3 partitions, lag 2,404, oldest 4 min", Bad, []Reading{done, slow, stuck}},
+		{"perhaps stuck", "no commit for 20 s, lag 1,002, oldest 4 min", Note, []Reading{quick, done}},
 		{"no group protocol", "no commit for 20 s, lag 1,002, oldest 4 min", Note, []Reading{simple}},
 		{"never committed", "lag 1,402, no commit yet", Note, []Reading{none}},
 		{"one partition never committed", "lag 1,402, no commit in 1 partition", Note, []Reading{done, none}},
-		{"beyond the end", "committed beyond the end of the log, records were lost and new ones may be skipped", Bad, []Reading{cut}},
+		{"beyond the end", "committed beyond the end of the log, records were lost and new ones may be skipped, lag 0", Bad, []Reading{cut}},
 		{"nobody is there", "no consumers, lag 1,402, oldest 3 min", Bad, []Reading{empty}},
 		{"retention", "up to 7 records deleted before the commit, lag 13", Bad, []Reading{gone}},
-		{"a reading failed", "unknown in 1 of 2 partitions, log end: not leader", Warning, []Reading{done, failed}},
-		{"read and unread apart", "lag 125 (25 read)", Note, []Reading{fetching}},
+		{"a reading failed", "unknown in 1 of 2 partitions, log end: not leader, lag unknown", Warning, []Reading{done, failed}},
+		{"one is stuck, and one was not read", "stalled for 4 min in 1 of 2 partitions; unknown in 1 of 2 partitions, log end: not leader, lag at least 1,002, oldest 4 min", Bad, []Reading{stuck, failed}},
 		{"no partitions yet", "nothing committed yet", Note, nil},
-		{"skipped work", "up to 5 records committed but not done, a restart would skip them", Bad, []Reading{reading(200, 180, 200, 175)}},
+		{"skipped work", "up to 5 records committed but not done, a restart would skip them, lag 20", Bad, []Reading{reading(200, 180, 200, 175)}},
 	} {
 		lines := make([]Line, len(c.of))
 		for i, r := range c.of {
 			lines[i] = Judge(r, Options{NowMs: now})
 		}
-		if s := Summarize(lines); s.String() != c.want || s.Level != c.level {
+		s := Summarize(lines)
+		if len(lines) == 1 {
+			s = lines[0].Summary()
+		}
+		if s.String() != c.want || s.Level != c.level {
 			t.Errorf("%s: %s (%s)\nwant %s (%s)", c.name, s, s.Level, c.want, c.level)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
+	"github.com/tidemark-io/tidemark/internal/ops/logstate"
 )
 
 func TestRemoteFailsOnlyAGroupThatNeedsABucketWhichCannotBeRead(t *testing.T) {
@@ -62,12 +63,12 @@ func TestTroubleWithTheStoreIsNamedAndWorkIsNot(t *testing.T) {
 		{tiering.Report{AwaitsBucket: true, Cause: tiering.StoreFails}, "the leader waits for the bucket"},
 	} {
 		c.report.Detail = "no\nroute"
-		got := TroubleOf(&c.report)
-		if c.text == "" && got != (Trouble{}) {
+		got := logstate.TierTroubleOf(&c.report)
+		if c.text == "" && got != (logstate.TierTrouble{}) {
 			t.Errorf("%+v: %+v, want nothing", c.report, got)
 		}
 		named := strings.Contains(got.Text, c.text) && strings.HasSuffix(got.Text, `: no\nroute`)
-		if c.text != "" && (!named || got.Fix == "" || got.Level < Warning) {
+		if c.text != "" && (!named || got.Fix == "") {
 			t.Errorf("%+v: %+v, want %q", c.report, got, c.text)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/extension/finding"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 )
@@ -84,12 +85,17 @@ const (
 	Idle Word = "IDLE"
 )
 
+var allWords = []Word{
+	BeyondEnd, Replaced, CommitAhead, Expired, Skipped, Unfinished, Stalled, Deserted, TooSlow, GivenUp, Unstable, Full, Retrying,
+	EffectBehind, Working, CommitBehind, Uncommitted, Unread, Remote, Quarantined, Upstream, Unknown, Committed, Idle,
+}
+
 // Words lists every word, the worst first.
-func Words() []Word {
-	return []Word{
-		BeyondEnd, Replaced, CommitAhead, Expired, Skipped, Unfinished, Stalled, Deserted, TooSlow, GivenUp, Unstable, Full, Retrying,
-		EffectBehind, Working, CommitBehind, Uncommitted, Unread, Remote, Quarantined, Upstream, Unknown, Committed, Idle,
-	}
+func Words() []Word { return slices.Clone(allWords) }
+
+// isLag reports whether the word only describes ordinary lag, or that there is none.
+func (w Word) isLag() bool {
+	return slices.Contains([]Word{EffectBehind, Working, CommitBehind, Uncommitted, Unread, Committed, Idle}, w)
 }
 
 // Finding is one word with its values.
@@ -141,7 +147,28 @@ func (v Verdict) String() string {
 
 // Has reports whether the verdict has the word.
 func (v Verdict) Has(w Word) bool {
-	return slices.ContainsFunc(v, func(f Finding) bool { return f.Word == w })
+	_, found := v.find(w)
+	return found
+}
+
+func (v Verdict) find(w Word) (Finding, bool) {
+	if i := slices.IndexFunc(v, func(f Finding) bool { return f.Word == w }); i >= 0 {
+		return v[i], true
+	}
+	return Finding{}, false
+}
+
+// OnlyLag reports whether the verdict has nothing but ordinary lag, or its absence.
+func (v Verdict) OnlyLag() bool {
+	return !slices.ContainsFunc(v, func(f Finding) bool { return !f.Word.isLag() })
+}
+
+// rank is lower for a worse verdict. All kinds of ordinary lag are alike.
+func (v Verdict) rank() int {
+	if v.OnlyLag() {
+		return len(allWords)
+	}
+	return slices.Index(allWords, v[0].Word)
 }
 
 // MarshalJSON writes the text and the findings.
@@ -162,34 +189,25 @@ func (v *Verdict) UnmarshalJSON(b []byte) error {
 	return err
 }
 
-// NeedsAttention reports whether somebody has to act, because records may be skipped, are
-// lost or are not being processed.
-func (v Verdict) NeedsAttention() bool { return v.Damaged() || v.Has(Deserted) || v.Has(TooSlow) }
-
-// Damaged reports whether records are lost, may be skipped or are held up. It leaves out a
-// group that is merely stopped or slow, as it is during maintenance.
-func (v Verdict) Damaged() bool {
-	for _, f := range v {
-		switch f.Word {
-		case BeyondEnd, Replaced, CommitAhead, Expired, Skipped, Unfinished:
-			return true
-		case Stalled:
-			if !f.WithinLimit {
-				return true
-			}
-		case GivenUp:
-			if f.Unlettered {
-				return true
-			}
-		case Unstable:
-			if f.Hanging || f.AgeMs.Present() { // without an age, it may have started just now
-				return true
-			}
-		case Remote:
-			return f.Unreadable // no word after it is a damage
-		}
+// Fails reports whether somebody has to act, because records may be skipped, are lost or are not being processed.
+func (f Finding) Fails() bool {
+	switch f.Word {
+	case BeyondEnd, Replaced, CommitAhead, Expired, Skipped, Unfinished, Deserted, TooSlow:
+		return true
+	case Stalled:
+		return !f.WithinLimit
+	case Unstable:
+		return f.Hanging || f.AgeMs.Present() // without an age, it may have started just now
 	}
-	return false
+	return f.Unlettered || f.Unreadable
+}
+
+// NeedsAttention reports whether a finding fails.
+func (v Verdict) NeedsAttention() bool { return slices.ContainsFunc(v, Finding.Fails) }
+
+// Damaged is NeedsAttention without a group that is merely stopped or slow, as it is during maintenance.
+func (v Verdict) Damaged() bool {
+	return slices.ContainsFunc(v, func(f Finding) bool { return f.Fails() && f.Word != Deserted && f.Word != TooSlow })
 }
 
 // say adds a word to the verdict, unless its number is 0 or unknown.
@@ -204,7 +222,8 @@ func (l *Line) judge(r Reading, o Options) {
 	l.say(Replaced, l.Replaced)
 	l.say(CommitAhead, l.undone())
 	l.say(Expired, l.AllExpired())
-	l.judgeLosses()
+	l.say(Skipped, l.silentlyLost(finding.RecordsSkipped))
+	l.say(Unfinished, l.silentlyLost(finding.RecordsUnfinished))
 	l.judgeStandstill(r, o)
 	l.judgeUnfetched(r, o)
 	l.judgeWait(r, o)

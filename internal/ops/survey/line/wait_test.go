@@ -109,7 +109,7 @@ func TestOneSkippedRecordIsCountedAsOne(t *testing.T) {
 	r := outside(100, 100)
 	r.Effect, r.Ledger = boundary.At(4), &Ledger{UndoneAtLeast: 1, UndoneAtMost: 1, Done: 95}
 	l := Judge(r, watching)
-	if got := l.Summary().Text; got != "1 record committed but not done" {
+	if got := l.Summary().Text; got != "1 record committed but not done, a restart would skip them, lag 0" {
 		t.Error(got)
 	}
 	if got := l.Moves()[0]; !strings.Contains(got, "applies 95 records twice") {
@@ -127,7 +127,7 @@ func TestAdviceFitsWhatIsKnown(t *testing.T) {
 		{"no commit for a while", "commits rarely", "no action is needed", func(r *Reading) { still(r, 50) }},
 		{"an evicted member", "max.poll.interval.ms", "assign()", func(r *Reading) { still(r, 90); r.State = "Empty" }},
 		{"a consumer that assigns", "If it uses assign()", "no consumers", func(r *Reading) { still(r, 90); r.State, r.Owner, r.Consumes = "", "", true }},
-		{"a topic that was left", "no consumer subscribes to the topic (no member subscribes", "group delete", func(r *Reading) { still(r, 90); r.Left = true }},
+		{"a topic that was left", "no consumer subscribes to the topic, lag 20, oldest 90 s (no member subscribes", "group delete", func(r *Reading) { still(r, 90); r.Left = true }},
 		{"a commit that stands", "may be stuck near offset 180", "faster", func(r *Reading) { still(r, 90) }},
 		{"one partition of a member that keeps up with others", "is paused or stuck", "thread dump", func(r *Reading) {
 			still(r, 90)
@@ -148,19 +148,13 @@ func TestAdviceFitsWhatIsKnown(t *testing.T) {
 			r.Static, r.Fetches = true, &Fetches{Position: 180, IdleMs: 90_000}
 		}},
 		{"a static member has left", "has left, and keeps", "thread dump", func(r *Reading) { still(r, 90); r.Static, r.Away = true, true }},
-		{"a record waits in quarantine", "1 record still in quarantine", "caught up, all records done (", func(r *Reading) {
+		{"a record waits in quarantine", "1 record quarantined", "all records done", func(r *Reading) {
 			r.Committed, r.Effect, r.Ledger = boundary.At(200), boundary.At(200), &Ledger{InQuarantine: 1}
 		}},
 		{"a record that an outage holds", "is being retried", "is queued behind", func(r *Reading) {
 			r.Beacon = &beacon.Beacon{AtMs: now, Position: 200, Effect: 180, OldestOffset: 180, OldestAgeMs: 20_000, RetryWait: 1, LastError: "504"}
 		}},
 		{"a partition without an owner", "no member owns the partition", "thread dump", func(r *Reading) { still(r, 90); r.Owner, r.Unowned = "", true }},
-		{"a short beacon, and the leader tells", "lag 20 (fetched, not committed)", "(unread)", func(r *Reading) {
-			r.Beacon, r.Fetches = &beacon.Beacon{AtMs: now, Position: 180, Effect: 180, OldestOffset: -1}, &Fetches{Position: 200}
-		}},
-		{"a short beacon alone", "lag 20", "(unread)", func(r *Reading) {
-			r.Beacon = &beacon.Beacon{AtMs: now, Position: 180, Effect: 180, OldestOffset: -1}
-		}},
 	} {
 		r := outside(200, 180)
 		r.Owner = "app/10.0.0.1"
@@ -169,6 +163,18 @@ func TestAdviceFitsWhatIsKnown(t *testing.T) {
 		if got := l.Summary().Text + " (" + strings.Join(l.Moves(), "; "); !strings.Contains(got, c.want) || strings.Contains(got, c.never) {
 			t.Errorf("%s: %s", c.name, got)
 		}
+	}
+}
+
+func TestAShortBeaconGivesOnlyALowerBoundOfThePosition(t *testing.T) {
+	r := outside(200, 180)
+	r.Beacon = &beacon.Beacon{AtMs: now, Position: 180, Effect: 180, OldestOffset: -1}
+	if l := Judge(r, watching); !l.PositionAtLeast {
+		t.Errorf("alone: %+v", l)
+	}
+	r.Fetches = &Fetches{Position: 200}
+	if l := Judge(r, watching); l.PositionAtLeast || l.Position != boundary.At(200) || l.Unread != boundary.At(0) {
+		t.Errorf("with the leader's position: %+v", l)
 	}
 }
 
