@@ -9,12 +9,10 @@ import (
 	"github.com/tidemark-io/tidemark/internal/client/logbounds"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
-	"github.com/tidemark-io/tidemark/internal/ops/health"
 )
 
 // read makes the next snapshot.
 func (w *Watcher) read(ctx context.Context, prev *Snapshot) *Snapshot {
-	began := time.Now()
 	h, err := ReadHealth(ctx, w.from, prev.Losses, "")
 	if err != nil {
 		return prev.stale(h)
@@ -29,7 +27,6 @@ func (w *Watcher) read(ctx context.Context, prev *Snapshot) *Snapshot {
 			return prev.stale(unanswered(err, prev.Losses, ""))
 		}
 	}
-	s.Took = time.Since(began)
 	s.compare(prev)
 	return s
 }
@@ -136,10 +133,7 @@ func (s *Snapshot) addTopic(d cluster.Topic) {
 		t.Err = d.Err.Error()
 	}
 	for _, p := range d.Partitions {
-		t.Partitions = append(t.Partitions, Partition{
-			ID: p.ID, Leader: p.Leader, Epoch: p.LeaderEpoch, Replicas: p.Replicas, ISR: p.ISR, Offline: p.Offline, ELR: p.ELR,
-			Start: -1, Stable: -1, End: -1, Size: -1,
-		})
+		t.Partitions = append(t.Partitions, Partition{Partition: p, Start: -1, End: -1, Size: -1})
 		s.Cluster.count(p)
 	}
 	s.Topics = append(s.Topics, t)
@@ -171,9 +165,6 @@ func (t *Topic) bound(b *logbounds.Bounds) {
 			continue
 		}
 		p.Start, p.End = start.Offset, end.Offset
-		if stable, err := b.Find(b.LastStable, t.Name, p.ID); err == nil {
-			p.Stable = stable.Offset
-		}
 		t.Records += max(0, p.End-p.Start)
 		t.ends += p.End
 	}
@@ -199,12 +190,8 @@ func (t *Topic) tier(b *logbounds.Bounds) {
 func (s *Snapshot) addDirs(dirs []cluster.Dir, gaps cover.Gaps) {
 	s.DirsForbidden = len(gaps.Forbidden()) > 0
 	for _, d := range dirs {
-		row := Dir{Path: d.Path, Size: d.Size, Total: d.Total, Usable: d.Usable, Trouble: health.DiskKind(d)}
-		if d.Err != nil {
-			row.Err = d.Err.Error()
-		}
 		if b := s.Cluster.Broker(d.Broker); b != nil {
-			b.Dirs = append(b.Dirs, row)
+			b.Dirs = append(b.Dirs, Dir{d})
 		}
 		for at, size := range d.Sizes {
 			t := s.Topic(at.Topic)
@@ -219,7 +206,7 @@ func (s *Snapshot) addDirs(dirs []cluster.Dir, gaps cover.Gaps) {
 }
 
 func quorum(read *cluster.Quorum) *Quorum {
-	q := &Quorum{Leader: read.Leader, Epoch: read.LeaderEpoch, HighWatermark: read.HighWatermark, Late: read.Behind(time.Now().UnixMilli())}
+	q := &Quorum{Leader: read.Leader, Epoch: read.LeaderEpoch, HighWatermark: read.HighWatermark}
 	end := read.HighWatermark
 	for _, r := range read.Replicas {
 		if r.ID == read.Leader {

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tidemark-io/tidemark/internal/extension/finding"
 	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
@@ -16,10 +15,8 @@ import (
 
 // Snapshot is the state of a cluster at one time.
 type Snapshot struct {
-	// At is when the reading ended, and Took how long it lasted. At is zero until the
-	// first reading has ended.
-	At   time.Time
-	Took time.Duration
+	// At is when the offsets were read. It is zero until the first reading has ended.
+	At time.Time
 	// Gaps tells what could not be read, besides the gaps of each group.
 	Gaps cover.Gaps
 	// TopicGaps are those of them that are about the list of topics.
@@ -77,31 +74,17 @@ func (b Broker) Down() bool { return b.State != cluster.BrokerUp }
 
 // Broker returns the broker with an id, or nil.
 func (c *Cluster) Broker(id int32) *Broker {
-	i, ok := slices.BinarySearchFunc(c.Brokers, id, func(b Broker, id int32) int { return cmp.Compare(b.ID, id) })
-	if !ok {
-		return nil
-	}
-	return &c.Brokers[i]
+	return find(c.Brokers, id, func(b Broker) int32 { return b.ID })
 }
 
 // Dir is a data directory of a broker.
-type Dir struct {
-	Path string
-	Err  string
-	// Size is what the logs take. Total and Usable describe the volume; they are -1 if
-	// the broker does not report them.
-	Size, Total, Usable int64
-	// Trouble is the result of health.DiskKind.
-	Trouble finding.Kind
-}
+type Dir struct{ cluster.Dir }
 
 // Quorum is the metadata quorum. It is not part of the brokers' replication.
 type Quorum struct {
 	Leader, Epoch     int32
 	HighWatermark     int64
 	Voters, Observers []QuorumMember
-	// Late are the voters that do not follow the leader.
-	Late []cluster.Behind
 }
 
 // QuorumMember is a node that replicates the metadata log.
@@ -140,14 +123,9 @@ type Topic struct {
 
 // Partition is one partition of a topic. Start and End are -1 if unknown.
 type Partition struct {
-	ID, Leader, Epoch      int32
-	Replicas, ISR, Offline []int32
-	// ELR are the replicas that may be elected although they are not in sync (KIP-966).
-	ELR        []int32
+	cluster.Partition
 	Start, End int64
-	// Stable is the last stable offset. Consumers with read_committed can read up to it.
-	Stable int64
-	Size   int64 // of the leader's log, -1 if unknown
+	Size       int64 // of the leader's log, -1 if unknown
 	// Tier is nil unless the leader tells that the topic is tiered.
 	Tier *tiering.Report
 	// OutOfSync leaves out the replicas that are being added.
@@ -161,11 +139,7 @@ func (p *Partition) Healthy() bool { return p.State == "" }
 
 // Topic returns the topic with a name, or nil.
 func (s *Snapshot) Topic(name string) *Topic {
-	i, ok := slices.BinarySearchFunc(s.Topics, name, func(t Topic, n string) int { return cmp.Compare(t.Name, n) })
-	if !ok {
-		return nil
-	}
-	return &s.Topics[i]
+	return find(s.Topics, name, func(t Topic) string { return t.Name })
 }
 
 // Group returns the group with a name, or nil.
@@ -179,9 +153,13 @@ func (s *Snapshot) Group(name string) *Group {
 
 // Partition returns a partition, or nil.
 func (t *Topic) Partition(id int32) *Partition {
-	i, ok := slices.BinarySearchFunc(t.Partitions, id, func(p Partition, id int32) int { return cmp.Compare(p.ID, id) })
-	if !ok {
-		return nil
+	return find(t.Partitions, id, func(p Partition) int32 { return p.ID })
+}
+
+// find returns the element with a key in a sorted slice, or nil.
+func find[E any, K cmp.Ordered](sorted []E, key K, keyOf func(E) K) *E {
+	if i, found := slices.BinarySearchFunc(sorted, key, func(e E, key K) int { return cmp.Compare(keyOf(e), key) }); found {
+		return &sorted[i]
 	}
-	return &t.Partitions[i]
+	return nil
 }

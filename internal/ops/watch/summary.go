@@ -5,6 +5,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/extension/finding"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
+	"github.com/tidemark-io/tidemark/internal/ops/health"
 	"github.com/tidemark-io/tidemark/internal/ops/logstate"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 	"github.com/tidemark-io/tidemark/internal/text/words"
@@ -59,12 +60,12 @@ func (t *Topic) storeSummary() line.Summary {
 // Summary describes the state of a data directory.
 func (d *Dir) Summary() line.Summary {
 	free := fmt.Sprintf("%s of %s free in %s", words.Bytes(d.Usable), words.Bytes(d.Total), d.Path)
-	switch {
-	case d.Trouble == finding.DiskOffline:
+	switch trouble := health.DiskKind(d.Dir); {
+	case trouble == finding.DiskOffline:
 		return line.Summary{Level: line.Bad, Text: fmt.Sprintf("data directory %s is offline: %s", d.Path, d.Err)}
-	case d.Trouble == finding.DiskFull:
+	case trouble == finding.DiskFull:
 		return line.Summary{Level: line.Bad, Text: "the disk is full: " + free}
-	case d.Trouble == finding.DiskFilling:
+	case trouble == finding.DiskFilling:
 		return line.Summary{Level: line.Warning, Text: "the disk is nearly full: " + free}
 	case d.Total <= 0 || d.Usable < 0:
 		return line.Summary{Level: line.Good, Text: "online"}

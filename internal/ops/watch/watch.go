@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"sync/atomic"
@@ -20,8 +21,6 @@ type Options struct {
 	// Interval is the time between two readings while somebody looks (3 s), and up to five times that in a large
 	// cluster. A reading that takes long is followed by a pause that is as long.
 	Interval time.Duration
-	// Unwatched is the time between two readings while nobody looks (30 s).
-	Unwatched time.Duration
 	// RequestsPerSecond bounds how fast the cluster is asked (25).
 	RequestsPerSecond float64
 	// Timeout is that of cluster.New.
@@ -48,20 +47,13 @@ type Watcher struct {
 // maxAges bounds the records that one survey reads for their timestamps.
 const maxAges = 1000
 
-// audience is how long after the last call of Latest the watcher keeps reading often.
-const audience = time.Minute
+// audience is how long after the last call of Latest the watcher keeps reading often, and unwatched its interval afterwards.
+const audience, unwatched = time.Minute, 30 * time.Second
 
 // New returns a watcher that uses cl. Call Run to start it.
 func New(cl *kgo.Client, o Options) *Watcher {
-	if o.Interval <= 0 {
-		o.Interval = 3 * time.Second
-	}
-	if o.Unwatched <= 0 {
-		o.Unwatched = 30 * time.Second
-	}
-	if o.RequestsPerSecond <= 0 {
-		o.RequestsPerSecond = 25
-	}
+	o.Interval = cmp.Or(o.Interval, 3*time.Second)
+	o.RequestsPerSecond = cmp.Or(o.RequestsPerSecond, 25)
 	if o.Lines.BehindMs == 0 {
 		o.Lines.BehindMs, o.Lines.AutoBehind, o.Lines.AutoStalled = line.DefaultBehindMs, true, o.Lines.StalledMs == 0
 	}
@@ -130,13 +122,11 @@ func (w *Watcher) Run(ctx context.Context) {
 			return
 		}
 		w.latest.Store(s)
-		pause := time.NewTimer(max(w.interval(s), time.Since(began)))
 		select {
 		case <-ctx.Done():
-		case <-pause.C:
+		case <-time.After(max(w.interval(s), time.Since(began))):
 		case <-w.wake:
 		}
-		pause.Stop()
 	}
 }
 
@@ -146,7 +136,7 @@ func (w *Watcher) interval(s *Snapshot) time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if time.Since(w.looked) > audience {
-		return w.o.Unwatched
+		return unwatched
 	}
 	size := len(s.Groups) / groupsPerPartition
 	for i := range s.Topics {
