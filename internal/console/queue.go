@@ -24,7 +24,7 @@ const (
 // queuePage is the data of the page of a share group.
 type queuePage struct {
 	groupPage
-	Total *line.QueueTotal
+	Total line.QueueTotal
 	queueDetails
 }
 

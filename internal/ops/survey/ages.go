@@ -7,9 +7,9 @@ import (
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
-// moments are the places of a line whose records have an age to show. Each may be nil.
+// moments are the queries for those records of a line that have an age to show. Each may be zero.
 type moments struct {
-	committed, unread, unstable, replaced, began, latestStart *Place
+	committed, unread, unstable, replaced, began, latestStart query
 	expired                                                   bool
 }
 
@@ -17,20 +17,20 @@ type moments struct {
 // first judged without them.
 func (s *Surveyor) date(ctx context.Context, views []View, o line.Options) {
 	var all []moments
-	var needed, wanted []Place
+	var needed, wanted []query
 	for i := range views {
 		for j := range views[i].readings {
 			r := &views[i].readings[j]
 			l := line.Judge(*r, o)
 			at := momentsOf(&l, r)
 			all = append(all, at)
-			for _, p := range []*Place{at.committed, at.unstable, at.replaced, at.began, at.latestStart, at.unread} {
+			for _, q := range []*query{&at.committed, &at.unstable, &at.replaced, &at.began, &at.latestStart, &at.unread} {
 				switch {
-				case p == nil:
-				case p == at.unread && l.Queue == nil, p == at.committed && isFresh(&r.Step):
-					wanted = append(wanted, *p) // no verdict depends on it
+				case *q == query{}:
+				case q == &at.committed && isFresh(&r.Step), q == &at.unread && l.Queue == nil: // no verdict depends on it
+					wanted = append(wanted, *q)
 				default:
-					needed = append(needed, *p)
+					needed = append(needed, *q)
 				}
 			}
 		}
@@ -44,67 +44,61 @@ func (s *Surveyor) date(ctx context.Context, views []View, o line.Options) {
 	})
 }
 
-func (at *moments) apply(r *line.Reading, found map[Place]date, m *monitor) {
-	of := func(p *Place) (d date) {
-		if p != nil {
-			d = found[*p]
-		}
-		return d
-	}
-	r.UnreadMs, r.UnstableMs, r.ReplacedMs, r.BeganMs = of(at.unread).ms, of(at.unstable).ms, of(at.replaced).ms, of(at.began).ms
-	if at.committed == nil {
+func (at *moments) apply(r *line.Reading, found map[query]date, m *monitor) {
+	r.UnreadMs, r.UnstableMs, r.ReplacedMs, r.BeganMs = found[at.unread].ms, found[at.unstable].ms, found[at.replaced].ms, found[at.began].ms
+	if at.committed == (query{}) {
 		return
 	}
-	d := of(at.committed)
-	r.UncommittedMs, r.LatestStartMs, r.AgeAtLeast, r.Undated = d.ms, of(at.latestStart).ms, d.notAfter, d.undated
-	r.AgeFailed = d.failed() || at.latestStart != nil && of(at.latestStart).failed()
-	if at.unread != nil && r.Queue != nil {
-		r.AgeFailed, r.Undated = r.AgeFailed || of(at.unread).failed(), of(at.unread).undated
+	failed := func(q query) bool { return q != query{} && found[q].failed() }
+	d := found[at.committed]
+	r.UncommittedMs, r.LatestStartMs, r.AgeAtLeast, r.Undated = d.ms, found[at.latestStart].ms, d.notAfter, d.undated
+	r.AgeFailed = d.failed() || failed(at.latestStart)
+	if at.unread != (query{}) && r.Queue != nil {
+		r.AgeFailed, r.Undated = r.AgeFailed || failed(at.unread), found[at.unread].undated
 	}
 	switch {
 	case at.expired:
-	case d.blank && at.committed.Offset < at.committed.Stable:
+	case d.blank && at.committed.stable:
 		r.OnlyMarkers = true
-		m.skip(r, at.committed.Stable)
-	case d.first > at.committed.Offset && !d.notAfter && r.Queue == nil:
+		m.skip(r, at.committed.end)
+	case d.first > at.committed.offset && !d.notAfter && r.Queue == nil:
 		m.skip(r, d.first)
 	}
 }
 
 func momentsOf(l *line.Line, r *line.Reading) moments {
-	stable, _ := l.LastStable.Get()
-	end, _ := l.HighWatermark.Or(l.LastStable).Get()
-	start, _ := l.LogStart.Get()
-	place := func(at, gap boundary.Offset) *Place {
-		n, _ := gap.Get()
-		if v, ok := at.Get(); ok && n > 0 {
-			v = max(v, start)
-			return &Place{l.Topic, l.Partition, v, stable, end, r.Log, r.Tier != nil && v < r.Tier.LocalStart}
+	// first asks for the first of so many offsets.
+	first := func(from, count boundary.Offset) query {
+		if !from.Present() || count.OrZero() <= 0 {
+			return query{}
 		}
-		return nil
+		offset := max(from.OrZero(), l.LogStart.OrZero())
+		q := query{place: place{partitionOf(r), r.Log, offset, offset < l.LastStable.OrZero()}, end: l.HighWatermark.Or(l.LastStable).OrZero()}
+		if q.stable {
+			q.end = l.LastStable.OrZero()
+		}
+		q.indexed = r.Tier != nil && offset < r.Tier.LocalStart && q.end-offset > fewOffsets
+		return q
 	}
-	gone, _ := l.Expired.Get()
-	m := moments{expired: gone > 0, unread: place(l.Position, l.Unread), committed: place(l.Committed, l.Waiting())}
-	if l.Queue != nil { // its position may be at a retry, with nothing unread behind it
-		ahead, _ := l.HighWatermark.Minus(l.Position)
-		if m.unread = nil; l.Queue.Begun() && !l.Queue.Rests() {
-			m.unread = place(l.Position, boundary.At(ahead))
-		}
-		m.latestStart = place(l.LatestStart(), l.Waiting())
+	firstToEnd := func(from boundary.Offset) query {
+		return first(from, boundary.At(l.HighWatermark.OrZero()-from.OrZero()))
+	}
+	m := moments{expired: l.Expired.OrZero() > 0, committed: first(l.Committed, l.Waiting()), latestStart: first(l.LatestStart(), l.Waiting())}
+	switch {
+	case l.Queue == nil:
+		m.unread = first(l.Position, l.Unread)
+	case l.Queue.Begun() && !l.Queue.Rests(): // its position may be at a retry, with nothing unread behind it
+		m.unread = firstToEnd(l.Position)
 	}
 	if l.NoCommit {
-		m.committed = place(l.LogStart, l.Waiting())
-		own, _ := l.HighWatermark.Minus(l.Began)
-		m.began = place(l.Began, boundary.At(own))
+		m.committed, m.began = first(l.LogStart, l.Waiting()), firstToEnd(l.Began)
 	}
 	if l.Verdict.Has(line.Unstable) {
-		m.unstable = place(l.LastStable, l.Unstable)
+		m.unstable = first(l.LastStable, l.Unstable)
 	}
 	if r.CommittedSinceMs.Present() && !l.Verdict.Has(line.BeyondEnd) {
-		m.replaced = place(r.EpochEnd, l.Replaced)
-	}
-	if m.replaced != nil {
-		m.replaced.Remote = false // a bound could make an old record look like a new one
+		m.replaced = first(r.EpochEnd, l.Replaced)
+		m.replaced.indexed = false // a bound could make an old record look like a new one
 	}
 	return m
 }

@@ -17,18 +17,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/text/moment"
 )
 
-// Place stands for the first record at or after an offset. Stable and End are the last
-// stable offset and the high watermark of its log.
-type Place struct {
-	Topic               string
-	Partition           int32
-	Offset, Stable, End int64
-	Log                 line.Log
-	// Remote is true if only the bucket has the offset.
-	Remote bool
-}
-
-// place is a Place without the ends, which move.
+// place stands for the first record at or after an offset.
 type place struct {
 	cluster.TopicPartition
 	log    line.Log
@@ -37,13 +26,13 @@ type place struct {
 	stable bool
 }
 
-// placeOf returns the place at an offset, and up to where to look for its record.
-func placeOf(p Place) (at place, end int64) {
-	at = place{cluster.TopicPartition{Topic: p.Topic, Partition: p.Partition}, p.Log, p.Offset, p.Offset < p.Stable}
-	if at.stable {
-		return at, p.Stable
-	}
-	return at, p.End
+// query asks for the date of a place. The zero value asks for none.
+type query struct {
+	place
+	// end is up to where to look for the record.
+	end int64
+	// indexed is true if only the bucket has the record, whose index then dates it.
+	indexed bool
 }
 
 // Bounds for reading timestamps.
@@ -93,156 +82,136 @@ type dates struct {
 
 // lookup returns the date of a place, unless that must be read again: its log has grown since it was blank, or the
 // date is only a bound from the bucket and the record can be read now. The caller holds mu.
-func (d *dates) lookup(at Place) (date, bool) {
-	p, end := placeOf(at)
-	known, ok := d.known[p]
+func (d *dates) lookup(q query) (date, bool) {
+	known, ok := d.known[q.place]
 	indexed := known.notAfter && known.first == 0
-	return known, ok && (!known.blank || known.first == end) && (!indexed || at.usesIndex(end))
+	return known, ok && (!known.blank || known.first == q.end) && (!indexed || q.indexed)
 }
 
-// usesIndex reports whether the place is dated by the index of the bucket.
-func (p Place) usesIndex(end int64) bool { return p.Remote && end-p.Offset > fewOffsets }
-
-// round has at most one place of each partition, because a fetch can name it only once.
+// round has queries of one kind, and at most one for each partition, because a request can name it only once.
 type round struct {
-	stable bool
-	spans  logread.Spans
-	places map[cluster.TopicPartition]place
+	kind
+	queries map[cluster.TopicPartition]query
 }
+
+type kind struct{ stable, indexed bool }
 
 // read returns the dates of places, and looks up the first of those that are not known yet.
 // Timestamps that cannot be read in time stay absent.
-func (d *dates) read(ctx context.Context, want []Place) map[Place]date {
+func (d *dates) read(ctx context.Context, want []query) map[query]date {
 	ctx, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
 	var work errgroup.Group
 	work.SetLimit(maxAtOnce)
-	rounds, remote := d.plan(want)
-	work.Go(func() error {
-		d.bound(ctx, remote)
-		return nil
-	})
-	for _, r := range rounds {
+	for _, r := range d.plan(want) {
 		work.Go(func() error {
-			d.fetch(ctx, r)
+			ask := d.fetch
+			if r.indexed {
+				ask = d.bound
+			}
+			found := ask(ctx, r)
+			d.mu.Lock()
+			defer d.mu.Unlock()
+			maps.Copy(d.known, found)
 			return nil
 		})
 	}
 	_ = work.Wait() // what has failed has no date
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	found := make(map[Place]date, len(want))
-	for _, at := range want {
-		if known, ok := d.lookup(at); ok {
-			found[at] = known
+	found := make(map[query]date, len(want))
+	for _, q := range want {
+		if known, ok := d.lookup(q); ok {
+			found[q] = known
 		}
 	}
 	return found
 }
 
-// plan divides the places that are not known into rounds, and those that the index of the bucket can date.
-func (d *dates) plan(want []Place) (all []*round, remote []place) {
+// plan divides the queries whose answers are not known into rounds.
+func (d *dates) plan(want []query) (rounds []round) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if len(d.known) > maxKnown {
 		clear(d.known)
 	}
-	rounds, taken, planned := map[bool][]*round{}, map[place]int{}, map[place]bool{}
-	for _, at := range want {
-		p, end := placeOf(at)
-		if _, known := d.lookup(at); known || planned[p] || len(planned) == d.most {
-			continue
-		}
-		if planned[p] = true; at.usesIndex(end) {
-			remote = append(remote, p)
-			continue
-		}
-		log := place{TopicPartition: p.TopicPartition, stable: p.stable}
-		if taken[log] == len(rounds[p.stable]) {
-			all = append(all, &round{p.stable, logread.Spans{}, map[cluster.TopicPartition]place{}})
-			rounds[p.stable] = append(rounds[p.stable], all[len(all)-1])
-		}
-		r := rounds[p.stable][taken[log]]
-		r.spans.Put(p.Topic, p.Partition, logread.Span{First: p.offset, End: end})
-		r.places[p.TopicPartition] = p
-		taken[log]++
+	type slot struct {
+		kind
+		cluster.TopicPartition
 	}
-	return all, remote
+	planned, taken, ofKind := map[place]bool{}, map[slot]int{}, map[kind][]round{}
+	for _, q := range want {
+		if _, known := d.lookup(q); known || planned[q.place] || len(planned) == d.most {
+			continue
+		}
+		k := kind{q.stable, q.indexed}
+		at := slot{k, q.TopicPartition}
+		if taken[at] == len(ofKind[k]) {
+			r := round{k, map[cluster.TopicPartition]query{}}
+			rounds, ofKind[k] = append(rounds, r), append(ofKind[k], r)
+		}
+		ofKind[k][taken[at]].queries[q.TopicPartition] = q
+		planned[q.place] = true
+		taken[at]++
+	}
+	return rounds
 }
 
 // fewOffsets is how near to the end of its log a place in the bucket is read all the same, once. What is left may be
 // nothing but transaction markers and aborted records. An index does not tell, and the group would seem to be stalled.
 const fewOffsets = 20
 
-// bound asks the leaders how old some records in the bucket are at least. A request has one place of each partition.
-// A leader waits only a moment for an index, so each place has a second try.
-func (d *dates) bound(ctx context.Context, places []place) {
-	retried := map[place]bool{}
-	for len(places) > 0 && ctx.Err() == nil {
-		offsets := map[cluster.TopicPartition]int64{}
-		var asked, later []place
-		for _, p := range places {
-			if _, taken := offsets[p.TopicPartition]; taken {
-				later = append(later, p)
-				continue
-			}
-			offsets[p.TopicPartition] = p.offset
-			asked = append(asked, p)
-		}
-		times := d.from.NotAfter(ctx, offsets)
-		d.mu.Lock()
-		for _, p := range asked {
-			if ms, told := times[p.TopicPartition]; told && moment.Dated(ms) {
-				d.known[p] = date{ms: boundary.At(ms), notAfter: true}
-			} else if !retried[p] {
-				retried[p] = true
-				later = append(later, p)
-			}
-		}
-		d.mu.Unlock()
-		places = later
+// bound asks the leaders how old some records in the bucket are at least. A leader waits only a moment for an index,
+// so each place has a second try.
+func (d *dates) bound(ctx context.Context, r round) map[place]date {
+	found, offsets := map[place]date{}, map[cluster.TopicPartition]int64{}
+	for at, q := range r.queries {
+		offsets[at] = q.offset
 	}
+	for try := 0; try < 2 && len(offsets) > 0; try++ {
+		for at, ms := range d.from.NotAfter(ctx, offsets) {
+			if moment.Dated(ms) {
+				found[r.queries[at].place] = date{ms: boundary.At(ms), notAfter: true}
+				delete(offsets, at)
+			}
+		}
+	}
+	return found
 }
 
-// fetch reads the first record of each span.
-func (d *dates) fetch(ctx context.Context, r *round) {
-	open := map[cluster.TopicPartition]logread.Span{}
-	for topic, partitions := range r.spans {
-		for number, span := range partitions {
-			open[cluster.TopicPartition{Topic: topic, Partition: number}] = span
-		}
-	}
+// fetch reads the first record of each place.
+func (d *dates) fetch(ctx context.Context, r round) map[place]date {
 	isolation := kgo.ReadUncommitted()
 	if r.stable {
 		isolation = kgo.ReadCommitted()
 	}
-	log := logread.New(d.from, r.spans, isolation)
+	log := logread.New(d.from, logread.Spans{}, isolation)
 	log.Bytes = dateBytes
-	found, aborted := map[place]date{}, map[cluster.TopicPartition]bool{}
+	for _, q := range r.queries {
+		log.Left.Put(q.Topic, q.Partition, logread.Span{First: q.offset, End: q.end})
+	}
+	open, found, aborted := r.queries, map[place]date{}, map[cluster.TopicPartition]bool{}
 	log.Aborted = func(r *kgo.Record) { aborted[cluster.TopicPartition{Topic: r.Topic, Partition: r.Partition}] = true }
 	for len(log.Left) > 0 {
 		records, err := log.Next(ctx)
 		for _, record := range records {
 			at := cluster.TopicPartition{Topic: record.Topic, Partition: record.Partition}
-			if span, ok := open[at]; ok {
-				found[r.places[at]] = dateOf(span.First, record, aborted[at])
+			if q, ok := open[at]; ok {
+				found[q.place] = dateOf(q.offset, record, aborted[at])
 				delete(open, at)
 				log.Left.Drop(at.Topic, at.Partition)
 			}
 		}
-		var one *logread.PartitionError
-		if errors.As(err, &one) {
+		if one, ok := errors.AsType[*logread.PartitionError](err); ok {
 			delete(open, cluster.TopicPartition{Topic: one.Topic, Partition: one.Partition})
 		} else if err != nil {
 			break
 		}
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	maps.Copy(d.known, found)
-	for at, span := range open {
-		if _, unread := log.Left[at.Topic][at.Partition]; !unread {
-			d.known[r.places[at]] = date{blank: true, first: span.End}
+	for _, q := range open {
+		if _, unread := log.Left[q.Topic][q.Partition]; !unread {
+			found[q.place] = date{blank: true, first: q.end}
 		}
 	}
+	return found
 }

@@ -50,7 +50,7 @@ func (s *Surveyor) readEffects(ctx context.Context, views []View, found []cluste
 				case cause != nil:
 					r.EffectFailed = true
 					r.Lacks(cluster.GapOf("effects", cause))
-				case known && !p.Owned && readers[cluster.TopicPartition{Topic: r.Topic, Partition: r.Partition}] > 1:
+				case known && !p.Owned && readers[partitionOf(r)] > 1:
 					r.Lacks(cover.Gap{Cause: cover.Unused, What: "effects", Why: "several groups read the topic, and the source does not say whose they are; name the group"})
 				case known:
 					takeEffects(r, p)

@@ -75,9 +75,9 @@ func (v *View) relatePartitions() {
 	committed, ownerMs := map[string]bool{}, map[*cluster.Member]int64{}
 	for i := range v.readings {
 		r := &v.readings[i]
-		movedMs, _ := r.MovedMs().Get()
+		owner, movedMs := v.owners[partitionOf(r)], r.MovedMs().OrZero()
 		groupMs = max(groupMs, movedMs)
-		ownerMs[v.ownerOf(r)] = max(ownerMs[v.ownerOf(r)], movedMs)
+		ownerMs[owner] = max(ownerMs[owner], movedMs)
 		committed[r.Topic] = committed[r.Topic] || !r.NoCommit
 	}
 	for i := range v.readings {
@@ -86,7 +86,7 @@ func (v *View) relatePartitions() {
 		if groupMs > 0 {
 			r.GroupMovedMs = boundary.At(groupMs)
 		}
-		if owner := v.ownerOf(r); owner != nil && ownerMs[owner] > 0 {
+		if owner := v.owners[partitionOf(r)]; owner != nil && ownerMs[owner] > 0 {
 			r.OwnerMovedMs = boundary.At(ownerMs[owner])
 		}
 	}
@@ -102,21 +102,16 @@ func (v *View) markOwnersThatKeepUp(nowMs int64) {
 		lag, _ := r.HighWatermark.Minus(r.Committed)
 		writtenMs, _ := r.UncommittedMs.Get() // a record without a timestamp counts as old
 		if sinceMs, _ := r.OwnerMovedMs.Minus(boundary.At(movedMs)); sinceMs < line.DefaultWorkingMs && lag > 0 && nowMs-writtenMs >= line.DefaultStalledMs && !isFresh(&r.Step) {
-			behind[v.ownerOf(r)] = true
+			behind[v.owners[partitionOf(r)]] = true
 		}
 	}
 	for i := range v.readings {
-		v.readings[i].OwnerKeepsUp = !behind[v.ownerOf(&v.readings[i])]
+		v.readings[i].OwnerKeepsUp = !behind[v.owners[partitionOf(&v.readings[i])]]
 	}
 }
 
 // isFresh reports whether the samples prove that the lag is a few commits old at most, whatever its timestamps say.
 func isFresh(s *grouphealth.Step) bool { return s.Timed() && s.AtMostMs < line.DefaultWorkingMs }
-
-// ownerOf returns the member that has the partition of a reading, nil if none has.
-func (v *View) ownerOf(r *line.Reading) *cluster.Member {
-	return v.owners[cluster.TopicPartition{Topic: r.Topic, Partition: r.Partition}]
-}
 
 // sample adds up the partitions.
 func (v *View) sample(o line.Options) grouphealth.Sample {

@@ -70,7 +70,7 @@ func (m *monitor) follows() bool {
 
 // trackOf returns the track of a reading. The pointer is valid until the next call.
 func (m *monitor) trackOf(r *line.Reading) *track {
-	at := cluster.TopicPartition{Topic: r.Topic, Partition: r.Partition}
+	at := partitionOf(r)
 	i, found := slices.BinarySearchFunc(m.tracks, at, func(t track, at cluster.TopicPartition) int {
 		return cmp.Or(cmp.Compare(t.Topic, at.Topic), cmp.Compare(t.Partition, at.Partition))
 	})

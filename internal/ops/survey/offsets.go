@@ -205,6 +205,10 @@ func (o *Offsets) gather(g *cluster.Group, state string, epochs cover.Reading[ma
 	return readings
 }
 
+func partitionOf(r *line.Reading) cluster.TopicPartition {
+	return cluster.TopicPartition{Topic: r.Topic, Partition: r.Partition}
+}
+
 func readOwner(r *line.Reading, m *cluster.Member) {
 	r.Owner = m.ClientID + m.Host
 	if r.Static = m.Instance != nil && *m.Instance != ""; r.Static {
@@ -253,7 +257,7 @@ func readEpoch(r *line.Reading, e cluster.Epoch, epochs cover.Reading[map[cluste
 // in vain.
 func (o *Offsets) readMirror(r *line.Reading) {
 	reports, gaps := cover.Seen(o.mirrors)
-	report, told := reports[cluster.TopicPartition{Topic: r.Topic, Partition: r.Partition}]
+	report, told := reports[partitionOf(r)]
 	switch {
 	case told:
 		r.Mirror = line.MirrorOf(report)

@@ -22,7 +22,7 @@ func readQueues(g *cluster.Group, readings []line.Reading) {
 	}
 	for i := range readings {
 		r := &readings[i]
-		at := cluster.TopicPartition{Topic: r.Topic, Partition: r.Partition}
+		at := partitionOf(r)
 		q := queues[at]
 		r.Queue, r.Fetches = &line.Queue{Assigned: workers[at], Unfinished: q.Unfinished, Report: q.Report}, nil
 		r.Committed, r.NoCommit = q.Start, q.Err == nil && !q.Start.Present()

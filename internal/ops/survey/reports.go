@@ -49,7 +49,7 @@ func (c companions) addTo(readings []line.Reading, g *cluster.Group, nowMs int64
 	o.NowMs = nowMs
 	for i := range readings {
 		r := &readings[i]
-		at := cluster.TopicPartition{Topic: r.Topic, Partition: r.Partition}
+		at := partitionOf(r)
 		report, err := beacon.Decode(texts[at])
 		switch {
 		case of.Err != nil && owners[at] != nil:

@@ -131,7 +131,7 @@ func (v *View) status() (Status, finding.Severity) {
 	lag, delay := line.Backlog(v.Lines)
 	delayMs, _ := delay.Get()
 	lagUnread := slices.ContainsFunc(v.Lines, func(l line.Line) bool { return len(l.Gaps) > 0 && !l.Lag().Present() })
-	switch cause, gaps := v.lateCause(), v.allGaps(); {
+	switch cause, early, gaps := v.lateCause(), v.earlyStatus(), v.allGaps(); {
 	case v.NoAlert:
 		return StatusMuted, ""
 	case lost, v.fails(line.BeyondEnd, line.Replaced, line.Expired, line.GivenUp):
@@ -154,11 +154,11 @@ func (v *View) status() (Status, finding.Severity) {
 		return StatusPossiblyLost, finding.Warning
 	case len(v.Coverage.gaps()) > 0, len(gaps) > 0 && (len(v.Lines) == 0 || lagUnread || len(gaps.Failures()) > 0):
 		return StatusUnknown, finding.Info
-	case v.earlyStatus() != "":
-		return v.earlyStatus(), finding.Info
+	case early != "":
+		return early, finding.Info
 	case v.catchesUp() && delayMs >= line.DefaultStalledMs:
 		return StatusCatchingUp, ""
-	case lag.Or(boundary.At(0)) == boundary.At(0) && delayMs == 0 && v.idle():
+	case lag.OrZero() == 0 && delayMs == 0 && v.idle():
 		return StatusIdle, ""
 	}
 	return StatusOK, ""
@@ -207,8 +207,6 @@ func (v *View) idle() bool {
 // StatusOf returns the status that the group would have if l were its only partition.
 func (v *View) StatusOf(l *line.Line) (Status, finding.Severity) {
 	one := View{Group: v.Group, Members: v.Members, NoAlert: v.NoAlert, Lines: []line.Line{*l}, pace: v.pace}
-	if !v.NoAlert && one.fails(line.Skipped, line.Unfinished) {
-		return StatusLostRecords, finding.Critical
-	}
+	one.Findings = one.lossFindings()
 	return one.status()
 }

@@ -151,3 +151,37 @@ func TestARunningConsumerMayHoldDeletedRecordsThatItsLeaderHasForgotten(t *testi
 		}
 	}
 }
+
+func TestAPartitionHasTheStatusOfAGroupWithOnlyThatPartition(t *testing.T) {
+	one := boundary.At(1)
+	unfinished := []line.Loss{{Kind: finding.RecordsUnfinished, Count: 1}}
+	for want, verdict := range map[Status]line.Verdict{
+		StatusCommitAhead: {{Word: line.CommitAhead, N: one}, {Word: line.Unfinished, N: one}},
+		StatusLostRecords: {{Word: line.Unfinished, N: one}},
+	} {
+		v := View{Lines: []line.Line{{Verdict: verdict, Losses: unfinished}}}
+		v.Findings = v.lossFindings()
+		if got, _ := v.StatusOf(&v.Lines[0]); got != want || v.row().Status != want {
+			t.Errorf("%s: the partition is %q, and the group %q", verdict, got, v.row().Status)
+		}
+	}
+}
+
+func TestASummaryWarnsExactlyIfTheStatusDoes(t *testing.T) {
+	for name, does := range map[string]behaviour{"hangs": hangs, "is slow": finishes(500), "has gone": gone} {
+		w, view := newWorld(), newViewer(false)
+		warned := false
+		for w.join(); w.now < 6*minute; w.now += tick {
+			until(minute, prompt, does)(w)
+			w.record()
+			v := view.survey(w)
+			warns := v.Summary().Level >= line.Warning
+			if warned = warned || warns; warns != (v.Severity != "") {
+				t.Fatalf("%s, after %d s: %s, but the summary %q is %s", name, w.now, v.Status, v.Summary(), v.Summary().Level)
+			}
+		}
+		if !warned {
+			t.Errorf("%s: no warning", name)
+		}
+	}
+}

@@ -21,7 +21,7 @@ func (s *Surveyor) nameTransactions(ctx context.Context, views []View, o line.Op
 	held := map[cluster.TopicPartition]bool{}
 	for r, l := range partitions(views) {
 		if l.BehindTransaction(o) {
-			held[cluster.TopicPartition{Topic: r.Topic, Partition: r.Partition}] = true
+			held[partitionOf(r)] = true
 		}
 	}
 	if len(held) == 0 {
@@ -29,7 +29,7 @@ func (s *Surveyor) nameTransactions(ctx context.Context, views []View, o line.Op
 	}
 	open, gaps := cover.Seen(txns.Read(ctx, s.from, slices.Collect(maps.Keys(held))))
 	for r, l := range partitions(views) {
-		if !held[cluster.TopicPartition{Topic: r.Topic, Partition: r.Partition}] {
+		if !held[partitionOf(r)] {
 			continue
 		}
 		stable, _ := r.LastStable.Get()

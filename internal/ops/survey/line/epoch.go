@@ -1,9 +1,6 @@
 package line
 
-import (
-	"github.com/tidemark-io/tidemark/internal/ops/boundary"
-	"github.com/tidemark-io/tidemark/internal/ops/cover"
-)
+import "github.com/tidemark-io/tidemark/internal/ops/boundary"
 
 // EpochUse is what readings have shown about a group whose commit lies above the end of the leader
 // epoch that it names. Either the group has read records that a new leader lacks, or its client
@@ -79,9 +76,7 @@ func (l *Line) measureReplaced(r Reading) {
 	l.Unrated = !l.Stopped()
 	if dated || r.EpochUse == EpochKept {
 		l.Replaced = Offset{}
-		l.Gaps = append(l.Gaps, cover.Gap{
-			Cause: cover.NotRead, What: "whether the log was cut below the commit",
-			Why: "the commit names a leader epoch that ends below it, and may be newer than the records there; its client may commit a stale epoch",
-		})
+		l.lacks("whether the log was cut below the commit",
+			"the commit names a leader epoch that ends below it, and may be newer than the records there; its client may commit a stale epoch")
 	}
 }

@@ -186,16 +186,11 @@ func (r *Reading) hangsAtMostMs() int64 {
 	return cmp.Or(r.PollIntervalMs, defaultPollIntervalMs) + LeavingMs
 }
 
-// MayHaveBegunEarlier reports whether Began is in doubt. A leader knows only the fetches of its own epoch, so a hung
-// consumer that prefetched from the previous one looks like a new consumer at the log end.
-func (r *Reading) MayHaveBegunEarlier() bool {
-	return r.NeverCommitted && r.Log.LeaderEpoch > 0 && r.Began().Present()
-}
-
-// judgeStart leaves the lag of such a consumer unknown until it has fetched for longer than a hung one can. The verdict
-// stays, or each leader change would raise an alert for every cache.
+// judgeStart doubts Began after a leader change. A leader knows only the fetches of its own epoch, so a hung consumer
+// that prefetched from the previous one looks like a new consumer at the log end. Its lag is unknown until it has
+// fetched for longer than a hung one can. The verdict stays, or each leader change would raise an alert for every cache.
 func (l *Line) judgeStart(r Reading) {
-	doubted := r.MayHaveBegunEarlier() && l.PositionSource != "beacon"
+	doubted := r.NeverCommitted && r.Log.LeaderEpoch > 0 && l.Began.Present() && l.PositionSource != "beacon"
 	l.StartUnknown = doubted && l.needsNoCommit() && r.Fetches.ReadingMs-r.Fetches.IdleMs < r.hangsAtMostMs()
 }
 

@@ -227,14 +227,9 @@ const (
 )
 
 func (o Options) withDefaults() Options {
-	for _, d := range []struct {
-		field *int64
-		value int64
-	}{{&o.BeaconIntervalMs, DefaultBeaconIntervalMs}, {&o.WorkingMs, DefaultWorkingMs}, {&o.StalledMs, DefaultStalledMs}} {
-		if *d.field <= 0 {
-			*d.field = d.value
-		}
-	}
+	o.BeaconIntervalMs = cmp.Or(max(0, o.BeaconIntervalMs), DefaultBeaconIntervalMs)
+	o.WorkingMs = cmp.Or(max(0, o.WorkingMs), DefaultWorkingMs)
+	o.StalledMs = cmp.Or(max(0, o.StalledMs), DefaultStalledMs)
 	return o
 }
 
@@ -462,11 +457,11 @@ func (l *Line) readBeacon(r Reading, o Options) {
 	}
 	age := max(0, o.NowMs-b.AtMs) // the consumer's clock may be ahead
 	// Or it may be behind. The beacon is no older than its commit, nor than a reading that found another.
-	for _, bound := range r.beaconBounds() {
-		if after, ok := bound.Get(); ok {
-			age = min(age, max(0, o.NowMs-after))
-		}
+	afterMs := r.BeaconAfterMs.OrZero()
+	if !r.ReportedApart {
+		afterMs = max(afterMs, r.CommittedSinceMs.OrZero())
 	}
+	age = min(age, max(0, o.NowMs-afterMs))
 	l.BeaconAgeMs = boundary.At(age)
 	l.Generation = boundary.At(int64(b.Generation))
 	l.Quarantined = boundary.At(b.Quarantined)
@@ -592,11 +587,10 @@ func (l *Line) measure(r Reading, o Options) {
 	}
 	l.BeyondEnd = l.gap(reached, l.HighWatermark)
 	l.measureReplaced(r)
-	since := o.since
-	l.UnreadAgeMs = since(r.UnreadMs)
-	l.CommitAgeMs = since(r.UncommittedMs)
-	l.UnchangedMs = since(r.CommittedSinceMs)
-	l.UnstableMs = since(r.UnstableMs)
+	l.UnreadAgeMs = o.since(r.UnreadMs)
+	l.CommitAgeMs = o.since(r.UncommittedMs)
+	l.UnchangedMs = o.since(r.CommittedSinceMs)
+	l.UnstableMs = o.since(r.UnstableMs)
 	l.WithoutCommits = l.readsWithoutCommits(r, o)
 	if !l.OnlyMarkers || l.Uncommitted != boundary.At(0) {
 		l.measureStandstill(r, o)

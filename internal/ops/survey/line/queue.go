@@ -83,6 +83,9 @@ func (l *Line) judgeQueue(r Reading, o Options) {
 	if r.Effect.Present() {
 		l.Effect, l.EffectSource = r.Effect, "effects"
 	}
+	if q := l.Queue; q.Begun() && q.Report.Loaded {
+		r.CommittedSinceMs = boundary.At(o.NowMs - q.Report.IdleMs)
+	}
 	l.measureQueue(r, o)
 	q, waits := l.Queue, l.judgeWaiting(r, o)
 	l.say(BeyondEnd, l.BeyondEnd)
@@ -138,9 +141,6 @@ func (l *Line) measureQueue(r Reading, o Options) {
 	q := l.Queue
 	if q.Begun() {
 		l.Position, l.PositionSource = boundary.At(q.next()), "leader"
-		if q.Report.Loaded {
-			r.CommittedSinceMs = boundary.At(o.NowMs - q.Report.IdleMs)
-		}
 	}
 	l.measure(r, o)
 	l.EffectBehind, l.CommitBehind = Offset{}, Offset{} // neither is a range of offsets here
@@ -204,9 +204,6 @@ func (l *Line) judgeWaiting(r Reading, o Options) Verdict {
 	}
 	if q := l.Queue; q.Begun() {
 		r.Committed, r.UncommittedMs, r.LastStable = l.Position, r.UnreadMs, boundary.At(q.Report.End)
-		if q.Report.Loaded {
-			r.CommittedSinceMs = boundary.At(o.NowMs - q.Report.IdleMs)
-		}
 	} else if l.LatestStart().Present() {
 		r.UncommittedMs = r.LatestStartMs
 	}

@@ -25,8 +25,8 @@ type QueueTotal struct {
 }
 
 // TotalOfQueues adds up the lines of a share group.
-func TotalOfQueues(lines []Line) *QueueTotal {
-	t := &QueueTotal{Reported: true, holders: map[string]bool{}}
+func TotalOfQueues(lines []Line) QueueTotal {
+	t := QueueTotal{Reported: true, holders: map[string]bool{}}
 	for i := range lines {
 		l, q := &lines[i], lines[i].Queue
 		t.Reported = t.Reported && (l.NoCommit || q.allLossesCounted())
@@ -52,7 +52,7 @@ func TotalOfQueues(lines []Line) *QueueTotal {
 }
 
 // amounts tells where the unfinished records are, and what was given up.
-func (t *QueueTotal) amounts() string {
+func (t QueueTotal) amounts() string {
 	var parts []string
 	add := func(n int64, text string) {
 		if n > 0 {

@@ -42,14 +42,6 @@ func (r *Reading) TakeReport(b beacon.Beacon) {
 	r.ReportedApart = true
 }
 
-// beaconBounds returns times at which the beacon had not been written yet.
-func (r *Reading) beaconBounds() []Offset {
-	if r.ReportedApart {
-		return []Offset{r.BeaconAfterMs}
-	}
-	return []Offset{r.BeaconAfterMs, r.CommittedSinceMs}
-}
-
 func holdsLong(b *beacon.Beacon, o Options) bool {
 	return b.OldestOffset >= 0 && b.OldestAgeMs >= o.StalledMs
 }

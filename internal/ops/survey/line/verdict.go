@@ -9,7 +9,6 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/extension/finding"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
-	"github.com/tidemark-io/tidemark/internal/ops/cover"
 )
 
 // Word is the kind of a finding.
@@ -358,30 +357,33 @@ func (l *Line) known() bool {
 	return l.Position.Present()
 }
 
-// failed reports whether a value that the verdict needs could not be read.
-func (l *Line) failed(r Reading) bool {
-	return r.EffectFailed || !l.Committed.Present() && !l.NoCommit || !l.LogStart.Present() || !l.end().Present()
+// missing names the values that the verdict needs, and that could not be read.
+func (l *Line) missing(r Reading) (names []string) {
+	if r.EffectFailed {
+		names = append(names, "what is done")
+	}
+	if !l.Committed.Present() && !l.NoCommit {
+		names = append(names, "the committed offset")
+	}
+	if !l.end().Present() {
+		names = append(names, "the log end")
+	}
+	if !l.LogStart.Present() {
+		names = append(names, "the log start")
+	}
+	return names
 }
+
+func (l *Line) failed(r Reading) bool { return len(l.missing(r)) > 0 }
 
 // explain describes in words what is missing and why.
 func (l *Line) explain(r Reading) {
 	l.Gaps = slices.Concat(r.Gaps, l.Gaps)
-	add := func(what string) {
-		if l.Unknown = append(l.Unknown, what+" could not be read"); len(r.Gaps) == 0 {
-			l.Gaps = append(l.Gaps, cover.Gap{Cause: cover.NotRead, What: what, Why: "it could not be read"})
+	for _, what := range l.missing(r) {
+		l.Unknown = append(l.Unknown, what+" could not be read")
+		if len(r.Gaps) == 0 {
+			l.lacks(what, "it could not be read")
 		}
-	}
-	if r.EffectFailed {
-		add("what is done")
-	}
-	if !l.Committed.Present() && !l.NoCommit {
-		add("the committed offset")
-	}
-	if !l.end().Present() {
-		add("the log end")
-	}
-	if !l.LogStart.Present() {
-		add("the log start")
 	}
 	if len(l.Unknown) == 0 && len(l.Gaps) > 0 {
 		l.Unknown = []string{l.Gaps.String()}
