@@ -58,7 +58,7 @@ func demoTest(t *testing.T, addr string) {
 		{"billing +Stalled", "STALLED", `orders/\d +(OK|Idle)`, `key "order-0095"`, "payment provider: 503 for order-0095"},
 		{"4 records, 0 handled", "refuses the card of order-0095"},
 		{"redriven", done},
-		{"billing +OK +0 +40 "},
+		{"billing +No consumers +0 +40 "},
 		{"orders/0: 20 records committed but not done", "2 more partitions", "tidemark why"},
 		{done, "460 effects, each once"},
 	} {
