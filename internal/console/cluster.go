@@ -67,3 +67,12 @@ func weaknessOf(t *watch.Topic) weakTopic {
 	slices.Sort(w.OutOfSync)
 	return w
 }
+
+// QuorumLag returns by how many offsets a node's metadata log is behind the leader's.
+func (d clusterPage) QuorumLag(r cluster.QuorumReplica) int64 {
+	end := d.Quorum.HighWatermark
+	if leader := d.Quorum.Voter(d.Quorum.Leader); leader != nil {
+		end = max(end, leader.LogEnd)
+	}
+	return max(0, end-r.LogEnd)
+}

@@ -128,7 +128,7 @@ func TestLatencyIsThatOfRecentRequests(t *testing.T) {
 
 func TestTheTrackShowsAHungRecordBehindALagOfZero(t *testing.T) {
 	at := boundary.At
-	l := line.Line{LogStart: at(0), Effect: at(41), Committed: at(50), Position: at(50), HighWatermark: at(50)}
+	l := line.Line{Facts: line.Facts{LogStart: at(0), Committed: at(50), HighWatermark: at(50)}, Effect: at(41), Position: at(50)}
 	want := []stop{
 		{Offset: 0, Names: []string{"log start"}, Length: 41, Class: "committed", What: "committed"},
 		{Offset: 41, Names: []string{"first unfinished"}, Blocking: true, Length: 9, Class: "undone", What: "committed, not all done"},

@@ -12,10 +12,10 @@ import (
 
 func TestTheNumbersOfAQueueOnApacheKafkaAreExact(t *testing.T) {
 	end := boundary.At(9)
-	v := survey.View{Group: "resize", Lines: []line.Line{line.Judge(line.Reading{
-		Group: "resize", Topic: "jobs", State: "Stable", LogStart: boundary.At(0), HighWatermark: end, LastStable: end, Committed: end,
-		Queue: &line.Queue{Unfinished: boundary.At(0)},
-	}, line.Options{})}}
+	v := survey.View{Group: "resize", Lines: []line.Line{line.Judge(line.Reading{Facts: line.Facts{
+		Group: "resize", Topic: "jobs", State: "Stable", LogStart: boundary.At(0), HighWatermark: end, LastStable: end,
+		Committed: end, Queue: &line.Queue{Unfinished: boundary.At(0)},
+	}}, line.Options{})}}
 	v.CommittedPerSec = new(2.0)
 	d := queuePage{groupPage: groupPage{Group: watch.Group{View: v}, Unseen: v.Verdict().Gaps()}}
 	var out strings.Builder

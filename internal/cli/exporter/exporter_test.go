@@ -213,7 +213,7 @@ func hasAllOfKafkaExporter(t *testing.T, series map[string]float64) {
 // line without members has nothing in flight and no poll age.
 func TestStopped(t *testing.T) {
 	at := boundary.At
-	r := line.Reading{Group: "g", Topic: "t", State: "Stable", Left: true, LogStart: at(0), HighWatermark: at(9), LastStable: at(9), Committed: at(9)}
+	r := line.Reading{Facts: line.Facts{Group: "g", Topic: "t", State: "Stable", Left: true, LogStart: at(0), HighWatermark: at(9), LastStable: at(9), Committed: at(9)}}
 	l, p := line.Judge(r, line.Options{}), newPage()
 	p.line(&l)
 	series, seen := gather(t, handler("", p)), map[string]bool{}
@@ -257,8 +257,11 @@ func TestForeignText(t *testing.T) {
 
 func TestSeriesNameTheTransaction(t *testing.T) {
 	l := line.Judge(line.Reading{
-		Group: "g", Topic: "orders", Committed: boundary.At(5), LastStable: boundary.At(5), HighWatermark: boundary.At(9), UnstableMs: boundary.At(0),
-		Transaction: &line.Transaction{ID: "shop", ProducerID: 7, Hanging: true},
+		Facts: line.Facts{
+			Group: "g", Topic: "orders", Committed: boundary.At(5), LastStable: boundary.At(5), HighWatermark: boundary.At(9),
+			Transaction: &line.Transaction{ID: "shop", ProducerID: 7, Hanging: true},
+		},
+		UnstableMs: boundary.At(0),
 	}, line.Options{NowMs: 90_000})
 	p := newPage()
 	p.line(&l)

@@ -33,7 +33,10 @@ func TestPrometheusReadsEveryLabelAndValueBack(t *testing.T) {
 func stopped(committed ...int64) *survey.View {
 	v, at := &survey.View{Group: "g", State: "Empty", Members: boundary.At(0)}, boundary.At
 	for i, offset := range committed {
-		r := line.Reading{Group: "g", Topic: "t", Partition: int32(i), State: "Empty", LogStart: at(5), Committed: at(offset), LastStable: at(20), HighWatermark: at(20)}
+		r := line.Reading{Facts: line.Facts{
+			Group: "g", Topic: "t", Partition: int32(i), State: "Empty", LogStart: at(5), Committed: at(offset), LastStable: at(20),
+			HighWatermark: at(20),
+		}}
 		v.Lines = append(v.Lines, line.Judge(r, line.Options{}))
 	}
 	return v

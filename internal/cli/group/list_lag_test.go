@@ -15,7 +15,7 @@ func TestTheListHasTheLagOfASurveyWithoutOne(t *testing.T) {
 		s := span{start: number("start")}
 		s.stable = s.start + number("stable")
 		s.end = s.stable + number("open")
-		r := line.Reading{State: "Empty", NoCommit: true, LogStart: boundary.At(s.start), LastStable: boundary.At(s.stable), HighWatermark: boundary.At(s.end)}
+		r := line.Reading{Facts: line.Facts{State: "Empty", NoCommit: true, LogStart: boundary.At(s.start), LastStable: boundary.At(s.stable), HighWatermark: boundary.At(s.end)}}
 		var c commitsOf
 		if committed := rapid.Int64Range(-1, 30).Draw(t, "committed"); committed >= 0 {
 			c.offsets, r.Committed, r.NoCommit = []partitionOffset{{0, committed}}, boundary.At(committed), false

@@ -25,7 +25,7 @@ const now = 1_796_055_153_123
 func view() survey.View {
 	at := boundary.At
 	base := line.Reading{
-		Group: "billing", Topic: "orders", State: "Stable", LogStart: at(0), HighWatermark: at(200), LastStable: at(200), Committed: at(180),
+		Facts:  line.Facts{Group: "billing", Topic: "orders", State: "Stable", LogStart: at(0), HighWatermark: at(200), LastStable: at(200), Committed: at(180)},
 		Beacon: &beacon.Beacon{AtMs: now - 500, Position: 200, Effect: 180, Running: 2, Queued: 17, RetryWait: 1, OldestOffset: 180, OldestAgeMs: 75_000, Attempts: 3, Generation: 4, Quarantined: 1, Paused: "records"},
 	}
 	unread := base
@@ -33,8 +33,11 @@ func view() survey.View {
 	unread.Beacon = &beacon.Beacon{AtMs: now - 500, Position: 180, Effect: 180, OldestOffset: -1, Generation: 4}
 	foreign := base
 	foreign.Partition, foreign.Beacon, foreign.LastStable = 2, nil, at(190)
-	failed := line.Reading{Group: "billing", Topic: "orders", Partition: 3, State: "Stable", Problems: []string{"log end: not leader"}}
-	none := line.Reading{Group: "billing", Topic: "orders", Partition: 4, State: "Stable", NoCommit: true, LogStart: at(0), HighWatermark: at(3), LastStable: at(3)}
+	failed := line.Reading{Facts: line.Facts{Group: "billing", Topic: "orders", Partition: 3, State: "Stable", Problems: []string{"log end: not leader"}}}
+	none := line.Reading{Facts: line.Facts{
+		Group: "billing", Topic: "orders", Partition: 4, State: "Stable", NoCommit: true, LogStart: at(0), HighWatermark: at(3),
+		LastStable: at(3),
+	}}
 	v := survey.View{Group: "billing", State: "Stable", Members: at(2)}
 	gone := unread
 	gone.Topic, gone.Partition, gone.Left = "retired", 0, true
@@ -182,7 +185,7 @@ func TestGivenHidesPasswords(t *testing.T) {
 // The README's case: auto-commit has moved past a record whose worker hangs.
 func TestWhyNamesAHungRecordBehindALagOfZero(t *testing.T) {
 	at := boundary.At
-	r := line.Reading{Group: "billing", Topic: "orders", State: "Stable", LogStart: at(0), HighWatermark: at(8), LastStable: at(8), Committed: at(8)}
+	r := line.Reading{Facts: line.Facts{Group: "billing", Topic: "orders", State: "Stable", LogStart: at(0), HighWatermark: at(8), LastStable: at(8), Committed: at(8)}}
 	r.TakeReport(beacon.Beacon{AtMs: now, Committed: 8, Position: 8, Effect: 3, Running: 1, OldestOffset: 3, OldestAgeMs: 70_000})
 	l := line.Judge(r, line.Options{NowMs: now, Explains: true})
 	ans := survey.Answer{Line: l, Advice: l.Advice(), Blocking: &survey.Blocking{Offset: 3, Certain: true, Key: new(`"c3"`)}}

@@ -36,8 +36,10 @@ func text(m *model) string {
 func scene() *model {
 	judge := func(group string, partition int32, committed, end, still int64) line.Line {
 		r := line.Reading{
-			Group: group, Topic: "orders", Partition: partition, State: "Stable",
-			LogStart: boundary.At(0), HighWatermark: boundary.At(end), LastStable: boundary.At(end), Committed: boundary.At(committed),
+			Facts: line.Facts{
+				Group: group, Topic: "orders", Partition: partition, State: "Stable", LogStart: boundary.At(0),
+				HighWatermark: boundary.At(end), LastStable: boundary.At(end), Committed: boundary.At(committed),
+			},
 			UncommittedMs: boundary.At(now - 250_000),
 			Past:          line.Past{Pace: &grouphealth.Rates{CommittedPerSec: 30, InPerSec: 10}},
 		}

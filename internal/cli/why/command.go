@@ -84,7 +84,7 @@ func run(cmd *cobra.Command, a *app.App, f options, group, topic string, partiti
 	case errors.As(err, &none):
 		printRebalances(a, notableRebalances(ctx, a, from, group)) // its members may have been evicted before their first commit
 		like := ""
-		if len(none.Have) == 0 && none.Obstacle == "" {
+		if none.NoTrace {
 			like = app.DidYouMeanGroup(ctx, from, group)
 		}
 		return app.Failed("%v", err).Fix("see \"tidemark lag%s\" for all groups.%s", connection, like)

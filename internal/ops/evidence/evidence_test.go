@@ -41,7 +41,11 @@ func healthy() *Evidence {
 			Marks: []boundary.Mark{{Offset: 1200, TimeMs: 50_000}, {Offset: 0, TimeMs: 10_000}},
 		}},
 		Groups: []survey.View{{Group: "billing", State: "Stable", Members: at(1), AtMs: 99_000, Lines: []line.Line{line.Judge(line.Reading{
-			Group: "billing", Topic: "orders", Partition: 2, State: "Stable", LogStart: at(0), HighWatermark: at(1423), LastStable: at(1423), Committed: at(1423), Effect: at(1423),
+			Facts: line.Facts{
+				Group: "billing", Topic: "orders", Partition: 2, State: "Stable", LogStart: at(0), HighWatermark: at(1423),
+				LastStable: at(1423), Committed: at(1423),
+			},
+			Effect: at(1423),
 		}, line.Options{NowMs: 99_000})}}},
 		Producers: []Producer{{Topic: "orders", Partition: 2, ID: 5, LastSequence: 9, LastMs: 98_000}},
 	}
@@ -65,8 +69,11 @@ func texts(checks []Check) string {
 func TestCompare(t *testing.T) {
 	commit := func(e *Evidence, committed, end, effect int64) {
 		e.Groups[0].Lines[0] = line.Judge(line.Reading{
-			Group: "billing", Topic: "orders", Partition: 2, State: "Stable", LogStart: boundary.At(0), HighWatermark: boundary.At(end),
-			LastStable: boundary.At(end), Committed: boundary.At(committed), Effect: boundary.At(effect),
+			Facts: line.Facts{
+				Group: "billing", Topic: "orders", Partition: 2, State: "Stable", LogStart: boundary.At(0), HighWatermark: boundary.At(end),
+				LastStable: boundary.At(end), Committed: boundary.At(committed),
+			},
+			Effect: boundary.At(effect),
 		}, line.Options{NowMs: 99_000})
 	}
 	for name, c := range map[string]struct {
@@ -161,8 +168,12 @@ func TestCompare(t *testing.T) {
 			for e, notes := range map[*Evidence]*sharereport.Notes{before: {Expired: 1}, after: {Expired: 61, GivenUp: 2}} {
 				end := boundary.At(1423)
 				e.Groups[0].Lines[0] = line.Judge(line.Reading{
-					Group: "billing", Topic: "orders", Partition: 2, State: "Stable", LogStart: boundary.At(0), HighWatermark: end, LastStable: end, Committed: end, Effect: end,
-					Queue: &line.Queue{Unfinished: boundary.At(0), Report: &sharereport.Report{Start: 1423, Delivered: 1423, End: 1423, Notes: notes}},
+					Facts: line.Facts{
+						Group: "billing", Topic: "orders", Partition: 2, State: "Stable", LogStart: boundary.At(0), HighWatermark: end,
+						LastStable: end, Committed: end,
+						Queue: &line.Queue{Unfinished: boundary.At(0), Report: &sharereport.Report{Start: 1423, Delivered: 1423, End: 1423, Notes: notes}},
+					},
+					Effect: end,
 				}, line.Options{NowMs: 99_000})
 			}
 		}, "committed finding: billing orders/2: EXPIRED 60 in between\ncommitted info: billing orders/2: 2 given up in between\n"},

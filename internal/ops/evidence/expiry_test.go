@@ -27,8 +27,8 @@ func TestRecordsThatRetentionHasTakenAreOpenUnlessTheyAreShownToBeRead(t *testin
 		"another assignment has counted":  {func(was, is *line.Line) { reported(was, is, 110); is.Generation = at(2) }, Open},
 		"the application has purged them": {func(_, is *line.Line) { is.Topic = "count-totals-repartition" }, Info},
 	} {
-		was := &line.Line{Group: "count", Topic: "clicks", Committed: at(40), LogStart: at(0)}
-		is := &line.Line{Group: "count", Topic: "clicks", Committed: at(110), LogStart: at(100)}
+		was := &line.Line{Facts: line.Facts{Group: "count", Topic: "clicks", Committed: at(40), LogStart: at(0)}}
+		is := &line.Line{Facts: line.Facts{Group: "count", Topic: "clicks", Committed: at(110), LogStart: at(100)}}
 		c.change(was, is)
 		after := &Evidence{Topics: []Topic{{Name: is.Topic, Settings: map[string]string{"retention.ms": "-1", "retention.bytes": "-1"}}}}
 		var k Check

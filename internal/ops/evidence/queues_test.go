@@ -18,8 +18,11 @@ func withQueue(start int64, notes *sharereport.Notes) *Evidence {
 		q.Report = &sharereport.Report{Start: start, Delivered: start, End: end, Waiting: end - start, Notes: notes}
 	}
 	e.Groups[0].Lines[0] = line.Judge(line.Reading{
-		Group: "billing", Topic: "orders", Partition: 2, State: "Stable", LogStart: at(0), HighWatermark: at(end), LastStable: at(end),
-		Committed: at(start), Effect: at(start), UncommittedMs: at(99_000), UnreadMs: at(99_000), Queue: q,
+		Facts: line.Facts{
+			Group: "billing", Topic: "orders", Partition: 2, State: "Stable", LogStart: at(0), HighWatermark: at(end),
+			LastStable: at(end), Committed: at(start), Queue: q,
+		},
+		Effect: at(start), UncommittedMs: at(99_000), UnreadMs: at(99_000),
 	}, line.Options{NowMs: 99_000, StalledMs: line.DefaultStalledMs})
 	return e
 }

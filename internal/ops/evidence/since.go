@@ -179,7 +179,7 @@ func (c *Check) tellReset(e *history.Event, now map[string]Offset) {
 	}
 	for _, t := range e.Topics {
 		for _, p := range t.Partitions {
-			name := lineName(&line.Line{Group: e.Group, Topic: t.Name, Partition: p.Index})
+			name := lineName(&line.Line{Facts: line.Facts{Group: e.Group, Topic: t.Name, Partition: p.Index}})
 			committed, known := now[name].Get()
 			switch o := p.Offsets; {
 			case o == nil:

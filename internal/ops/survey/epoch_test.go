@@ -17,7 +17,7 @@ func TestACommitFromAnEpochThatTheLogLacksIsUndecided(t *testing.T) {
 		{Epoch: 0, End: 120}: 1,
 		{Epoch: 0, End: 101}: 1,
 	} {
-		r := line.Reading{Committed: boundary.At(120)}
+		r := line.Reading{Facts: line.Facts{Committed: boundary.At(120)}}
 		asked := cluster.Epoch{Epoch: 1}
 		readEpoch(&r, asked, cover.Of(map[cluster.Epoch]cluster.EpochEnd{asked: answer}))
 		if len(r.Gaps) != wantGaps || r.EpochEnd != boundary.At(answer.End) {

@@ -6,28 +6,25 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
-	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
 
 // fetchesOf finds a member among the consumers that the leader of its partition sees. A
 // fetch does not name a group, so the two are matched by client.id and host. Consumers on
 // one host that have the same client.id cannot be told apart. That does not matter while
 // they have the same position.
-func fetchesOf(m *cluster.Member, readers []readerreport.Reader) *line.Fetches {
-	var found *line.Fetches
+func fetchesOf(m *cluster.Member, readers []readerreport.Reader) (found *readerreport.Reader, ambiguous bool) {
 	for _, r := range readers {
 		if r.ClientID != m.ClientID || r.Host != strings.TrimPrefix(m.Host, "/") {
 			continue
 		}
 		if found == nil {
-			found = &line.Fetches{Position: r.Position, Began: r.Began, RepeatedMs: r.RepeatedMs, IdleMs: r.IdleMs, ReadingMs: r.ReadingMs}
+			found = new(r)
 		}
-		found.Alike++
+		ambiguous = ambiguous || r.Position != found.Position
 		found.Began, found.RepeatedMs = min(found.Began, r.Began), min(found.RepeatedMs, r.RepeatedMs)
-		found.Differ = found.Differ || r.Position != found.Position
 		found.IdleMs, found.ReadingMs = min(found.IdleMs, r.IdleMs), min(found.ReadingMs, r.ReadingMs)
 	}
-	return found
+	return found, ambiguous
 }
 
 // FetchPositions returns the offset that the owner of each partition of a consumer group fetches next, where the
@@ -37,8 +34,8 @@ func (o *Offsets) FetchPositions(g *cluster.Group) map[cluster.TopicPartition]in
 		return nil
 	}
 	positions := map[cluster.TopicPartition]int64{}
-	for at, owner := range ownersOf(g) {
-		if f := fetchesOf(owner, o.Logs.Readers[at.Topic][at.Partition]); f != nil && !f.Differ {
+	for at, owner := range assignments(g.Members) {
+		if f, ambiguous := fetchesOf(owner, o.Logs.Readers[at.Topic][at.Partition]); f != nil && !ambiguous {
 			positions[at] = f.Position
 		}
 	}

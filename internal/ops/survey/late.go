@@ -98,9 +98,9 @@ func (v *View) markOwnersThatKeepUp(nowMs int64) {
 	behind := map[*cluster.Member]bool{}
 	for i := range v.readings {
 		r := &v.readings[i]
-		movedMs, _ := r.MovedMs().Get()
+		movedMs := r.MovedMs().OrZero()
 		lag, _ := r.HighWatermark.Minus(r.Committed)
-		writtenMs, _ := r.UncommittedMs.Get() // a record without a timestamp counts as old
+		writtenMs := r.UncommittedMs.OrZero() // a record without a timestamp counts as old
 		if sinceMs, _ := r.OwnerMovedMs.Minus(boundary.At(movedMs)); sinceMs < line.DefaultWorkingMs && lag > 0 && nowMs-writtenMs >= line.DefaultStalledMs && !isFresh(&r.Step) {
 			behind[v.owners[partitionOf(r)]] = true
 		}
@@ -115,18 +115,17 @@ func isFresh(s *grouphealth.Step) bool { return s.Timed() && s.AtMostMs < line.D
 
 // sample adds up the partitions.
 func (v *View) sample(o line.Options) grouphealth.Sample {
-	members, _ := v.Members.Get()
-	sample := grouphealth.Sample{AtMs: v.AtMs, Members: members}
+	sample := grouphealth.Sample{AtMs: v.AtMs, Members: v.Members.OrZero()}
 	for i := range v.readings {
 		r, l := &v.readings[i], &v.Lines[i]
 		step := r.Step
-		delayMs, _ := l.DelayMs.Get()
-		switch waiting, _ := l.Waiting().Get(); {
+		delayMs := l.DelayMs.OrZero()
+		switch {
 		case r.NoCommit && r.Fetches != nil: // the leader has measured it
 			step = grouphealth.Step{DelayMs: delayMs}
 		case r.NoCommit:
 			step = grouphealth.Step{}
-		case waiting == 0:
+		case l.Waiting().OrZero() == 0:
 			step = grouphealth.Step{Produced: step.Produced, Committed: step.Committed, BeforeMs: step.BeforeMs}
 		case step.Timed() && step.DelayMs >= delayMs*3/4: // the samples confirm the timestamp, which is more precise
 			step.DelayMs = max(step.DelayMs, delayMs)
@@ -134,8 +133,8 @@ func (v *View) sample(o line.Options) grouphealth.Sample {
 		if l.InFlight != nil && l.InFlight.Oldest.Present() {
 			step.DelayMs = max(step.DelayMs, l.InFlight.OldestMs)
 		}
-		if openMs, _ := l.UnstableMs.Get(); l.BehindTransaction(o) { // long transactions are learned like rare commits
-			step.DelayMs = max(step.DelayMs, openMs)
+		if l.BehindTransaction(o) { // long transactions are learned like rare commits
+			step.DelayMs = max(step.DelayMs, l.UnstableMs.OrZero())
 		}
 		sample.Add(step, delayMs)
 	}

@@ -134,7 +134,7 @@ func TestOffsetsThatAToolHasSetProveNoConsumer(t *testing.T) {
 func TestTheDelayOfAStoppedGroupIncludesPartitionsWithoutACommit(t *testing.T) {
 	o := line.Options{NowMs: msOf(4 * hour), BehindMs: line.DefaultBehindMs}
 	ten := boundary.At(10)
-	r := line.Reading{State: "Empty", LogStart: boundary.At(0), HighWatermark: ten, LastStable: ten, NoCommit: true, UncommittedMs: boundary.At(msOf(hour))}
+	r := line.Reading{Facts: line.Facts{State: "Empty", LogStart: boundary.At(0), HighWatermark: ten, LastStable: ten, NoCommit: true}, UncommittedMs: boundary.At(msOf(hour))}
 	v := View{Lines: []line.Line{line.Judge(r, o)}}
 	if got := v.row().DelayMs; got != boundary.At(3*hour*1000) {
 		t.Errorf("the delay is %v ms: %s", got, v.Summary())

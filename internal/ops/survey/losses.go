@@ -96,8 +96,8 @@ func (lg *ledger) addTo(v *View, coordinator int32, o *Offsets) {
 // mayHoldDeleted reports whether a consumer of the group may have fetched records before they were deleted. A leader
 // forgets its readers when it restarts, so any reader could be a running consumer that has joined no group.
 func (v *View) mayHoldDeleted(r *line.Reading, readers []readerreport.Reader) bool {
-	start, _ := r.LogStart.Get()
-	sinceMs, _ := r.CommittedSinceMs.Get()
+	start := r.LogStart.OrZero()
+	sinceMs := r.CommittedSinceMs.OrZero()
 	switch {
 	case v.Members != boundary.At(0):
 		return true

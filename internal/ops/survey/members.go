@@ -20,20 +20,14 @@ func (s *Surveyor) moreMembers(ctx context.Context, v *View, l *line.Line) *capa
 	if v.Members.Present() {
 		members = make([]capacity.Member, len(v.Described))
 	}
-	lines := map[cluster.TopicPartition]*line.Line{}
+	owners, owned := maps.Collect(assignments(v.Described)), map[*cluster.Member][]*line.Line{}
 	for i := range v.Lines {
-		lines[cluster.TopicPartition{Topic: v.Lines[i].Topic, Partition: v.Lines[i].Partition}] = &v.Lines[i]
+		owner := owners[cluster.TopicPartition{Topic: v.Lines[i].Topic, Partition: v.Lines[i].Partition}]
+		owned[owner] = append(owned[owner], &v.Lines[i])
 	}
 	for i := range members {
 		m := &v.Described[i]
-		members[i].Subscribes = slices.Contains(m.Subscribed, l.Topic) || m.Regex != nil && *m.Regex != ""
-		for _, share := range m.Assigned {
-			for _, p := range share.Partitions {
-				if owned := lines[cluster.TopicPartition{Topic: share.Topic, Partition: p}]; owned != nil {
-					members[i].Owns = append(members[i].Owns, owned)
-				}
-			}
-		}
+		members[i] = capacity.Member{Owns: owned[m], Subscribes: slices.Contains(m.Subscribed, l.Topic) || m.Regex != nil && *m.Regex != ""}
 	}
 	return new(capacity.Judge(l, v.Lines, members, s.sample(ctx, l)))
 }

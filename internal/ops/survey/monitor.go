@@ -71,9 +71,7 @@ func (m *monitor) follows() bool {
 // trackOf returns the track of a reading. The pointer is valid until the next call.
 func (m *monitor) trackOf(r *line.Reading) *track {
 	at := partitionOf(r)
-	i, found := slices.BinarySearchFunc(m.tracks, at, func(t track, at cluster.TopicPartition) int {
-		return cmp.Or(cmp.Compare(t.Topic, at.Topic), cmp.Compare(t.Partition, at.Partition))
-	})
+	i, found := slices.BinarySearchFunc(m.tracks, at, track.Compare)
 	if !found {
 		m.tracks = slices.Insert(m.tracks, i, track{})
 	}
@@ -103,8 +101,7 @@ func (m *monitor) observe(v *View, o line.Options) {
 			continue
 		}
 		t := m.trackOf(r)
-		committed, _ := position.Get()
-		t.see(r, v.AtMs, committed, end, told)
+		t.see(r, v.AtMs, position.OrZero(), end, told)
 		r.Pace = t.clock.Rates(PaceTime(o).Milliseconds())
 		if v.AtMs >= m.seenMs { // otherwise a reading that began later has ended first
 			t.seeBeacon(r, m.seenMs)

@@ -17,7 +17,7 @@ func (m *monitor) see(r line.Reading, o line.Options) line.Reading {
 func TestAMonitorShowsSinceWhenACommitStandsAndHowFastItMoves(t *testing.T) {
 	var m monitor
 	see := func(second, committed, end int64) line.Reading {
-		r := line.Reading{Topic: "orders", State: "Stable", LogStart: boundary.At(0), HighWatermark: boundary.At(end), Committed: boundary.At(committed)}
+		r := line.Reading{Facts: line.Facts{Topic: "orders", State: "Stable", LogStart: boundary.At(0), HighWatermark: boundary.At(end), Committed: boundary.At(committed)}}
 		return m.see(r, line.Options{NowMs: msOf(second)})
 	}
 	for _, c := range []struct{ second, committed, end, still int64 }{
@@ -50,8 +50,8 @@ func TestARecordThatHasJustArrivedIsNotLateHoweverOldItsTimestamp(t *testing.T) 
 		see := func(nowMs, end int64) line.Verdict {
 			o := line.Options{NowMs: nowMs, BehindMs: line.DefaultBehindMs}
 			r := line.Reading{
-				Group: "g", Topic: "orders", State: "Stable", LogStart: boundary.At(0), HighWatermark: boundary.At(end),
-				Committed: boundary.At(100), UncommittedMs: boundary.At(nowMs - 3_600_000),
+				Facts:         line.Facts{Group: "g", Topic: "orders", State: "Stable", LogStart: boundary.At(0), HighWatermark: boundary.At(end), Committed: boundary.At(100)},
+				UncommittedMs: boundary.At(nowMs - 3_600_000),
 			}
 			return line.Judge(h.see(r, o), o).Verdict
 		}
@@ -136,8 +136,12 @@ func (w watched) judge(h *monitor) line.Line {
 		return boundary.At(n)
 	}
 	r := line.Reading{
-		Group: "g", Topic: "orders", State: "Stable", LogStart: boundary.At(0), HighWatermark: boundary.At(w.end), Committed: boundary.At(w.committed),
-		CommittedSinceMs: known(w.since * 1000), UncommittedMs: known(w.written * 1000), EpochEnd: known(w.epochEnd), ReplacedMs: known(w.replaced * 1000),
+		Facts: line.Facts{
+			Group: "g", Topic: "orders", State: "Stable", LogStart: boundary.At(0), HighWatermark: boundary.At(w.end),
+			Committed: boundary.At(w.committed),
+		},
+		CommittedSinceMs: known(w.since * 1000), UncommittedMs: known(w.written * 1000), EpochEnd: known(w.epochEnd),
+		ReplacedMs: known(w.replaced * 1000),
 	}
 	o := line.Options{NowMs: w.second * 1000, BehindMs: line.DefaultBehindMs}
 	return line.Judge(h.see(r, o), o)

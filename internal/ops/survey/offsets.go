@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 
@@ -37,7 +38,6 @@ type Offsets struct {
 // a commit that is still below the first log start has expired.
 func ReadOffsets(ctx context.Context, from *cluster.Reader, groups, topics []string) Offsets {
 	o := Offsets{Groups: readGroups(ctx, from, groups, topics)}
-	from.ReadReports(ctx, o.Groups)
 	o.Logs, _ = cover.Seen(from.Bounds(ctx, topicsOf(o.Groups)...))
 	var suspects []string
 	var at []int
@@ -50,7 +50,6 @@ func ReadOffsets(ctx context.Context, from *cluster.Reader, groups, topics []str
 		return o
 	}
 	again := readGroups(ctx, from, suspects, topics)
-	from.ReadReports(ctx, again)
 	for i, g := range again {
 		o.Groups[at[i]] = g
 	}
@@ -74,53 +73,64 @@ func ReadOffsets(ctx context.Context, from *cluster.Reader, groups, topics []str
 func readGroups(ctx context.Context, from *cluster.Reader, names, topics []string) []cluster.Group {
 	groups, _ := cover.Seen(from.ReadGroups(ctx, names))
 	from.FlagForeign(ctx, groups)
-	if topics == nil {
-		return groups
+	if topics != nil {
+		for i := range groups {
+			keepTopics(&groups[i], topics)
+		}
 	}
-	for i := range groups {
-		g := &groups[i]
-		g.Commits = slices.DeleteFunc(g.Commits, func(c cluster.Commit) bool { return !slices.Contains(topics, c.Topic) })
-		g.Queues = slices.DeleteFunc(g.Queues, func(q cluster.Queue) bool { return !slices.Contains(topics, q.Topic) })
-		for j := range g.Members {
-			m := &g.Members[j]
-			// An empty share still shows that the member has work.
-			for k := range m.Assigned {
-				if !slices.Contains(topics, m.Assigned[k].Topic) {
-					m.Assigned[k] = cluster.Share{}
-				}
+	from.ReadReports(ctx, groups)
+	return groups
+}
+
+func keepTopics(g *cluster.Group, topics []string) {
+	g.Commits = slices.DeleteFunc(g.Commits, func(c cluster.Commit) bool { return !slices.Contains(topics, c.Topic) })
+	g.Queues = slices.DeleteFunc(g.Queues, func(q cluster.Queue) bool { return !slices.Contains(topics, q.Topic) })
+	for _, m := range g.Members {
+		for i, share := range m.Assigned {
+			if !slices.Contains(topics, share.Topic) {
+				m.Assigned[i] = cluster.Share{} // an empty share still shows that the member has work
 			}
 		}
 	}
-	return groups
 }
 
 // topicsOf returns the topics in which groups have a commit or a member.
 func topicsOf(groups []cluster.Group) []string {
-	topics := map[string]bool{}
+	topics := map[string][]int32{}
 	for i := range groups {
-		for _, c := range groups[i].Commits {
-			topics[c.Topic] = true
-		}
-		for _, q := range groups[i].Queues {
-			topics[q.Topic] = true
-		}
-		for p := range ownersOf(&groups[i]) {
-			topics[p.Topic] = true
-		}
+		maps.Copy(topics, partitionsOf(&groups[i]))
 	}
 	return slices.Sorted(maps.Keys(topics))
 }
 
-func ownersOf(g *cluster.Group) map[cluster.TopicPartition]*cluster.Member {
-	owners := map[cluster.TopicPartition]*cluster.Member{}
-	for i, m := range g.Members {
-		for _, share := range m.Assigned {
-			for _, p := range share.Partitions {
-				owners[cluster.TopicPartition{Topic: share.Topic, Partition: p}] = &g.Members[i]
+// partitionsOf returns the partitions in which a group has a commit or a member, by topic. It may repeat them.
+func partitionsOf(g *cluster.Group) map[string][]int32 {
+	partitions := map[string][]int32{}
+	for p := range assignments(g.Members) {
+		partitions[p.Topic] = append(partitions[p.Topic], p.Partition)
+	}
+	for _, c := range g.Commits {
+		partitions[c.Topic] = append(partitions[c.Topic], c.Partition)
+	}
+	for _, q := range g.Queues {
+		partitions[q.Topic] = append(partitions[q.Topic], q.Partition)
+	}
+	return partitions
+}
+
+// assignments yields each assigned partition with its member. In a share group, a partition can have several.
+func assignments(members []cluster.Member) iter.Seq2[cluster.TopicPartition, *cluster.Member] {
+	return func(yield func(cluster.TopicPartition, *cluster.Member) bool) {
+		for i := range members {
+			for _, share := range members[i].Assigned {
+				for _, p := range share.Partitions {
+					if !yield(cluster.TopicPartition{Topic: share.Topic, Partition: p}, &members[i]) {
+						return
+					}
+				}
 			}
 		}
 	}
-	return owners
 }
 
 // expired reports whether a commit is below the log start.
@@ -155,16 +165,13 @@ func (o *Offsets) epochEnds(ctx context.Context, from *cluster.Reader) cover.Rea
 // gather joins the owners, the commits and the bounds of the logs of a group. A group should
 // read all partitions of a topic, so those without a commit count.
 func (o *Offsets) gather(g *cluster.Group, state string, epochs cover.Reading[map[cluster.Epoch]cluster.EpochEnd]) []line.Reading {
-	owners, commits := ownersOf(g), map[cluster.TopicPartition]cluster.Commit{}
-	partitions, owned := map[string][]int32{}, map[string]bool{}
+	partitions, owners := partitionsOf(g), maps.Collect(assignments(g.Members))
+	commits, owned := map[cluster.TopicPartition]cluster.Commit{}, map[string]bool{}
 	for p := range owners {
-		partitions[p.Topic], owned[p.Topic] = append(partitions[p.Topic], p.Partition), true
+		owned[p.Topic] = true
 	}
 	for _, c := range g.Commits {
-		partitions[c.Topic], commits[c.TopicPartition] = append(partitions[c.Topic], c.Partition), c
-	}
-	for _, q := range g.Queues {
-		partitions[q.Topic] = append(partitions[q.Topic], q.Partition)
+		commits[c.TopicPartition] = c
 	}
 	// During a rebalance, a topic without an owner may only be moving to the next one.
 	settled := state == "Stable" && slices.ContainsFunc(g.Members, func(m cluster.Member) bool { return len(m.Assigned) > 0 })
@@ -175,7 +182,7 @@ func (o *Offsets) gather(g *cluster.Group, state string, epochs cover.Reading[ma
 		slices.Sort(numbers)
 		for _, number := range slices.Compact(numbers) {
 			at := cluster.TopicPartition{Topic: topic, Partition: number}
-			r := line.Reading{Group: g.Name, Topic: topic, Partition: number, State: state, NoCommit: true, Left: settled && !owned[topic]}
+			r := line.Reading{Facts: line.Facts{Group: g.Name, Topic: topic, Partition: number, State: state, NoCommit: true, Left: settled && !owned[topic]}}
 			if g.DescribeErr != nil {
 				r.Lacks(cluster.GapOf("members", g.DescribeErr))
 			}
@@ -183,7 +190,7 @@ func (o *Offsets) gather(g *cluster.Group, state string, epochs cover.Reading[ma
 			r.NobodyFetches = told && !slices.ContainsFunc(readers, func(r readerreport.Reader) bool { return r.IdleMs < line.DefaultStalledMs })
 			if m := owners[at]; m != nil {
 				readOwner(&r, m)
-				r.Fetches = fetchesOf(m, readers)
+				r.Fetches, r.Ambiguous = fetchesOf(m, readers)
 				r.NotFetched = told && consumes && neverFetched(m, readers)
 			} else {
 				r.Unowned = consumes && owned[topic]
@@ -243,8 +250,7 @@ func readEpoch(r *line.Reading, e cluster.Epoch, epochs cover.Reading[map[cluste
 		r.Lacks(cover.Gap{Cause: gaps[0].Cause, What: "end of the commit's leader epoch", Why: gaps[0].Why})
 	case end.End >= 0:
 		r.EpochEnd = boundary.At(end.End)
-		committed, _ := r.Committed.Get()
-		if p := end.Parting(e.Epoch, committed); !p.Decided() {
+		if p := end.Parting(e.Epoch, r.Committed.OrZero()); !p.Decided() {
 			r.Lacks(cover.Gap{
 				Cause: cover.NotRead, What: fmt.Sprintf("whether the records below offset %d are those that the group has read", p.Lost),
 				Why: fmt.Sprintf("its commit names leader epoch %d, of which the log has no record, as after an unclean election", e.Epoch),

@@ -13,12 +13,8 @@ func readQueues(g *cluster.Group, readings []line.Reading) {
 	for _, q := range g.Queues {
 		queues[q.TopicPartition] = q
 	}
-	for _, m := range g.Members {
-		for _, share := range m.Assigned {
-			for _, p := range share.Partitions {
-				workers[cluster.TopicPartition{Topic: share.Topic, Partition: p}]++
-			}
-		}
+	for at := range assignments(g.Members) {
+		workers[at]++
 	}
 	for i := range readings {
 		r := &readings[i]

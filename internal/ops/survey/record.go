@@ -14,7 +14,7 @@ import (
 )
 
 // ErrNoRecord means that there is no record at or after an offset.
-var ErrNoRecord = errors.New("there is no record to read there")
+var ErrNoRecord = errors.New("there is none at this offset or after it")
 
 // Record reads the first record at or after an offset and below end. In a compacted log there may be none at the offset.
 func Record(ctx context.Context, cl logread.Client, topic string, partition int32, offset, end int64) (*kgo.Record, error) {

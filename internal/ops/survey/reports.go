@@ -2,6 +2,7 @@ package survey
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
@@ -45,7 +46,7 @@ func (c companions) addTo(readings []line.Reading, g *cluster.Group, nowMs int64
 	for _, commit := range of.Commits {
 		texts[commit.TopicPartition] = commit.Metadata
 	}
-	owners := ownersOf(g)
+	owners := maps.Collect(assignments(g.Members))
 	o.NowMs = nowMs
 	for i := range readings {
 		r := &readings[i]

@@ -54,8 +54,8 @@ func (c *reported) useAssign() {
 func (c *reported) judge() line.Line {
 	end := boundary.At(100)
 	readings := []line.Reading{{
-		Group: "billing", Topic: "orders", State: c.group.State, LogStart: boundary.At(0), HighWatermark: end, LastStable: end,
-		Committed: end, CommittedSinceMs: boundary.At(reportNowMs - 1000),
+		Facts:            line.Facts{Group: "billing", Topic: "orders", State: c.group.State, LogStart: boundary.At(0), HighWatermark: end, LastStable: end, Committed: end},
+		CommittedSinceMs: boundary.At(reportNowMs - 1000),
 	}}
 	commit := cluster.Commit{TopicPartition: cluster.TopicPartition{Topic: "orders"}, Metadata: beacon.Encode(c.report, beacon.DefaultLimit)}
 	found := companions{"billing": {Name: companion.Of("billing"), Commits: []cluster.Commit{commit}, Err: c.err}}

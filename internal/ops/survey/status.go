@@ -77,11 +77,6 @@ func (v *View) row() Row {
 	return row
 }
 
-// has reports whether a line has the word.
-func (v *View) has(w line.Word) bool {
-	return slices.ContainsFunc(v.Lines, func(l line.Line) bool { return l.Verdict.Has(w) })
-}
-
 // fails reports whether a line has one of the words, and fails because of it.
 func (v *View) fails(words ...line.Word) bool {
 	return slices.ContainsFunc(v.Lines, func(l line.Line) bool {
@@ -114,9 +109,8 @@ func (v *View) Abandoned() bool {
 }
 
 func (v *View) lateFinding(cause grouphealth.Cause) Finding {
-	_, delay := line.Backlog(v.Lines)
-	f := Finding{Kind: finding.GroupLate, Severity: finding.Warning, Cause: string(cause), Abandoned: v.Abandoned(), LimitMs: v.pace.limitMs}
-	f.DelayMs, _ = delay.Get()
+	_, delayMs := line.Backlog(v.Lines)
+	f := Finding{Kind: finding.GroupLate, Severity: finding.Warning, Cause: string(cause), Abandoned: v.Abandoned(), DelayMs: delayMs.OrZero(), LimitMs: v.pace.limitMs}
 	if f.Abandoned || v.NoAlert {
 		f.Severity = finding.Info
 	}
@@ -129,7 +123,7 @@ func (v *View) status() (Status, finding.Severity) {
 		return f.Kind != finding.GroupLate && f.Severity == finding.Critical && !inFlight
 	})
 	lag, delay := line.Backlog(v.Lines)
-	delayMs, _ := delay.Get()
+	delayMs := delay.OrZero()
 	lagUnread := slices.ContainsFunc(v.Lines, func(l line.Line) bool { return len(l.Gaps) > 0 && !l.Lag().Present() })
 	switch cause, early, gaps := v.lateCause(), v.earlyStatus(), v.allGaps(); {
 	case v.NoAlert:
@@ -171,17 +165,15 @@ func (v *View) earlyStatus() (status Status) {
 	for i := range v.Lines {
 		l := &v.Lines[i]
 		unusualMs := max(line.DefaultStalledMs, l.UsualMs())
-		lag, _ := l.Lag().Get()
-		delayMs, _ := l.DelayMs.Get()
-		stillMs, _ := l.StillMs.Get()
+		delayMs := l.DelayMs.OrZero()
 		switch {
-		case l.Unattended() && lag > 0 && delayMs >= l.UsualMs():
+		case l.Unattended() && l.Lag().OrZero() > 0 && delayMs >= l.UsualMs():
 			return StatusNoConsumers
 		case delayMs < unusualMs:
 		case l.State == "" && !v.pace.Consumes: // a single commit may be a reset
 			status = StatusUnknown
 		case v.catchesUp():
-		case stillMs >= unusualMs && (!l.OwnerCommits || l.PassedOver || l.KnowsBlocking()):
+		case l.StillMs.OrZero() >= unusualMs && (!l.OwnerCommits || l.PassedOver || l.KnowsBlocking()):
 			return StatusStalled
 		case v.pace.Rates != nil && v.pace.Rates.Loses():
 			status = StatusFallingBehind

@@ -27,8 +27,8 @@ func TestTheStatusShowsAnUnusualDelayBeforeTheGroupIsLate(t *testing.T) {
 		"a job between runs":    {"Empty", fourMinutesMs, 300_000, grouphealth.NotFalling, StatusOK},
 	} {
 		l := line.Line{
-			State: c.state, Committed: boundary.At(0), Uncommitted: boundary.At(9), CommitsEveryMs: c.usualMs,
-			DelayMs: boundary.At(fourMinutesMs), StillMs: boundary.At(c.stillMs),
+			Facts:       line.Facts{State: c.state, Committed: boundary.At(0)},
+			Uncommitted: boundary.At(9), CommitsEveryMs: c.usualMs, DelayMs: boundary.At(fourMinutesMs), StillMs: boundary.At(c.stillMs),
 		}
 		v := View{Lines: []line.Line{l}, pace: pace{Standing: grouphealth.Standing{Trend: c.trend, Rates: &grouphealth.Rates{InPerSec: 10, CommittedPerSec: 3}}}}
 		if got, _ := v.status(); got != c.want {
@@ -39,7 +39,7 @@ func TestTheStatusShowsAnUnusualDelayBeforeTheGroupIsLate(t *testing.T) {
 
 func TestAGroupIsNotIdleIfItsLagMayNotBeRead(t *testing.T) {
 	zero := boundary.At(0)
-	read := line.Judge(line.Reading{Committed: zero, LogStart: zero, LastStable: zero, HighWatermark: zero}, line.Options{})
+	read := line.Judge(line.Reading{Facts: line.Facts{Committed: zero, LogStart: zero, LastStable: zero, HighWatermark: zero}}, line.Options{})
 	var r line.Reading
 	r.Lacks(cover.Gap{Cause: cover.Permission, What: "committed offset", Why: "denied"})
 	denied := line.Judge(r, line.Options{})
@@ -53,7 +53,7 @@ func TestAGroupIsNotIdleIfItsLagMayNotBeRead(t *testing.T) {
 
 func TestAGroupIsNotIdleWhileARecordIsInFlight(t *testing.T) {
 	for delayMs, want := range map[int64]Status{0: StatusIdle, 30_000: StatusOK} {
-		l := line.Line{State: "Stable", Committed: boundary.At(8), Uncommitted: boundary.At(0), DelayMs: boundary.At(delayMs)}
+		l := line.Line{Facts: line.Facts{State: "Stable", Committed: boundary.At(8)}, Uncommitted: boundary.At(0), DelayMs: boundary.At(delayMs)}
 		v := View{Lines: []line.Line{l}, pace: pace{Standing: grouphealth.Standing{Rates: &grouphealth.Rates{}}}}
 		if got, _ := v.status(); got != want {
 			t.Errorf("with a delay of %d ms the status is %q", delayMs, got)
@@ -63,8 +63,8 @@ func TestAGroupIsNotIdleWhileARecordIsInFlight(t *testing.T) {
 
 func TestASlowConsumerIsNotStalledOnThePartitionsThatItHasYetToReach(t *testing.T) {
 	l := line.Line{
-		State: "Stable", Committed: boundary.At(0), Uncommitted: boundary.At(9),
-		DelayMs: boundary.At(240_000), StillMs: boundary.At(240_000), OwnerCommits: true,
+		Facts:       line.Facts{State: "Stable", Committed: boundary.At(0)},
+		Uncommitted: boundary.At(9), DelayMs: boundary.At(240_000), StillMs: boundary.At(240_000), OwnerCommits: true,
 	}
 	v := View{Lines: []line.Line{l}, pace: pace{Standing: grouphealth.Standing{Rates: &grouphealth.Rates{InPerSec: 10, CommittedPerSec: 3}}}}
 	if got, _ := v.status(); got != StatusFallingBehind {
@@ -82,8 +82,11 @@ func TestAPartitionIsStalledIfItsOwnerKeepsUpWithTheOthers(t *testing.T) {
 	for otherDelay, want := range map[int64]Status{2: StatusStalled, 200: StatusFallingBehind} {
 		reading := func(partition int32, still, delay int64) line.Reading {
 			return line.Reading{
-				Partition: partition, State: "Stable", Committed: boundary.At(5), LogStart: boundary.At(0), LastStable: boundary.At(9),
-				HighWatermark: boundary.At(9), CommittedSinceMs: ago(still), UncommittedMs: ago(delay), OwnerMovedMs: ago(1),
+				Facts: line.Facts{
+					Partition: partition, State: "Stable", Committed: boundary.At(5), LogStart: boundary.At(0), LastStable: boundary.At(9),
+					HighWatermark: boundary.At(9),
+				},
+				CommittedSinceMs: ago(still), UncommittedMs: ago(delay), OwnerMovedMs: ago(1),
 			}
 		}
 		readings := []line.Reading{reading(0, 240, 240), reading(1, 1, otherDelay)}
@@ -114,8 +117,8 @@ func TestARecordThatIsStillInFlightIsNotLost(t *testing.T) {
 func TestThePartitionWithTheBlockingRecordComesFirst(t *testing.T) {
 	stalled := func(partition int32, lag int64) line.Line {
 		return line.Line{
-			Partition: partition, State: "Stable", Committed: boundary.At(0), Uncommitted: boundary.At(lag),
-			StillMs: boundary.At(240_000), Verdict: line.Verdict{{Word: line.Stalled}},
+			Facts:       line.Facts{Partition: partition, State: "Stable", Committed: boundary.At(0)},
+			Uncommitted: boundary.At(lag), StillMs: boundary.At(240_000), Verdict: line.Verdict{{Word: line.Stalled}},
 		}
 	}
 	lines := []line.Line{stalled(0, 900), stalled(1, 5)}
@@ -127,7 +130,7 @@ func TestThePartitionWithTheBlockingRecordComesFirst(t *testing.T) {
 
 func TestOnlyABlindSpotOfOurOwnMakesAGroupUndecided(t *testing.T) {
 	zero := boundary.At(0)
-	read := line.Judge(line.Reading{Committed: zero, LogStart: zero, LastStable: zero, HighWatermark: zero}, line.Options{})
+	read := line.Judge(line.Reading{Facts: line.Facts{Committed: zero, LogStart: zero, LastStable: zero, HighWatermark: zero}}, line.Options{})
 	for cause, want := range map[grouploss.Cause]cover.Outcome{grouploss.Unread: cover.Undecided, grouploss.LedgerFull: cover.Undecided, grouploss.SharedClientID: cover.Pass} {
 		v := View{Members: zero, Lines: []line.Line{read}, Coverage: Coverage{BlindSpots: []BlindSpot{{Cause: cause, Undecided: cause.Undecided()}}}}
 		status, _ := v.status()
@@ -138,7 +141,7 @@ func TestOnlyABlindSpotOfOurOwnMakesAGroupUndecided(t *testing.T) {
 }
 
 func TestARunningConsumerMayHoldDeletedRecordsThatItsLeaderHasForgotten(t *testing.T) {
-	r := &line.Reading{LogStart: boundary.At(40), CommittedSinceMs: boundary.At(msOf(0))}
+	r := &line.Reading{Facts: line.Facts{LogStart: boundary.At(40)}, CommittedSinceMs: boundary.At(msOf(0))}
 	afterRestart := []readerreport.Reader{{Began: 40}}
 	for _, c := range []struct {
 		state   string
@@ -159,7 +162,7 @@ func TestAPartitionHasTheStatusOfAGroupWithOnlyThatPartition(t *testing.T) {
 		StatusCommitAhead: {{Word: line.CommitAhead, N: one}, {Word: line.Unfinished, N: one}},
 		StatusLostRecords: {{Word: line.Unfinished, N: one}},
 	} {
-		v := View{Lines: []line.Line{{Verdict: verdict, Losses: unfinished}}}
+		v := View{Lines: []line.Line{{Facts: line.Facts{Losses: unfinished}, Verdict: verdict}}}
 		v.Findings = v.lossFindings()
 		if got, _ := v.StatusOf(&v.Lines[0]); got != want || v.row().Status != want {
 			t.Errorf("%s: the partition is %q, and the group %q", verdict, got, v.row().Status)

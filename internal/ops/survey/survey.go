@@ -200,7 +200,7 @@ func (s *Surveyor) read(ctx context.Context, names []string, scope Scope, o line
 			v.Err, v.Error, v.Gaps = g.Err, g.Err.Error(), cover.Gaps{cluster.GapOf("group "+g.Name, g.Err)}
 			continue
 		}
-		v.Type, v.Obstacle, v.owners = g.Type, g.Obstacle, ownersOf(g)
+		v.Type, v.Obstacle, v.owners = g.Type, g.Obstacle, maps.Collect(assignments(g.Members))
 		// Without a protocol type, the group holds the commits of a simple consumer, which may
 		// be running. Then "Empty" would wrongly mean that it is stopped.
 		if g.ProtocolType != "" {

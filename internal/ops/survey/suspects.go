@@ -43,11 +43,10 @@ func suspectsOf(l *line.Line, all []line.Line) Suspects {
 		return nil
 	}
 	found := Suspects(nil).with(l)
-	stillMs, _ := l.StillMs.Get()
 	for i := range all {
 		other := &all[i]
 		unchangedMs, told := other.UnchangedMs.Get()
-		movedSince := told && unchangedMs < stillMs-line.DefaultWorkingMs
+		movedSince := told && unchangedMs < l.StillMs.OrZero()-line.DefaultWorkingMs
 		if other != l && other.Owner == l.Owner && !other.Left && !movedSince {
 			found = found.with(other)
 		}
@@ -57,14 +56,12 @@ func suspectsOf(l *line.Line, all []line.Line) Suspects {
 
 // with adds what the consumer may have in hand. The leader's position is no bound, since it may lack the last response.
 func (s Suspects) with(l *line.Line) Suspects {
-	start, _ := l.LogStart.Get()
-	end, _ := l.HighWatermark.Get()
+	end := l.HighWatermark.OrZero()
 	first, reported := l.Effect.Get()
 	if !reported {
-		committed, _ := l.Committed.Get()
-		first = committed - 1 // librdkafka commits a record once it has handed it over
+		first = l.Committed.OrZero() - 1 // librdkafka commits a record once it has handed it over
 	}
-	first = max(first, start)
+	first = max(first, l.LogStart.OrZero())
 	if first >= end || l.NotFetched {
 		return s
 	}

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
+	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
 )
@@ -12,9 +13,12 @@ func TestARecordIsNamedOnlyIfItIsKnown(t *testing.T) {
 	const nowMs = 1_796_055_153_123
 	judge := func(partition int32, owner string, committed int64, report *beacon.Beacon) line.Line {
 		return line.Judge(line.Reading{
-			Topic: "orders", Partition: partition, State: "Stable", Owner: owner, Beacon: report, Fetches: &line.Fetches{Position: 200},
-			LogStart: boundary.At(0), HighWatermark: boundary.At(200), Committed: boundary.At(committed),
-			CommittedSinceMs: boundary.At(nowMs - 90_000), UncommittedMs: boundary.At(nowMs - 90_000),
+			Facts: line.Facts{
+				Topic: "orders", Partition: partition, State: "Stable", Owner: owner, LogStart: boundary.At(0),
+				HighWatermark: boundary.At(200), Committed: boundary.At(committed),
+			},
+			Beacon: report, Fetches: &readerreport.Reader{Position: 200}, CommittedSinceMs: boundary.At(nowMs - 90_000),
+			UncommittedMs: boundary.At(nowMs - 90_000),
 		}, line.Options{NowMs: nowMs})
 	}
 	for want, report := range map[string]*beacon.Beacon{

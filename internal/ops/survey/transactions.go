@@ -32,9 +32,8 @@ func (s *Surveyor) nameTransactions(ctx context.Context, views []View, o line.Op
 		if !held[partitionOf(r)] {
 			continue
 		}
-		stable, _ := r.LastStable.Get()
 		first := slices.IndexFunc(open, func(t txns.Open) bool {
-			return t.Topic == r.Topic && t.Partition == r.Partition && t.FirstOffset <= stable
+			return t.Topic == r.Topic && t.Partition == r.Partition && t.FirstOffset <= r.LastStable.OrZero()
 		})
 		switch {
 		case first >= 0:

@@ -50,7 +50,7 @@ func verdictOfReport(t *testing.T, member, report string) string {
 		t.Fatalf("%s is no report of %q: %v", report, member, err)
 	}
 	end := boundary.At(b.Position)
-	r := line.Reading{State: "Stable", LogStart: boundary.At(0), HighWatermark: end, LastStable: end, Committed: boundary.At(b.Committed)}
+	r := line.Reading{Facts: line.Facts{State: "Stable", LogStart: boundary.At(0), HighWatermark: end, LastStable: end, Committed: boundary.At(b.Committed)}}
 	r.TakeReport(b)
 	return line.Judge(r, line.Options{NowMs: b.AtMs}).Verdict.String()
 }

@@ -215,7 +215,7 @@ func (v *View) summary() line.Summary {
 	switch {
 	case len(v.Lines) == 0: // it may well have committed
 		s.Text = "not everything was seen, and none of its offsets"
-	case !v.has(line.Unknown):
+	case !slices.ContainsFunc(v.Lines, func(l line.Line) bool { return l.Verdict.Has(line.Unknown) }):
 		s.Text = "not everything was seen, as far as it was: " + s.Text
 	}
 	return line.Summary{Level: line.Warning, Text: s.Text}

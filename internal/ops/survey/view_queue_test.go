@@ -20,10 +20,10 @@ func TestANamedQueuePassesOnlyWhereItsLossesAreCounted(t *testing.T) {
 		with(&sharereport.Notes{}): cover.Pass,
 		with(&sharereport.Notes{Inherited: true}): cover.Pass,
 	} {
-		v := View{Group: "resize", Named: true, Lines: []line.Line{line.Judge(line.Reading{
-			Group: "resize", Topic: "jobs", State: "Stable", LogStart: boundary.At(0), HighWatermark: end, LastStable: end, Committed: end,
-			Queue: &line.Queue{Unfinished: boundary.At(0), Report: report},
-		}, line.Options{})}}
+		v := View{Group: "resize", Named: true, Lines: []line.Line{line.Judge(line.Reading{Facts: line.Facts{
+			Group: "resize", Topic: "jobs", State: "Stable", LogStart: boundary.At(0), HighWatermark: end, LastStable: end,
+			Committed: end, Queue: &line.Queue{Unfinished: boundary.At(0), Report: report},
+		}}, line.Options{})}}
 		if got, gaps := v.Verdict().Outcome(), cover.GapsOf(Covering([]View{v})); got != want || len(gaps) > 0 {
 			t.Errorf("%+v: %s, want %s; the reading lacks %v", report, got, want, gaps)
 		}

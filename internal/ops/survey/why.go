@@ -2,7 +2,6 @@ package survey
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -97,29 +96,13 @@ func (a *Answer) MaskKeys(rules mask.Rules) {
 
 // NoLineError means that a group has nothing to do with a partition.
 type NoLineError struct {
-	Group     string
-	Topic     string
-	Partition int32
-	Have      []string // some partitions that the group has, as TOPIC/PARTITION
-	// IsRefused is set if the coordinator has no memory for a member of the group.
-	IsRefused bool
-	// Obstacle is the sentence about a group that does not run, or "".
-	Obstacle string
+	text string
+	// NoTrace is true if nothing shows that the group exists, so its name may be mistyped.
+	NoTrace bool
 }
 
 // Error implements error.
-func (e *NoLineError) Error() string {
-	if e.IsRefused {
-		return fmt.Sprintf("group %s has no offsets, and %s", e.Group, line.NoMemory)
-	}
-	if e.Obstacle != "" {
-		return e.Obstacle
-	}
-	if len(e.Have) == 0 {
-		return fmt.Sprintf("group %s has no offsets and no members", e.Group)
-	}
-	return fmt.Sprintf("group %s does not consume %s/%d; it consumes %s", e.Group, e.Topic, e.Partition, strings.Join(e.Have, ", "))
-}
+func (e *NoLineError) Error() string { return e.text }
 
 // Why reads a group and explains one of its partitions, or with an empty topic the worst. If the
 // group has no such line, the error is a *NoLineError, unless that line may be among the gaps.
@@ -129,68 +112,65 @@ func (s *Surveyor) Why(ctx context.Context, group, topic string, partition int32
 	o.Explains = true
 	views, _ := cover.Seen(s.Settle(ctx, scope, o, waiting))
 	v := views[0]
-	i, err := v.find(topic, partition)
+	i := v.find(topic, partition)
 	if topic != "" && v.Err == nil { // what else may be hidden does not matter
 		v.Gaps = nil
-		if err != nil {
-			v.Lines, v.Gaps = nil, s.from.HiddenTopics(ctx, []string{topic})
+		if i < 0 {
+			v.Gaps = s.from.HiddenTopics(ctx, []string{topic})
 		}
 	}
-	obstacle := ""
+	switch {
+	case i >= 0:
+		return s.explain(ctx, &v, &v.Lines[i], topic == ""), nil
+	case len(v.Gaps) > 0, v.Obstacle != "" && topic == "" && !v.FailsToStart:
+		v.Lines = nil
+		return Answer{Status: v.Status, Verdict: v.Verdict(), Moves: []string{}, Obstacle: v.obstacle()}, nil
+	}
+	return Answer{}, s.noLine(ctx, &v, topic, partition)
+}
+
+// explain answers for one of a view's lines. If that is the worst, the verdict is that of the whole group.
+func (s *Surveyor) explain(ctx context.Context, v *View, l *line.Line, worst bool) Answer {
+	onlyCommits := l.State == "" && len(l.Gaps) == 0 // with a gap, the coordinator may be silent
+	l.Refused = (l.Stopped() || onlyCommits) && s.isRefused(ctx, v.Group)
+	store, judged := logstate.TierTroubleOf(l.Tier), *v
+	a := Answer{
+		Status: v.Status, Coverage: v.Coverage, NoAlert: v.NoAlert, Elsewhere: v.Gaps, Obstacle: v.obstacle(),
+		Line: *l, Moves: l.Moves(), Advice: l.Advice(), Store: store.Text, StoreFix: store.Fix,
+	}
+	if worst {
+		a.Group, a.Partitions = v.Row, len(v.Lines)
+	} else {
+		judged.Lines = []line.Line{*l}
+	}
+	a.Verdict = judged.Verdict()
+	if a.Obstacle != "" {
+		a.Moves = movesOfObstacle(l, a.Obstacle)
+		a.Advice = slices.Clone(a.Moves)
+	} else if l.Queue == nil {
+		a.Suspects = suspectsOf(l, v.Lines)
+	}
+	first := int64(-1)
+	if a.Blocking = s.readBlocking(ctx, l, v.AtMs); a.Blocking != nil {
+		first = a.Blocking.Offset
+	}
+	if l.Queue != nil { // its advice says when more workers help
+		a.Account = l.Queue.Account(first, v.AtMs)
+	} else {
+		a.MoreMembers = s.moreMembers(ctx, v, l)
+	}
+	return a
+}
+
+// obstacle returns the sentence about a group that does not run, or "".
+func (v *View) obstacle() string {
 	switch {
 	case v.FailsToStart:
-		obstacle = fmt.Sprintf("the group %s does not run: %s. Check its log for a failure on the first records", group, v.Obstacle)
+		return fmt.Sprintf("the group %s does not run: %s. Check its log for a failure on the first records", v.Group, v.Obstacle)
 	case v.Obstacle != "":
-		obstacle = fmt.Sprintf("the streams group %s does not run: %s", group, v.Obstacle)
+		return fmt.Sprintf("the streams group %s does not run: %s", v.Group, v.Obstacle)
 	}
-	if err != nil && len(v.Gaps) == 0 && (obstacle == "" || topic != "" || v.FailsToStart) {
-		var none *NoLineError
-		if errors.As(err, &none) && len(none.Have) == 0 {
-			none.IsRefused = s.isRefused(ctx, group)
-			none.Obstacle = obstacle
-		}
-		return Answer{}, err
-	}
-	if err != nil {
-		return Answer{Status: v.Status, Verdict: v.Verdict(), Moves: []string{}, Obstacle: obstacle}, nil
-	}
-	l, whole := v.Lines[i], v
-	if topic != "" {
-		v.Lines = v.Lines[i : i+1]
-	}
-	onlyCommits := l.State == "" && len(l.Gaps) == 0 // with a gap, the coordinator may be silent
-	if l.Stopped() || onlyCommits {
-		l.Refused = s.isRefused(ctx, group)
-	}
-	answer := Answer{Status: v.Status, Coverage: v.Coverage, Line: l, Moves: l.Moves(), Verdict: v.Verdict(), Elsewhere: v.Gaps, Obstacle: obstacle}
-	answer.NoAlert, answer.Advice = v.NoAlert, l.Advice()
-	if topic == "" {
-		answer.Group, answer.Partitions = v.Row, len(v.Lines)
-	}
-	if l.Queue == nil && obstacle == "" {
-		answer.Suspects = suspectsOf(&whole.Lines[i], whole.Lines)
-	}
-	trouble := logstate.TierTroubleOf(l.Tier)
-	answer.Store = trouble.Text
-	answer.StoreFix = trouble.Fix
-	if obstacle != "" {
-		answer.Moves = movesOfObstacle(&l, obstacle)
-		answer.Advice = slices.Clone(answer.Moves)
-	}
-	if at, what := l.Blocking(); at.Present() {
-		offset, _ := at.Get()
-		answer.Blocking = &Blocking{Offset: offset, What: what, Certain: l.KnowsBlocking()}
-		s.readBlocking(ctx, answer.Blocking, &l, v.AtMs)
-	}
-	if l.Queue == nil { // the advice for a queue says when more workers help
-		answer.MoreMembers = s.moreMembers(ctx, &whole, &whole.Lines[i])
-	} else if first := int64(-1); l.Queue.Begun() {
-		if answer.Blocking != nil {
-			first = answer.Blocking.Offset
-		}
-		answer.Account = l.Queue.Account(first, v.AtMs)
-	}
-	return answer, nil
+	return ""
 }
 
 // isRefused reports whether the coordinator says that it has no memory for another member of a group.
@@ -213,49 +193,55 @@ func movesOfObstacle(l *line.Line, obstacle string) []string {
 // maxNamed bounds the partitions that a NoLineError names.
 const maxNamed = 8
 
-// find returns the index of the line of a partition. For an empty topic it sorts the lines and
-// returns the worst.
-func (v *View) find(topic string, partition int32) (int, error) {
-	if topic == "" && len(v.Lines) > 0 {
+// find returns the index of the line of a partition, or -1. For an empty topic it sorts the lines and returns the worst.
+func (v *View) find(topic string, partition int32) int {
+	if topic == "" {
 		line.Sort(v.Lines)
-		return 0, nil
 	}
-	none := &NoLineError{Group: v.Group, Topic: topic, Partition: partition}
-	for i := range v.Lines {
-		l := &v.Lines[i]
-		if l.Topic == topic && l.Partition == partition {
-			return i, nil
-		}
-		if len(none.Have) < maxNamed {
-			none.Have = append(none.Have, fmt.Sprintf("%s/%d", l.Topic, l.Partition))
-		}
-	}
-	return 0, none
+	return slices.IndexFunc(v.Lines, func(l line.Line) bool { return topic == "" || l.Topic == topic && l.Partition == partition })
 }
 
-// readBlocking reads the key and the timestamp of the record.
-func (s *Surveyor) readBlocking(ctx context.Context, b *Blocking, l *line.Line, nowMs int64) {
-	end, _ := l.HighWatermark.Or(boundary.At(b.Offset + 1)).Get()
-	r, err := Record(ctx, s.from, l.Topic, l.Partition, b.Offset, end)
+// noLine returns a *NoLineError that says what the group has instead.
+func (s *Surveyor) noLine(ctx context.Context, v *View, topic string, partition int32) error {
+	var have []string
+	for _, l := range v.Lines[:min(len(v.Lines), maxNamed)] {
+		have = append(have, fmt.Sprintf("%s/%d", l.Topic, l.Partition))
+	}
+	switch {
+	case len(have) > 0:
+		return &NoLineError{text: fmt.Sprintf("group %s does not consume %s/%d; it consumes %s", v.Group, topic, partition, strings.Join(have, ", "))}
+	case s.isRefused(ctx, v.Group):
+		return &NoLineError{text: fmt.Sprintf("group %s has no offsets, and %s", v.Group, line.NoMemory)}
+	case v.Obstacle != "":
+		return &NoLineError{text: v.obstacle()}
+	}
+	return &NoLineError{text: fmt.Sprintf("group %s has no offsets and no members", v.Group), NoTrace: true}
+}
+
+// readBlocking reads the record that holds up a line. It returns nil if none does.
+func (s *Surveyor) readBlocking(ctx context.Context, l *line.Line, nowMs int64) *Blocking {
+	at, what := l.Blocking()
+	if !at.Present() {
+		return nil
+	}
+	b := &Blocking{Offset: at.OrZero(), What: what, Certain: l.KnowsBlocking()}
+	r, err := Record(ctx, s.from, l.Topic, l.Partition, b.Offset, l.HighWatermark.Or(boundary.At(b.Offset+1)).OrZero())
 	if err != nil {
 		b.Note = "the record was not read: " + strings.ReplaceAll(err.Error(), "\n", "; ")
-		if errors.Is(err, ErrNoRecord) {
-			b.Note = "there is no record at this offset or after it"
-		}
-		return
+		return b
 	}
-	ms := r.Timestamp.UnixMilli()
-	b.TimestampMs = &ms
-	if age, dated := moment.Age(nowMs, ms); dated {
+	b.Record, b.TimestampMs = r, new(r.Timestamp.UnixMilli())
+	if age, dated := moment.Age(nowMs, *b.TimestampMs); dated {
 		b.AgeMs = &age
 	}
 	if r.Offset != b.Offset {
 		b.Note = fmt.Sprintf("the log has no record at %d; the next one is at %d", b.Offset, r.Offset)
 		b.Offset = r.Offset
 	}
-	if b.Record = r; r.Key != nil {
+	if r.Key != nil {
 		b.Key = new(quoted(r.Key))
 	}
+	return b
 }
 
 // quoted returns the beginning of a key, for people.

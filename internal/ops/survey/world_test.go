@@ -8,6 +8,7 @@ import (
 	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/internal/extension/grouphealth"
 	"github.com/tidemark-io/tidemark/internal/extension/groupreport"
+	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/survey/line"
@@ -194,10 +195,13 @@ func (v *viewer) read(w *world) *View {
 
 func (w *world) reading(l *simulatedLog) line.Reading {
 	r := line.Reading{
-		LogStart: boundary.At(0), HighWatermark: boundary.At(l.end), LastStable: boundary.At(l.stable), NoCommit: l.committed == never,
+		Facts: line.Facts{
+			LogStart: boundary.At(0), HighWatermark: boundary.At(l.end), LastStable: boundary.At(l.stable),
+			NoCommit: l.committed == never, OnlyMarkers: w.markers && l.committed == l.end-1,
+		},
 		UncommittedMs: w.timestamp(l, max(0, l.committed), l.stable), UnreadMs: w.timestamp(l, l.position, l.stable),
-		UnstableMs: w.timestamp(l, l.stable, l.end), OnlyMarkers: w.markers && l.committed == l.end-1, Beacon: l.report,
-		Fetches: &line.Fetches{
+		UnstableMs: w.timestamp(l, l.stable, l.end), Beacon: l.report,
+		Fetches: &readerreport.Reader{
 			Position: l.position, Began: l.began, RepeatedMs: l.repeatedMs,
 			IdleMs: (w.now - l.fetchedAt) * 1000, ReadingMs: (w.now - w.joinedAt) * 1000,
 		},

@@ -60,8 +60,7 @@ func groupOf(v survey.View) *Group {
 		if i == 0 || l.Topic != v.Lines[i-1].Topic {
 			g.Topics = append(g.Topics, TopicLag{Topic: l.Topic})
 		}
-		n, _ := l.Lag().Get()
-		g.Topics[len(g.Topics)-1].Lag += n
+		g.Topics[len(g.Topics)-1].Lag += l.Lag().OrZero()
 		quarantined = quarantined || !v.NoAlert && l.Verdict.Has(line.Quarantined)
 	}
 	if quarantined || g.Summary.Level >= line.Warning && g.verdict.Outcome() != cover.Undecided {
@@ -71,10 +70,7 @@ func groupOf(v survey.View) *Group {
 }
 
 // Behind returns the lag, as far as it is known.
-func (g Group) Behind() int64 {
-	n, _ := g.Lag.Get()
-	return n
-}
+func (g Group) Behind() int64 { return g.Lag.OrZero() }
 
 // Left returns how long the group needs to reach the end at its present pace. ok is false if it is not catching up.
 func (g *Group) Left() (d time.Duration, ok bool) {

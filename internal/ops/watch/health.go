@@ -30,31 +30,28 @@ func ReadHealth(ctx context.Context, from *cluster.Reader, before incident.Losse
 	if err != nil {
 		return unanswered(err, before, flags), err
 	}
-	h := Health{Losses: before}
-	h.Losses.Nodes = nil
-	if losses, err := incident.ReadLosses(ctx, historyclient.Nodes(from), before); err == nil {
+	losses := before
+	losses.Nodes = nil
+	if read, err := incident.ReadLosses(ctx, historyclient.Nodes(from), before); err == nil {
 		// It adds no gap: a silent node shows in the status, and a cluster without a history is not unhealthy.
-		h.Losses, _ = cover.Seen(losses)
+		losses, _ = cover.Seen(read)
 	}
-	h.judge(reading, flags)
-	return h, nil
+	return judge(reading, losses, flags), nil
 }
 
 // unanswered returns the Health of a cluster in which no broker answers.
 func unanswered(err error, before incident.Losses, flags string) Health {
-	h := Health{Losses: before}
-	h.Losses.Nodes = nil
-	h.judge(cover.Of(cluster.Unanswered(err), cluster.GapOf("the cluster, which does not answer", err)), flags)
-	return h
+	before.Nodes = nil
+	return judge(cover.Of(cluster.Unanswered(err), cluster.GapOf("the cluster, which does not answer", err)), before, flags)
 }
 
-func (h *Health) judge(reading cover.Reading[*cluster.Status], flags string) {
-	h.Status, h.Gaps = cover.Seen(reading)
-	in := health.Input{Status: h.Status, Flags: flags}
-	for _, e := range h.Losses.Open {
+func judge(reading cover.Reading[*cluster.Status], losses incident.Losses, flags string) Health {
+	status, gaps := cover.Seen(reading)
+	in := health.Input{Status: status, Flags: flags}
+	for _, e := range losses.Open {
 		in.Losses = append(in.Losses, health.Loss{At: e.At, Text: e.Text})
 	}
-	h.Findings = health.Judge(in)
+	return Health{Status: status, Losses: losses, Findings: health.Judge(in), Gaps: gaps}
 }
 
 // Findings returns what is wrong with the cluster and with its consumer groups, the largest impact first. Groups of one

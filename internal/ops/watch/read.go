@@ -65,7 +65,7 @@ func Once(ctx context.Context, from *cluster.Reader) (*Snapshot, error) {
 // clusterOf takes the address of a broker that is down from the previous reading, if the cluster no longer reports it.
 func clusterOf(h Health, prev *Cluster) Cluster {
 	c := Cluster{
-		ID: h.ID, Findings: h.Findings, BrokersUp: len(h.BrokersIn(cluster.BrokerUp)), Features: h.Features, Backups: h.Backups,
+		ID: h.ID, Findings: h.Findings, BrokersUp: len(h.BrokersIn(cluster.BrokerUp)), Quorum: h.Quorum, Features: h.Features, Backups: h.Backups,
 	}
 	for _, m := range h.AllBrokers {
 		b := Broker{ID: m.ID, Rack: m.Rack, State: m.State}
@@ -76,8 +76,8 @@ func clusterOf(h Health, prev *Cluster) Cluster {
 		}
 		c.Brokers = append(c.Brokers, b)
 	}
-	if h.Quorum != nil {
-		c.Quorum = quorum(h.Quorum)
+	if c.Quorum != nil {
+		slices.SortFunc(c.Quorum.Replicas, func(a, b cluster.QuorumReplica) int { return cmp.Compare(a.ID, b.ID) })
 	}
 	return c
 }
@@ -203,24 +203,4 @@ func (s *Snapshot) addDirs(dirs []cluster.Dir, gaps cover.Gaps) {
 			}
 		}
 	}
-}
-
-func quorum(read *cluster.Quorum) *Quorum {
-	q := &Quorum{Leader: read.Leader, Epoch: read.LeaderEpoch, HighWatermark: read.HighWatermark}
-	end := read.HighWatermark
-	for _, r := range read.Replicas {
-		if r.ID == read.Leader {
-			end = max(end, r.LogEnd)
-		}
-	}
-	slices.SortFunc(read.Replicas, func(a, b cluster.QuorumReplica) int { return cmp.Compare(a.ID, b.ID) })
-	for _, r := range read.Replicas {
-		m := QuorumMember{ID: r.ID, Behind: max(0, end-r.LogEnd)}
-		if slices.Contains(read.Voters, r.ID) {
-			q.Voters = append(q.Voters, m)
-		} else {
-			q.Observers = append(q.Observers, m)
-		}
-	}
-	return q
 }

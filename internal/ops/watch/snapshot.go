@@ -51,7 +51,7 @@ type Cluster struct {
 	// includes those whose leader is gone and cannot be replaced. Blocked has the rest of cluster.Status.Blocked.
 	UnderReplicated, UnderMinISR, Offline, Blocked int
 
-	Quorum   *Quorum // nil if the cluster did not describe it
+	Quorum   *cluster.Quorum // with its replicas by id, or nil if the cluster did not describe it
 	Features []cluster.Feature
 	Backups  *cluster.Backups // nil without restore points and without a hold
 }
@@ -79,20 +79,6 @@ func (c *Cluster) Broker(id int32) *Broker {
 
 // Dir is a data directory of a broker.
 type Dir struct{ cluster.Dir }
-
-// Quorum is the metadata quorum. It is not part of the brokers' replication.
-type Quorum struct {
-	Leader, Epoch     int32
-	HighWatermark     int64
-	Voters, Observers []QuorumMember
-}
-
-// QuorumMember is a node that replicates the metadata log.
-type QuorumMember struct {
-	ID int32
-	// Behind is how many offsets its log end is behind the leader's.
-	Behind int64
-}
 
 // Topic is one topic.
 type Topic struct {
@@ -144,11 +130,10 @@ func (s *Snapshot) Topic(name string) *Topic {
 
 // Group returns the group with a name, or nil.
 func (s *Snapshot) Group(name string) *Group {
-	i, ok := slices.BinarySearchFunc(s.Groups, name, func(g *Group, n string) int { return cmp.Compare(g.Name, n) })
-	if !ok {
-		return nil
+	if g := find(s.Groups, name, func(g *Group) string { return g.Name }); g != nil {
+		return *g
 	}
-	return s.Groups[i]
+	return nil
 }
 
 // Partition returns a partition, or nil.

@@ -175,9 +175,9 @@ func TestALossIsNoSmallerForAGroupWithoutMembers(t *testing.T) {
 		committed, start, end int64
 		want                  cover.Outcome
 	}{"cut": {9, 0, 5, cover.Fail}, "expired": {1, 4, 9, cover.Fail}, "finished": {9, 0, 9, cover.Pass}} {
-		views := []survey.View{{Group: "g", State: "Empty", Members: at(0), Lines: []line.Line{line.Judge(line.Reading{
+		views := []survey.View{{Group: "g", State: "Empty", Members: at(0), Lines: []line.Line{line.Judge(line.Reading{Facts: line.Facts{
 			State: "Empty", Committed: at(c.committed), LogStart: at(c.start), LastStable: at(c.end), HighWatermark: at(c.end),
-		}, line.Options{})}}}
+		}}, line.Options{})}}}
 		s := &Snapshot{Groups: []*Group{groupOf(views[0])}, groups: survey.Judge(survey.Covering(views))}
 		if got := s.Verdict().Outcome(); got != c.want || (s.Groups[0].Summary.Level == line.Bad) != (got == cover.Fail) {
 			t.Errorf("%s: %s, %+v", name, got, s.Groups[0].Summary)

@@ -37,8 +37,11 @@ func state() *evidence.Evidence {
 
 func judged(partition int32, committed, effect, end int64) line.Line {
 	return line.Judge(line.Reading{
-		Group: "billing", Topic: "orders", Partition: partition, State: "Stable", Owner: "a", LogStart: at(0),
-		HighWatermark: at(end), LastStable: at(end), Committed: at(committed), Effect: at(effect), UncommittedMs: at(1),
+		Facts: line.Facts{
+			Group: "billing", Topic: "orders", Partition: partition, State: "Stable", Owner: "a", LogStart: at(0), HighWatermark: at(end),
+			LastStable: at(end), Committed: at(committed),
+		},
+		Effect: at(effect), UncommittedMs: at(1),
 	}, line.Options{NowMs: 100_000})
 }
 
@@ -162,7 +165,10 @@ func TestJudge(t *testing.T) {
 		}, Halt, "CUT 30"},
 		{"a condition of the plan", Retention, Check, func(p *Plan, _ *State, r *Reading) {
 			p.StopIf = []Condition{{Word: line.EffectBehind, N: 5}}
-			r.Now.Groups[0].Lines[0] = line.Judge(line.Reading{Group: "billing", Topic: "orders", HighWatermark: at(101), LastStable: at(101), Committed: at(90), Effect: at(90)}, line.Options{})
+			r.Now.Groups[0].Lines[0] = line.Judge(line.Reading{
+				Facts:  line.Facts{Group: "billing", Topic: "orders", HighWatermark: at(101), LastStable: at(101), Committed: at(90)},
+				Effect: at(90),
+			}, line.Options{})
 			r.Now.Groups[0].Lines[0].Verdict = line.Verdict{{Word: line.EffectBehind, N: at(11)}}
 		}, Halt, "EFFECT-BEHIND 11"},
 
@@ -271,8 +277,11 @@ func TestJudge(t *testing.T) {
 func queueAt90(p *Plan, r *Reading, lastStable int64, report *sharereport.Report) {
 	p.CommitsAreEffects = true
 	r.Now.Groups[0].Lines[1] = line.Judge(line.Reading{
-		Group: "billing", Topic: "orders", Partition: 1, State: "Stable", LogStart: at(0), HighWatermark: at(101), LastStable: at(lastStable),
-		Committed: at(90), UnstableMs: at(99_000), Queue: &line.Queue{Unfinished: at(0), Report: report},
+		Facts: line.Facts{
+			Group: "billing", Topic: "orders", Partition: 1, State: "Stable", LogStart: at(0), HighWatermark: at(101),
+			LastStable: at(lastStable), Committed: at(90), Queue: &line.Queue{Unfinished: at(0), Report: report},
+		},
+		UnstableMs: at(99_000),
 	}, line.Options{NowMs: 100_000})
 }
 

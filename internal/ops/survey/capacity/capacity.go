@@ -43,12 +43,7 @@ type Answer struct {
 }
 
 // Sentence returns the answer for people.
-func (a Answer) Sentence() string {
-	if a.Help == Unknown {
-		return "unknown: " + a.Because
-	}
-	return string(a.Help) + ": " + a.Because
-}
+func (a Answer) Sentence() string { return string(a.Help) + ": " + a.Because }
 
 // Counts tells people of the members and partitions.
 func (a Answer) Counts() string {
@@ -56,8 +51,7 @@ func (a Answer) Counts() string {
 	if !known {
 		return "the members were not read; the topic has " + words.Of(a.Partitions, "partition")
 	}
-	idle, _ := a.Idle.Get()
-	return fmt.Sprintf("%s, %s idle; the topic has %s", words.Of(members, "member"), words.Count(idle), words.Of(a.Partitions, "partition"))
+	return fmt.Sprintf("%s, %s idle; the topic has %s", words.Of(members, "member"), words.Count(a.Idle.OrZero()), words.Of(a.Partitions, "partition"))
 }
 
 // HideKeys puts a text in the place of the hot keys, also in the advice that names one.

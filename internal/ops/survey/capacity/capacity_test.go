@@ -14,7 +14,7 @@ import (
 
 func waits(n int64) line.Line {
 	end := boundary.At(1000 + n)
-	return line.Line{Topic: "orders", State: "Stable", LogStart: boundary.At(0), Committed: boundary.At(1000), HighWatermark: end, LastStable: end}
+	return line.Line{Facts: line.Facts{Topic: "orders", State: "Stable", LogStart: boundary.At(0), Committed: boundary.At(1000), HighWatermark: end, LastStable: end}}
 }
 
 func aged(ageMs int64, rates *grouphealth.Rates) func([]line.Line) {

@@ -14,7 +14,7 @@
 //
 // Invariants: the package does no I/O and reads no clock. If one end of a distance is absent,
 // the distance is absent and not 0. If the verdict depends on a value that could not be read,
-// it contains UNKNOWN, and Line.Unknown names the value. A group that has read everything
+// it contains UNKNOWN, and Line.Gaps names the value. A group that has read everything
 // is not IDLE unless its effects are known.
 //
 // For example, the log ends at 200 and the commit is 180, so the lag is 20. With the position 200 and the effect 175, the

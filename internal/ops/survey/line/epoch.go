@@ -29,7 +29,7 @@ type OldEpoch struct {
 
 // See sets the EpochUse of a reading, and returns the state for the next one. That is nil without such a commit.
 func (e *OldEpoch) See(r *Reading) *OldEpoch {
-	committed, _ := r.Committed.Get()
+	committed := r.Committed.OrZero()
 	end, ended := r.EpochEnd.Get()
 	if !ended {
 		return nil
@@ -37,7 +37,7 @@ func (e *OldEpoch) See(r *Reading) *OldEpoch {
 	if e == nil || end != e.end || committed < e.committed {
 		e = &OldEpoch{end: end, committed: committed}
 	}
-	high, _ := r.HighWatermark.Get()
+	high := r.HighWatermark.OrZero()
 	switch logEnd, seen := e.logEnd.Get(); {
 	case committed <= end:
 	case committed > high: // it has read records that this log never had
@@ -61,7 +61,7 @@ func (l *Line) measureReplaced(r Reading) {
 		return
 	}
 	l.Replaced = boundary.At(max(0, n))
-	if beyond, _ := l.BeyondEnd.Get(); n <= 0 || beyond > 0 {
+	if n <= 0 || l.BeyondEnd.OrZero() > 0 {
 		return
 	}
 	if r.EpochUse == EpochStale {

@@ -15,9 +15,8 @@ import (
 type Past struct {
 	// Limits are those of the group. If they are zero, the Options alone set them.
 	Limits Limits
-	// Trend is that of the group's lag in all its partitions, and Rates are those in this topic, or nil.
+	// Trend is that of the group's lag in all its partitions.
 	Trend grouphealth.Trend
-	Rates *grouphealth.Rates
 	// Step is what the partition's clock shows, and Pace has its rates, or is nil.
 	Step grouphealth.Step
 	Pace *grouphealth.Rates
@@ -61,20 +60,11 @@ func (o Options) Limits(b grouphealth.Basis, stated grouphealth.Expectation) Lim
 // LeastMs returns the limit that a group reaches first.
 func (l Limits) LeastMs() int64 { return min(l.StalledMs, cmp.Or(l.BehindMs, l.StalledMs)) }
 
-func (l *Line) readPast(r Reading, o Options) {
-	l.Rates, l.LimitMs, l.RunsEveryMs = r.Rates, r.Limits.LeastMs(), r.Limits.RunsEveryMs
-	if l.RunsEveryMs == 0 {
-		l.CommitsEveryMs = r.Limits.UsualMs
-	}
-	l.Began = r.Began()
-	l.Unrated = o.Explains && o.BehindMs > 0 && l.lacksRates(r, o)
-}
-
 // waitedMs returns how long the first uncommitted record has been in the log. Sampled log end offsets bound that
 // time, and the record's timestamp counts only within those bounds.
 func (r *Reading) waitedMs(o Options) Offset {
 	stamped := o.since(r.BeganMs.Or(r.UncommittedMs))
-	ms, _ := stamped.Get()
+	ms := stamped.OrZero()
 	if s := &r.Step; ms < s.DelayMs && s.DelayMs > 0 || s.Timed() && (ms <= 0 || ms > s.AtMostMs) {
 		return boundary.At(s.DelayMs)
 	}
@@ -138,8 +128,8 @@ func (l *Line) needsNoCommit() bool {
 
 // lacksRates reports whether members work on a backlog, and it is not known how fast.
 func (l *Line) lacksRates(r Reading, o Options) bool {
-	ageMs, _ := o.since(r.UncommittedMs).Get()
-	unchangedMs, _ := o.since(r.CommittedSinceMs).Get()
+	ageMs := o.since(r.UncommittedMs).OrZero()
+	unchangedMs := o.since(r.CommittedSinceMs).OrZero()
 	works := r.Queue == nil && l.Owner != "" && l.Committed.Present() && unchangedMs < noticedMs
 	return l.Rates == nil && works && ageMs >= DefaultWorkingMs
 }
@@ -200,14 +190,12 @@ func (l *Line) judgeReader(r Reading, o Options) {
 	if l.PositionSource == "beacon" {
 		return
 	}
-	stillMs, _ := l.StillMs.Get()
-	readingMs := min(stillMs, r.Fetches.ReadingMs)
-	unreadMs, _ := l.UnreadAgeMs.Get()
+	readingMs := min(l.StillMs.OrZero(), r.Fetches.ReadingMs)
 	switch {
 	case readingMs < o.StalledMs:
 	case readingMs < r.hangsAtMostMs():
 		l.Gaps = append(l.Gaps, unprovenReader)
-	case r.Limits.BehindMs > 0 && unreadMs >= r.Limits.BehindMs:
+	case r.Limits.BehindMs > 0 && l.UnreadAgeMs.OrZero() >= r.Limits.BehindMs:
 		l.Gaps = append(l.Gaps, unratedReader)
 	}
 }
@@ -215,7 +203,7 @@ func (l *Line) judgeReader(r Reading, o Options) {
 // lacksConsumer reports whether a group that nobody has joined shows no sign of a consumer either. Its offsets may be
 // those of a reset or a mirror, so they do not prove one that uses assign().
 func (l *Line) lacksConsumer(r Reading) bool {
-	stillMs, _ := l.StillMs.Get()
+	stillMs := l.StillMs.OrZero()
 	if l.State != "" || len(r.Gaps) > 0 || l.InFlight != nil || l.Mirror != nil {
 		return false
 	}

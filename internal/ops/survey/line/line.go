@@ -7,6 +7,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/internal/extension/grouphealth"
+	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
@@ -17,37 +18,74 @@ import (
 // Offset is an offset that may be absent.
 type Offset = boundary.Offset
 
-// Reading is what is known about a group in one partition. Every offset may be absent.
-// Committed must be read before the log end. In the other order a busy partition could
-// show a commit above its end.
-type Reading struct {
-	Group     string
-	Topic     string
-	Partition int32
+// Facts are what a Line takes over from its Reading. Every offset may be absent.
+type Facts struct {
+	Group     string `json:"group"`
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
 
-	// State is the state of the group in Kafka's words ("Stable", "Empty", ...), "" if
-	// unknown.
-	State string
+	// State is the state of the group in Kafka's words ("Stable", "Empty", ...), "" if unknown.
+	State string `json:"state,omitempty"`
 	// Owner is the member to which the partition is assigned, "" if there is none.
-	Owner string
+	Owner string `json:"owner,omitempty"`
 	// Static is true if the owner is a static member (KIP-345), and Away if it has also told
 	// the coordinator that it leaves. The group keeps its partitions for it.
-	Static, Away bool
+	Static bool `json:"static,omitempty"`
+	Away   bool `json:"away,omitempty"`
 	// Left is true if the group has members and none of them reads the topic.
-	Left bool
+	Left bool `json:"left,omitempty"`
 	// Unowned is true if members read other partitions of the topic, and none has this one.
 	// NotFetched is true if the leader knows that the owner has never asked it for records.
 	// Both are false while the group rebalances.
-	Unowned, NotFetched bool
+	Unowned    bool `json:"unowned,omitempty"`
+	NotFetched bool `json:"not_fetched,omitempty"`
+
+	LogStart      Offset `json:"log_start"`
+	Committed     Offset `json:"committed"`
+	HighWatermark Offset `json:"high_watermark"`
+	LastStable    Offset `json:"last_stable"`
+	// NoCommit is true if Committed is absent because there is no commit, and false if it could not be read.
+	NoCommit bool `json:"no_commit,omitempty"`
+	// OnlyMarkers is true if the offsets from the committed one to the last stable one hold
+	// nothing but transaction markers and aborted records. Many clients never commit past them.
+	OnlyMarkers bool `json:"only_markers,omitempty"`
+	// Transaction holds the last stable offset back. It is nil if there is none, or it was not looked up.
+	Transaction *Transaction `json:"transaction,omitempty"`
+	// AgeAtLeast is true if the first uncommitted record may be older than its age: it is in a bucket, or was compacted away.
+	AgeAtLeast bool `json:"age_at_least,omitempty"`
+
+	// Losses are the findings of the ledger that nobody has reprocessed or acknowledged.
+	Losses []Loss `json:"losses,omitempty"`
+	// PossiblyLost are those that are not proved. They are only a warning.
+	PossiblyLost []Loss `json:"possibly_lost,omitempty"`
+	// Ledger is what a source of effects tells besides the watermark, or nil.
+	Ledger *Ledger `json:"ledger,omitempty"`
+	// Rates are those of the group in the whole topic, nil if they are not measured.
+	Rates *grouphealth.Rates `json:"rates,omitempty"`
+
+	// Queue is nil unless the group is a share group. Line.Uncommitted then counts the unfinished offsets.
+	Queue *Queue `json:"queue,omitempty"`
+	// Mirror is nil unless the topic is a mirror.
+	Mirror *Mirror `json:"mirror,omitempty"`
+	// Tier is nil unless the leader tells that the topic is tiered.
+	Tier *tiering.Report `json:"tiered,omitempty"`
+
+	// ReportsUnread tells why the group's companion could not be read.
+	ReportsUnread string `json:"reports_unread,omitempty"`
+	// Problems describes everything that could not be read or understood.
+	Problems []string `json:"problems,omitempty"`
+}
+
+// Reading is what is known about a group in one partition. Committed must be read before the log end. In the other
+// order a busy partition could show a commit above its end.
+type Reading struct {
+	Facts
+	Past
+	Lost
+
+	Log Log
 	// NobodyFetches is true if the leader knows that no client has fetched the partition lately.
 	NobodyFetches bool
-
-	Log                                 Log
-	LogStart, HighWatermark, LastStable Offset
-	// Committed is absent if it could not be read or if there is no commit. NoCommit is
-	// true in the second case.
-	Committed Offset
-	NoCommit  bool
 	// EpochEnd is where the leader epoch of the commit ends in the log. It is absent if the
 	// commit has no epoch, or that of the present leader.
 	EpochEnd Offset
@@ -59,10 +97,9 @@ type Reading struct {
 	// Beacon is the decoded commit metadata, nil if there is none.
 	Beacon *beacon.Beacon
 	// ReportedApart is true if Beacon comes from the group's companion; see TakeReport. FormerReport is what a former
-	// owner has left there, if the partition has none now. ReportsUnread tells why the companion could not be read.
+	// owner has left there, if the partition has none now.
 	ReportedApart bool
 	FormerReport  *beacon.Beacon
-	ReportsUnread string
 	// BeaconAfterMs is a time at which this beacon had not been written yet, by the same
 	// clock as NowMs. The time inside the beacon is by the consumer's clock, which may be
 	// wrong.
@@ -73,29 +110,19 @@ type Reading struct {
 	// EffectFailed is true if the source could not be read. The effect is then unknown.
 	// The beacon's effect is not used instead, because the source is there to check it.
 	EffectFailed bool
-	// Ledger is what else the source tells, nil if nothing.
-	Ledger *Ledger
 
 	// UnreadMs, UncommittedMs and UnstableMs are the timestamps of the records at the
 	// position, at the committed offset and at the last stable offset, in Unix
 	// milliseconds. They are absent if there is no such record or it was not read.
 	UnreadMs, UncommittedMs, UnstableMs Offset
-	// LatestStartMs is the timestamp of the record at Line.LatestStart.
-	LatestStartMs Offset
-	// AgeAtLeast is true if the record may be older than UncommittedMs: it is in a bucket, or was compacted away.
-	AgeAtLeast bool
+	// LatestStartMs and BeganMs are those of the records at Line.LatestStart and at Began.
+	LatestStartMs, BeganMs Offset
 	// AgeFailed is true if records wait, and UncommittedMs could not be read.
 	AgeFailed bool
 	// AgeSkipped is true if no timestamps were read at all (--no-ages).
 	AgeSkipped bool
 	// Undated is true if the first record that waits has no timestamp.
 	Undated bool
-	// OnlyMarkers is true if the offsets from the committed one to the last stable one hold
-	// nothing but transaction markers and aborted records. Many clients never commit past them.
-	OnlyMarkers bool
-	// Transaction holds the last stable offset back. It is nil if there is none, or it was
-	// not looked up.
-	Transaction *Transaction
 
 	// CommittedSinceMs is when Committed became the committed offset, absent if the
 	// coordinator does not report it.
@@ -106,25 +133,14 @@ type Reading struct {
 	OwnerKeepsUp bool
 	// GroupMovedMs is when the group last committed a new offset in any partition, absent if that is not known.
 	GroupMovedMs Offset
-	// Fetches describes how the owner fetches from the partition's leader. It is nil if
-	// the leader does not report it.
-	Fetches *Fetches
-	Past
-	Lost
-	// BeganMs is the timestamp of the record at Began, if it was read.
-	BeganMs Offset
+	// Fetches describes how the owner fetches from the partition's leader. It is nil if the leader does not report it.
+	Fetches *readerreport.Reader
+	// Ambiguous is true if other consumers have the owner's client.id and host, and another position. Fetches may then
+	// have the position of any of them.
+	Ambiguous bool
 
-	// Queue is nil unless the group is a share group.
-	Queue *Queue
-	// Mirror is nil unless the topic is a mirror.
-	Mirror *Mirror
-	// Tier is nil unless the leader tells that the topic is tiered.
-	Tier *tiering.Report
-
-	// Problems describes what could not be read or understood. Gaps are those of them
-	// without which there is no verdict.
-	Problems []string
-	Gaps     cover.Gaps
+	// Gaps are the Problems without which there is no verdict.
+	Gaps cover.Gaps
 }
 
 // Log tells the logs apart that one partition has over time. A topic that was created again, and
@@ -179,22 +195,6 @@ func (t *Transaction) String() string {
 	return fmt.Sprintf("%s of %q", text, t.ID)
 }
 
-// Fetches describes how a consumer fetches from a leader.
-type Fetches struct {
-	// Position is the next offset that the consumer will fetch.
-	Position int64
-	// Began is the offset of its first fetch, 0 if the leader does not tell.
-	Began int64
-	// RepeatedMs is for how long it has gone back to one offset again and again.
-	RepeatedMs int64
-	// IdleMs is the time since the last fetch, and ReadingMs since the first one.
-	IdleMs, ReadingMs int64
-	// Alike counts the consumers with the same client.id and host, this one included.
-	// Differ is true if their positions differ. Position may then be that of another one.
-	Alike  int
-	Differ bool
-}
-
 // Options are the thresholds of a verdict, in milliseconds.
 type Options struct {
 	NowMs int64
@@ -235,31 +235,11 @@ func (o Options) withDefaults() Options {
 
 // Line describes one partition of a group. Ages are in milliseconds.
 type Line struct {
-	Group     string `json:"group"`
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	State     string `json:"state,omitempty"`
-	Owner     string `json:"owner,omitempty"`
-	// Static and Away are those of the reading.
-	Static bool `json:"static,omitempty"`
-	Away   bool `json:"away,omitempty"`
-	// Left is true if the group no longer reads this topic but reads others.
-	Left bool `json:"left,omitempty"`
-	// Unowned and NotFetched are those of the reading.
-	Unowned    bool `json:"unowned,omitempty"`
-	NotFetched bool `json:"not_fetched,omitempty"`
+	Facts
+	Effect   Offset `json:"effect"`
+	Position Offset `json:"position"`
 	// Refused is true if the coordinator has no memory for a member of the group. Only Why asks for that.
 	Refused bool `json:"refused,omitempty"`
-
-	LogStart      Offset `json:"log_start"`
-	Committed     Offset `json:"committed"`
-	Effect        Offset `json:"effect"`
-	Position      Offset `json:"position"`
-	HighWatermark Offset `json:"high_watermark"`
-	LastStable    Offset `json:"last_stable"`
-	// NoCommit is true if Committed is absent because there is no commit, and false if it
-	// could not be read.
-	NoCommit bool `json:"no_commit,omitempty"`
 
 	// The gaps between the offsets. Uncommitted is the distance from the committed offset
 	// to the log end, or from the log start if there is no commit. It is known even for a
@@ -276,14 +256,7 @@ type Line struct {
 	// Consumers with read_committed cannot see these records until the open transactions
 	// end.
 	Unstable Offset `json:"unstable"`
-	// Transaction and OnlyMarkers are those of the reading.
-	Transaction *Transaction `json:"transaction,omitempty"`
-	OnlyMarkers bool         `json:"only_markers,omitempty"`
 
-	// Losses are the findings of the ledger that nobody has reprocessed or acknowledged.
-	Losses []Loss `json:"losses,omitempty"`
-	// PossiblyLost are those that are not proved. They are only a warning.
-	PossiblyLost []Loss `json:"possibly_lost,omitempty"`
 	// MayBeMarker is true if one offset has expired, and the broker does not say whether it was a transaction marker.
 	MayBeMarker bool `json:"may_be_marker,omitempty"`
 	// ExpiredEarlier counts the offsets that the consumer has found deleted, and has left behind. Expired
@@ -301,21 +274,9 @@ type Line struct {
 	// StoppedMs is how long nobody had reported progress before this assignment.
 	StoppedMs Offset `json:"stopped_ms"`
 
-	// Report is nil unless the owner has a reporter. FormerOwner and ReportsUnread are the texts of ReportNotes.
-	Report        *Report `json:"report,omitempty"`
-	FormerOwner   string  `json:"former_owner,omitempty"`
-	ReportsUnread string  `json:"reports_unread,omitempty"`
-
-	// Ledger is that of the reading.
-	Ledger *Ledger `json:"ledger,omitempty"`
-
-	// Queue is nil unless the group is a share group. Uncommitted then counts the unfinished offsets.
-	Queue *Queue `json:"queue,omitempty"`
-	// Mirror is that of the reading.
-	Mirror *Mirror `json:"mirror,omitempty"`
-	// Tier and AgeAtLeast are those of the reading.
-	Tier       *tiering.Report `json:"tiered,omitempty"`
-	AgeAtLeast bool            `json:"age_at_least,omitempty"`
+	// Report is nil unless the owner has a reporter. FormerOwner is a text of ReportNotes.
+	Report      *Report `json:"report,omitempty"`
+	FormerOwner string  `json:"former_owner,omitempty"`
 
 	// InFlight is nil if it is not known which records the consumer holds.
 	InFlight    *InFlight `json:"in_flight,omitempty"`
@@ -351,8 +312,6 @@ type Line struct {
 	Began Offset `json:"began,omitzero"`
 	// StartUnknown is true if the consumer may hold records that an earlier leader sent it.
 	StartUnknown bool `json:"-"`
-	// Rates are those of the group in the whole topic, nil if they are not measured.
-	Rates *grouphealth.Rates `json:"rates,omitempty"`
 	// LeftMs is how long the group will take to reach the log end at its present pace. It
 	// is absent if the pace is not known, or the group is not catching up.
 	LeftMs Offset `json:"left_ms"`
@@ -376,12 +335,11 @@ type Line struct {
 	Verdict Verdict `json:"verdict"`
 	// NotReported tells why it is not known what the consumer has read and finished.
 	NotReported string `json:"not_reported,omitempty"`
-	// Gaps tells why the verdict has UNKNOWN. Problems lists all readings that failed.
+	// Gaps tells why the verdict has UNKNOWN.
 	Gaps cover.Gaps `json:"gaps,omitempty"`
 	// Unknown tells which values are not known, because a reading failed or the consumer does
 	// not report them. It is kept for old scripts; Gaps and NotReported tell the two apart.
-	Unknown  []string `json:"unknown,omitempty"`
-	Problems []string `json:"problems,omitempty"`
+	Unknown []string `json:"unknown,omitempty"`
 }
 
 // InFlight describes the unfinished records of the consumer at the time of its beacon.
@@ -417,15 +375,12 @@ func (l *Line) inOutage() bool { return l.Paused == beacon.PausedOutage && l.InF
 // Judge computes the line for a reading.
 func Judge(r Reading, o Options) Line {
 	o = o.withDefaults()
-	l := Line{
-		Group: r.Group, Topic: r.Topic, Partition: r.Partition, State: r.State, Owner: r.Owner, Left: r.Left,
-		LogStart: r.LogStart, Committed: r.Committed, HighWatermark: r.HighWatermark, LastStable: r.LastStable,
-		NoCommit: r.NoCommit, Problems: r.Problems, Transaction: r.Transaction, OnlyMarkers: r.OnlyMarkers,
-		Static: r.Static, Away: r.Away, Ledger: r.Ledger, Unowned: r.Unowned, NotFetched: r.NotFetched,
-		Mirror: r.Mirror, Tier: r.Tier, AgeAtLeast: r.AgeAtLeast,
-	}
 	r.Limits = cmp.Or(r.Limits, o.Limits(grouphealth.Basis{}, grouphealth.Expectation{RunsEveryMs: o.RunsEveryMs(r.Group)}))
-	l.readPast(r, o)
+	l := Line{Facts: r.Facts, Began: r.Began(), LimitMs: r.Limits.LeastMs(), RunsEveryMs: r.Limits.RunsEveryMs}
+	if l.RunsEveryMs == 0 {
+		l.CommitsEveryMs = r.Limits.UsualMs
+	}
+	l.Unrated = o.Explains && o.BehindMs > 0 && l.lacksRates(r, o)
 	if r.Queue != nil {
 		l.judgeQueue(r, o)
 		return l
@@ -500,11 +455,20 @@ func (l *Line) readBeacon(r Reading, o Options) {
 	}
 }
 
-// beaconIsOld reports whether the consumer has missed three reports.
-func (l *Line) beaconIsOld(o Options) bool {
-	age, _ := l.BeaconAgeMs.Get()
-	return age > 3*o.BeaconIntervalMs
+// readTallies copies what the consumer has left behind. nowMs is by its clock. That stays true
+// however old the beacon is.
+func (l *Line) readTallies(b *beacon.Beacon, nowMs int64) {
+	if expired := b.Expired.Recent(nowMs); expired.Count > 0 {
+		l.ExpiredEarlier = boundary.At(expired.Count)
+	}
+	if aside := b.SetAside.Recent(nowMs); aside.Count > 0 {
+		l.SetAside = boundary.At(aside.Count)
+		l.SetAsideAgeMs = boundary.At(max(0, nowMs-aside.LastMs))
+	}
 }
+
+// beaconIsOld reports whether the consumer has missed three reports.
+func (l *Line) beaconIsOld(o Options) bool { return l.BeaconAgeMs.OrZero() > 3*o.BeaconIntervalMs }
 
 // readFetches takes the position from the leader if the consumer does not report it. The
 // position is never below the committed offset: the consumer has read what it commits,
@@ -515,20 +479,19 @@ func (l *Line) readFetches(r Reading) {
 		return
 	}
 	l.FetchAgeMs = boundary.At(f.IdleMs)
-	if reported, _ := l.Position.Get(); l.PositionAtLeast && !f.Differ {
-		if l.PositionAtLeast = false; f.Position > reported {
+	if l.PositionAtLeast && !r.Ambiguous {
+		if l.PositionAtLeast = false; f.Position > l.Position.OrZero() {
 			l.Position, l.InFlight = Offset{}, nil
 		}
 	}
 	if l.Position.Present() {
 		return
 	}
-	if f.Differ {
-		l.NotReported = fmt.Sprintf("%d consumers on its host have its client.id, so their positions cannot be told apart", f.Alike)
+	if r.Ambiguous {
+		l.NotReported = "several consumers on its host have its client.id, so their positions cannot be told apart"
 		return
 	}
-	committed, _ := r.Committed.Get()
-	l.Position, l.PositionSource = boundary.At(max(f.Position, committed)), "fetches"
+	l.Position, l.PositionSource = boundary.At(max(f.Position, r.Committed.OrZero())), "fetches"
 }
 
 // idleAtEnd reports whether the consumer had finished everything when it wrote the
@@ -608,7 +571,7 @@ func (l *Line) measureStandstill(r Reading, o Options) {
 	// The group has made no progress since the later of two times: its last commit, and
 	// the time at which the next record to commit was written.
 	if at, ok := r.CommittedSinceMs.Get(); ok && l.CommitAgeMs.Present() {
-		waitedMs, _ := r.waitedMs(o).Get()
+		waitedMs := r.waitedMs(o).OrZero()
 		l.StillMs = boundary.At(max(seen, min(o.NowMs-at, waitedMs)))
 	}
 	// A group that has never committed has made no progress since its consumer began to
@@ -620,7 +583,7 @@ func (l *Line) measureStandstill(r Reading, o Options) {
 		}
 		l.StillMs = boundary.At(max(seen, began))
 	}
-	stillMs, _ := l.StillMs.Get()
+	stillMs := l.StillMs.OrZero()
 	movedMs, moved := o.since(r.OwnerMovedMs).Get()
 	l.OwnerCommits = moved && stillMs >= noticedMs && movedMs < min(stillMs/2, DefaultStalledMs)
 	l.PassedOver = l.OwnerCommits && r.OwnerKeepsUp
@@ -642,7 +605,7 @@ func (o Options) since(at Offset) Offset {
 // pace computes when the group will reach the log end. A difference of a few percent is
 // not a trend.
 func (l *Line) pace(p *grouphealth.Rates) {
-	waiting, _ := l.Waiting().Get()
+	waiting := l.Waiting().OrZero()
 	if p == nil || waiting == 0 {
 		return
 	}
@@ -670,7 +633,7 @@ func (l *Line) read() int64 {
 
 // Waiting returns how many offsets that are still in the log the group has not committed.
 func (l *Line) Waiting() Offset {
-	expired, _ := l.Expired.Get()
+	expired := l.Expired.OrZero()
 	n, ok := l.Uncommitted.Get()
 	if length, known := l.HighWatermark.Minus(l.LogStart); l.Queue != nil && known {
 		n, expired = min(n, length), 0 // the expired offsets may not be among the unfinished ones

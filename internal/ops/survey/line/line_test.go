@@ -9,6 +9,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/internal/extension/grouphealth"
+	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 )
 
@@ -23,10 +24,10 @@ func reading(end, committed, position, effect int64) Reading {
 
 // outside returns the same for a group that does not use package consumer.
 func outside(end, committed int64) Reading {
-	return Reading{
-		Group: "g", Topic: "orders", State: "Stable",
-		LogStart: boundary.At(0), HighWatermark: boundary.At(end), LastStable: boundary.At(end), Committed: boundary.At(committed),
-	}
+	return Reading{Facts: Facts{
+		Group: "g", Topic: "orders", State: "Stable", LogStart: boundary.At(0), HighWatermark: boundary.At(end),
+		LastStable: boundary.At(end), Committed: boundary.At(committed),
+	}}
 }
 
 func TestVerdicts(t *testing.T) {
@@ -50,7 +51,7 @@ func TestVerdicts(t *testing.T) {
 	failed := func(r *Reading) { r.EffectFailed = true }
 	none := func(r *Reading) { r.Committed, r.NoCommit, r.LogStart = Offset{}, true, boundary.At(50) }
 	fetches := func(position int64, differ bool) func(*Reading) {
-		return func(r *Reading) { r.Fetches = &Fetches{Position: position, Alike: 2, Differ: differ} }
+		return func(r *Reading) { r.Fetches, r.Ambiguous = &readerreport.Reader{Position: position}, differ }
 	}
 	since := func(commitMs, recordMs int64) func(*Reading) {
 		return func(r *Reading) {
@@ -222,8 +223,11 @@ func TestVerdictProperty(t *testing.T) {
 			return boundary.At(rapid.Int64Range(0, 300).Draw(t, name))
 		}
 		r := Reading{
-			State:    rapid.SampledFrom([]string{"", "Stable", "Empty", "Dead", "PreparingRebalance"}).Draw(t, "state"),
-			LogStart: offset("start"), HighWatermark: offset("hw"), LastStable: offset("lso"), Committed: offset("committed"), Effect: offset("effect"),
+			Facts: Facts{
+				State:    rapid.SampledFrom([]string{"", "Stable", "Empty", "Dead", "PreparingRebalance"}).Draw(t, "state"),
+				LogStart: offset("start"), HighWatermark: offset("hw"), LastStable: offset("lso"), Committed: offset("committed"),
+			},
+			Effect: offset("effect"),
 		}
 		if rapid.Bool().Draw(t, "beacon") {
 			r.Beacon = &beacon.Beacon{
@@ -278,7 +282,7 @@ func TestMoves(t *testing.T) {
 	owned := outside(200, 180)
 	owned.Owner = "app/10.0.0.1"
 	hangs := stuck
-	hangs.Fetches = &Fetches{Position: 190, IdleMs: 240_000}
+	hangs.Fetches = &readerreport.Reader{Position: 190, IdleMs: 240_000}
 	nothing := reading(200, 200, 200, 200)
 	nothing.Effect = boundary.At(195)
 	for _, c := range []struct {

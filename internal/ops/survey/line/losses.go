@@ -31,10 +31,10 @@ type Loss struct {
 	Replaying bool `json:"replaying,omitempty"`
 }
 
-// Lost is what the ledger and the leader know about the losses in a partition.
+// Lost is what the ledger and the leader know about a partition besides its open losses.
 type Lost struct {
-	// Losses and PossiblyLost are open. Excused ones were acknowledged, or had no data.
-	Losses, PossiblyLost, Excused []Loss
+	// Excused losses were acknowledged, or had no data.
+	Excused []Loss
 	// LedgerDecides is true if a consumer may hold deleted records, and a monitor is watching whether they get lost.
 	LedgerDecides, summarized bool
 	// WrittenOff is true if grouploss.Loss.WritesOff holds for one of them.
@@ -45,8 +45,7 @@ type Lost struct {
 
 // TakeLoss adds the ranges of a loss that are in the reading's partition.
 func (r *Reading) TakeLoss(l *grouploss.Loss) {
-	committed, _ := r.Committed.Get()
-	r.WrittenOff = r.WrittenOff || l.WritesOff(r.Partition, committed)
+	r.WrittenOff = r.WrittenOff || l.WritesOff(r.Partition, r.Committed.OrZero())
 	for _, lost := range l.Ranges {
 		// The first partition shows the summary of a topic, and the others leave their expired records to it.
 		summary := lost.Partition == grouploss.AllPartitions
@@ -77,21 +76,20 @@ func (r *Reading) TakeLoss(l *grouploss.Loss) {
 	}
 }
 
-// measureLedger copies the open losses, and leaves in Expired only the records that are lost and not acknowledged.
+// measureLedger leaves in Expired only the records that are lost and not acknowledged.
 func (l *Line) measureLedger(r Reading, o Options) {
-	l.Losses, l.PossiblyLost = r.Losses, r.PossiblyLost
-	committed, _ := l.Committed.Get()
+	committed := l.Committed.OrZero()
 	isExpired := func(loss Loss) bool { return loss.Kind == finding.RecordsExpired }
 	if slices.ContainsFunc(r.Losses, isExpired) || slices.ContainsFunc(r.Excused, isExpired) {
 		l.ExpiredEarlier = Offset{} // the ledger goes before the consumer's own count
 	}
 	for _, loss := range r.Losses {
-		if earlier, _ := l.ExpiredEarlier.Get(); isExpired(loss) && loss.From < committed {
+		if earlier := l.ExpiredEarlier.OrZero(); isExpired(loss) && loss.From < committed {
 			l.ExpiredEarlier = boundary.At(earlier + min(loss.Count, committed-loss.From))
 		}
 	}
 	l.measureGivenUp(r, o)
-	if gone, _ := l.Expired.Get(); gone > 0 {
+	if gone := l.Expired.OrZero(); gone > 0 {
 		l.measureExpired(r, committed, gone)
 	}
 }
@@ -119,9 +117,8 @@ func (l *Line) measureGivenUp(r Reading, o Options) {
 	if !report.GivenUp.Present() {
 		report.GivenUpOffset, report.GivenUpAgeMs = boundary.At(last.To-1), boundary.At(max(0, o.NowMs-last.SinceMs))
 	}
-	reported, _ := report.GivenUp.Get()
 	if len(r.Excused) == 0 {
-		n = max(n, reported) // the ledger is one sample behind
+		n = max(n, report.GivenUp.OrZero()) // the ledger is one sample behind
 	}
 	report.GivenUp = boundary.At(n)
 	l.Report = &report
@@ -163,6 +160,19 @@ func (l *Line) measureExpired(r Reading, committed, gone int64) {
 		}
 	}
 	l.Expired = boundary.At(to - from)
+}
+
+// AllExpired counts the offsets that were deleted unfinished, above the commit and below it. Once the ledger has the
+// loss, all views show its count, even if the log start has moved since its last sample.
+func (l *Line) AllExpired() Offset {
+	if n := l.Lost(finding.RecordsExpired); n > 0 && l.Expired.Present() {
+		return boundary.At(n)
+	}
+	earlier, ok := l.ExpiredEarlier.Get()
+	if !ok {
+		return l.Expired
+	}
+	return boundary.At(max(earlier, earlier+l.Expired.OrZero())) // anybody can write a beacon, and the sum may overflow
 }
 
 // silentlyLost is Lost without the records that were given up, which have a word of their own.
@@ -215,11 +225,31 @@ func (l *Line) LostSoFar(kind finding.Kind) int64 {
 	var shown int64
 	switch {
 	case kind == finding.RecordsExpired && l.Verdict.Has(Expired) && !l.MayBeMarker:
-		shown, _ = l.AllExpired().Get()
+		shown = l.AllExpired().OrZero()
 	case kind == finding.RecordsUnfinished && l.Report != nil:
-		shown, _ = l.Report.GivenUp.Get()
+		shown = l.Report.GivenUp.OrZero()
 	}
 	return max(shown, l.Lost(kind))
+}
+
+// raiseRetention names no cause, because a log start does not show whether retention or DeleteRecords has moved it.
+const raiseRetention = "Unless somebody deleted the records, raise the retention"
+
+// adviseOnExpiry is about records that were deleted before their commit.
+func (l *Line) adviseOnExpiry() string {
+	switch {
+	case l.hasLoss(finding.RecordsExpired):
+		return l.adviseOnLoss(finding.RecordsExpired)
+	case l.Queue != nil:
+		return "unfinished records were deleted, and the share group has moved past them. " + raiseRetention
+	case l.Expired.OrZero() == 0:
+		return fmt.Sprintf("the consumer skipped %v offsets that had been deleted. Find out what was lost "+
+			"(tidemark reconcile %s). %s. This finding clears after an hour", l.ExpiredEarlier, l.Topic, raiseRetention)
+	case l.MayBeMarker:
+		return fmt.Sprintf("offset %v is gone from the log. On a transactional topic it may have been only a transaction marker, and then "+
+			"nothing is lost. Commit %v or later to end the finding", l.Committed, l.LogStart)
+	}
+	return fmt.Sprintf("the log no longer has %s. Reset the group to %v or later. %s", Offsets(l.Committed.OrZero(), l.LogStart.OrZero()-1), l.LogStart, raiseRetention)
 }
 
 // adviseOnLoss says how to end the losses of one kind.
@@ -244,10 +274,8 @@ func (l *Line) adviseOnLoss(kind finding.Kind) string {
 		return fmt.Sprintf("the log no longer has %s, which the group had not committed. Acknowledge the loss %s. %s", offsets, acknowledge, raiseRetention)
 	case from < l.LogStart.OrZero():
 		return fmt.Sprintf("%s cannot all be reprocessed: the log now starts at %v. Acknowledge the loss %s", offsets, l.LogStart, acknowledge)
-	case replaying && l.Stopped():
-		return fmt.Sprintf("the group was reset to reprocess %s. Start the consumer", offsets)
 	case replaying:
-		return fmt.Sprintf("the group was reset to reprocess %s. The finding ends when it has processed them", offsets)
+		return fmt.Sprintf("the group was reset to reprocess %s. Run the consumer: the finding ends when it has processed them", offsets)
 	}
 	return fmt.Sprintf("to reprocess %s, stop the group and reset it (%s). Or acknowledge the loss %s", offsets, l.reset(from), acknowledge)
 }

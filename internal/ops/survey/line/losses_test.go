@@ -7,6 +7,7 @@ import (
 	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/internal/extension/finding"
 	"github.com/tidemark-io/tidemark/internal/extension/grouploss"
+	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 )
 
@@ -113,7 +114,7 @@ func TestATopicThatTheMembersHaveLeftLosesNothing(t *testing.T) {
 
 func TestWithoutALedgerTheOwnerStillHasWhatItFetched(t *testing.T) {
 	r := expiredAt("Stable")
-	r.Fetches = &Fetches{Position: 35}
+	r.Fetches = &readerreport.Reader{Position: 35}
 	if l := Judge(r, watching); l.Expired != boundary.At(5) {
 		t.Error(l.Verdict)
 	}

@@ -36,13 +36,6 @@ func (m *Mirror) lags() bool { return m != nil && (m.Obstacle != "" || m.Lag != 
 // CatchesUp reports whether the copy runs, and has not reached the source's end. m may be nil.
 func (m *Mirror) CatchesUp() bool { return m.lags() && m.Obstacle == "" }
 
-func (m *Mirror) finding() Finding {
-	if n, _ := m.Lag.Get(); n > 0 {
-		return Finding{Word: Upstream, N: m.Lag}
-	}
-	return Finding{Word: Upstream}
-}
-
 func (m *Mirror) advise(w Word) string {
 	status := "tidemark mirror status " + words.Shell(m.Source)
 	switch {

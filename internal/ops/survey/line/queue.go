@@ -93,7 +93,7 @@ func (l *Line) judgeQueue(r Reading, o Options) {
 	l.say(Expired, l.AllExpired())
 	if at, age := l.stuck(); age >= r.Limits.HeldMs || o.Explains && age >= o.StalledMs && len(waits) == 0 {
 		l.Verdict = append(l.Verdict, Finding{Word: Stalled, Offset: at, AgeMs: boundary.At(age), WithinLimit: age < r.Limits.HeldMs})
-		if delayMs, _ := l.DelayMs.Get(); age > delayMs {
+		if age > l.DelayMs.OrZero() {
 			l.DelayMs = boundary.At(age)
 		}
 	}
@@ -103,8 +103,7 @@ func (l *Line) judgeQueue(r Reading, o Options) {
 		}
 	}
 	if age, ok := q.GivenUpAgeMs.Get(); ok && age < RecentMs {
-		unlettered, _ := q.Unlettered.Get()
-		l.Verdict = append(l.Verdict, Finding{Word: GivenUp, N: q.GivenUp, AgeMs: q.GivenUpAgeMs, Unlettered: unlettered > 0})
+		l.Verdict = append(l.Verdict, Finding{Word: GivenUp, N: q.GivenUp, AgeMs: q.GivenUpAgeMs, Unlettered: q.Unlettered.OrZero() > 0})
 	}
 	l.judgeUnstable(o)
 	if report := q.Report; q.Begun() {
@@ -159,7 +158,7 @@ func (l *Line) measureQueue(r Reading, o Options) {
 		}
 		return
 	}
-	if n, _ := l.Unread.Get(); n > 0 || !l.OnlyMarkers {
+	if l.Unread.OrZero() > 0 || !l.OnlyMarkers {
 		l.Unread = boundary.At(q.Report.Waiting)
 	}
 	for _, w := range q.Report.Workers {
@@ -225,7 +224,7 @@ func (l *Line) judgeWaiting(r Reading, o Options) Verdict {
 // stuck returns the record that a worker has held longest, or that the broker has failed to finish for longer.
 func (l *Line) stuck() (at Offset, ageMs int64) {
 	q := l.Queue
-	ageMs, _ = q.LongestMs.Get()
+	ageMs = q.LongestMs.OrZero()
 	if q.Begun() && q.Report.TroubleMs > ageMs {
 		return l.Position, q.Report.TroubleMs
 	}

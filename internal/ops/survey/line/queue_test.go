@@ -117,7 +117,10 @@ var queueCases = func() []queueCase {
 
 func judgeQueueCases(cases ...queueCase) Line {
 	rep := &sharereport.Report{Loaded: true, Start: 200, Delivered: 200, End: 200, DeliveryLimit: 5, Notes: &sharereport.Notes{}}
-	r := Reading{Group: "resize", Topic: "jobs", State: "Stable", LogStart: boundary.At(0), HighWatermark: boundary.At(200), LastStable: boundary.At(200)}
+	r := Reading{Facts: Facts{
+		Group: "resize", Topic: "jobs", State: "Stable", LogStart: boundary.At(0), HighWatermark: boundary.At(200),
+		LastStable: boundary.At(200),
+	}}
 	r.Queue = &Queue{Assigned: 2, Report: rep}
 	for _, c := range cases {
 		c.edit(&r, rep)

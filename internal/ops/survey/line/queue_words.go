@@ -87,8 +87,8 @@ func (l *Line) blockingInQueue() (at Offset, what string) {
 	if stall, found := l.Verdict.find(Stalled); found {
 		return stall.Offset, "unfinished"
 	}
-	unfinished, _ := q.Unfinished.Get()
-	unlettered, _ := q.Unlettered.Get()
+	unfinished := q.Unfinished.OrZero()
+	unlettered := q.Unlettered.OrZero()
 	if l.Verdict.Has(GivenUp) && (unfinished == 0 || unlettered > 0) {
 		for _, loss := range slices.Backward(q.Losses()) {
 			if loss.Reason != sharereport.LossExpired && (unlettered == 0 || loss.Reason == sharereport.LossExhausted && !loss.Lettered) {
@@ -124,27 +124,22 @@ func (l *Line) adviseOnStalledQueue(f Finding) string {
 
 // adviseOnLetters is about the records that are in the verdict. The letters of older ones say nothing about these.
 func (l *Line) adviseOnLetters() string {
+	var with, without bool
+	losses := slices.DeleteFunc(slices.Clone(l.Queue.Losses()), func(loss sharereport.Loss) bool { return loss.Reason == sharereport.LossExpired })
+	for _, loss := range losses {
+		if l.Queue.GivenUpAgeMs.OrZero()+losses[len(losses)-1].AtMs-loss.AtMs < RecentMs {
+			with, without = with || loss.Lettered, without || !loss.Lettered
+		}
+	}
 	redrive := fmt.Sprintf("send them again from the group's dead-letter topic (tidemark dlq redrive TOPIC --all), which its description names (tidemark queue describe %s)", words.Shell(l.Group))
 	read := fmt.Sprintf("Read them before retention takes them (tidemark consume %s --partition %d --from OFFSET --count 1)", l.Topic, l.Partition)
-	switch with, without := l.Queue.recentLetters(); {
+	switch {
 	case !with:
 		return "nobody gets these records again, and they have no dead letter. " + read + ", and give the group a dead-letter topic (docs/applications/queues.md)"
 	case without:
 		return "some of these records have no dead letter, and nobody gets them again. " + read + ". As for the others, fix what made them fail, and " + redrive
 	}
 	return "fix what made the records fail, and " + redrive
-}
-
-// recentLetters reports whether records were given up within RecentMs with a dead letter, and without one.
-func (q *Queue) recentLetters() (with, without bool) {
-	losses := slices.DeleteFunc(slices.Clone(q.Losses()), func(loss sharereport.Loss) bool { return loss.Reason == sharereport.LossExpired })
-	lastAgeMs, _ := q.GivenUpAgeMs.Get()
-	for _, loss := range losses {
-		if lastAgeMs+losses[len(losses)-1].AtMs-loss.AtMs < RecentMs {
-			with, without = with || loss.Lettered, without || !loss.Lettered
-		}
-	}
-	return with, without
 }
 
 // maxTold bounds the runs, the workers and the losses of an Account.

@@ -48,7 +48,6 @@ func holdsLong(b *beacon.Beacon, o Options) bool {
 
 // readReport corrects what readBeacon has taken from a report, and adds the rest.
 func (l *Line) readReport(r Reading, o Options) {
-	l.ReportsUnread = r.ReportsUnread
 	if b := r.FormerReport; b != nil && holdsLong(b, o) {
 		l.FormerOwner = fmt.Sprintf("a consumer that no longer has the partition reported %s ago that offset %d had been unfinished for %s",
 			ageText(max(0, o.NowMs-b.AtMs)), b.OldestOffset, ageText(b.OldestAgeMs))
@@ -56,7 +55,7 @@ func (l *Line) readReport(r Reading, o Options) {
 	if !r.ReportedApart {
 		return
 	}
-	ageMs, _ := l.BeaconAgeMs.Get()
+	ageMs := l.BeaconAgeMs.OrZero()
 	l.Report = reportOf(r.Beacon, r.Beacon.AtMs+ageMs, o)
 	l.Generation = Offset{}
 	l.Retried = Offset{}
@@ -115,12 +114,6 @@ func (l *Line) measureReport(r Reading, o Options) {
 		l.CommitAhead = boundary.At(min(ahead, proved))
 	default:
 		l.CommitAhead = boundary.At(0)
-	}
-}
-
-func (l *Line) judgeGivenUp() {
-	if r := l.Report; r != nil && r.GivenUp.Present() {
-		l.Verdict = append(l.Verdict, Finding{Word: GivenUp, N: r.GivenUp, AgeMs: r.GivenUpAgeMs, Unlettered: true})
 	}
 }
 

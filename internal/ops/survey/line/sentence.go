@@ -126,6 +126,8 @@ type tally struct {
 	count int   // of the lines that have the word
 	n     int64 // the sum of its numbers
 	fails bool
+	// undone counts the committed records that a source of effects proves not to be done.
+	undone int64
 	// oldest is the line with the oldest finding, and ageMs is the age of that.
 	oldest *Line
 	ageMs  int64
@@ -141,6 +143,9 @@ func tallyOf(lines []Line, w Word) tally {
 		t.count++
 		t.n += f.N.OrZero()
 		t.fails = t.fails || f.Fails()
+		if ledger := lines[i].Ledger; ledger != nil {
+			t.undone += ledger.UndoneAtLeast
+		}
 		if t.oldest == nil || f.AgeMs.OrZero() > t.ageMs {
 			t.oldest, t.ageMs = &lines[i], f.AgeMs.OrZero()
 		}
@@ -160,7 +165,7 @@ func (t *tally) phrase(w Word) string {
 	case w == Replaced:
 		return "up to " + records + " below the commit replaced" + where + ", the old ones were lost and the new ones are skipped"
 	case w == CommitAhead:
-		if t.n > provedUndone(t.lines) { // some of the offsets may be done, or be markers
+		if t.n > t.undone { // some of the offsets may be done, or be markers
 			records = "up to " + records
 		}
 		return records + " committed but not done" + where + ", a restart would skip them"
@@ -207,16 +212,6 @@ func (t *tally) phrase(w Word) string {
 		return "unknown" + where + ", " + slices.Concat(l.Problems, l.Unknown)[0]
 	}
 	return ""
-}
-
-// provedUndone counts the committed records that a source of effects proves not to be done.
-func provedUndone(lines []Line) (n int64) {
-	for i := range lines {
-		if ledger := lines[i].Ledger; ledger != nil {
-			n += ledger.UndoneAtLeast
-		}
-	}
-	return n
 }
 
 // reader returns the name for a member of the group.

@@ -34,7 +34,7 @@ func TestSummaries(t *testing.T) {
 	empty.State = "Empty"
 	gone := outside(200, 180)
 	gone.LogStart = boundary.At(187)
-	failed := Reading{Group: "g", Topic: "orders", State: "Stable", Problems: []string{"log end: not leader"}}
+	failed := Reading{Facts: Facts{Group: "g", Topic: "orders", State: "Stable", Problems: []string{"log end: not leader"}}}
 	for _, c := range []struct {
 		name, want string
 		level      Level
@@ -96,7 +96,7 @@ func since(r Reading, ms int64) Reading {
 }
 
 func TestAdviceNamesAYoungTransaction(t *testing.T) {
-	l := Line{Topic: "orders", Committed: boundary.At(4), LastStable: boundary.At(4), Unstable: boundary.At(2), Verdict: Verdict{{Word: Committed}}}
+	l := Line{Facts: Facts{Topic: "orders", Committed: boundary.At(4), LastStable: boundary.At(4)}, Unstable: boundary.At(2), Verdict: Verdict{{Word: Committed}}}
 	if got := l.Moves(); len(got) != 1 || !strings.Contains(got[0], "tidemark txn list --topic orders") {
 		t.Errorf("%q", got)
 	}

@@ -10,8 +10,6 @@ import (
 // For a group without members, judgeWait adds DESERTED instead.
 func (l *Line) judgeStandstill(r Reading, o Options) {
 	f := l.InFlight
-	waiting, _ := l.Waiting().Get()
-	stillMs, _ := l.StillMs.Get()
 	stalled := Finding{Word: Stalled, Offset: l.Committed.Or(l.Began).Or(l.LogStart), AgeMs: l.StillMs}
 	holds := f != nil && f.Oldest.Present() && !l.worksOffQueue(o)
 	switch {
@@ -19,7 +17,7 @@ func (l *Line) judgeStandstill(r Reading, o Options) {
 		l.Verdict = append(l.Verdict, Finding{Word: Stalled, Offset: f.Oldest, AgeMs: boundary.At(f.OldestMs)})
 	case holds && o.Explains && f.OldestMs >= max(o.StalledMs, l.CommitsEveryMs*3/2) && !l.lateByStandstill(r, o):
 		l.Verdict = append(l.Verdict, Finding{Word: Stalled, Offset: f.Oldest, AgeMs: boundary.At(f.OldestMs), WithinLimit: true})
-	case waiting == 0, l.Stopped(), l.awaitsFirstRecord():
+	case l.Waiting().OrZero() == 0, l.Stopped(), l.awaitsFirstRecord():
 	case l.WithoutCommits:
 		l.judgeReader(r, o)
 	case l.lateByStandstill(r, o):
@@ -27,7 +25,7 @@ func (l *Line) judgeStandstill(r Reading, o Options) {
 		// Unless it was watched, that rests on a timestamp. It may be the time of an old event, in a record that
 		// has only just come to an idle partition.
 		l.Unrated = l.Unrated || r.Step.StillMs == 0
-	case o.Explains && stillMs >= max(o.StalledMs, l.UsualMs()) && !l.NoConsumer && !r.catchesUp(o) && !l.behind(r, o):
+	case o.Explains && l.StillMs.OrZero() >= max(o.StalledMs, l.UsualMs()) && !l.NoConsumer && !r.catchesUp(o) && !l.behind(r, o):
 		stalled.WithinLimit = true
 		l.Verdict = append(l.Verdict, stalled)
 	}
@@ -35,11 +33,10 @@ func (l *Line) judgeStandstill(r Reading, o Options) {
 
 // lateByStandstill reports whether the group is late, and the cause is that this commit has stopped.
 func (l *Line) lateByStandstill(r Reading, o Options) bool {
-	stillMs, _ := l.StillMs.Get()
-	delayMs, _ := l.DelayMs.Get()
+	stillMs := l.StillMs.OrZero()
 	// A timestamp may date the delay from long before anybody watched the commit.
 	stopped := stillMs >= o.StalledMs || l.PassedOver
-	stands := grouphealth.Stands(stillMs, delayMs) || stopped && grouphealth.Stands(stillMs, r.Step.DelayMs)
+	stands := grouphealth.Stands(stillMs, l.DelayMs.OrZero()) || stopped && grouphealth.Stands(stillMs, r.Step.DelayMs)
 	if r.Limits.StalledMs <= r.Limits.BehindMs && l.behind(r, o) && stands {
 		return true
 	}
@@ -48,15 +45,13 @@ func (l *Line) lateByStandstill(r Reading, o Options) bool {
 
 // behind reports whether the delay of the partition makes the group late.
 func (l *Line) behind(r Reading, o Options) bool {
-	delayMs, _ := l.DelayMs.Get()
-	return r.Limits.BehindMs > 0 && grouphealth.Late(delayMs, r.Limits.BehindMs, r.trend(o))
+	return r.Limits.BehindMs > 0 && grouphealth.Late(l.DelayMs.OrZero(), r.Limits.BehindMs, r.trend(o))
 }
 
 // awaitsFirstRecord reports whether the group has neither committed nor read anything here. A consumer that starts at
 // the log end looks so, and the older records are not its own.
 func (l *Line) awaitsFirstRecord() bool {
-	unread, _ := l.Unread.Get()
-	missed := l.Began.Present() && unread > 0
+	missed := l.Began.Present() && l.Unread.OrZero() > 0
 	return l.NoCommit && l.read() == 0 && !missed
 }
 
@@ -81,7 +76,7 @@ func (l *Line) mayStandStill(r Reading, o Options) bool {
 	if r.Step.MovedMs > 0 || r.Step.Timed() || !l.Committed.Present() {
 		return false
 	}
-	ageMs, _ := l.CommitAgeMs.Get()
+	ageMs := l.CommitAgeMs.OrZero()
 	unchangedMs, told := l.UnchangedMs.Get()
 	fromTheFuture := ageMs < -o.WorkingMs // the producer's clock is wrong
 	if r.AgeSkipped || r.Undated || fromTheFuture {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/internal/extension/grouphealth"
+	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 )
 
@@ -39,7 +40,7 @@ func TestNoLineIsKinderThanAnAlertOnLag(t *testing.T) {
 			}
 		}
 		if is("fetches") {
-			r.Fetches = &Fetches{Position: rapid.Int64Range(180, 200).Draw(t, "fetched"), Alike: 1}
+			r.Fetches = &readerreport.Reader{Position: rapid.Int64Range(180, 200).Draw(t, "fetched")}
 		}
 		if at, reports := sometime("beacon").Get(); reports {
 			r.Beacon = &beacon.Beacon{AtMs: at, Position: 180, Effect: 180, OldestOffset: -1, Paused: rapid.SampledFrom([]string{"", "held"}).Draw(t, "paused")}

@@ -120,8 +120,7 @@ type Finding struct {
 func (f Finding) String() string {
 	switch {
 	case f.Word == Stalled:
-		age, _ := f.AgeMs.Get()
-		return fmt.Sprintf("%s at %v (%s)", f.Word, f.Offset, ageText(age))
+		return fmt.Sprintf("%s at %v (%s)", f.Word, f.Offset, ageText(f.AgeMs.OrZero()))
 	case f.Unreadable:
 		return fmt.Sprintf("%s %v (unreadable)", f.Word, f.N)
 	case f.AgeMs.Present():
@@ -211,7 +210,7 @@ func (v Verdict) Damaged() bool {
 
 // say adds a word to the verdict, unless its number is 0 or unknown.
 func (l *Line) say(w Word, n Offset) {
-	if v, _ := n.Get(); v > 0 {
+	if n.OrZero() > 0 {
 		l.Verdict = append(l.Verdict, Finding{Word: w, N: n})
 	}
 }
@@ -226,7 +225,9 @@ func (l *Line) judge(r Reading, o Options) {
 	l.judgeStandstill(r, o)
 	l.judgeUnfetched(r, o)
 	l.judgeWait(r, o)
-	l.judgeGivenUp()
+	if report := l.Report; report != nil && report.GivenUp.Present() {
+		l.Verdict = append(l.Verdict, Finding{Word: GivenUp, N: report.GivenUp, AgeMs: report.GivenUpAgeMs, Unlettered: true})
+	}
 	l.judgeOldBeacon(r, o)
 	l.judgeUnstable(o)
 	l.judgeStart(r)
@@ -244,8 +245,10 @@ func (l *Line) judge(r Reading, o Options) {
 	}
 	l.say(Unread, l.Unread)
 	l.judgeRemote()
-	if f, found := l.quarantine(); found {
-		l.Verdict = append(l.Verdict, f)
+	if l.Ledger != nil { // it knows which records were redriven since, so it goes before the consumer's count
+		l.say(Quarantined, boundary.At(l.Ledger.InQuarantine))
+	} else if l.SetAside.Present() {
+		l.Verdict = append(l.Verdict, Finding{Word: Quarantined, N: l.SetAside, AgeMs: l.SetAsideAgeMs})
 	}
 	l.conclude(known || l.empty())
 }
@@ -256,13 +259,30 @@ func (l *Line) conclude(allDone bool) {
 	case len(l.Gaps) > 0:
 		l.Verdict = append(l.Verdict, Finding{Word: Unknown})
 	case len(l.Verdict) > 0:
+	case l.Mirror.lags() && l.Mirror.Lag.OrZero() > 0:
+		l.say(Upstream, l.Mirror.Lag)
 	case l.Mirror.lags():
-		l.Verdict = Verdict{l.Mirror.finding()}
+		l.Verdict = Verdict{{Word: Upstream}}
 	case allDone:
 		l.Verdict = Verdict{{Word: Idle}}
 	default:
 		l.Verdict = Verdict{{Word: Committed}}
 	}
+}
+
+// judgeRemote adds REMOTE for a group below the local start.
+func (l *Line) judgeRemote() {
+	if l.Tier == nil || !l.Committed.Present() && !l.NoCommit {
+		return
+	}
+	first := l.Committed.Or(l.Position).OrZero()
+	n := l.gap(boundary.At(l.Tier.LocalStart), boundary.At(max(first, l.LogStart.OrZero(), l.Tier.Start))).OrZero()
+	if n == 0 || l.Waiting().OrZero() == 0 {
+		return
+	}
+	// A consumer that has fetched its way out of the bucket does not need it any more.
+	unreadable := l.Tier.ReadCause != "" && l.Position.OrZero() < l.Tier.LocalStart && !l.Left
+	l.Verdict = append(l.Verdict, Finding{Word: Remote, N: boundary.At(n), Unreadable: unreadable})
 }
 
 // judgeUnstable adds a transaction that holds the group up for longer than its commit may stand still.
@@ -282,7 +302,7 @@ func (l *Line) BehindTransaction(o Options) bool {
 
 // undone returns how many records below the commit are not finished, at most.
 func (l *Line) undone() Offset {
-	if ahead, _ := l.CommitAhead.Get(); ahead > 0 && l.Ledger != nil && l.Ledger.UndoneAtMost > 0 {
+	if ahead := l.CommitAhead.OrZero(); ahead > 0 && l.Ledger != nil && l.Ledger.UndoneAtMost > 0 {
 		return boundary.At(min(ahead, l.Ledger.UndoneAtMost))
 	}
 	return l.CommitAhead
@@ -320,28 +340,25 @@ func (l *Line) open() Offset {
 // empty reports whether there is nothing to read, and nothing was ever committed.
 func (l *Line) empty() bool {
 	n, ok := l.HighWatermark.Minus(l.LogStart)
-	committed, _ := l.Committed.Get()
-	return ok && n == 0 && committed == 0
+	return ok && n == 0 && l.Committed.OrZero() == 0
 }
 
 // hidden reports whether an open transaction hides records from the group. A group whose
 // position or commit is above the last stable offset reads uncommitted records, so it can
 // see them.
 func (l *Line) hidden() bool {
-	unstable, _ := l.Unstable.Get()
 	above, _ := l.Position.Or(l.Committed).Minus(l.LastStable)
 	if l.Queue != nil && l.Queue.Begun() {
 		above, _ = l.end().Minus(l.LastStable)
 	}
-	return unstable > 0 && above <= 0
+	return l.Unstable.OrZero() > 0 && above <= 0
 }
 
 // working reports whether the unfinished records are simply being processed: none is old,
 // and none has failed before.
 func (l *Line) working(o Options) bool {
 	f := l.InFlight
-	behind, _ := l.EffectBehind.Get()
-	return f != nil && l.EffectSource == "beacon" && behind > 0 && f.Total() > 0 &&
+	return f != nil && l.EffectSource == "beacon" && l.EffectBehind.OrZero() > 0 && f.Total() > 0 &&
 		f.Oldest.Present() && f.OldestMs < o.WorkingMs && f.RetryWait == 0 && f.Attempts == 0
 }
 
@@ -357,35 +374,17 @@ func (l *Line) known() bool {
 	return l.Position.Present()
 }
 
-// missing names the values that the verdict needs, and that could not be read.
-func (l *Line) missing(r Reading) (names []string) {
-	if r.EffectFailed {
-		names = append(names, "what is done")
-	}
-	if !l.Committed.Present() && !l.NoCommit {
-		names = append(names, "the committed offset")
-	}
-	if !l.end().Present() {
-		names = append(names, "the log end")
-	}
-	if !l.LogStart.Present() {
-		names = append(names, "the log start")
-	}
-	return names
+// failed reports whether a value that the verdict needs could not be read.
+func (l *Line) failed(r Reading) bool {
+	return r.EffectFailed || !l.Committed.Present() && !l.NoCommit || !l.end().Present() || !l.LogStart.Present()
 }
 
-func (l *Line) failed(r Reading) bool { return len(l.missing(r)) > 0 }
-
-// explain describes in words what is missing and why.
+// explain adds the gaps of the reading, and repeats all gaps in Unknown.
 func (l *Line) explain(r Reading) {
-	l.Gaps = slices.Concat(r.Gaps, l.Gaps)
-	for _, what := range l.missing(r) {
-		l.Unknown = append(l.Unknown, what+" could not be read")
-		if len(r.Gaps) == 0 {
-			l.lacks(what, "it could not be read")
-		}
+	if l.failed(r) && len(r.Gaps) == 0 {
+		l.lacks("the offsets", "they could not be read")
 	}
-	if len(l.Unknown) == 0 && len(l.Gaps) > 0 {
+	if l.Gaps = slices.Concat(r.Gaps, l.Gaps); len(l.Gaps) > 0 {
 		l.Unknown = []string{l.Gaps.String()}
 	}
 }

@@ -9,7 +9,7 @@ import (
 // the members have gone, or they are too slow.
 func (l *Line) judgeWait(r Reading, o Options) {
 	waiting := l.Waiting()
-	if n, _ := waiting.Get(); n == 0 || l.Verdict.Has(Stalled) {
+	if waiting.OrZero() == 0 || l.Verdict.Has(Stalled) {
 		return
 	}
 	if l.Stopped() {
@@ -60,10 +60,10 @@ func (l *Line) judgePace(r Reading, o Options) {
 // judgeUnfetched adds STALLED for records that nobody asks for. That needs neither a commit nor a report
 // of the consumer. But a member that has just got the partition has not asked either, so it takes two readings.
 func (l *Line) judgeUnfetched(r Reading, o Options) {
-	if waiting, _ := l.Waiting().Get(); waiting == 0 || !l.neglected() || l.Verdict.Has(Stalled) {
+	if l.Waiting().OrZero() == 0 || !l.neglected() || l.Verdict.Has(Stalled) {
 		return
 	}
-	ageMs, _ := r.waitedMs(o).Get()
+	ageMs := r.waitedMs(o).OrZero()
 	if sinceCommit, ok := l.UnchangedMs.Get(); ok {
 		ageMs = min(ageMs, sinceCommit)
 	}
@@ -84,7 +84,7 @@ func (l *Line) neglected() bool { return l.Unowned || l.NotFetched && l.Paused =
 // that is restarted has committed a moment ago. If the coordinator does not tell when that was,
 // and no earlier reading has seen it, there is only the age of the oldest record.
 func (l *Line) deserted(r Reading, o Options) int64 {
-	age, _ := l.StillMs.Get()
+	age := l.StillMs.OrZero()
 	if waited, ok := r.waitedMs(o).Get(); ok {
 		age = max(age, waited)
 	}

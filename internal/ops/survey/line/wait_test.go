@@ -8,6 +8,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/consumer/beacon"
 	"github.com/tidemark-io/tidemark/internal/extension/grouphealth"
+	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/ops/boundary"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 )
@@ -131,11 +132,11 @@ func TestAdviceFitsWhatIsKnown(t *testing.T) {
 		{"a commit that stands", "may be stuck near offset 180", "faster", func(r *Reading) { still(r, 90) }},
 		{"one partition of a member that keeps up with others", "is paused or stuck", "thread dump", func(r *Reading) {
 			still(r, 90)
-			r.OwnerMovedMs, r.OwnerKeepsUp, r.Fetches = ago(1), true, &Fetches{Position: 200, IdleMs: 90_000}
+			r.OwnerMovedMs, r.OwnerKeepsUp, r.Fetches = ago(1), true, &readerreport.Reader{Position: 200, IdleMs: 90_000}
 		}},
 		{"one partition of a member that is behind in others", "waiting its turn", "is paused or stuck", func(r *Reading) {
 			still(r, 90)
-			r.OwnerMovedMs, r.Fetches = ago(1), &Fetches{Position: 200, IdleMs: 90_000}
+			r.OwnerMovedMs, r.Fetches = ago(1), &readerreport.Reader{Position: 200, IdleMs: 90_000}
 		}},
 		{"no member for a day", "--no-alert", "start the consumer", func(r *Reading) { still(r, 90_000); r.State, r.Owner = "Empty", "" }},
 		{"a storm", "the group is rebalancing", "thread dump", func(r *Reading) { still(r, 90); r.State = "PreparingRebalance" }},
@@ -145,7 +146,7 @@ func TestAdviceFitsWhatIsKnown(t *testing.T) {
 		}},
 		{"a static member is silent", "the static member", "thread dump", func(r *Reading) {
 			still(r, 90)
-			r.Static, r.Fetches = true, &Fetches{Position: 180, IdleMs: 90_000}
+			r.Static, r.Fetches = true, &readerreport.Reader{Position: 180, IdleMs: 90_000}
 		}},
 		{"a static member has left", "has left, and keeps", "thread dump", func(r *Reading) { still(r, 90); r.Static, r.Away = true, true }},
 		{"a record waits in quarantine", "1 record quarantined", "all records done", func(r *Reading) {
@@ -172,7 +173,7 @@ func TestAShortBeaconGivesOnlyALowerBoundOfThePosition(t *testing.T) {
 	if l := Judge(r, watching); !l.PositionAtLeast {
 		t.Errorf("alone: %+v", l)
 	}
-	r.Fetches = &Fetches{Position: 200}
+	r.Fetches = &readerreport.Reader{Position: 200}
 	if l := Judge(r, watching); l.PositionAtLeast || l.Position != boundary.At(200) || l.Unread != boundary.At(0) {
 		t.Errorf("with the leader's position: %+v", l)
 	}
