@@ -1,13 +1,11 @@
 package backupreport
 
 import (
-	"encoding/json"
 	"errors"
-	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/protocol/apis"
+	"github.com/tidemark-io/tidemark/internal/extension/jsonfield"
 )
 
 // Settings of all brokers.
@@ -86,35 +84,21 @@ type Point struct {
 }
 
 // Request returns a request that asks q.
-func (q Question) Request() *kmsg.DescribeClusterRequest {
-	req := kmsg.NewPtrDescribeClusterRequest()
-	b, _ := json.Marshal(q) // it has only a flag
-	req.UnknownTags.Set(Tag, b)
-	return req
-}
+func (q Question) Request() *kmsg.DescribeClusterRequest { return jsonfield.Ask(Tag, q) }
 
 // Asked returns the question of a request, if it has one that can be read.
 func Asked(req *kmsg.DescribeClusterRequest) (q Question, ok bool) {
-	b, found := apis.FindTag(&req.UnknownTags, Tag)
-	ok = found && len(b) <= maxBytes && json.Unmarshal(b, &q) == nil
+	ok = jsonfield.Read(&req.UnknownTags, Tag, maxBytes, &q)
 	return q, ok
 }
 
 // AddTo puts the answer into a response.
 func (a Answer) AddTo(resp *kmsg.DescribeClusterResponse) {
-	b, _ := json.Marshal(a) // it has only texts and whole numbers
-	resp.UnknownTags.Set(Tag, b)
+	resp.UnknownTags.Set(Tag, jsonfield.Encode(a))
 }
 
 // In returns the answer in a response.
 func In(resp *kmsg.DescribeClusterResponse) (a Answer, err error) {
-	b, found := apis.FindTag(&resp.UnknownTags, Tag)
-	switch {
-	case !found:
-		return a, ErrNotTold
-	case len(b) > maxBytes:
-		return a, fmt.Errorf("its answer has %d bytes", len(b))
-	}
-	err = json.Unmarshal(b, &a)
+	err = jsonfield.Answer(resp, Tag, maxBytes, &a, ErrNotTold)
 	return a, err
 }

@@ -39,11 +39,11 @@ type Spec struct {
 }
 
 // All returns every kind. Among the cluster's kinds of one severity, the one with the larger impact comes first.
-func All() []Spec { return slices.Concat(clusterKinds, nodeKinds, groupKinds) }
+func All() []Spec { return slices.Clone(specs) }
 
 // Spec returns the description of k. A kind from a later release is a warning.
 func (k Kind) Spec() Spec {
-	for _, s := range All() {
+	for _, s := range specs {
 		if s.Kind == k {
 			return s
 		}

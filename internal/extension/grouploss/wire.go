@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/jsonfield"
 	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 )
 
@@ -80,17 +81,15 @@ func LossesIn(resp *kmsg.DescribeClusterResponse) (losses []Loss, digest uint32,
 
 // AddBlindSpots answers CoverageTag.
 func AddBlindSpots(resp *kmsg.DescribeClusterResponse, spots []BlindSpot) {
-	b, _ := json.Marshal(spots) // it has only strings
-	resp.UnknownTags.Set(CoverageTag, b)
+	resp.UnknownTags.Set(CoverageTag, jsonfield.Encode(spots))
 }
 
 // BlindSpotsIn returns the blind spots of the groups that the broker coordinates.
 func BlindSpotsIn(resp *kmsg.DescribeClusterResponse) (spots []BlindSpot) {
-	b, found := apis.FindTag(&resp.UnknownTags, CoverageTag)
 	switch {
-	case !found:
+	case !apis.HasTag(&resp.UnknownTags, CoverageTag):
 		return []BlindSpot{{Cause: OldBroker}}
-	case json.Unmarshal(b, &spots) != nil:
+	case !jsonfield.Read(&resp.UnknownTags, CoverageTag, maxResponseBytes, &spots):
 		return []BlindSpot{{Cause: Unread}}
 	}
 	return spots

@@ -1,11 +1,11 @@
 package groupreport
 
 import (
-	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/extension/jsonfield"
 )
 
 // RebalancesTag is the tagged field of DescribeGroups in which a coordinator tells the History of a group of any
@@ -102,19 +102,13 @@ func Clip(text string, maxBytes int) string {
 }
 
 // Bytes returns the value of RebalancesTag.
-func (h *History) Bytes() []byte {
-	b, _ := json.Marshal(h) // it has only strings and integers
-	return b
-}
+func (h *History) Bytes() []byte { return jsonfield.Encode(h) }
 
 // ParseHistory reads the output of Bytes.
 func ParseHistory(b []byte) (*History, error) {
-	if len(b) > maxHistoryBytes {
-		return nil, fmt.Errorf("the list of rebalances has %d bytes, and the limit is %d", len(b), maxHistoryBytes)
-	}
 	var h History
-	if err := json.Unmarshal(b, &h); err != nil {
-		return nil, fmt.Errorf("the list of rebalances is malformed: %w", err)
+	if err := jsonfield.Decode("the list of rebalances", b, maxHistoryBytes, &h); err != nil {
+		return nil, err
 	}
 	if slices.ContainsFunc(h.Rebalances, func(r Rebalance) bool { return len(r.Events) == 0 }) {
 		return nil, errors.New("the list of rebalances has one without a cause")

@@ -1,14 +1,12 @@
 package history
 
 import (
-	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/protocol/apis"
+	"github.com/tidemark-io/tidemark/internal/extension/jsonfield"
 )
 
 const (
@@ -115,40 +113,24 @@ func (e *Event) Only(keep func(topic string) bool) (Event, bool) {
 }
 
 // Request returns a request that asks q.
-func (q *Query) Request() *kmsg.DescribeClusterRequest {
-	req := kmsg.NewPtrDescribeClusterRequest()
-	b, _ := json.Marshal(q) // it has only strings and integers
-	req.UnknownTags.Set(Tag, b)
-	return req
-}
+func (q *Query) Request() *kmsg.DescribeClusterRequest { return jsonfield.Ask(Tag, q) }
 
 // Asked returns the query of a request, if it has one that can be read.
 func Asked(req *kmsg.DescribeClusterRequest) (q Query, ok bool) {
-	b, found := apis.FindTag(&req.UnknownTags, Tag)
-	ok = found && len(b) <= maxQueryBytes && json.Unmarshal(b, &q) == nil
+	ok = jsonfield.Read(&req.UnknownTags, Tag, maxQueryBytes, &q)
 	return q, ok
 }
 
 // AddTo puts the answer into a response.
 func (a *Answer) AddTo(resp *kmsg.DescribeClusterResponse) {
-	b, _ := json.Marshal(a) // it has only strings and integers
-	resp.UnknownTags.Set(Tag, b)
+	resp.UnknownTags.Set(Tag, jsonfield.Encode(a))
 }
 
 // In returns the answer in a response. Answer.Error becomes an error.
 func In(resp *kmsg.DescribeClusterResponse) (a Answer, err error) {
-	b, found := apis.FindTag(&resp.UnknownTags, Tag)
-	switch {
-	case !found:
-		return a, ErrNotKept
-	case len(b) > maxAnswerBytes:
-		return a, fmt.Errorf("its history has %d bytes, and the limit is %d", len(b), maxAnswerBytes)
+	err = jsonfield.Answer(resp, Tag, maxAnswerBytes, &a, ErrNotKept)
+	if err == nil && a.Error != "" {
+		err = errors.New(a.Error)
 	}
-	if err := json.Unmarshal(b, &a); err != nil {
-		return Answer{}, fmt.Errorf("its history is malformed: %w", err)
-	}
-	if a.Error != "" {
-		return a, errors.New(a.Error)
-	}
-	return a, nil
+	return a, err
 }

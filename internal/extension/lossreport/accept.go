@@ -4,6 +4,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/tidemark-io/tidemark/internal/extension/jsonfield"
 )
 
 // AcceptTag is the tagged field of DeleteRecords that has an Acceptance.
@@ -40,13 +42,13 @@ func (a Acceptance) Request() *kmsg.DeleteRecordsRequest {
 	req.Topics = []kmsg.DeleteRecordsRequestTopic{
 		{Topic: a.Topic, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: a.Partition, Offset: refusedOffset}}},
 	}
-	setJSON(&req.UnknownTags, AcceptTag, a)
+	req.UnknownTags.Set(AcceptTag, jsonfield.Encode(a))
 	return req
 }
 
 // AcceptanceIn returns false if a request has no Acceptance, or it cannot be read.
 func AcceptanceIn(req *kmsg.DeleteRecordsRequest) (a Acceptance, ok bool) {
-	ok = getJSON(&req.UnknownTags, AcceptTag, &a) && validRanges(a.Ranges) && a.WholeLog == (len(a.Ranges) == 0)
+	ok = jsonfield.Read(&req.UnknownTags, AcceptTag, maxValueBytes, &a) && validRanges(a.Ranges) && a.WholeLog == (len(a.Ranges) == 0)
 	return a, ok
 }
 
@@ -60,12 +62,12 @@ const NamedElection int8 = 100
 // NameLeader turns a request into a NamedElection.
 func NameLeader(req *kmsg.ElectLeadersRequest, broker int32) {
 	req.ElectionType = NamedElection
-	setJSON(&req.UnknownTags, LeaderTag, broker)
+	req.UnknownTags.Set(LeaderTag, jsonfield.Encode(broker))
 }
 
 // LeaderIn returns false unless a request is a NamedElection with a broker.
 func LeaderIn(req *kmsg.ElectLeadersRequest) (broker int32, ok bool) {
 	broker = -1
-	ok = req.ElectionType == NamedElection && getJSON(&req.UnknownTags, LeaderTag, &broker) && broker >= 0
+	ok = req.ElectionType == NamedElection && jsonfield.Read(&req.UnknownTags, LeaderTag, maxValueBytes, &broker) && broker >= 0
 	return broker, ok
 }

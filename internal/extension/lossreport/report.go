@@ -1,13 +1,12 @@
 package lossreport
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/protocol/apis"
+	"github.com/tidemark-io/tidemark/internal/extension/jsonfield"
 )
 
 // ReportTag is the tagged field of DescribeLogDirs that has Questions in the request, and a Replica for each of them in
@@ -101,12 +100,12 @@ type Replica struct {
 
 // SetQuestions puts at most MaxQuestions questions into a request.
 func SetQuestions(req *kmsg.DescribeLogDirsRequest, questions []Question) {
-	setJSON(&req.UnknownTags, ReportTag, questions)
+	req.UnknownTags.Set(ReportTag, jsonfield.Encode(questions))
 }
 
 // QuestionsIn returns false if a request has no questions, or they cannot be read.
 func QuestionsIn(req *kmsg.DescribeLogDirsRequest) (questions []Question, ok bool) {
-	if !getJSON(&req.UnknownTags, ReportTag, &questions) || len(questions) > MaxQuestions {
+	if !jsonfield.Read(&req.UnknownTags, ReportTag, maxValueBytes, &questions) || len(questions) > MaxQuestions {
 		return nil, false
 	}
 	return questions, !slices.ContainsFunc(questions, func(q Question) bool { return !validRanges(q.Ranges) })
@@ -114,12 +113,12 @@ func QuestionsIn(req *kmsg.DescribeLogDirsRequest) (questions []Question, ok boo
 
 // SetReplicas puts the answers into a response, in the order of the questions.
 func SetReplicas(resp *kmsg.DescribeLogDirsResponse, replicas []Replica) {
-	setJSON(&resp.UnknownTags, ReportTag, replicas)
+	resp.UnknownTags.Set(ReportTag, jsonfield.Encode(replicas))
 }
 
 // ReplicasIn returns false unless a response has an answer that fits each of the questions.
 func ReplicasIn(resp *kmsg.DescribeLogDirsResponse, questions []Question) (replicas []Replica, ok bool) {
-	if !getJSON(&resp.UnknownTags, ReportTag, &replicas) || len(replicas) != len(questions) {
+	if !jsonfield.Read(&resp.UnknownTags, ReportTag, maxValueBytes, &replicas) || len(replicas) != len(questions) {
 		return nil, false
 	}
 	for i, r := range replicas {
@@ -128,14 +127,4 @@ func ReplicasIn(resp *kmsg.DescribeLogDirsResponse, questions []Question) (repli
 		}
 	}
 	return replicas, true
-}
-
-func setJSON(tags *kmsg.Tags, tag uint32, value any) {
-	b, _ := json.Marshal(value) // the types of this package always encode
-	tags.Set(tag, b)
-}
-
-func getJSON(tags *kmsg.Tags, tag uint32, into any) bool {
-	b, found := apis.FindTag(tags, tag)
-	return found && len(b) <= maxValueBytes && json.Unmarshal(b, into) == nil
 }

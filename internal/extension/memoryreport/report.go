@@ -1,10 +1,10 @@
 package memoryreport
 
 import (
-	"encoding/json"
 	"fmt"
 	"strings"
 
+	"github.com/tidemark-io/tidemark/internal/extension/jsonfield"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
@@ -90,13 +90,10 @@ func (u Use) sentence() string {
 }
 
 // Encode returns the value of Tag.
-func Encode(s Shortage) []byte {
-	b, _ := json.Marshal(s) // its fields always encode
-	return b
-}
+func Encode(s Shortage) []byte { return jsonfield.Encode(s) }
 
 // Parse reads the value of Tag.
 func Parse(b []byte) (s Shortage, ok bool) {
-	ok = len(b) <= maxReportBytes && json.Unmarshal(b, &s) == nil
+	ok = jsonfield.Decode("it", b, maxReportBytes, &s) == nil
 	return s, ok
 }

@@ -1,8 +1,9 @@
 package mirroring
 
 import (
-	"encoding/json"
 	"fmt"
+
+	"github.com/tidemark-io/tidemark/internal/extension/jsonfield"
 )
 
 // Tag is the tagged field of ListOffsets, from version 6 on, in which a leader tells how the copy of a partition goes.
@@ -158,20 +159,14 @@ const MaxDetailBytes = 500
 const maxReportBytes = 16 << 10
 
 // Encode returns the value of Tag, a JSON object.
-func (r Report) Encode() []byte {
-	b, _ := json.Marshal(r) // strings and numbers always can be
-	return b
-}
+func (r Report) Encode() []byte { return jsonfield.Encode(r) }
 
 // ParseReport reads the output of Encode. It passes over keys that it does not know, and keeps a state, hold or link
 // that it does not know.
 func ParseReport(b []byte) (Report, error) {
-	if len(b) > maxReportBytes {
-		return Report{}, fmt.Errorf("the report on a mirror has %d bytes, and may have %d", len(b), maxReportBytes)
-	}
 	r := Ordinary()
-	if err := json.Unmarshal(b, &r); err != nil {
-		return Report{}, fmt.Errorf("the report on a mirror is malformed: %w", err)
+	if err := jsonfield.Decode("the report on a mirror", b, maxReportBytes, &r); err != nil {
+		return Report{}, err
 	}
 	return r, nil
 }

@@ -1,12 +1,11 @@
 package replacing
 
 import (
-	"encoding/json"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/extension/balance"
+	"github.com/tidemark-io/tidemark/internal/extension/jsonfield"
 )
 
 // ReportTag is the tagged field of an AssignReplicasToDirs request that has a Report in JSON.
@@ -55,18 +54,12 @@ func (r *Report) Find(topic string, partition int32) (disk *Disk, sizeBytes int6
 }
 
 // Encode returns the value of ReportTag.
-func (r *Report) Encode() []byte {
-	b, _ := json.Marshal(r) // its fields always encode
-	return b
-}
+func (r *Report) Encode() []byte { return jsonfield.Encode(r) }
 
 // ParseReport reads the value of ReportTag.
 func ParseReport(b []byte) (*Report, error) {
-	if len(b) > maxReportBytes {
-		return nil, fmt.Errorf("it has %d bytes, and may have %d", len(b), maxReportBytes)
-	}
 	r := &Report{}
-	if err := json.Unmarshal(b, r); err != nil {
+	if err := jsonfield.Decode("it", b, maxReportBytes, r); err != nil {
 		return nil, err
 	}
 	for _, d := range r.Disks {

@@ -1,10 +1,10 @@
 package replacing
 
 import (
-	"encoding/json"
 	"fmt"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/extension/jsonfield"
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
@@ -50,17 +50,11 @@ func Time(ms int64) string {
 }
 
 // EncodeStatus returns the value of StatusTag.
-func EncodeStatus(all []Status) []byte {
-	b, _ := json.Marshal(all) // its fields always encode
-	return b
-}
+func EncodeStatus(all []Status) []byte { return jsonfield.Encode(all) }
 
 // ParseStatus reads the value of StatusTag.
 func ParseStatus(b []byte) (all []Status, err error) {
-	if len(b) > maxStatusBytes {
-		return nil, fmt.Errorf("it has %d bytes, and may have %d", len(b), maxStatusBytes)
-	}
-	if err := json.Unmarshal(b, &all); err != nil {
+	if err := jsonfield.Decode("it", b, maxStatusBytes, &all); err != nil {
 		return nil, err
 	}
 	return all, nil

@@ -1,13 +1,11 @@
 package report
 
 import (
-	"encoding/json"
 	"errors"
-	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/tidemark-io/tidemark/internal/protocol/apis"
+	"github.com/tidemark-io/tidemark/internal/extension/jsonfield"
 )
 
 const (
@@ -76,35 +74,21 @@ type Value struct {
 func (v Value) Mean() float64 { return v.Sum / float64(max(v.Points, 1)) }
 
 // Request returns a request that asks q.
-func (q Question) Request() *kmsg.DescribeClusterRequest {
-	req := kmsg.NewPtrDescribeClusterRequest()
-	b, _ := json.Marshal(q) // it has only strings
-	req.UnknownTags.Set(Tag, b)
-	return req
-}
+func (q Question) Request() *kmsg.DescribeClusterRequest { return jsonfield.Ask(Tag, q) }
 
 // Asked returns the question of a request, if it has one that can be read.
 func Asked(req *kmsg.DescribeClusterRequest) (q Question, ok bool) {
-	b, found := apis.FindTag(&req.UnknownTags, Tag)
-	ok = found && len(b) <= maxQuestionBytes && json.Unmarshal(b, &q) == nil
+	ok = jsonfield.Read(&req.UnknownTags, Tag, maxQuestionBytes, &q)
 	return q, ok
 }
 
 // AddTo puts the answer into a response.
 func (a Answer) AddTo(resp *kmsg.DescribeClusterResponse) {
-	b, _ := json.Marshal(a) // its numbers are finite
-	resp.UnknownTags.Set(Tag, b)
+	resp.UnknownTags.Set(Tag, jsonfield.Encode(a))
 }
 
 // In returns the answer in a response.
 func In(resp *kmsg.DescribeClusterResponse) (a Answer, err error) {
-	b, found := apis.FindTag(&resp.UnknownTags, Tag)
-	switch {
-	case !found:
-		return a, ErrNotTold
-	case len(b) > maxAnswerBytes:
-		return a, fmt.Errorf("its answer has %d bytes", len(b))
-	}
-	err = json.Unmarshal(b, &a)
+	err = jsonfield.Answer(resp, Tag, maxAnswerBytes, &a, ErrNotTold)
 	return a, err
 }

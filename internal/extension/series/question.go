@@ -1,13 +1,10 @@
 package series
 
 import (
-	"encoding/json"
-	"fmt"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/extension/history"
-	"github.com/tidemark-io/tidemark/internal/protocol/apis"
+	"github.com/tidemark-io/tidemark/internal/extension/jsonfield"
 )
 
 const (
@@ -44,38 +41,22 @@ type Answer struct {
 }
 
 // Request returns a request that asks q.
-func (q Question) Request() *kmsg.DescribeClusterRequest {
-	req := kmsg.NewPtrDescribeClusterRequest()
-	b, _ := json.Marshal(q) // it has only strings and integers
-	req.UnknownTags.Set(Tag, b)
-	return req
-}
+func (q Question) Request() *kmsg.DescribeClusterRequest { return jsonfield.Ask(Tag, q) }
 
 // Asked returns the question of a request, if it has one that can be read.
 func Asked(req *kmsg.DescribeClusterRequest) (q Question, ok bool) {
-	b, found := apis.FindTag(&req.UnknownTags, Tag)
-	if !found || len(b) > maxQuestionBytes || json.Unmarshal(b, &q) != nil {
-		return Question{}, false
-	}
-	return q, len(q.Groups) <= MaxGroups
+	ok = jsonfield.Read(&req.UnknownTags, Tag, maxQuestionBytes, &q) && len(q.Groups) <= MaxGroups
+	return q, ok
 }
 
 // AddTo puts the answer into a response.
 func (a Answer) AddTo(resp *kmsg.DescribeClusterResponse) {
-	b, _ := json.Marshal(a) // it has only strings and integers
-	resp.UnknownTags.Set(Tag, b)
+	resp.UnknownTags.Set(Tag, jsonfield.Encode(a))
 }
 
 // In returns the answer in a response.
 func In(resp *kmsg.DescribeClusterResponse) (a Answer, err error) {
-	b, found := apis.FindTag(&resp.UnknownTags, Tag)
-	switch {
-	case !found:
-		return a, history.ErrNotKept
-	case len(b) > maxAnswerBytes:
-		return a, fmt.Errorf("its answer has %d bytes", len(b))
-	}
-	err = json.Unmarshal(b, &a)
+	err = jsonfield.Answer(resp, Tag, maxAnswerBytes, &a, history.ErrNotKept)
 	for _, s := range a.Series {
 		for i := range s.Points {
 			p := &s.Points[i]

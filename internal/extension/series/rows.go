@@ -4,6 +4,8 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"errors"
+
+	"github.com/twmb/franz-go/pkg/kbin"
 )
 
 const (
@@ -86,20 +88,20 @@ func Decode(entry []byte, visit func(Row)) error {
 	if err != nil || len(b) == 0 || b[0] != rowsVersion {
 		return errRows
 	}
-	d := decoder{rest: b[1:]}
+	d := kbin.Reader{Src: b[1:]}
 	var r Row
-	for len(d.rest) > 0 {
-		r.Group = d.name(r.Group)
-		r.Topic = d.name(r.Topic)
-		packed := d.number()
-		r.FromMs += d.number()
-		r.ToMs += d.number()
+	for len(d.Src) > 0 {
+		r.Group = readName(&d, r.Group)
+		r.Topic = readName(&d, r.Topic)
+		packed := d.Varlong()
+		r.FromMs += d.Varlong()
+		r.ToMs += d.Varlong()
 		for _, n := range [...]*int64{&r.In, &r.Read, &r.Done, &r.Committed, &r.Lag, &r.Undone, &r.Members} {
-			*n = d.number()
+			*n = d.Varlong()
 		}
-		r.MovedMs += d.number()
+		r.MovedMs += d.Varlong()
 		r.unpack(packed)
-		if d.bad {
+		if !d.Ok() {
 			return errRows
 		}
 		visit(r)
@@ -107,29 +109,11 @@ func Decode(entry []byte, visit func(Row)) error {
 	return nil
 }
 
-type decoder struct {
-	rest []byte
-	bad  bool
-}
-
-func (d *decoder) number() int64 {
-	n, size := binary.Varint(d.rest)
-	if size <= 0 {
-		d.bad = true
-		return 0
+// readName fails r if the name is impossible.
+func readName(r *kbin.Reader, before string) string {
+	shared, own := r.Varlong(), r.Varlong()
+	if shared < 0 || shared > int64(len(before)) || own > maxNameBytes-shared {
+		shared, own = 0, -1
 	}
-	d.rest = d.rest[size:]
-	return n
-}
-
-func (d *decoder) name(before string) string {
-	shared := d.number()
-	own := d.number()
-	if shared < 0 || shared > int64(len(before)) || own < 0 || own > min(int64(len(d.rest)), maxNameBytes-shared) {
-		d.bad = true
-		return ""
-	}
-	name := before[:shared] + string(d.rest[:own])
-	d.rest = d.rest[own:]
-	return name
+	return before[:shared] + string(r.Span(int(own)))
 }

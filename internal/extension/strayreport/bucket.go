@@ -1,8 +1,9 @@
 package strayreport
 
 import (
-	"encoding/json"
 	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/extension/jsonfield"
 )
 
 // BucketTag is the tagged field of DescribeLogDirs in which a broker tells that it has not found the bucket of its
@@ -24,14 +25,12 @@ type BucketFault struct {
 // Encode returns the value of BucketTag (docs/formats/wire.md).
 func (f BucketFault) Encode() []byte {
 	f.Cause = strings.ToValidUTF8(f.Cause[:min(len(f.Cause), maxCauseBytes)], "")
-	b, _ := json.Marshal(f) // its fields always encode
-	return b
+	return jsonfield.Encode(f)
 }
 
 // ParseBucketFault reads the value of BucketTag.
-func ParseBucketFault(b []byte) (BucketFault, bool) {
-	var f BucketFault
-	if len(b) > maxBucketFaultBytes || json.Unmarshal(b, &f) != nil {
+func ParseBucketFault(b []byte) (f BucketFault, ok bool) {
+	if jsonfield.Decode("it", b, maxBucketFaultBytes, &f) != nil {
 		return BucketFault{}, false
 	}
 	return f, true

@@ -1,8 +1,9 @@
 package strayreport
 
 import (
-	"encoding/json"
 	"fmt"
+
+	"github.com/tidemark-io/tidemark/internal/extension/jsonfield"
 )
 
 // DifferencesTag is the tagged field of DescribeLogDirs in which a broker tells why it deletes nothing: its clock or
@@ -37,15 +38,11 @@ func (d Difference) String() string {
 }
 
 // EncodeDifferences returns the value of DifferencesTag (docs/formats/wire.md).
-func EncodeDifferences(all []Difference) []byte {
-	b, _ := json.Marshal(all) // its fields always encode
-	return b
-}
+func EncodeDifferences(all []Difference) []byte { return jsonfield.Encode(all) }
 
 // ParseDifferences reads the value of DifferencesTag.
-func ParseDifferences(b []byte) ([]Difference, bool) {
-	var all []Difference
-	if len(b) > maxDifferencesBytes || json.Unmarshal(b, &all) != nil {
+func ParseDifferences(b []byte) (all []Difference, ok bool) {
+	if jsonfield.Decode("it", b, maxDifferencesBytes, &all) != nil {
 		return nil, false
 	}
 	return all, true

@@ -1,6 +1,6 @@
 package strayreport
 
-import "encoding/json"
+import "github.com/tidemark-io/tidemark/internal/extension/jsonfield"
 
 // EphemeralTag is the tagged field of DescribeLogDirs in which a broker names its directories that end with its
 // container. A client that wants to know puts the empty field into its request.
@@ -17,15 +17,11 @@ type Ephemeral struct {
 }
 
 // EncodeEphemeral returns the value of EphemeralTag (docs/formats/wire.md).
-func EncodeEphemeral(dirs []Ephemeral) []byte {
-	b, _ := json.Marshal(dirs) // strings always encode
-	return b
-}
+func EncodeEphemeral(dirs []Ephemeral) []byte { return jsonfield.Encode(dirs) }
 
 // ParseEphemeral reads the value of EphemeralTag.
-func ParseEphemeral(b []byte) ([]Ephemeral, bool) {
-	var dirs []Ephemeral
-	if len(b) > maxEphemeralBytes || json.Unmarshal(b, &dirs) != nil {
+func ParseEphemeral(b []byte) (dirs []Ephemeral, ok bool) {
+	if jsonfield.Decode("it", b, maxEphemeralBytes, &dirs) != nil {
 		return nil, false
 	}
 	return dirs, true

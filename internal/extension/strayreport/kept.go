@@ -1,8 +1,9 @@
 package strayreport
 
 import (
-	"encoding/json"
 	"slices"
+
+	"github.com/tidemark-io/tidemark/internal/extension/jsonfield"
 )
 
 // KeptTag is the tagged field of DescribeLogDirs in which a broker lists its followers that keep committed records
@@ -30,15 +31,11 @@ type Kept struct {
 }
 
 // EncodeKept returns the value of KeptTag (docs/formats/wire.md).
-func EncodeKept(all []Kept) []byte {
-	b, _ := json.Marshal(all) // its fields always encode
-	return b
-}
+func EncodeKept(all []Kept) []byte { return jsonfield.Encode(all) }
 
 // ParseKept reads the value of KeptTag.
-func ParseKept(b []byte) ([]Kept, bool) {
-	var all []Kept
-	if len(b) > maxKeptBytes || json.Unmarshal(b, &all) != nil || len(all) > MaxKept {
+func ParseKept(b []byte) (all []Kept, ok bool) {
+	if jsonfield.Decode("it", b, maxKeptBytes, &all) != nil || len(all) > MaxKept {
 		return nil, false
 	}
 	if slices.ContainsFunc(all, func(k Kept) bool { return k.From < 0 || k.End < k.From }) {

@@ -1,8 +1,9 @@
 package strayreport
 
 import (
-	"encoding/json"
 	"strings"
+
+	"github.com/tidemark-io/tidemark/internal/extension/jsonfield"
 )
 
 // UnservedTag is the tagged field of DescribeLogDirs in which a broker lists its replicas that have no log, or lack
@@ -36,14 +37,12 @@ func EncodeUnserved(all []Unserved) []byte {
 		u.Cause = strings.ToValidUTF8(u.Cause[:min(len(u.Cause), maxCauseBytes)], "")
 		listed = append(listed, u)
 	}
-	b, _ := json.Marshal(listed) // its fields always encode
-	return b
+	return jsonfield.Encode(listed)
 }
 
 // ParseUnserved reads the value of UnservedTag.
-func ParseUnserved(b []byte) ([]Unserved, bool) {
-	var all []Unserved
-	if len(b) > maxUnservedBytes || json.Unmarshal(b, &all) != nil || len(all) > MaxUnserved {
+func ParseUnserved(b []byte) (all []Unserved, ok bool) {
+	if jsonfield.Decode("it", b, maxUnservedBytes, &all) != nil || len(all) > MaxUnserved {
 		return nil, false
 	}
 	return all, true

@@ -2,8 +2,8 @@ package tiering
 
 import (
 	"encoding/binary"
-	"encoding/json"
-	"fmt"
+
+	"github.com/tidemark-io/tidemark/internal/extension/jsonfield"
 )
 
 // Tag is the tagged field of ListOffsets, from version 6 on, in which a leader tells where the records of a partition
@@ -91,19 +91,13 @@ const MaxDetailBytes = 600
 const maxReportBytes = 16 << 10
 
 // Encode returns the value of Tag in a response, a JSON object.
-func (r Report) Encode() []byte {
-	b, _ := json.Marshal(r) // strings and numbers always can be
-	return b
-}
+func (r Report) Encode() []byte { return jsonfield.Encode(r) }
 
 // ParseReport reads the output of Encode. It passes over keys that it does not know, and keeps an unknown cause.
 func ParseReport(b []byte) (Report, error) {
-	if len(b) > maxReportBytes {
-		return Report{}, fmt.Errorf("the report on tiered storage has %d bytes, and may have %d", len(b), maxReportBytes)
-	}
 	r := Report{NotAfterMs: Unknown}
-	if err := json.Unmarshal(b, &r); err != nil {
-		return Report{}, fmt.Errorf("the report on tiered storage is malformed: %w", err)
+	if err := jsonfield.Decode("the report on tiered storage", b, maxReportBytes, &r); err != nil {
+		return Report{}, err
 	}
 	return r, nil
 }
