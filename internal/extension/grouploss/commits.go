@@ -6,6 +6,7 @@ import (
 
 	"github.com/tidemark-io/tidemark/internal/extension/companion"
 	"github.com/tidemark-io/tidemark/internal/extension/finding"
+	"github.com/tidemark-io/tidemark/internal/extension/readerreport"
 	"github.com/tidemark-io/tidemark/internal/extension/series"
 )
 
@@ -14,8 +15,9 @@ import (
 const (
 	// leftAfterMs is how long the members must leave a partition unassigned before it counts as no longer read.
 	leftAfterMs = 60_000
-	// lookBackMs is how long before a move of the coordinator its predecessor may have left commits unverified.
-	lookBackMs = 20_000
+	// verifyMs is how long a coordinator may take to verify a commit, and lookBackMs how long before its successor's first
+	// sample it may have accepted such a commit.
+	verifyMs, lookBackMs = 7000, 20_000
 )
 
 // commitMark is one partition of a group at the last sample. It outlasts the deletion of the offset, after which
@@ -24,8 +26,6 @@ type commitMark struct {
 	seen bool
 	// left is true if the group has stopped reading the partition. Its commit is then a leftover.
 	left bool
-	// moves is true if the commit has advanced since the detector first saw it.
-	moves bool
 	// holder is the member hash of the owner that may have fetched the records at the commit, or 0.
 	holder uint32
 	// logStart was read after committed, and before the next sample's commit.
@@ -35,10 +35,10 @@ type commitMark struct {
 	// base is the first offset that the group can still lose. It is below the commit while the fetch that explains the
 	// commit is outstanding, and above a commit that was reset to below the log start.
 	base int64
-	// sent says that the group has received the offsets from base up to there, in case the brokers forget it.
-	sent int64
-	// knowsFetches is true once the detector has identified fetches of the group.
-	knowsFetches       bool
+	// run has sent the offset at base, if any has. It is kept in case the brokers forget it.
+	run readerreport.Run
+	// missedMs is when the detector found commits that it had not seen. It is 0 once lookBack has checked their fetches.
+	missedMs           int64
 	movedMs, unownedMs int64
 }
 
@@ -65,11 +65,11 @@ func (c *check) seeCommits(assigned bool) {
 		mark := c.commits[o.Partition]
 		p := partitionCheck{c, fetchesOf(c.Sample, o), o, *mark, *mark}
 		c.refused = false
-		c.fetchedLately = c.fetchedLately || len(p.own) > 0 && c.nowMs-o.CommitMs < series.DormantAfterMs
+		c.ranLately = c.ranLately || (len(p.own) > 0 || c.Committers.Joins) && c.nowMs-o.CommitMs < series.DormantAfterMs
 		p.lookBack()
-		p.recall(p.was.base, p.was.sent)
+		p.recall(p.was.run)
 		p.verifyCommits()
-		p.m.sent = p.reach(p.m.base)
+		p.m.run = p.lastWith(p.m.base)
 		p.noteOwner(assigned)
 		p.noteBlindSpots()
 		if !c.Mirrored && !p.m.left && (o.Owner != nil || !assigned) {
@@ -82,27 +82,42 @@ func (c *check) seeCommits(assigned bool) {
 	c.claimExpired(expired)
 }
 
-// lookBack warns of a jump in the group's fetches just before the detector began to watch it. The coordinator that
-// knew whether that was a reset has not verified the commit after it, or else the ledger has the loss already.
-// After a crash, the fetches are gone too.
+// beforeEvents returns the offset that was committed before the coordinator's events, and since when.
+func beforeEvents(o *series.Offsets) (committed, sinceMs int64) {
+	if len(o.Commits) > 0 {
+		return o.Commits[0].From, o.Commits[0].FromMs
+	}
+	return o.Committed, o.MovedMs
+}
+
+// hasMissed reports whether there may have been commits between the mark and the events of a sample.
+func (m *commitMark) hasMissed(o *series.Offsets) bool {
+	committed, _ := beforeEvents(o)
+	return !m.seen || committed != m.committed && (len(o.Commits) == 0 || o.Commits[0].Seq > m.seq)
+}
+
+// lookBack covers the last commits that an earlier coordinator accepted, and may have crashed before verifying. If the
+// brokers have forgotten those fetches, that is a blind spot. A jump in them is a warning, because nobody knows whether
+// it was a reset.
 func (p *partitionCheck) lookBack() {
-	loaded := p.Committed
-	if len(p.Commits) > 0 {
-		loaded = p.Commits[0].From
+	loaded, loadedMs := beforeEvents(p.Offsets)
+	if p.was.hasMissed(p.Offsets) {
+		p.m.missedMs = p.nowMs
+		isForgotten := p.Crashed && p.All.Offset > 0 && p.All.SinceMs > loadedMs-verifyMs
+		if isForgotten && p.isKept && p.nowMs-loadedMs < series.DormantAfterMs {
+			p.ledger.noteUnverified(p.of)
+		}
 	}
-	isInherited := len(p.Commits) == 0 && p.nowMs-p.MovedMs < series.DormantAfterMs || len(p.Commits) > 0 && loaded >= 0
-	if !p.was.seen && p.Crashed && isInherited && p.isKept {
-		p.ledger.noteUnverified(p.of)
-	}
-	if p.m.knowsFetches || len(p.own) == 0 {
+	if p.nowMs-p.m.missedMs >= blindMs || len(p.own) == 0 {
 		return
 	}
-	p.m.knowsFetches = true
 	for _, g := range p.gaps(p.own[0].From, loaded) {
-		if g.proven && p.firstSince(anyClient, p.firstMs-lookBackMs, 0) == g.to && p.nowMs-p.firstMs < blindMs {
+		endsLately := func(r readerreport.Run) bool { return r.From == g.to && r.BeganMs >= p.m.missedMs-lookBackMs }
+		if g.proven && slices.ContainsFunc(p.own, endsLately) {
 			p.suspect(g.from, g.to, CoordinatorMoved)
 		}
 	}
+	p.m.missedMs = 0
 }
 
 // events returns the commits that are not verified yet. Where the coordinator has none, the samples stand in for them.
@@ -137,7 +152,8 @@ func (p *partitionCheck) verifyCommits() {
 			p.rewind(&c, false)
 			m.base = c.To
 		case c.From < 0 && !c.Recreated && (!m.seen || isNew && m.base > c.To):
-			m.base = min(c.To, max(0, p.firstSince(c.Client, 0, p.Start))) // a new group starts wherever it likes
+			isCurrent := func(r readerreport.Run) bool { return r.Open || r.LastMs > c.AtMs-commitWithinMs }
+			m.base = p.firstOf(isCurrent, p.Start, c.To) // a new group starts wherever it likes
 			p.verify(&c, false)
 		default:
 			if isNew && c.From >= 0 && (!m.seen || c.From != m.committed) {
@@ -145,7 +161,6 @@ func (p *partitionCheck) verifyCommits() {
 			}
 			p.verify(&c, isNew)
 		}
-		m.moves = m.moves || c.Repeated || m.seen && c.Client == 0 && c.To > c.From
 		if m.seen && c.To > c.From {
 			p.track.movedMs = p.nowMs
 		}
@@ -162,12 +177,15 @@ func (p *partitionCheck) verifyCommits() {
 
 // reset follows a commit that is not known to be a consumer's. The group never had what was already deleted then.
 func (p *partitionCheck) reset(c *series.Commit) {
+	if c.Client != 0 && !p.hasMembers() && !p.Mirrored && c.From >= 0 && p.mayHaveForgotten(c, c.From) {
+		p.ledger.noteUnverified(p.of) // only its fetches would have shown that it is a consumer's
+	}
 	p.m.base = c.To
 	switch {
-	case p.Members > 0 && c.Client == 0, p.was.holder != 0 && c.Client == 0:
+	case c.Client == 0 && (p.Members > 0 || p.was.holder != 0):
 	case p.was.seen:
 		p.m.base = max(c.To, p.was.logStart)
-	case p.nowMs-c.AtMs < graceMs && (p.MovedMs > 0 || c.Client != 0) && (c.Client != 0 || !p.Committers.Joins):
+	case c.Client != 0 && p.nowMs-c.AtMs < graceMs:
 		p.m.base = max(c.To, p.Start)
 	}
 }
@@ -189,8 +207,7 @@ func (p *partitionCheck) rewind(c *series.Commit, isReset bool) {
 func (p *partitionCheck) verify(c *series.Commit, isNew bool) {
 	from, to := p.m.base, min(c.To, p.end())
 	if len(p.own) == 0 {
-		isForgotten := p.known && from < p.All.Offset && c.AtMs < p.All.SinceMs+lingerMs
-		if p.m.base = max(from, c.To); isForgotten && from < c.To && (c.From >= 0 || c.Repeated) {
+		if p.m.base = max(from, c.To); p.mayHaveForgotten(c, from) && (c.From >= 0 || c.Repeated) {
 			p.ledger.noteUnverified(p.of)
 		}
 		return
@@ -199,22 +216,23 @@ func (p *partitionCheck) verify(c *series.Commit, isNew bool) {
 	p.ledger.update(&p.of, p.Partition, func(_ *Loss, r *Range) {
 		r.Done = !isNew && r.Doubt == DeletedUncommitted && from < r.To && r.To <= to // the consumer was only disconnected
 	})
-	gaps := p.gaps(from, to)
-	// The offsets [from, doubtful) were perhaps sent, but nothing shows that they were processed.
-	doubtful, doubt := from, StartedAhead
-	if isNew && c.TookOverMs > 0 && (c.TookOverMs >= p.All.SinceMs || len(gaps) > 0) {
-		doubtful = min(p.successorStart(c, from, p.Start), to)
+	isSuccessor := isNew && c.TookOverMs > 0
+	if isNew {
+		p.adoptPredecessor(from, p.m.movedMs)
 	}
-	if isNew && c.Inherited {
-		doubtful = max(doubtful, min(p.startInside(from), to))
-	}
-	if isNew && p.adoptPredecessor(from, p.m.movedMs) {
-		doubtful, gaps = max(doubtful, min(p.firstSince(c.Client, 0, p.Start), to)), p.gaps(from, to)
-	}
-	if isNew && c.Aborted > from && c.AbortedMs >= p.All.SinceMs {
-		if again := p.firstSince(c.Client, c.AbortedMs, p.Start); again < 0 || again > from {
-			doubtful, doubt = min(c.Aborted, to), Aborted
+	// The offsets [from, doubtful) were perhaps sent, but not to the consumer that has committed past them.
+	gaps, doubtful, doubt := p.gaps(from, to), from, StartedAhead
+	for _, hole := range p.heldBy(c, from, to, isSuccessor || isNew && c.Inherited).gaps(from, to) {
+		if isSuccessor || !slices.ContainsFunc(gaps, func(g gap) bool { return g.from == hole.from && g.to == hole.to }) {
+			doubtful = hole.to
 		}
+	}
+	sinceAbort := func(r readerreport.Run) bool { return r.BeganMs >= c.AbortedMs }
+	if isNew && c.Aborted > from && c.AbortedMs >= p.All.SinceMs && p.firstOf(sinceAbort, p.Start, c.Aborted) > from {
+		doubtful, doubt = max(doubtful, min(c.Aborted, to)), Aborted
+	}
+	if isNew && c.Inherited && !c.Member && from < min(to, p.interrupted.To) { // nothing shows that it is the same consumer
+		p.ledger.noteUnverified(p.of)
 	}
 	for _, g := range gaps {
 		switch {
@@ -243,6 +261,7 @@ func (p *partitionCheck) claimGap(sent int64, g gap) {
 		p.claim(finding.RecordsExpired, p.dataIn(p.lost(sent, deleted)))
 		sent, g.from, g.cut = deleted.to, deleted.to, false
 	}
+	p.suspect(sent, min(p.Start, g.from), DeletedUncommitted)
 	skipped := p.lost(max(sent, p.Start), g)
 	p.endReplay(skipped)
 	p.claim(finding.RecordsSkipped, skipped)
@@ -287,7 +306,7 @@ func (p *partitionCheck) suspect(from, to int64, why Doubt) {
 // endReplay keeps the records from counting as reprocessed, since the group has passed them over again.
 func (p *partitionCheck) endReplay(passed Range) {
 	p.ledger.update(&p.of, p.Partition, func(_ *Loss, r *Range) {
-		r.Rewound = r.Rewound && (passed.isEmpty() || !r.overlaps(&passed))
+		r.Rewound = r.Rewound && (passed.isEmpty() || !r.overlaps(passed))
 	})
 }
 

@@ -1,5 +1,7 @@
 package grouploss
 
+import "cmp"
+
 // Cause says why the monitor could miss a loss.
 type Cause string
 
@@ -29,7 +31,7 @@ var causeTexts = map[Cause]string{
 	OldBroker:             "a broker runs an earlier release, so skipped records may go undetected",
 	SharedClientID:        "another consumer on the same host uses the same client.id, which can hide skipped records; give each application its own client.id",
 	CommitterDoesNotFetch: "offsets are committed by a client that does not fetch, so skipped records cannot be detected",
-	BrokerRestarted:       "a broker restarted or was replaced in the last hour, so some commits could not be verified",
+	BrokerRestarted:       "a broker restarted, was replaced or was unreachable in the last hour, so some commits could not be verified",
 }
 
 // Undecided reports whether a check must not pass the group. Any other cause is only a note.
@@ -38,12 +40,7 @@ func (c Cause) Undecided() bool {
 }
 
 // Why returns a clause for people.
-func (c Cause) Why() string {
-	if text, known := causeTexts[c]; known {
-		return text
-	}
-	return string(c)
-}
+func (c Cause) Why() string { return cmp.Or(causeTexts[c], string(c)) }
 
 // BlindSpot says that the monitor could miss a loss.
 type BlindSpot struct {
@@ -70,7 +67,7 @@ const (
 var doubtTexts = map[Doubt]string{
 	ConsumerGone:       "the consumer went away before it reported them as done",
 	DeletedUncommitted: "they were deleted before the commit, but a consumer that went away may have processed them",
-	StartedAhead:       "a new consumer started after them, and the previous one had not committed them",
+	StartedAhead:       "the consumer continued after them, and the one that had fetched them had not committed them",
 	OtherClient:        "the group skipped them, but another client fetched exactly these offsets",
 	Aborted:            "their transaction was aborted, and the consumer continued without fetching them again",
 	Seek:               "the consumer jumped over them, so the application never received them",
@@ -78,12 +75,7 @@ var doubtTexts = map[Doubt]string{
 }
 
 // Why returns a clause for people.
-func (d Doubt) Why() string {
-	if text, known := doubtTexts[d]; known {
-		return text
-	}
-	return string(d)
-}
+func (d Doubt) Why() string { return cmp.Or(doubtTexts[d], string(d)) }
 
 // Bound says how a count relates to the true number of records.
 type Bound string

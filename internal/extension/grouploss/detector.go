@@ -20,7 +20,7 @@ const (
 	blindMs, restartedMs = 2 * 60_000, 3600_000
 	maxBlindSpots        = 10_000
 	// These estimate the memory of a Detector.
-	trackBytes, commitMarkBytes, reportMarkBytes = 200, 110, 400
+	trackBytes, commitMarkBytes, reportMarkBytes = 200, 140, 400
 )
 
 // Detector finds lost records, and enters them in a Ledger.
@@ -54,8 +54,8 @@ type check struct {
 	skips    bool
 	// refused is set when the ledger has no room for a claim.
 	refused bool
-	// isKept is true if there is room for the track. fetchedLately is true if the group has lately had a consumer.
-	isKept, fetchedLately bool
+	// isKept is true if there is room for the track. ranLately is true if the group has lately had a consumer.
+	isKept, ranLately bool
 }
 
 // Observe takes the samples of one round. skips reports whether a group skips records on purpose.
@@ -216,15 +216,12 @@ func (d *Detector) CannotSee(spot BlindSpot, untilMs int64) {
 // BlindSpots returns its own and those of a ledger, in order.
 func (d *Detector) BlindSpots(lg *Ledger, nowMs int64) []BlindSpot {
 	spots := slices.Collect(maps.Keys(d.blind))
-	openBytes := 0
 	for _, e := range lg.entries() {
 		if e.Outcome == Unverified && nowMs-e.ChangedMs < restartedMs {
 			spots = append(spots, BlindSpot{e.Group, e.Topic, BrokerRestarted})
-		} else if e.IsOpen() && !e.Idle {
-			openBytes += e.sizeBytes
 		}
 	}
-	if openBytes > activeBytes-activeBytes/100 { // an earlier coordinator may have been refused
+	if lg.openBytes[activeShare] > shareBytes[activeShare]/100*99 { // an earlier coordinator may have been refused
 		spots = append(spots, BlindSpot{Cause: LedgerFull})
 	}
 	return slices.SortedFunc(slices.Values(spots), func(a, b BlindSpot) int {

@@ -92,6 +92,13 @@ func TestSkippedRecords(t *testing.T) {
 			w.moveCoordinator()
 			w.pass(5)
 		}},
+		{"also if it moves back to one that remembers the group", "coordinator_moved [10,60)", func(w *world) {
+			w.stop(55)
+			w.join("app")
+			w.read(60)
+			w.commit.Commits = nil
+			w.pass(5)
+		}},
 		{"a new coordinator does not know the previous consumer", "started_ahead [10,60)", func(w *world) {
 			w.prefetch(60)
 			w.crash()
@@ -112,6 +119,57 @@ func TestSkippedRecords(t *testing.T) {
 			w.moveCoordinator()
 			w.fetch(w.client, 35, 60)
 			w.record(series.Commit{To: 60, Client: w.client, Member: true, Inherited: true})
+			w.pass(5)
+		}},
+		{"a consumer in between had prefetched them", "started_ahead [10,40)", func(w *world) {
+			w.join("app")
+			tookOverMs := w.tookOverMs
+			w.prefetch(60)
+			w.join("app")
+			w.tookOverMs = tookOverMs
+			w.read(40)
+			w.pass(5)
+		}},
+		{"a seek past what only the predecessor had prefetched", "started_ahead [20,40)", func(w *world) {
+			w.prefetch(60)
+			w.join("app")
+			w.fetch(w.client, 10, 20)
+			w.commitAt(20)
+			w.pass(5)
+			w.read(40)
+			w.pass(5)
+		}},
+		{"a successor starts ahead after a restart of the leader", "started_ahead [10,40)", func(w *world) {
+			w.prefetch(60)
+			w.join("app")
+			w.restartLeader()
+			w.read(40)
+			w.pass(5)
+		}},
+		{"a late answer dates the fetch after the commit", skipped, func(w *world) {
+			w.useAssign()
+			w.end = 65
+			w.assign("job")
+			w.read(60)
+			w.sent.Runs[len(w.sent.Runs)-1].BeganMs += 10
+			w.pass(5)
+		}},
+		{"the prefetch before it was deleted", "deleted_uncommitted [10,20); skipped at least 30 [20,60)", func(w *world) {
+			w.prefetch(30)
+			w.deleteBelow(20, 20)
+			w.resume(60)
+		}},
+		{"a new group starts above what its client.id read long ago", "", func(w *world) {
+			w.stop(50)
+			w.nowMs += 2 * forgetMs
+			w.commit, w.detector.tracks = series.OffsetsOf(0), nil
+			w.resume(60)
+		}},
+		{"a leader change before a successor's first commit", "", func(w *world) {
+			w.join("app")
+			w.prefetch(30)
+			w.sent.Runs = append(w.sent.Runs, readerreport.Run{Client: w.client, From: 25, To: 60, BeganMs: w.tick(), LastMs: w.nowMs, Open: true})
+			w.commitAt(60)
 			w.pass(5)
 		}},
 		{"a deploy", "", func(w *world) { w.prefetch(30); w.stop(0); w.resume(10) }},
@@ -140,6 +198,30 @@ func TestBlindSpots(t *testing.T) {
 			w.pass(5)
 		}},
 		{"but not their clean restart", "", func(w *world) { w.restartLeader(); w.moveCoordinator(); w.pass(5) }},
+		{"without its fetches, a commit with assign looks like a reset", "broker_restarted", func(w *world) {
+			w.useAssign()
+			w.end = 65
+			w.assign("job")
+			w.read(60)
+			w.restartLeader()
+			w.pass(5)
+		}},
+		{"a follower that does not answer hides nothing from a leader that remembers", "", func(w *world) {
+			w.moveCoordinator()
+			w.sent.Crashed = true
+			w.pass(5)
+		}},
+		{"a new coordinator cannot tell whether a consumer with assign is still the same", "broker_restarted", func(w *world) {
+			w.useAssign()
+			w.moveCoordinator()
+			w.prefetch(60)
+			w.committers.Clients = []uint32{w.client}
+			w.pass(5)
+			w.restartLeader()
+			w.fetch(w.client, 40, 60)
+			w.record(series.Commit{To: 60, Client: w.client, Inherited: true})
+			w.pass(5)
+		}},
 		{"the leader has forgotten, but the detector has not", "", func(w *world) { w.prefetch(30); w.restartLeader(); w.read(30); w.pass(5) }},
 		{"a restart is mentioned for an hour", "", func(w *world) { w.prefetch(20); w.restartLeader(); w.read(30); w.pass(3700) }},
 		{"a neighbor with the same client.id", "shared_client_id", func(w *world) {
@@ -201,6 +283,23 @@ func TestExpiredRecords(t *testing.T) {
 		}},
 		{"retention overtakes a running consumer", "expired at least 10 [30,40)", func(w *world) { w.prefetch(30); w.deleteBelow(40, 40); w.pass(5) }},
 		{"which goes on at the log start", "expired at least 10 [10,40)", func(w *world) { w.prefetch(30); w.deleteBelow(40, 40); w.read(40); w.pass(60) }},
+		{"after a response that had less than the leader thought", "expired at least 10 [10,40)", func(w *world) {
+			w.prefetch(40)
+			w.sent.Runs[0].To = 30
+			w.deleteBelow(40, 40)
+			w.read(40)
+			w.pass(5)
+		}},
+		{"just after its commit and a move of the coordinator", "expired at least 10 [20,40)", func(w *world) {
+			w.useAssign()
+			w.prefetch(30)
+			w.commitAt(20)
+			w.deleteBelow(40, 40)
+			w.moveCoordinator()
+			w.pass(5)
+			w.read(40)
+			w.pass(5)
+		}},
 		{"or crashes", "expired at least 10 [10,40)", func(w *world) { w.prefetch(30); w.deleteBelow(40, 40); w.pass(5); w.crash(); w.pass(10) }},
 		{"an acknowledged expiry", "", func(w *world) { w.expire(); w.acknowledge(); w.moveCoordinator(); w.pass(30); w.resume(40) }},
 		{"and more while the group stays unused", "", func(w *world) { w.expire(); w.acknowledge(); w.deleteBelow(49, 49); w.pass(30) }},

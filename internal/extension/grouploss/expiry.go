@@ -49,7 +49,7 @@ func (p *partitionCheck) findExpired() (lost []Range) {
 		isInherited := p.known && len(p.Commits) == 0 && p.nowMs-p.CommitMs < series.DormantAfterMs
 		isSent := slices.ContainsFunc(p.Runs, func(r readerreport.Run) bool { return r.From <= from && to <= r.To })
 		switch {
-		case !unread && !p.hasMembers() && (p.m.moves && !p.of.Idle || isInherited): // its consumer may still run
+		case !unread && !p.hasMembers() && (!p.of.Idle || isInherited): // its consumer may still run
 		case isInherited && isSent: // perhaps to the consumer that an earlier coordinator knew
 			p.suspect(from, to, DeletedUncommitted)
 		default:
@@ -108,7 +108,7 @@ func (p *partitionCheck) dataIn(r Range) Range {
 // claimExpired claims what has expired in a topic. Once thousands of idle groups have, it claims only their counts.
 func (c *check) claimExpired(lost []Range) {
 	lost = slices.DeleteFunc(lost, func(r Range) bool { return r.isEmpty() })
-	if c.of.Idle && len(lost) > 0 && c.ledger.wantsSummary(&c.of, c.fetchedLately) {
+	if c.of.Idle && len(lost) > 0 && c.ledger.wantsSummary(&c.of, c.ranLately) {
 		summary := Range{Partition: AllPartitions, AtMs: c.nowMs} // doubts only make it an upper bound
 		for _, r := range lost {
 			summary.Count, summary.Bound = min(summary.Count+r.Count, maxLostCount), summary.Bound.Plus(r.Bound)

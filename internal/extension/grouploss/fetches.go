@@ -18,8 +18,9 @@ const (
 	// commitWithinMs is how long after its last fetch a client's commit still counts as a consumer's.
 	commitWithinMs = 60_000
 	// sharedMs is how long two consumers with one client.id are mentioned after they last fetched side by side.
-	sharedMs  = 3600_000
-	anyClient = 0
+	sharedMs = 3600_000
+	// lateMs is how late the times of a run can be, because they count from when a replica's answer arrives.
+	lateMs = 2000
 )
 
 // fetches has the runs of a group, ordered by their first offset. Without a Delivery it has none, and proves nothing.
@@ -27,6 +28,8 @@ type fetches struct {
 	readerreport.Sent
 	own   []readerreport.Run
 	known bool
+	// interrupted is the run in own that a broker has forgotten while the consumer was connected, if any.
+	interrupted readerreport.Run
 }
 
 func fetchesOf(s *series.Sample, o *series.Offsets) (f fetches) {
@@ -50,21 +53,62 @@ func (f *fetches) add(r readerreport.Run) {
 	f.own = slices.Insert(f.own, i, r)
 }
 
-// recall adds offsets that an earlier sample has shown as sent.
-func (f *fetches) recall(from, to int64) {
-	if f.known && f.reach(from) < to {
-		f.add(readerreport.Run{From: from, To: to})
+// recall adds a run of an earlier sample, if the brokers have forgotten it.
+func (f *fetches) recall(r readerreport.Run) {
+	isSame := func(o readerreport.Run) bool { return o.From == r.From && o.BeganMs < r.LastMs+lateMs }
+	if !f.known || r.From == r.To || r.BeganMs >= f.All.SinceMs || slices.ContainsFunc(f.own, isSame) {
+		return
 	}
+	if r.Open {
+		r.Open = false
+		f.interrupted = r
+	}
+	f.add(r)
 }
 
-// reach returns the first offset from one on that the group has not received.
-func (f *fetches) reach(from int64) int64 {
+// lastWith returns the newest run that has sent an offset, as it was before any interruption, or else the zero Run.
+func (f *fetches) lastWith(offset int64) (last readerreport.Run) {
 	for _, r := range f.own {
-		if r.From <= from {
-			from = max(from, r.To)
+		if r.From <= offset && offset < r.To && r.BeganMs >= last.BeganMs {
+			last = r
+			last.Open = r.Open || r == f.interrupted
 		}
 	}
-	return from
+	return last
+}
+
+// heldBy returns the runs that have brought the offsets [from, to) to the consumer which made a commit. What a consumer
+// has prefetched is gone when it stops or seeks, so a run counts only up to where a later one began. The first commit
+// of a consumer is explained only by its last run, and by those that it still has open at former leaders.
+func (f *fetches) heldBy(c *series.Commit, from, to int64, isFirst bool) *fetches {
+	var last readerreport.Run
+	for _, r := range f.own {
+		if leadsTo(&r, to, c.AtMs) && r.BeganMs >= last.BeganMs {
+			last = r
+		}
+	}
+	held := &fetches{}
+	for _, r := range f.own {
+		isLive, isSince := r.Open || r == f.interrupted, r.BeganMs >= c.TookOverMs
+		if r.To < from || isFirst && (!isLive || !isSince) && (r != last || !isLive && !isSince) {
+			continue
+		}
+		for _, later := range f.own {
+			if from <= later.To && r.BeganMs < later.BeganMs && r.LastMs <= later.BeganMs && later.BeganMs <= last.BeganMs {
+				r.To = min(r.To, later.From)
+			}
+		}
+		if r.From < r.To {
+			held.own = append(held.own, r)
+		}
+	}
+	return held
+}
+
+// leadsTo reports whether a run can have brought a consumer to an offset by some time. One that begins there afterwards
+// is the result of a commit, not its cause.
+func leadsTo(r *readerreport.Run, offset, atMs int64) bool {
+	return r.From <= offset && offset <= r.To && (r.BeganMs <= atMs || r.From < offset && r.BeganMs <= atMs+lateMs)
 }
 
 // adoptPredecessor handles a commit that none of the group's known clients has fetched up to. A new coordinator does not
@@ -93,7 +137,7 @@ func (d *Detector) NeedsFollowers(s *series.Sample, o *series.Offsets) bool {
 	}
 	tr := d.tracks[series.Key{Group: s.Group, Topic: s.Topic}]
 	switch {
-	case tr == nil || tr.commits[o.Partition] == nil || tr.topicID != s.TopicID:
+	case tr == nil || tr.commits[o.Partition] == nil || tr.topicID != s.TopicID || tr.commits[o.Partition].hasMissed(o):
 		return true
 	case len(o.Commits) == 0 && o.Committed >= o.Start:
 		return false
@@ -106,9 +150,13 @@ func (d *Detector) NeedsFollowers(s *series.Sample, o *series.Offsets) bool {
 // byConsumer tells a consumer's commit from a reset: whoever made it is a member, or had fetched up to there.
 func (f *fetches) byConsumer(c *series.Commit) bool {
 	return c.Member || slices.ContainsFunc(f.Runs, func(r readerreport.Run) bool {
-		isCurrent := r.BeganMs <= c.AtMs && (r.Open || c.Repeated || r.LastMs > c.AtMs-commitWithinMs)
-		return r.Client == c.Client && r.From <= c.To && c.To <= r.To && isCurrent
+		return r.Client == c.Client && leadsTo(&r, c.To, c.AtMs) && (r.Open || c.Repeated || r.LastMs > c.AtMs-commitWithinMs)
 	})
+}
+
+// mayHaveForgotten reports whether a commit has passed offsets whose fetches a broker may have forgotten.
+func (f *fetches) mayHaveForgotten(c *series.Commit, from int64) bool {
+	return f.known && from < min(c.To, f.All.Offset) && c.AtMs-commitWithinMs < f.All.SinceMs
 }
 
 // gap has offsets that are in none of a group's runs.
@@ -155,36 +203,14 @@ func (f *fetches) end() int64 {
 	return end
 }
 
-// firstSince returns the lowest offset at which a client began a run after sinceMs, or -1. A fetch of deleted offsets
-// does not count.
-func (f *fetches) firstSince(client uint32, sinceMs, logStart int64) int64 {
+// firstOf returns the lowest offset at which one of some runs began, or else limit. A fetch of deleted offsets does not count.
+func (f *fetches) firstOf(some func(readerreport.Run) bool, logStart, limit int64) int64 {
 	for _, r := range f.own {
-		if (r.Client == client || client == anyClient) && r.BeganMs >= max(sinceMs, 1) && (r.To > r.From || r.From >= logStart) {
-			return r.From
+		if some(r) && (r.To > r.From || r.From >= logStart) {
+			return min(r.From, limit)
 		}
 	}
-	return series.Unknown
-}
-
-// successorStart returns where a consumer that took over began to read, or -1. Times from other brokers are late by the
-// latency of their answer, so a run that has ended and began below the commit counts as the predecessor's anyway.
-func (f *fetches) successorStart(c *series.Commit, committed, logStart int64) int64 {
-	later := fetches{own: slices.DeleteFunc(slices.Clone(f.own), func(r readerreport.Run) bool { return !r.Open && r.From < committed && r.To < c.To })}
-	return later.firstSince(c.Client, c.TookOverMs, logStart)
-}
-
-// startInside returns the offset above committed at which a run began inside an earlier one that has ended, or -1. A
-// consumer that only reconnects goes on at the end of its run.
-func (f *fetches) startInside(committed int64) int64 {
-	for _, r := range f.own {
-		isEarlier := func(e readerreport.Run) bool {
-			return !e.Open && !e.Cut && e.LastMs > 0 && e.LastMs <= r.BeganMs && e.From <= committed && r.From < e.To
-		}
-		if r.From > committed && slices.ContainsFunc(f.own, isEarlier) {
-			return r.From
-		}
-	}
-	return series.Unknown
+	return limit
 }
 
 // filledByOther reports whether another client began where the group had stopped, and stopped where the group went on.

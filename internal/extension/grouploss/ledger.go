@@ -13,10 +13,16 @@ import (
 	"github.com/tidemark-io/tidemark/internal/extension/history"
 )
 
+// share is the part of a ledger that a loss counts against.
+type share int
+
+// The losses of active groups, those of idle ones, and the summaries of idle ones.
+const activeShare, idleShare, summaryShare share = 0, 1, 2
+
+// shareBytes limits the JSON of each share to several thousand losses. A claim that finds no room is a blind spot.
+var shareBytes = [...]int{2 << 20, 1 << 20, 2 << 20}
+
 const (
-	// These limit the JSON of the losses of active groups, of idle ones, and of the summaries of idle ones. That is
-	// several thousand of each. Ended losses make room, the oldest first. A claim that finds none is a blind spot.
-	activeBytes, idleBytes, summaryBytes = 2 << 20, 1 << 20, 2 << 20
 	// maxChangeBytes limits what one call of Changes returns.
 	maxChangeBytes = 2 << 20
 	// keepEndedMs is how long an ended loss is remembered, so that the same evidence does not open it again.
@@ -30,23 +36,15 @@ const (
 // Ledger has the losses of a cluster. Each broker keeps one, adds what it finds, and merges those of its peers, so a
 // loss outlives the broker that found it. Merging is commutative and idempotent. The zero value is empty.
 type Ledger struct {
-	byGroup                 map[string][]*ledgerEntry
-	active, idle, summaries ledgerShare
-}
-
-type ledgerShare struct {
-	sizeBytes int
-	// allOpen is true from a search for room that has found nothing to drop, until the next call of Changes.
-	allOpen bool
+	byGroup map[string][]*ledgerEntry
+	// openBytes has the size of the open losses at the last call of Changes, and an estimate of the claims since.
+	openBytes [len(shareBytes)]int
 }
 
 type ledgerEntry struct {
 	Loss
 	json []byte // as of the last seal
 	sum  uint32
-	// share has been charged sizeBytes for the entry.
-	share     *ledgerShare
-	sizeBytes int
 	// changed is true if json is out of date, and unsaved if the caller has not got it yet.
 	changed, unsaved bool
 	// unnoted is true if this ledger has made a change that has no event yet.
@@ -80,50 +78,38 @@ func (lg *Ledger) insert(l Loss) *ledgerEntry {
 	return e
 }
 
-// charge counts an entry at a size, in the share that it belongs to now.
-func (lg *Ledger) charge(e *ledgerEntry, sizeBytes int) {
-	if e.share != nil {
-		e.share.sizeBytes -= e.sizeBytes
-	}
-	e.share, _ = lg.shareOf(&e.Loss)
-	e.share.sizeBytes += sizeBytes
-	e.sizeBytes = sizeBytes
-}
-
-func (lg *Ledger) shareOf(l *Loss) (share *ledgerShare, maxBytes int) {
+func (l *Loss) share() share {
 	switch {
 	case !l.Idle:
-		return &lg.active, activeBytes
+		return activeShare
 	case len(l.Ranges) > 0 && l.Ranges[0].Partition == AllPartitions:
-		return &lg.summaries, summaryBytes
+		return summaryShare
 	}
-	return &lg.idle, idleBytes
+	return idleShare
 }
 
-func (lg *Ledger) seal(e *ledgerEntry) {
+func (e *ledgerEntry) seal() {
 	e.json, _ = json.Marshal(e.Loss) // it has only strings, integers and flags
-	lg.charge(e, len(e.json))
 	e.sum, e.changed, e.unsaved = crc32.ChecksumIEEE(e.json), false, true
 }
 
-// Offer is Merge, except that it drops a loss that has ended if there is no room for it.
-func (lg *Ledger) Offer(l Loss) {
-	if l.IsOpen() || lg.has(&l, func(o *Loss) bool { return o.Key() == l.Key() }) || lg.makeRoom(&l, lossBytes) {
-		lg.Merge(l)
-	}
-}
-
 // Merge takes in a loss of another ledger, or of an earlier run. Of two versions, an ended one wins, and then the newer.
+// Two coordinators may have added to it before they heard of each other, so it gets the ranges of the other version too.
 func (lg *Ledger) Merge(l Loss) {
 	known := lg.byGroup[l.Group]
 	i := slices.IndexFunc(known, func(e *ledgerEntry) bool { return e.StartedMs == l.StartedMs && e.Key() == l.Key() })
 	l.Ranges = slices.Clone(l.Ranges)
-	switch {
-	case i < 0:
-		lg.seal(lg.insert(l))
-	case known[i].isOlderThan(&l):
-		known[i].Loss, known[i].unnoted = l, known[i].unnoted && l.IsOpen()
-		lg.seal(known[i])
+	if i < 0 {
+		lg.insert(l).seal()
+	} else {
+		e, other := known[i], l
+		if e.isOlderThan(&l) {
+			e.Loss, other, e.unnoted = l, e.Loss, e.unnoted && l.IsOpen()
+			e.seal()
+		}
+		if e.IsOpen() && e.addMissing(other.Ranges) {
+			e.changed, e.unnoted = true, true
+		}
 	}
 	for _, r := range l.Ranges {
 		if l.IsOpen() && l.Kind != finding.RecordsPossiblyLost && len(known) > 0 {
@@ -144,37 +130,31 @@ func (e *ledgerEntry) isOlderThan(l *Loss) bool {
 	return cmp.Or(cmp.Compare(len(e.json), len(other)), bytes.Compare(e.json, other)) < 0
 }
 
-// makeRoom drops ended losses from the share of l, the oldest first. If l has ended itself, it drops only older ones.
-func (lg *Ledger) makeRoom(l *Loss, sizeBytes int) bool {
-	share, maxBytes := lg.shareOf(l)
-	if fits := share.sizeBytes+sizeBytes <= maxBytes; fits || share.allOpen {
-		return fits
-	}
+// trim forgets the ended losses that are old, and the oldest of those that have no room. Open ones leave them at least
+// a quarter of a share.
+func (lg *Ledger) trim(nowMs int64) {
+	clear(lg.openBytes[:])
 	var ended []*ledgerEntry
-	for _, entries := range lg.byGroup {
-		for _, e := range entries {
-			if e.share == share && !e.IsOpen() && !e.unnoted && (l.IsOpen() || e.EndedMs < l.EndedMs) {
-				ended = append(ended, e)
-			}
+	for _, e := range lg.entries() {
+		if e.IsOpen() {
+			lg.openBytes[e.share()] += len(e.json)
+		} else {
+			ended = append(ended, e)
 		}
 	}
-	share.allOpen = len(ended) == 0 && l.IsOpen()
-	slices.SortFunc(ended, func(a, b *ledgerEntry) int {
-		return cmp.Or(cmp.Compare(a.EndedMs, b.EndedMs), cmp.Compare(a.sum, b.sum))
-	})
-	for ; len(ended) > 0 && share.sizeBytes+sizeBytes > maxBytes; ended = ended[1:] {
-		lg.remove(ended[0])
+	slices.SortStableFunc(ended, func(a, b *ledgerEntry) int { return cmp.Compare(b.lastMs(), a.lastMs()) })
+	var endedBytes [len(shareBytes)]int
+	for _, e := range ended {
+		s := e.share()
+		endedBytes[s] += len(e.json)
+		if endedBytes[s] > max(shareBytes[s]-lg.openBytes[s], shareBytes[s]/4) || nowMs-e.lastMs() > keepEndedMs {
+			lg.byGroup[e.Group] = slices.DeleteFunc(lg.byGroup[e.Group], func(o *ledgerEntry) bool { return o == e })
+		}
 	}
-	return share.sizeBytes+sizeBytes <= maxBytes
+	maps.DeleteFunc(lg.byGroup, func(_ string, entries []*ledgerEntry) bool { return len(entries) == 0 })
 }
 
-func (lg *Ledger) remove(e *ledgerEntry) {
-	lg.charge(e, 0)
-	lg.byGroup[e.Group] = slices.DeleteFunc(lg.byGroup[e.Group], func(o *ledgerEntry) bool { return o == e })
-	if len(lg.byGroup[e.Group]) == 0 {
-		delete(lg.byGroup, e.Group)
-	}
-}
+func (l *Loss) lastMs() int64 { return max(l.EndedMs, l.ChangedMs) }
 
 // claim records lost records, unless a loss that has ended covers them. It returns false if there is no room. of names
 // the loss, and its StartedMs is now. claim.AtMs is the time of the evidence, so a group that was deleted and created
@@ -194,14 +174,15 @@ func (lg *Ledger) claim(of Loss, claim Range) bool {
 	if claim.isEmpty() || claim.From < 0 {
 		return true
 	}
-	growth := lostRangeBytes
-	if into == nil {
-		growth += lossBytes + len(of.Group)
-	} else if !into.IsOpen() || slices.ContainsFunc(into.Ranges, func(r Range) bool { return r.overlaps(&claim) }) {
-		growth = 0
-	}
-	if of.Ranges = []Range{claim}; growth > 0 && !lg.makeRoom(&of, growth) {
-		return false
+	if of.Ranges = []Range{claim}; of.IsOpen() && (into == nil || !slices.ContainsFunc(into.Ranges, claim.overlaps)) {
+		s, growth := of.share(), lostRangeBytes
+		if into == nil {
+			growth += lossBytes + len(of.Group)
+		}
+		if lg.openBytes[s]+growth > shareBytes[s] {
+			return false
+		}
+		lg.openBytes[s] += growth
 	}
 	if of.Ranges = nil; into == nil {
 		into = lg.insert(of)
@@ -211,7 +192,6 @@ func (lg *Ledger) claim(of Loss, claim Range) bool {
 		into.changed, into.unnoted = true, into.IsOpen()
 	}
 	into.changed, into.Idle = into.changed || into.Idle != of.Idle, of.Idle
-	lg.charge(into, into.sizeBytes+growth)
 	if of.Kind != finding.RecordsPossiblyLost {
 		lg.confirm(&of, claim)
 	}
@@ -227,9 +207,7 @@ func (lg *Ledger) noteUnverified(of Loss) {
 		}
 	}
 	of.Kind, of.Outcome, of.EndedMs = finding.RecordsPossiblyLost, Unverified, of.StartedMs
-	if lg.makeRoom(&of, lossBytes) {
-		lg.insert(of).changed = true
-	}
+	lg.insert(of).changed = true
 }
 
 // confirm ends the warnings about records that are now known to be lost.
@@ -263,16 +241,16 @@ func (lg *Ledger) has(of *Loss, matches func(*Loss) bool) bool {
 
 // wantsSummary reports whether the expiry of an idle group is to be recorded without its offsets. Most of the room
 // for offsets is kept for groups that have only just stopped.
-func (lg *Ledger) wantsSummary(of *Loss, fetchedLately bool) bool {
-	maxBytes := idleBytes / 4
-	if fetchedLately {
+func (lg *Ledger) wantsSummary(of *Loss, ranLately bool) bool {
+	maxBytes := shareBytes[idleShare] / 4
+	if ranLately {
 		maxBytes *= 3
 	}
 	hasOffsets := func(l *Loss) bool {
 		return l.Kind == finding.RecordsExpired && slices.ContainsFunc(l.Ranges, func(r Range) bool { return r.Partition != AllPartitions })
 	}
 	isExpiry := func(l *Loss) bool { return l.Kind == finding.RecordsExpired }
-	return (lg.idle.sizeBytes > maxBytes || lg.has(of, isExpiry) && !fetchedLately) && !lg.has(of, hasOffsets)
+	return (lg.openBytes[idleShare] > maxBytes || lg.has(of, isExpiry) && !ranLately) && !lg.has(of, hasOffsets)
 }
 
 // pastDoubt returns the first offset from one on that was not found to be only possibly lost.
@@ -300,40 +278,40 @@ func (lg *Ledger) update(of *Loss, partition int32, change func(*Loss, *Range)) 
 	}
 }
 
-// End ends each open loss for which outcome returns one.
-func (lg *Ledger) End(nowMs int64, outcome func(*Loss) string) {
+// End ends each open loss for which outcome returns one, and reports whether there was any.
+func (lg *Ledger) End(nowMs int64, outcome func(*Loss) string) (ended bool) {
 	for _, e := range lg.entries() {
 		if !e.IsOpen() {
 			continue
 		}
 		if e.Outcome = outcome(&e.Loss); !e.IsOpen() {
-			e.EndedMs, e.unnoted = max(nowMs, e.StartedMs), true
-			lg.seal(e)
+			e.EndedMs, e.unnoted, ended = max(nowMs, e.StartedMs), true, true
+			e.seal()
 		}
 	}
+	return ended
 }
 
 // Changes returns the JSON of the losses that have changed since the last call, and the events for the history. A loss
 // that keeps growing gets its event again, at intervals that grow with its age.
 func (lg *Ledger) Changes(nowMs int64) (changed [][]byte, events []history.Event) {
-	lg.active.allOpen, lg.idle.allOpen, lg.summaries.allOpen = false, false, false
-	sizeBytes := 0
 	for _, e := range lg.entries() {
 		if e.changed {
 			e.ChangedMs = max(nowMs, e.ChangedMs+1)
 			if e.IsOpen() && e.Count() == 0 {
 				e.Outcome, e.EndedMs, e.unnoted = Reprocessed, nowMs, true
 			}
-			lg.seal(e)
+			e.seal()
 		}
 		if e.unnoted && (!e.IsOpen() || nowMs-e.notedMs >= min((nowMs-e.StartedMs)/4, maxNotePauseMs)) {
 			e.unnoted, e.notedMs = false, nowMs
 			events = append(events, e.Event())
 		}
-		switch {
-		case !e.IsOpen() && nowMs-max(e.EndedMs, e.ChangedMs) > keepEndedMs:
-			lg.remove(e)
-		case e.unsaved && sizeBytes < maxChangeBytes:
+	}
+	lg.trim(nowMs)
+	sizeBytes := 0
+	for _, e := range lg.entries() {
+		if e.unsaved && sizeBytes < maxChangeBytes {
 			e.unsaved = false
 			sizeBytes += len(e.json)
 			changed = append(changed, e.json)
@@ -346,7 +324,7 @@ func (lg *Ledger) Changes(nowMs int64) (changed [][]byte, events []history.Event
 // kept them from the history. Summaries are too many for that.
 func (lg *Ledger) Renote(sinceMs int64) {
 	for _, e := range lg.entries() {
-		hasEvents := e.Outcome != NoData && e.Outcome != Unverified && e.share != &lg.summaries
+		hasEvents := e.Outcome != NoData && e.Outcome != Unverified && e.share() != summaryShare
 		e.unnoted = e.unnoted || hasEvents && (e.IsOpen() || e.EndedMs >= sinceMs)
 	}
 }
@@ -355,8 +333,9 @@ func (lg *Ledger) Renote(sinceMs int64) {
 func (lg *Ledger) Resave() (sizeBytes int) {
 	for _, e := range lg.entries() {
 		e.unsaved = true
+		sizeBytes += len(e.json)
 	}
-	return lg.active.sizeBytes + lg.idle.sizeBytes + lg.summaries.sizeBytes
+	return sizeBytes
 }
 
 // Encoded returns the JSON of the losses for which visible returns true, and a digest of them.

@@ -69,10 +69,50 @@ func TestLedgersAgreeInWhateverOrderTheyMerge(t *testing.T) {
 	})
 }
 
+func TestTwoCoordinatorsThatAddToOneLossKeepAllRanges(t *testing.T) {
+	var former, next Ledger
+	skip := func(lg *Ledger, atMs, from int64) {
+		lg.claim(Loss{Kind: finding.RecordsSkipped, Group: "g", StartedMs: atMs}, Range{From: from, To: from + 5, Count: 5})
+		lg.Changes(atMs)
+	}
+	copyTo := func(to, from *Ledger) (digest uint32) {
+		to.Merge(from.Losses()[0])
+		to.Changes(9)
+		_, digest = to.Encoded(func(*Loss) bool { return true })
+		return digest
+	}
+	skip(&former, 1, 0)
+	copyTo(&next, &former)
+	skip(&former, 2, 10)
+	skip(&next, 3, 20)
+	if copyTo(&next, &former) != copyTo(&former, &next) || former.Losses()[0].Count() != 15 {
+		t.Errorf("the ledgers have %+v and %+v", former.Losses(), next.Losses())
+	}
+}
+
+func TestEndedLossesMakeRoomTheOldestFirst(t *testing.T) {
+	var lg Ledger
+	const ended = 20_000
+	for i := range int64(ended) {
+		lg.Merge(Loss{Kind: finding.RecordsSkipped, Group: fmt.Sprintf("%05d", i), Outcome: Acknowledged, EndedMs: i})
+	}
+	lg.Changes(ended)
+	if kept := lg.Losses(); len(kept) == ended || kept[0].EndedMs != int64(ended-len(kept)) {
+		t.Errorf("%d are kept, from %+v on", len(kept), kept[0])
+	}
+	if lg.Changes(ended + keepEndedMs); len(lg.byGroup) > 0 {
+		t.Errorf("%d are kept for ever", len(lg.byGroup))
+	}
+}
+
 func TestAFullLedgerIsABlindSpotAndKeepsWhatItHas(t *testing.T) {
 	w := newRunningWorld()
-	for i := 0; w.ledger.claim(Loss{Kind: finding.RecordsSkipped, Group: fmt.Sprint(i), StartedMs: 1}, Range{To: 1, Count: 1}); i++ {
-		w.ledger.seal(w.ledger.byGroup[fmt.Sprint(i)][0])
+	claimsAnother := func() bool {
+		return w.ledger.claim(Loss{Kind: finding.RecordsSkipped, Group: fmt.Sprint(len(w.ledger.byGroup)), StartedMs: 1}, Range{To: 1, Count: 1})
+	}
+	for ; claimsAnother(); w.ledger.Changes(w.nowMs) { // which replaces the estimated sizes
+		for claimsAnother() {
+		}
 	}
 	w.ledger.Merge(Loss{Kind: finding.RecordsSkipped, Group: "of a peer", Ranges: []Range{{To: 1, Count: 1}}})
 	w.skip()
@@ -113,9 +153,11 @@ func TestAbandonedGroupsCostLittleAndDisplaceNobody(t *testing.T) {
 		t.Errorf("the active group has %q", w.findings())
 	}
 	w.stop(50)
+	w.pass(30)
+	w.restartLeader()
 	w.deleteBelow(80, 80)
 	w.pass(10)
-	if got := w.findings(); got != "skipped 50 [10,60); expired 15 [65,80)" {
+	if got := w.findings(); got != "skipped 50 [10,60); deleted_uncommitted [65,80)" {
 		t.Errorf("a group that has only just stopped has %q", got)
 	}
 	w.acknowledge()

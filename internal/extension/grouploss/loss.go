@@ -154,7 +154,7 @@ func (l *Loss) Event() history.Event {
 	return e
 }
 
-func (r *Range) overlaps(o *Range) bool {
+func (r *Range) overlaps(o Range) bool {
 	return r.Partition == o.Partition && r.From < o.To && o.From < r.To
 }
 
@@ -207,7 +207,7 @@ func (l *Loss) add(claim Range) bool {
 				r.Bound = AtLeast
 			}
 			return grown
-		case r.overlaps(&claim):
+		case r.overlaps(claim):
 			before := *r
 			r.merge(claim)
 			l.absorb(i)
@@ -234,11 +234,22 @@ func (l *Loss) add(claim Range) bool {
 	return true
 }
 
+// addMissing adds those of some open ranges that the loss does not cover, and reports whether that has changed it.
+func (l *Loss) addMissing(ranges []Range) (changed bool) {
+	for _, r := range ranges {
+		covers := func(own Range) bool { return own.Partition == r.Partition && own.covers(&r) }
+		if !r.Done && r.Partition != AllPartitions && !slices.ContainsFunc(l.Ranges, covers) {
+			changed = l.add(r) || changed
+		}
+	}
+	return changed
+}
+
 // absorb removes the later ranges into which range i has grown.
 func (l *Loss) absorb(i int) {
 	r := &l.Ranges[i]
 	rest := slices.DeleteFunc(l.Ranges[i+1:], func(o Range) bool {
-		if o.Done || !r.overlaps(&o) {
+		if o.Done || !r.overlaps(o) {
 			return false
 		}
 		r.merge(o)
@@ -250,7 +261,7 @@ func (l *Loss) absorb(i int) {
 // excuse returns what is left of a claim after the ranges of a loss that has ended.
 func (l *Loss) excuse(claim Range) Range {
 	for i := range l.Ranges {
-		if r := &l.Ranges[i]; !r.Done && r.overlaps(&claim) {
+		if r := &l.Ranges[i]; !r.Done && r.overlaps(claim) {
 			claim.Count -= min(r.Count, r.To-max(r.From, claim.From))
 			if r.From <= claim.From {
 				claim.From = r.To

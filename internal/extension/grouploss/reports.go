@@ -84,11 +84,7 @@ func (c *check) seeReports(busy map[reporterKey]bool) {
 	}
 	for i := range c.Partitions {
 		o := &c.Partitions[i]
-		reports := o.Commits // it has the last report of each consumer, which its successor has overwritten
-		if len(reports) == 0 {
-			reports = []series.Commit{{AtMs: o.CommitMs, Metadata: o.Metadata}}
-		}
-		for _, report := range reports {
+		for _, report := range append(slices.Clip(o.Commits), series.Commit{AtMs: o.CommitMs, Metadata: o.Metadata}) {
 			if b, err := ReadReport(report.Metadata); err == nil {
 				c.seeReport(o, &b, min(cmp.Or(report.AtMs, c.nowMs), c.nowMs))
 			}

@@ -53,7 +53,8 @@ type Offsets struct {
 	Start int64
 	// Delivery is nil unless the leader is a Tidemark broker.
 	Delivery *readerreport.Delivery
-	// Commits has the latest events behind Committed, the oldest first. Only a Tidemark coordinator knows them.
+	// Commits has the latest events behind Committed, the oldest first. Only a Tidemark coordinator knows them. For a
+	// companion, it has the AtMs and Metadata of the reports that another reporter has lately overwritten.
 	Commits []Commit
 	// Expired has the offsets that were deleted before a share group had finished them.
 	Expired []sharereport.Loss
@@ -65,7 +66,7 @@ type Commit struct {
 	Seq int64
 	// From is Unknown if there was no offset. Otherwise the group had committed it since FromMs.
 	From, To, FromMs int64
-	// AtMs and Metadata are those of the last commit.
+	// AtMs is the time of the last commit.
 	AtMs     int64
 	Metadata string
 	// Client is the readerreport.ClientHash of the member, or else of whoever sent the request.
@@ -87,7 +88,7 @@ type Committers struct {
 	Clients []uint32
 	// Joins is true if the group's consumers are members, as opposed to those that use assign().
 	Joins bool
-	// Once is true if the coordinator has seen no commit of the group, or only its first, as after an import of offsets.
+	// Once is true if the coordinator knows of only one commit of the group, as after an import of offsets.
 	Once bool
 	// EmptyMs is since when such a group is known to have no members, or 0.
 	EmptyMs int64

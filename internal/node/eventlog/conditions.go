@@ -212,14 +212,8 @@ func (c *Log) interruptFindings() {
 // closeFindings ends those that an earlier run left open, at its last sign of life. Those of groups stay open, because
 // store.Monitor resumes them.
 func (c *Log) closeFindings(aliveMs int64) {
-	q := &history.Query{Events: true, Kinds: []history.Kind{history.FindingStarted, history.FindingEnded}}
-	events := history.Merge(c.Events(q, nowMs()).Events)
-	ended := map[string]bool{}
-	for _, e := range events {
-		ended[e.Key] = ended[e.Key] || e.Kind == history.FindingEnded
-	}
-	for _, e := range events {
-		if !ended[e.Key] && e.Finding != nil && e.AtMs < c.startedMs && e.Group == "" {
+	for _, e := range c.OpenFindings() {
+		if e.AtMs < c.startedMs && e.Group == "" {
 			c.Note(interruption(e, aliveMs))
 		}
 	}

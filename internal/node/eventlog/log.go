@@ -17,10 +17,6 @@ const (
 	burstMs = 10_000
 	// maxLosses is how many losses stay in memory.
 	maxLosses = 256
-	// maxReaders is how many queries read the files at a time.
-	maxReaders = 2
-	// readTimeout ends before a tool takes the node for silent. The later requests of its connection wait as long.
-	readTimeout = 3 * time.Second
 )
 
 // Options configure a Log.
@@ -38,7 +34,7 @@ type Log struct {
 	opts      Options
 	files     *files
 	startedMs int64
-	readers   chan struct{}
+	readers   readers
 	// conditions are those that Watch checks.
 	conditions atomic.Pointer[[]Condition]
 
@@ -64,7 +60,7 @@ type burstOf struct {
 func New(o Options) *Log {
 	f := &files{}
 	return &Log{
-		Store: store.New(f), opts: o, files: f, startedMs: nowMs(), readers: make(chan struct{}, maxReaders),
+		Store: store.New(f), opts: o, files: f, startedMs: nowMs(), readers: make(readers, maxReaders),
 		stop: make(chan struct{}), done: make(chan struct{}), bursts: map[burstOf]int64{}, shortened: shortenings{},
 		episodes: episodes{nodeID: o.NodeID},
 	}
@@ -163,24 +159,10 @@ func (c *Log) Answer(ctx context.Context, q *history.Query) (history.Answer, err
 	if q.Live {
 		return c.live(), nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
-	defer cancel()
-	select {
-	case c.readers <- struct{}{}:
-	case <-ctx.Done():
-		return c.Bare(), ctx.Err()
+	var a history.Answer
+	if err := c.readers.read(ctx, func(context.Context) { a = c.Events(q, nowMs()) }); err != nil {
+		return c.Bare(), err
 	}
-	read := make(chan history.Answer, 1)
-	go func() {
-		read <- c.Events(q, nowMs())
-		<-c.readers
-	}()
-	select {
-	case a := <-read:
-		a.Node = c.opts.NodeID
-		a.StartedMs = c.startedMs
-		return a, nil
-	case <-ctx.Done():
-		return c.Bare(), ctx.Err()
-	}
+	a.Node, a.StartedMs = c.opts.NodeID, c.startedMs
+	return a, nil
 }

@@ -64,7 +64,7 @@ func TestAFailoverOfTenThousandPartitionsIsOneEventWithEachHighWatermark(t *test
 	var told []history.Event
 	for _, node := range []int32{2, 3} {
 		r := newMetadataReader(t, node, partitions)
-		kept := store.New(&store.Memory{})
+		kept := store.New(store.Dir(t.TempDir()))
 		for i, slice := range slices.Collect(slices.Chunk(records, 1000)) {
 			kept.Note(r.batch(int64(100*i), slice...)[0])
 		}

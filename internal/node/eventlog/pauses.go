@@ -20,14 +20,9 @@ const (
 func (c *Log) watchPauses(ctx context.Context) {
 	for last := time.Now(); wait.Sleep(ctx, pauseTick) == nil; {
 		now := time.Now()
-		c.noteTick(last, now)
+		if gap := now.Sub(last); gap >= minPause { // by the monotonic clock, so setting the time is no pause
+			c.Note(history.Event{AtMs: now.Add(-gap).UnixMilli(), Kind: history.Paused, Node: &c.opts.NodeID, TookMs: gap.Milliseconds()})
+		}
 		last = now
-	}
-}
-
-// noteTick goes by the monotonic clock, so setting the time is no pause.
-func (c *Log) noteTick(last, now time.Time) {
-	if gap := now.Sub(last); gap >= minPause {
-		c.Note(history.Event{AtMs: now.Add(-gap).UnixMilli(), Kind: history.Paused, Node: &c.opts.NodeID, TookMs: gap.Milliseconds()})
 	}
 }

@@ -21,12 +21,6 @@ const (
 	takeoverPause = 200 * time.Millisecond
 )
 
-// Replicas is what a Sampler needs of replica.Manager.
-type Replicas interface {
-	Ends() []series.Sample
-	ListOffsets(*replica.ListOffsetsInput) []replica.ListOffsetsResult
-}
-
 // Groups is what a Sampler needs of groupservice.Progress.
 type Groups interface {
 	Samples(ctx context.Context, nowMs int64, all bool) (samples []series.Sample, complete bool)
@@ -39,7 +33,7 @@ type Groups interface {
 type Sampler struct {
 	NodeID   int32
 	Monitor  *store.Monitor
-	Replicas Replicas
+	Replicas *replica.Manager
 	Groups   Groups
 	Image    func() *image.Image
 	Send     func(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error)
@@ -47,8 +41,6 @@ type Sampler struct {
 	expected expectations
 	// incomplete counts the last rounds that have lacked active groups.
 	incomplete int
-	// settled counts the rounds of KeepLosses.
-	settled int
 }
 
 // Begin takes the first sample of the replicas. Call it before clients are served.
@@ -57,6 +49,10 @@ func (s *Sampler) Begin() { s.Monitor.Round(time.Now().UnixMilli(), s.Replicas.E
 // Run samples until ctx ends.
 func (s *Sampler) Run(ctx context.Context) {
 	defer s.Monitor.End()
+	defer func() { // nobody else can verify the last commits
+		s.verify(ctx, nil)
+		s.Monitor.FindLosses(wholeSecondMs(), s.sampleGroups(context.WithoutCancel(ctx), wholeSecondMs(), false))
+	}()
 	intervalMs := int64(store.IntervalMs)
 	var lastMs int64
 	for s.verifyTakeovers(ctx, untilNext(intervalMs)); ctx.Err() == nil; s.verifyTakeovers(ctx, untilNext(intervalMs)) {
@@ -70,7 +66,7 @@ func (s *Sampler) Run(ctx context.Context) {
 		}
 		intervalMs = s.Monitor.Round(nowMs, append(topics, groups...))
 		s.followExpectations(ctx)
-		if !s.coarsen(ctx, nowMs) {
+		if await(ctx, func() { s.Monitor.Coarsen(nowMs) }) != nil {
 			return
 		}
 	}
@@ -80,7 +76,7 @@ func (s *Sampler) Run(ctx context.Context) {
 	}
 }
 
-// verifyTakeovers spends the pause between two rounds on the groups whose consumer has just been replaced.
+// verifyTakeovers spends the pause between two rounds on the groups whose consumer or coordinator has just been replaced.
 func (s *Sampler) verifyTakeovers(ctx context.Context, pause time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, pause)
 	defer cancel()
@@ -93,13 +89,19 @@ func (s *Sampler) verifyTakeovers(ctx context.Context, pause time.Duration) {
 			for range len(takeovers) {
 				ids = append(ids, <-takeovers)
 			}
-			atMs := wholeSecondMs()
-			samples := s.Groups.SamplesOf(ctx, atMs, slices.Compact(slices.Sorted(slices.Values(ids))))
-			if s.addEnds(ctx, samples); ctx.Err() == nil {
-				s.Monitor.Losses.Observe(atMs, samples)
-			}
+			s.verify(ctx, slices.Compact(slices.Sorted(slices.Values(ids))))
 		}
 	}
+}
+
+// verify outlasts ctx, because a group that has moved away cannot be sampled again.
+func (s *Sampler) verify(ctx context.Context, ids []string) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*patience)
+	defer cancel()
+	atMs := wholeSecondMs()
+	samples := s.Groups.SamplesOf(ctx, atMs, ids)
+	s.addEnds(ctx, samples)
+	s.Monitor.FindLosses(atMs, samples)
 }
 
 // All brokers sample at the same whole seconds, so that their counts of a topic cover the same times.
@@ -122,19 +124,4 @@ func (s *Sampler) sampleGroups(ctx context.Context, nowMs int64, all bool) []ser
 	}
 	s.addEnds(ctx, samples)
 	return samples
-}
-
-// coarsen does not let a disk that hangs hold up a stop.
-func (s *Sampler) coarsen(ctx context.Context, nowMs int64) (ended bool) {
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		s.Monitor.Coarsen(nowMs)
-	}()
-	select {
-	case <-done:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -2,7 +2,6 @@ package eventlog
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -24,35 +23,22 @@ const roundsPerPass = 12
 // KeepLosses loads the ledger of lost records. Until ctx ends, it then merges the ledger of one peer in each interval,
 // and ends the losses that are acknowledged or deleted. So every broker has all losses, and any may be down.
 func (s *Sampler) KeepLosses(ctx context.Context) {
-	losses := s.Monitor.Losses
-	go losses.Load() // a disk that hangs must not hold up a stop
-	select {
-	case <-losses.Loaded():
-	case <-ctx.Done():
-	}
-	merged := map[int32]uint32{} // the digest of each peer's last answer
-	for peer := s.NodeID; ctx.Err() == nil; _ = wait.Sleep(ctx, store.IntervalMs*time.Millisecond) {
-		if peer = s.peerAfter(peer); peer != s.NodeID {
+	_ = await(ctx, s.Monitor.Losses.Load) // after an error, the loop does not begin
+	merged := map[int32]uint32{}          // the digest of each peer's last answer
+	for round := 0; ctx.Err() == nil; round++ {
+		var peers []int32
+		for b := range s.Image().Cluster.All() {
+			if !b.Fenced && b.ID != s.NodeID {
+				peers = append(peers, b.ID)
+			}
+		}
+		if len(peers) > 0 {
+			peer := peers[(round+int(s.NodeID))%len(peers)]
 			merged[peer] = s.mergeLosses(ctx, peer, merged[peer])
 		}
-		s.settleLosses(ctx)
+		s.settleLosses(ctx, round)
+		_ = wait.Sleep(ctx, store.IntervalMs*time.Millisecond)
 	}
-}
-
-// peerAfter returns the next broker that is up, or this one if there is no other.
-func (s *Sampler) peerAfter(last int32) int32 {
-	var peers []int32
-	for b := range s.Image().Cluster.All() {
-		if !b.Fenced && b.ID != s.NodeID {
-			peers = append(peers, b.ID)
-		}
-	}
-	if len(peers) == 0 {
-		return s.NodeID
-	}
-	slices.Sort(peers)
-	next, _ := slices.BinarySearch(peers, last+1)
-	return peers[next%len(peers)]
 }
 
 // mergeLosses fetches a peer's ledger unless it still has the known digest, and returns the digest that is merged now.
@@ -71,13 +57,12 @@ func (s *Sampler) mergeLosses(ctx context.Context, peer int32, known uint32) uin
 	return digest
 }
 
-func (s *Sampler) settleLosses(ctx context.Context) {
+func (s *Sampler) settleLosses(ctx context.Context, round int) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	atMs := nowMs()
 	deleted := map[string]bool{}
-	s.settled++
-	for _, group := range s.Monitor.Losses.Groups(s.settled%roundsPerPass, roundsPerPass) {
+	for _, group := range s.Monitor.Losses.Groups(round%roundsPerPass, roundsPerPass) {
 		deleted[group] = s.Groups.IsGone(ctx, group)
 	}
 	im := s.Image()

@@ -11,7 +11,7 @@ import (
 )
 
 func TestAGrowingLossHasTheCountOfTheLedger(t *testing.T) {
-	r := RecordedIn(&store.Memory{})
+	r := RecordedIn(store.Dir(t.TempDir()))
 	loss := grouploss.Loss{Kind: finding.RecordsExpired, Group: "g", Topic: "t", StartedMs: 1, Ranges: []grouploss.Range{{To: 5, Count: 5}}}
 	r.Store.Note(loss.Event())
 	if err := r.Store.Flush(); err != nil {

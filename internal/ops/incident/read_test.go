@@ -47,7 +47,7 @@ func (stored) Series(context.Context, series.Question) (cover.Reading[[]series.S
 
 func TestRestartsOfALargeNodeLeaveAGroupsHistoryComplete(t *testing.T) {
 	const restarts = 6
-	s := stored{store.New(&store.Memory{})}
+	s := stored{store.New(store.Dir(t.TempDir()))}
 	for i := range int64(restarts) {
 		offline := history.Event{AtMs: 1 + i, Kind: history.LeadersChanged, Key: fmt.Sprint(i)}
 		for topic := range 1000 {

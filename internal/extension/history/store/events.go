@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/tidemark-io/tidemark/internal/extension/finding"
 	"github.com/tidemark-io/tidemark/internal/extension/history"
 )
 
@@ -81,6 +82,25 @@ func (s *Store) Events(q *history.Query, nowMs int64) history.Answer {
 		}
 	}
 	return a
+}
+
+// OpenFindings returns the start of each finding that has no end, the oldest first. It leaves out the losses of groups,
+// which the ledger follows.
+func (s *Store) OpenFindings() []history.Event {
+	var starts []history.Event
+	ended := map[string]bool{}
+	s.Scan(shelfFor(history.FindingStarted), func(_ int64, payload []byte) bool {
+		var e history.Event
+		switch {
+		case json.Unmarshal(payload, &e) != nil || e.Finding == nil:
+		case e.Kind == history.FindingEnded:
+			ended[e.Key] = true
+		case e.Group == "" || e.Finding.Kind == finding.GroupLate:
+			starts = append(starts, e)
+		}
+		return true
+	})
+	return history.Merge(slices.DeleteFunc(starts, func(e history.Event) bool { return ended[e.Key] }))
 }
 
 // sinceMs returns the time of the oldest event.

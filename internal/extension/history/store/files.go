@@ -1,15 +1,10 @@
 package store
 
 import (
-	"bytes"
 	"errors"
 	"io"
-	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
-	"sync"
 )
 
 // Files is one directory. It may have other files too. Calls may come from several goroutines.
@@ -63,57 +58,3 @@ func (d Dir) Append(name string, data []byte, durable bool) error {
 
 // Remove implements Files.
 func (d Dir) Remove(name string) error { return os.Remove(d.path(name)) }
-
-// Memory is Files for a process without a directory. Its zero value is empty.
-type Memory struct {
-	mu    sync.Mutex
-	files map[string][]byte
-}
-
-// List implements Files.
-func (m *Memory) List() ([]string, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return slices.Sorted(maps.Keys(m.files)), nil
-}
-
-func (m *Memory) content(name string) ([]byte, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	data, ok := m.files[name]
-	if !ok {
-		return nil, fs.ErrNotExist
-	}
-	return data, nil
-}
-
-// Size implements Files.
-func (m *Memory) Size(name string) (int64, error) {
-	data, err := m.content(name)
-	return int64(len(data)), err
-}
-
-// Open implements Files.
-func (m *Memory) Open(name string) (io.ReadCloser, error) {
-	data, err := m.content(name)
-	return io.NopCloser(bytes.NewReader(data)), err
-}
-
-// Append implements Files.
-func (m *Memory) Append(name string, data []byte, _ bool) error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.files == nil {
-		m.files = map[string][]byte{}
-	}
-	m.files[name] = append(m.files[name], data...)
-	return nil
-}
-
-// Remove implements Files.
-func (m *Memory) Remove(name string) error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	delete(m.files, name)
-	return nil
-}

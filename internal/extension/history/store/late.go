@@ -28,8 +28,7 @@ const freshMs = 30_000
 // clock measures the delay of a group in one partition.
 type clock struct {
 	grouphealth.Clock
-	partition int32
-	marker    bool // the only uncommitted offset is taken for a transaction marker
+	marker bool // the only uncommitted offset is taken for a transaction marker
 	// inFlightMs is the age of the oldest unfinished record by the report in this round's sample, or 0.
 	inFlightMs int64
 }
@@ -39,20 +38,6 @@ func (c *clock) hear(nowMs int64, o *series.Offsets, report *beacon.Beacon) {
 	if report.OldestOffset >= 0 && nowMs-cmp.Or(o.CommitMs, report.AtMs) <= freshMs {
 		c.inFlightMs = max(0, report.OldestAgeMs)
 	}
-}
-
-func alignClocks(old []clock, partitions []series.Offsets) []clock {
-	if slices.EqualFunc(old, partitions, func(c clock, o series.Offsets) bool { return c.partition == o.Partition }) {
-		return old
-	}
-	clocks := make([]clock, len(partitions))
-	for i, o := range partitions {
-		clocks[i] = clock{partition: o.Partition}
-		if at, ok := slices.BinarySearchFunc(old, o.Partition, func(c clock, p int32) int { return cmp.Compare(c.partition, p) }); ok {
-			clocks[i] = old[at]
-		}
-	}
-	return clocks
 }
 
 // see takes a sample. If a new commit leaves exactly one offset, that one does not count: many clients never commit
@@ -84,7 +69,7 @@ type lateGroup struct {
 	watch  grouphealth.Watch
 	sample grouphealth.Sample // of the last round that had the group
 	seenMs int64
-	topics map[string][]clock // of that round
+	topics map[string][]mark // of that round
 	// worst is the partition with the longest delay, and named the one in the open finding.
 	worstTopic     string
 	worstPartition int32
@@ -97,22 +82,23 @@ func (l *lateGroups) group(name string, nowMs int64) *lateGroup {
 		l.groups = map[string]*lateGroup{}
 	}
 	if l.groups[name] == nil {
-		l.groups[name] = &lateGroup{seenMs: nowMs, topics: map[string][]clock{}}
+		l.groups[name] = &lateGroup{seenMs: nowMs, topics: map[string][]mark{}}
 	}
 	return l.groups[name]
 }
 
 // see adds one topic of a group to the round. It returns the delay there, rounded up to seconds.
-func (l *lateGroups) see(nowMs int64, s *series.Sample, clocks []clock) (delayMs int64) {
+func (l *lateGroups) see(nowMs int64, s *series.Sample, marks []mark) (delayMs int64) {
 	g := l.group(s.Group, nowMs)
 	if g.sample.AtMs != nowMs {
 		g.sample, g.seenMs = grouphealth.Sample{AtMs: nowMs, Members: s.Members}, nowMs
 		clear(g.topics)
 	}
-	g.topics[s.Topic] = clocks
+	g.topics[s.Topic] = marks
 	for i := range s.Partitions {
-		o, inFlightMs := &s.Partitions[i], clocks[i].inFlightMs
-		clocks[i].inFlightMs = 0
+		o, c := &s.Partitions[i], marks[i].clock
+		inFlightMs := c.inFlightMs
+		c.inFlightMs = 0
 		if o.Committed < 0 {
 			continue
 		}
@@ -120,7 +106,7 @@ func (l *lateGroups) see(nowMs int64, s *series.Sample, clocks []clock) (delayMs
 			g.sample.Unbounded = true
 			continue
 		}
-		step := clocks[i].see(nowMs, o, inFlightMs)
+		step := c.see(nowMs, o, inFlightMs)
 		heldMs := min(step.StillMs, inFlightMs)
 		g.sample.HeldMs = max(g.sample.HeldMs, heldMs)
 		if companion.Is(s.Group) {
@@ -180,7 +166,6 @@ func (g *lateGroup) event(kind history.Kind, name string, i grouphealth.Incident
 
 // Expect sets what operators have stated about groups. The monitor keeps stated, and does not change it.
 func (k *Monitor) Expect(stated grouphealth.Expectations) {
-	k.Losses.expect(stated)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.tracker.late.stated = stated
@@ -207,9 +192,9 @@ func (k *Monitor) standing(nowMs int64, name string) (s grouphealth.Standing) {
 	}
 	s = g.watch.Standing(nowMs)
 	s.Clocks = map[string][]byte{}
-	for topic, clocks := range g.topics {
-		for i := range clocks {
-			s.Clocks[topic] = clocks[i].Append(s.Clocks[topic], clocks[i].partition, nowMs)
+	for topic, marks := range g.topics {
+		for _, m := range marks {
+			s.Clocks[topic] = m.clock.Append(s.Clocks[topic], m.partition, nowMs)
 		}
 	}
 	return s
@@ -243,7 +228,7 @@ func (k *Monitor) restoreLate(nowMs int64) {
 		return
 	}
 	l.restored = true
-	peaks, open := k.storedPeaks(), k.openLateFindings()
+	peaks, open := k.storedPeaks(), k.store.OpenFindings()
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for name, p := range peaks {
@@ -251,8 +236,15 @@ func (k *Monitor) restoreLate(nowMs int64) {
 		g.watch.Restore(p)
 		g.saved = p
 	}
-	for name, e := range open {
-		g, f := l.group(name, nowMs), e.Finding
+	for _, e := range open {
+		name, f := e.Group, e.Finding
+		if f.Kind != finding.GroupLate {
+			continue
+		}
+		if strings.Contains(e.Key, companion.Of(name)) {
+			name = companion.Of(name)
+		}
+		g := l.group(name, nowMs)
 		g.named = e.Topics
 		g.watch.Resume(grouphealth.Incident{
 			Cause: grouphealth.Cause(f.Cause), StartMs: e.AtMs, LastMs: nowMs, PeakLag: f.PeakLag, PeakDelayMs: f.PeakDelayMs, LimitMs: f.LimitMs,
@@ -270,21 +262,4 @@ func (k *Monitor) storedPeaks() map[string]grouphealth.Peaks {
 		return true
 	})
 	return peaks
-}
-
-func (k *Monitor) openLateFindings() map[string]history.Event {
-	open := map[string]history.Event{}
-	k.store.Scan(shelfFor(history.FindingStarted), func(_ int64, payload []byte) bool {
-		var e history.Event
-		if json.Unmarshal(payload, &e) == nil && e.Finding != nil && e.Finding.Kind == finding.GroupLate {
-			name := e.Group
-			if strings.Contains(e.Key, companion.Of(name)) {
-				name = companion.Of(name)
-			}
-			open[name] = e
-		}
-		return true
-	})
-	maps.DeleteFunc(open, func(_ string, e history.Event) bool { return e.Kind != history.FindingStarted })
-	return open
 }

@@ -32,7 +32,7 @@ func (c *consumer) standing() grouphealth.Standing {
 }
 
 func TestAStallIsOneFindingAcrossACrash(t *testing.T) {
-	c := &consumer{node: newNode()}
+	c := &consumer{node: newNode(t)}
 	c.run(30, true)
 	c.run(240, false)
 	c.crash()
@@ -63,7 +63,7 @@ func (n *node) hang(group string, end, sinceMs, agoMs, seconds int64) {
 func TestARecordThatHangsInFlightIsOneFindingOfItsGroup(t *testing.T) {
 	for _, name := range []string{"g", companion.Of("g")} {
 		for _, end := range []int64{4, 50} { // as the last record, it looks like a marker
-			n := newNode()
+			n := newNode(t)
 			sinceMs := n.nowMs
 			n.hang(name, end, sinceMs, 0, 170)
 			early := len(n.events())
@@ -84,7 +84,7 @@ func TestARecordThatHangsInFlightIsOneFindingOfItsGroup(t *testing.T) {
 }
 
 func TestTheCompanionOfAStoppedOrMutedConsumerIsNotLate(t *testing.T) {
-	n := newNode()
+	n := newNode(t)
 	n.Expect(grouphealth.Expectations{"muted": {NoAlert: true}})
 	n.hang(companion.Of("stopped"), 50, n.nowMs, 60_000, 1200)
 	n.hang(companion.Of("muted"), 50, n.nowMs, 0, 1200)
@@ -94,7 +94,7 @@ func TestTheCompanionOfAStoppedOrMutedConsumerIsNotLate(t *testing.T) {
 }
 
 func TestAFindingEndsWhenItsGroupHasGone(t *testing.T) {
-	c := &consumer{node: newNode()}
+	c := &consumer{node: newNode(t)}
 	c.run(30, true)
 	c.run(240, false)
 	c.crash()
@@ -107,7 +107,7 @@ func TestAFindingEndsWhenItsGroupHasGone(t *testing.T) {
 }
 
 func TestAStatedLimitHoldsInTheHistory(t *testing.T) {
-	c := &consumer{node: newNode()}
+	c := &consumer{node: newNode(t)}
 	c.Expect(grouphealth.Expectations{"g": {MaxDelayMs: 600_000}})
 	c.run(30, true)
 	c.run(590, false)
@@ -119,7 +119,7 @@ func TestAStatedLimitHoldsInTheHistory(t *testing.T) {
 }
 
 func TestTheUsualPeakSurvivesACrash(t *testing.T) {
-	c := &consumer{node: newNode()}
+	c := &consumer{node: newNode(t)}
 	for range 4 {
 		c.run(5, true)
 		c.run(295, false)
@@ -136,7 +136,7 @@ func TestTheUsualPeakSurvivesACrash(t *testing.T) {
 }
 
 func TestAMarkerAtTheEndIsNoDelay(t *testing.T) {
-	n := newNode()
+	n := newNode(t)
 	n.after(5000, sample("g", 0, 0))
 	for range 300 {
 		n.after(5000, sample("g", 11, 10))
@@ -147,7 +147,7 @@ func TestAMarkerAtTheEndIsNoDelay(t *testing.T) {
 }
 
 func TestWhatANewMemberSkipsIsNotRead(t *testing.T) {
-	n := newNode()
+	n := newNode(t)
 	for _, fetched := range []int64{0, 150, unknown, 700, 800} {
 		s := sample("g", 900, 150)
 		if s.Partitions[0].Fetched = fetched; fetched == unknown {

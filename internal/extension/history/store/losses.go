@@ -28,7 +28,6 @@ type Losses struct {
 	mu       sync.Mutex
 	ledger   grouploss.Ledger
 	detector grouploss.Detector
-	stated   grouphealth.Expectations
 	// writtenBytes counts the changes since the whole ledger was last written.
 	writtenBytes int64
 	observedMs   int64
@@ -64,22 +63,15 @@ func (l *Losses) Merge(losses ...grouploss.Loss) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, loss := range losses {
-		l.ledger.Offer(loss)
+		l.ledger.Merge(loss)
 	}
 }
 
-func (l *Losses) expect(stated grouphealth.Expectations) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.stated = stated
-}
-
-// Observe looks for losses in samples. It does no I/O.
-func (l *Losses) Observe(nowMs int64, samples []series.Sample) {
+func (l *Losses) observe(nowMs int64, samples []series.Sample, stated grouphealth.Expectations) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.observedMs = nowMs
-	l.detector.Observe(&l.ledger, nowMs, samples, func(group string) bool { return l.stated.Of(group).Skips })
+	l.detector.Observe(&l.ledger, nowMs, samples, func(group string) bool { return stated.Of(group).Skips })
 	l.save(nowMs)
 }
 
@@ -87,21 +79,18 @@ func (l *Losses) Observe(nowMs int64, samples []series.Sample) {
 func (l *Losses) Settle(nowMs int64, acknowledged []string, isGone func(*grouploss.Loss) bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	ended := false
-	acknowledged = slices.Sorted(slices.Values(acknowledged))
-	isAcknowledged := func(loss *grouploss.Loss) bool {
-		_, found := slices.BinarySearch(acknowledged, loss.ID())
-		return found
+	ids := map[string]bool{}
+	for _, id := range acknowledged {
+		ids[id] = true
 	}
-	l.ledger.End(nowMs, func(loss *grouploss.Loss) (outcome string) {
+	ended := l.ledger.End(nowMs, func(loss *grouploss.Loss) string {
 		switch {
-		case len(acknowledged) > 0 && isAcknowledged(loss):
-			outcome = grouploss.Acknowledged
+		case len(ids) > 0 && ids[loss.ID()]:
+			return grouploss.Acknowledged
 		case isGone != nil && isGone(loss):
-			outcome = grouploss.Deleted
+			return grouploss.Deleted
 		}
-		ended = ended || outcome != ""
-		return outcome
+		return ""
 	})
 	if ended {
 		l.save(nowMs)

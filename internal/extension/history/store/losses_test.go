@@ -10,14 +10,14 @@ import (
 )
 
 func TestAnOpenLossOutlastsAStormAndARestart(t *testing.T) {
-	files := &Memory{}
+	files := Dir(t.TempDir())
 	losses := newLosses(New(files))
 	old := grouploss.Loss{Kind: finding.RecordsSkipped, Group: "old", Ranges: []grouploss.Range{{To: 5, Count: 5}}}
 	losses.Merge(old)
 	noisy := grouploss.Loss{Kind: finding.RecordsExpired, Group: strings.Repeat("n", 100_000), Ranges: old.Ranges}
 	for noisy.ChangedMs = 1; noisy.ChangedMs < 200; noisy.ChangedMs++ { // more than the shelf holds
 		losses.Merge(noisy)
-		losses.Observe(noisy.ChangedMs, nil)
+		losses.observe(noisy.ChangedMs, nil, nil)
 		if err := losses.store.Flush(); err != nil {
 			t.Fatal(err)
 		}
@@ -42,11 +42,14 @@ const releasedLoss = `{"kind":"records_expired","group":"%s","topic":"orders","t
 // That release let a ledger grow to several times its limit, and then wrote all of it in every round.
 func TestAnOverfullLedgerOfAnEarlierReleaseOpensWholeAndComesToRest(t *testing.T) {
 	const groups = 5000
-	files := &Memory{}
+	files := Dir(t.TempDir())
 	st := New(files)
 	ranges := strings.TrimSuffix(strings.Repeat(`{"partition":0,"from":50,"to":100,"count":50,"at_ms":1800000000000},`, 16), ",")
 	for i := range groups {
 		st.Append(ledgerShelf, 2, fmt.Appendf(nil, releasedLoss, fmt.Sprint("abandoned-", i), "", ranges))
+		if i%500 > 0 {
+			continue
+		}
 		if err := st.Flush(); err != nil {
 			t.Fatal(err)
 		}
@@ -63,7 +66,7 @@ func TestAnOverfullLedgerOfAnEarlierReleaseOpensWholeAndComesToRest(t *testing.T
 			t.Fatalf("run %d has %d losses, of which the last is %+v", run, len(all), all[len(all)-1])
 		}
 		for round := range int64(12) {
-			losses.Observe(10+20*run+round, nil)
+			losses.observe(10+20*run+round, nil, nil)
 			if waiting := losses.store.shelfOf(ledgerShelf).waitingBytes; round >= 10 && waiting > 0 {
 				t.Fatalf("round %d still writes %d bytes", round, waiting)
 			}

@@ -46,7 +46,7 @@ func (k *Monitor) LimitTo(maxBytes int) {
 
 // Round takes the samples of one moment, and does no I/O. It returns the interval at which such rounds are affordable.
 func (k *Monitor) Round(nowMs int64, samples []series.Sample) (intervalMs int64) {
-	k.Losses.Observe(nowMs, samples)
+	k.FindLosses(nowMs, samples)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	out := k.tracker.round(nowMs, samples)
@@ -63,6 +63,14 @@ func (k *Monitor) Round(nowMs int64, samples []series.Sample) (intervalMs int64)
 	}
 	load := max(min(len(out.rows), rows)/rowsPerInterval, offsets/offsetsPerInterval)
 	return min(int64(1+load)*IntervalMs, maxIntervalMs)
+}
+
+// FindLosses is the part of Round that needs no fixed interval, and not all groups.
+func (k *Monitor) FindLosses(nowMs int64, samples []series.Sample) {
+	k.mu.Lock()
+	stated := k.tracker.late.stated
+	k.mu.Unlock()
+	k.Losses.observe(nowMs, samples, stated)
 }
 
 // End writes the idle times, before a stop. It does no I/O, and need not wait for a Coarsen that hangs.

@@ -24,17 +24,17 @@ const (
 // node is a keeper with its clock and its disk.
 type node struct {
 	*Monitor
-	files Memory
+	files Dir
 	nowMs int64
 }
 
-func newNode() *node {
-	n := &node{nowMs: startMs}
+func newNode(t testing.TB) *node {
+	n := &node{files: Dir(t.TempDir()), nowMs: startMs}
 	n.crash()
 	return n
 }
 
-func (n *node) crash() { n.Monitor = NewMonitor(New(&n.files)) }
+func (n *node) crash() { n.Monitor = NewMonitor(New(n.files)) }
 
 func (n *node) after(ms int64, samples ...series.Sample) {
 	n.nowMs += ms
@@ -65,7 +65,7 @@ func cameIn(answers ...series.Answer) (in int64) {
 }
 
 func TestPointsCountWhatHasMoved(t *testing.T) {
-	n := newNode()
+	n := newNode(t)
 	n.after(5000, sample("g", 100, unknown))
 	for _, step := range []struct {
 		what           string
@@ -90,7 +90,7 @@ func TestPointsCountWhatHasMoved(t *testing.T) {
 }
 
 func TestAnIdleTimeIsOnePointAndWritesNothing(t *testing.T) {
-	n := newNode()
+	n := newNode(t)
 	n.Expect(grouphealth.Expectations{"g": {NoAlert: true}}) // otherwise its lag is a finding
 	for range 700 {
 		n.after(5000, sample("", 9, unknown), sample("g", 9, 4))
@@ -111,8 +111,9 @@ func TestAnIdleTimeIsOnePointAndWritesNothing(t *testing.T) {
 }
 
 func TestEachRecordCountsOnceWhileLeadersChange(t *testing.T) {
+	test := t
 	rapid.Check(t, func(t *rapid.T) {
-		nodes := []*node{newNode(), newNode()}
+		nodes := []*node{newNode(test), newNode(test)}
 		for _, n := range nodes {
 			n.after(5000) // before the topic is created
 		}
@@ -136,7 +137,7 @@ func TestAWeekStaysWholeInSmallShelvesThroughCrashes(t *testing.T) {
 	usual := tiers
 	defer func() { tiers = usual }()
 	tiers[0].MaxBytes, tiers[1].MaxBytes = 2000, 4000
-	n := newNode()
+	n := newNode(t)
 	var want int64
 	for i := range int64(7 * 24 * 30) {
 		if i%97 == 0 {
@@ -158,7 +159,7 @@ func TestAWeekStaysWholeInSmallShelvesThroughCrashes(t *testing.T) {
 
 func TestAClockThatWasWrongHidesNoLaterPoints(t *testing.T) {
 	const yearMs = 365 * 24 * 3600_000
-	n := newNode()
+	n := newNode(t)
 	for i, ms := range []int64{5000, 5000, yearMs, 5000, -yearMs, 5000, 5000} {
 		n.after(ms, sample("g", int64(i), 0))
 	}
@@ -168,7 +169,7 @@ func TestAClockThatWasWrongHidesNoLaterPoints(t *testing.T) {
 }
 
 func TestDamageAndOverloadAreNamed(t *testing.T) {
-	n := newNode()
+	n := newNode(t)
 	for i := range int64(4) {
 		n.after(5000, sample("g", i, 0))
 		if i == 2 {
@@ -179,7 +180,7 @@ func TestDamageAndOverloadAreNamed(t *testing.T) {
 		t.Errorf("got %+v", a)
 	}
 
-	n = newNode()
+	n = newNode(t)
 	var many []series.Sample
 	for i := range 600 {
 		many = append(many, sample(fmt.Sprint(i, strings.Repeat("x", 30_000)), 0, 0))
@@ -198,7 +199,7 @@ func TestDamageAndOverloadAreNamed(t *testing.T) {
 }
 
 func TestAbandonedGroupsLeaveRoomForOneThatWorks(t *testing.T) {
-	n := newNode()
+	n := newNode(t)
 	n.LimitTo(10_000)
 	for i := range 100 {
 		s := sample(fmt.Sprint(i), 0, 0)
@@ -221,7 +222,7 @@ func (n *node) report(group string, b beacon.Beacon) {
 
 func TestARecordThatHoldsAGroupIsOneEventAcrossARestart(t *testing.T) {
 	for _, name := range []string{"g", companion.Of("g")} {
-		n := newNode()
+		n := newNode(t)
 		for i := range 8 {
 			if i == 4 {
 				n.crash()
@@ -256,7 +257,7 @@ func TestOnlyOneRecordThatStaysHoldsAGroup(t *testing.T) {
 		{"a record waits for its turn", beacon.Beacon{OldestAgeMs: heldMs}, 1000, 0},
 		{"an outage", beacon.Beacon{Attempts: 9, Paused: beacon.PausedOutage}, 1000, 0},
 	} {
-		n := newNode()
+		n := newNode(t)
 		for i := range int64(40) {
 			c.report.OldestOffset = i / c.every
 			n.report("g", c.report)
@@ -268,7 +269,7 @@ func TestOnlyOneRecordThatStaysHoldsAGroup(t *testing.T) {
 }
 
 func TestTheLastReportOfACompanionThatIsGoneDoesNotCount(t *testing.T) {
-	n := newNode()
+	n := newNode(t)
 	for i := range int64(5) {
 		s := sample(companion.Of("g"), 100*i, 0)
 		s.Partitions[0].Metadata = beacon.Encode(beacon.Beacon{AtMs: startMs, Attempts: 9}, beacon.DefaultLimit)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -18,21 +19,22 @@ var small = Shelf{Name: "small", MaxBytes: 2000}
 
 // tearing writes only the start of each append while room is not negative.
 type tearing struct {
-	Memory
+	Dir
 	room int
 }
 
 func (f *tearing) Append(name string, data []byte, durable bool) error {
 	if f.room < 0 {
-		return f.Memory.Append(name, data, durable)
+		return f.Dir.Append(name, data, durable)
 	}
-	f.Memory.Append(name, data[:min(f.room, len(data))], durable)
+	f.Dir.Append(name, data[:min(f.room, len(data))], durable)
 	return errors.New("full")
 }
 
 func TestPropertyEachEntryIsReadOnceOrLiesInAGap(t *testing.T) {
+	newDir := t.TempDir
 	rapid.Check(t, func(t *rapid.T) {
-		files := &tearing{room: -1}
+		files := &tearing{Dir(newDir()), -1}
 		s := New(files)
 		nowMs := int64(0)
 		t.Repeat(map[string]func(*rapid.T){
@@ -66,8 +68,10 @@ func TestPropertyEachEntryIsReadOnceOrLiesInAGap(t *testing.T) {
 					}
 				}
 				total := int64(0)
-				for _, data := range files.files {
-					total += int64(len(data))
+				names, _ := files.List()
+				for _, name := range names {
+					size, _ := files.Size(name)
+					total += size
 				}
 				if len(read) > 0 || total > small.MaxBytes {
 					t.Fatalf("%v are out of order, and the files have %d bytes", read, total)
@@ -87,14 +91,15 @@ func TestDamageCostsOnlyTheLinesThatItHits(t *testing.T) {
 		"zeros":          {one + strings.Repeat("\x00", len(two)), "a c gap 1-3"},
 		"an emptied one": {"", "c gap 0-3"},
 	} {
-		files := &Memory{}
+		files := Dir(t.TempDir())
 		s := New(files)
 		s.Append(small, 1, []byte("a"))
 		s.Append(small, 2, []byte("b"))
-		if err := s.Flush(); err != nil || string(files.files[name]) != one+two {
-			t.Fatalf("the format has changed: %q, %v", files.files, err)
+		s.Flush()
+		if data, err := os.ReadFile(files.path(name)); string(data) != one+two {
+			t.Fatalf("the format has changed: %q, %v", data, err)
 		}
-		files.files[name] = []byte(c.file)
+		os.WriteFile(files.path(name), []byte(c.file), 0o600)
 		s.Append(small, 3, []byte("c"))
 		s.Flush()
 		var got []string
@@ -131,7 +136,7 @@ func TestAStormPushesOutNoLoss(t *testing.T) {
 }
 
 func TestABriefAnswerHasAllOfThreeFailoversOfTenThousandPartitions(t *testing.T) {
-	s := New(&Memory{})
+	s := New(Dir(t.TempDir()))
 	for ms := range int64(3) {
 		failover := history.Event{AtMs: 1 + ms, Kind: history.LeadersChanged, Key: fmt.Sprint(ms), Topics: []history.Topic{{Name: "t"}}}
 		for i := range int32(10_000) {
@@ -155,7 +160,7 @@ func TestABriefAnswerHasAllOfThreeFailoversOfTenThousandPartitions(t *testing.T)
 
 func TestABriefAnswerHasAllRestartsOfALargeNodeThatItsShelfHolds(t *testing.T) {
 	const restarts = 4
-	s := New(&Memory{})
+	s := New(Dir(t.TempDir()))
 	for i := range int32(2 * restarts) {
 		state := &history.State{Leader: i%2*2 - 1, FormerLeader: 1 - i%2*2, ISR: []int32{1}, FormerISR: []int32{1}, Reason: history.ForShutdown}
 		e := history.Event{AtMs: 1 + int64(i), Kind: history.LeadersChanged, Key: fmt.Sprint(i)}
@@ -177,7 +182,9 @@ func TestABriefAnswerHasAllRestartsOfALargeNodeThatItsShelfHolds(t *testing.T) {
 func FuzzFile(f *testing.F) {
 	f.Add(entry{1, []byte(`{"kind":"lost","topics":[{"name":"t"}]}`)}.appendTo(nil))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		s := New(&Memory{files: map[string][]byte{"history-losses.0": slices.Clone(data)}})
+		files := Dir(t.TempDir())
+		files.Append("history-losses.0", data, false)
+		s := New(files)
 		s.Note(history.Event{AtMs: 5, Kind: history.Lost, Text: "new"})
 		s.Flush()
 		if events := s.Events(&history.Query{Events: true}, 9).Events; len(events) == 0 || events[len(events)-1].Text != "new" {
@@ -187,7 +194,7 @@ func FuzzFile(f *testing.F) {
 }
 
 func TestDamageAtTheEndOfAQuietShelfIsNoGapForEver(t *testing.T) {
-	files := &Memory{}
+	files := Dir(t.TempDir())
 	s := New(files)
 	s.Note(history.Event{AtMs: 1, Kind: history.TopicCreated})
 	s.Flush()

@@ -45,7 +45,6 @@ type track struct {
 	seenMs  int64
 	movedMs int64
 	marks   []mark
-	clocks  []clock      // of a group, one for each mark
 	idle    series.Point // not written yet; its ToMs is 0 if there is none
 	// reports changes with each new report, and reportedMs is when it last has.
 	reports, reportedMs int64
@@ -56,6 +55,7 @@ type track struct {
 type mark struct {
 	partition                  int32
 	end, read, done, committed int64
+	clock                      *clock // nil for a topic
 }
 
 // output is what a round adds to the history.
@@ -126,9 +126,9 @@ func (t *tracker) see(nowMs int64, s *series.Sample, out *output) {
 	}
 	p, suspect := tr.advance(nowMs, key, s)
 	if key.Companion { // its rows have no room for a delay
-		t.late.see(nowMs, s, tr.clocks)
+		t.late.see(nowMs, s, tr.marks)
 	} else if key.Group != "" {
-		p.PeakDelayMs = t.late.see(nowMs, s, tr.clocks)
+		p.PeakDelayMs = t.late.see(nowMs, s, tr.marks)
 	}
 	if key.Companion && nowMs-tr.reportedMs > silenceMs {
 		return
@@ -165,22 +165,21 @@ func (t *tracker) trackFor(key series.Key, s *series.Sample, out *output) *track
 			tr.seenMs = t.roundMs
 		}
 	}
-	if key.Group != "" {
-		tr.clocks = alignClocks(tr.clocks, s.Partitions)
-	}
-	tr.align(s.Partitions)
+	tr.align(s.Partitions, key.Group != "")
 	return tr
 }
 
-func (tr *track) align(partitions []series.Offsets) {
+func (tr *track) align(partitions []series.Offsets, ofGroup bool) {
 	if slices.EqualFunc(tr.marks, partitions, func(m mark, o series.Offsets) bool { return m.partition == o.Partition }) {
 		return
 	}
 	marks := make([]mark, len(partitions))
 	for i, o := range partitions {
-		marks[i] = mark{o.Partition, series.Unknown, series.Unknown, series.Unknown, series.Unknown}
+		marks[i] = mark{o.Partition, series.Unknown, series.Unknown, series.Unknown, series.Unknown, nil}
 		if old, ok := tr.markOf(o.Partition); ok {
 			marks[i] = old
+		} else if ofGroup {
+			marks[i].clock = &clock{}
 		} else if o.New && tr.seenMs > 0 {
 			marks[i].end = 0
 		}
@@ -204,7 +203,7 @@ func (tr *track) advance(nowMs int64, key series.Key, s *series.Sample) (p serie
 	endsKnown := true
 	for i := range s.Partitions {
 		o, m := &s.Partitions[i], &tr.marks[i]
-		now := mark{o.Partition, o.End, o.Fetched, series.Unknown, o.Committed}
+		now := mark{o.Partition, o.End, o.Fetched, series.Unknown, o.Committed, m.clock}
 		if o.Follows {
 			*m = now
 			continue
@@ -212,7 +211,7 @@ func (tr *track) advance(nowMs int64, key series.Key, s *series.Sample) (p serie
 		if report, err := reportIn(o.Metadata); err == nil {
 			now.read, now.done = report.Position, report.Effect
 			reports += report.AtMs
-			tr.clocks[i].hear(nowMs, o, &report)
+			m.clock.hear(nowMs, o, &report)
 			oldest = older(oldest, suspectOf(nowMs, o, &report))
 		}
 		tr.movedMs = max(tr.movedMs, o.MovedMs)

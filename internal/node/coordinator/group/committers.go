@@ -1,7 +1,10 @@
 package group
 
 import (
+	"maps"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -31,9 +34,11 @@ type Sender struct {
 // committers remembers who has moved the offsets of a group, for the rule on lost records. It is soft state.
 type committers struct {
 	series.Committers
+	// isCompanion is true if the commits are reports. The logs then have only those that another reporter has overwritten.
+	isCompanion bool
 	// lastMs is the time of the last commit, also of one that was loaded.
 	lastMs int64
-	// recurs is true if this coordinator has seen a commit that was not the group's first.
+	// recurs is true if this coordinator has seen or loaded a commit that was not the group's first.
 	recurs bool
 	// vacantMs is when the group was last seen without members, or 0.
 	vacantMs int64
@@ -59,8 +64,8 @@ type commitLog struct {
 type committer struct {
 	Sender
 	// member is a member hash, or 0. A sender that is no member is told from others by its connection.
-	member          uint32
-	valid, reporter bool
+	member uint32
+	valid  bool
 }
 
 func (c committer) is(other committer) bool {
@@ -99,7 +104,10 @@ func (s *Shard) readFormerTopic(id string, t *kmsg.OffsetCommitRequestTopic, now
 func (s *Shard) NoteCommit(nowMs int64, from Sender, req *kmsg.OffsetCommitRequest, transactional bool) (takesOver bool) {
 	g := s.ensure(s.next, req.Group)
 	c := &g.committers
-	by := committer{Sender: from, valid: true, reporter: companion.Is(req.Group)}
+	if c.isCompanion {
+		return false
+	}
+	by := committer{Sender: from, valid: true}
 	if client, isMember := s.clientOf(req.Group, req.MemberID); isMember {
 		by.Client, by.member = client, companion.MemberHash(req.MemberID)
 		c.add(client)
@@ -107,7 +115,7 @@ func (s *Shard) NoteCommit(nowMs int64, from Sender, req *kmsg.OffsetCommitReque
 		c.EmptyMs = 0
 	}
 	resumes := func(t kmsg.OffsetCommitRequestTopic) bool { return s.readFormerTopic(req.Group, &t, nowMs) }
-	isFirst := c.lastMs == 0 && !by.reporter && !slices.ContainsFunc(req.Topics, resumes)
+	isFirst := c.lastMs == 0 && !slices.ContainsFunc(req.Topics, resumes)
 	c.Closed, c.recurs = false, !isFirst
 	if isFirst && !transactional {
 		c.first, c.firstSeq = by, s.next+1
@@ -120,7 +128,7 @@ func (s *Shard) NoteCommit(nowMs int64, from Sender, req *kmsg.OffsetCommitReque
 		for _, p := range t.Partitions {
 			l := g.logOf(types.TopicPartition{Topic: t.Topic, Partition: p.Partition})
 			l.next, l.recreated = by, recreated
-			takesOver = takesOver || !isFirst && !by.reporter && len(l.commits) == 0 || l.by.valid && !l.by.is(by) && !by.reporter
+			takesOver = takesOver || !isFirst && len(l.commits) == 0 || l.by.valid && !l.by.is(by)
 		}
 	}
 	return takesOver
@@ -165,14 +173,24 @@ func (g *groupState) noteOwner(tp types.TopicPartition, member uint32, nowMs int
 
 // forgetLogs frees the logs of a group without consumers, whose commits have been sampled often enough.
 func (c *committers) forgetLogs(nowMs int64) {
+	if c.isCompanion {
+		maps.DeleteFunc(c.partitions, func(_ types.TopicPartition, l *commitLog) bool { return nowMs-l.heldMs > keepCommitsMs })
+	}
 	if age := nowMs - c.lastMs; age >= series.DormantAfterMs || c.Joins && age >= keepCommitsMs && c.vacantMs > c.lastMs {
 		c.partitions, c.first, c.conns = nil, committer{}, c.conns[max(0, len(c.conns)-1):]
 	}
 }
 
 // record is called when the offset of a partition changes from old, which is zero if there was none.
-func (c *committers) record(tp types.TopicPartition, old, o *Offset) {
-	c.lastMs = max(c.lastMs, o.CommitTimeMs)
+func (g *groupState) record(tp types.TopicPartition, old, o *Offset) {
+	c := &g.committers
+	c.lastMs, c.recurs = max(c.lastMs, o.CommitTimeMs), c.recurs || old.CommitTimeMs != 0
+	if c.isCompanion && old.CommitTimeMs != 0 && old.of(o.TopicID) && isOtherReporter(old.Metadata, o.Metadata) {
+		// This also happens during a load, because the last coordinator may not have judged the report yet.
+		l := g.logOf(tp)
+		l.add(series.Commit{AtMs: old.CommitTimeMs, Metadata: old.Metadata}, false)
+		l.heldMs = o.CommitTimeMs
+	}
 	l := c.partitions[tp]
 	if l == nil || !l.next.valid {
 		return
@@ -185,10 +203,6 @@ func (c *committers) record(tp types.TopicPartition, old, o *Offset) {
 	}
 	event.Recreated = l.recreated && event.From < 0
 	switch {
-	case by.reporter:
-		if event.Metadata = o.Metadata; len(l.commits) == 0 && event.From >= 0 { // the last report that was loaded
-			l.commits = []series.Commit{{AtMs: old.CommitTimeMs, Metadata: old.Metadata}}
-		}
 	case l.by.valid && !isSame:
 		event.TookOverMs = l.heldMs
 	case !l.by.valid && event.Member:
@@ -198,13 +212,25 @@ func (c *committers) record(tp types.TopicPartition, old, o *Offset) {
 	*l = commitLog{commits: l.commits, by: by, heldMs: o.CommitTimeMs}
 }
 
-// add appends an event, or extends the last one. Of reports, it keeps the last one of each client.
+// isOtherReporter reports whether two successive reports are from different consumers, or processes. It reads only two
+// fields (docs/formats/beacon.md), since decoding every report would slow down a load.
+func isOtherReporter(old, next string) bool {
+	number := func(report, key string) int64 {
+		_, value, _ := strings.Cut(report, key)
+		value, _, _ = strings.Cut(value, " ")
+		n, _ := strconv.ParseInt(strings.TrimRight(value, "\x00"), 10, 64) // a report leaves out a zero
+		return n
+	}
+	return number(next, " by=") != number(old, " by=") || number(next, " n=") < number(old, " n=")
+}
+
+// add appends an event, or extends the last one.
 func (l *commitLog) add(event series.Commit, isSame bool) {
 	if n := len(l.commits); isSame && n > 0 {
 		last := &l.commits[n-1]
-		if event.Metadata != "" || event.Aborted == 0 && last.From <= last.To && event.From == last.To && last.To <= event.To {
+		if event.Aborted == 0 && last.From <= last.To && event.From == last.To && last.To <= event.To {
 			last.Repeated = last.Repeated || event.To > last.To
-			last.To, last.AtMs, last.Metadata = event.To, event.AtMs, event.Metadata
+			last.To, last.AtMs = event.To, event.AtMs
 			return
 		}
 	}

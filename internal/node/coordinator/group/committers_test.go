@@ -1,6 +1,7 @@
 package group
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -19,12 +20,15 @@ func TestANewCoordinatorKnowsWhatItsLogShows(t *testing.T) {
 		g.commit(3, tp, o)
 		return g.logOf(tp).commits
 	}
-	s.ensure(0, companion.Of("g")).commit(0, tp, Offset{CommitTimeMs: 1, Metadata: "of the dead"})
+	for _, report := range []string{"tm1 n=5", "tm1 n=9", "tm1 n=1", "tm1 n=2", "tm1 n=3 by=7", "tm1 n=4 by=7"} {
+		s.ensure(0, companion.Of("g")).commit(0, tp, Offset{CommitTimeMs: 1, Metadata: report})
+	}
 	s.ensure(1, "g").commit(1, tp, Offset{Offset: 30, CommitTimeMs: 1, TopicID: types.UUID{1}})
 	s.removeOffset(2, "g", tp)
 
-	if got := commit(companion.Of("g"), Offset{CommitTimeMs: 2, Metadata: "of the successor"}); len(got) != 2 || got[0].Metadata != "of the dead" {
-		t.Errorf("the reports are %+v", got)
+	want := []series.Commit{{AtMs: 1, Metadata: "tm1 n=9"}, {AtMs: 1, Metadata: "tm1 n=2"}, {AtMs: 1, Metadata: "tm1 n=4 by=7"}}
+	if got := commit(companion.Of("g"), Offset{CommitTimeMs: 2, Metadata: "tm1 n=4 by=8"}); !slices.Equal(got, want) {
+		t.Errorf("the last reports of former reporters are %+v", got)
 	}
 	if got := commit("g", Offset{Offset: 40, CommitTimeMs: 2, TopicID: types.UUID{2}}); len(got) != 1 || !got[0].Recreated {
 		t.Errorf("the commits in a re-created topic are %+v", got)

@@ -36,7 +36,7 @@ func (s *Shard) ByActivity(nowMs int64, upTo Activity) (active, others []string)
 	for id, g := range s.groups.All(latest) {
 		isRecent := nowMs-g.committers.lastMs < series.DormantAfterMs
 		switch {
-		case s.membersOf(id) > 0 || isRecent && !s.joins(id, g) && (g.committers.recurs || companion.Is(id)):
+		case s.membersOf(id) > 0 || isRecent && !s.joins(id, g) && (g.committers.recurs || g.committers.isCompanion):
 			add(id, Active)
 		case isRecent:
 			add(id, Idle)
@@ -54,6 +54,17 @@ func (s *Shard) ByActivity(nowMs int64, upTo Activity) (active, others []string)
 	slices.Sort(active)
 	slices.Sort(others)
 	return active, others
+}
+
+// CommittedSince returns, by name, the groups that have lately committed.
+func (s *Shard) CommittedSince(sinceMs int64) (ids []string) {
+	for id, g := range s.groups.All(latest) {
+		if g.committers.lastMs >= sinceMs && !s.isStray(id) {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
 }
 
 // joins reports whether a group has had members.
@@ -82,7 +93,7 @@ func (s *Shard) Progress(id string, nowMs int64) []series.Sample {
 		return nil
 	}
 	c, members := &g.committers, s.membersOf(id)
-	c.Joins, c.Once = members > 0 || s.joins(id, g), !c.recurs && !companion.Is(id)
+	c.Joins, c.Once = members > 0 || s.joins(id, g), !c.recurs && !c.isCompanion
 	switch {
 	case members > 0:
 		c.EmptyMs, c.Closed = 0, false

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/companion"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/group/classic"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/group/consumer"
@@ -159,6 +160,7 @@ func (s *Shard) ensure(offset int64, id string) *groupState {
 	g, ok := s.groups.Get(id, latest)
 	if !ok {
 		g = s.newGroup()
+		g.committers.isCompanion = companion.Is(id)
 		s.groups.Set(offset, id, g)
 	}
 	return g

@@ -29,6 +29,8 @@ type Config struct {
 	Observe coordinator.Observer
 	// Rebalanced gets the rebalances for the history of the node. It may be nil.
 	Rebalanced history.Keeper
+	// Unloading gets a last look at the shard before it is given up. It may be nil.
+	Unloading func(*Shard)
 	// HistoryBytes limits the memory of the running rebalances. Default: history.MaxBytes.
 	HistoryBytes int
 	// Metadata returns the present topics of the cluster. A request calls it once and
@@ -113,7 +115,7 @@ func (g *groupState) commit(offset int64, tp types.TopicPartition, o Offset) {
 	if ok && old.Offset == o.Offset && old.TopicID == o.TopicID {
 		o.SinceMs = old.SinceMs
 	}
-	g.committers.record(tp, &old, &o)
+	g.record(tp, &old, &o)
 	g.offsets.Set(offset, tp, o)
 }
 

@@ -93,6 +93,9 @@ func fireClassic(now coordinator.Now, c *classic.Group, key timers.Key) coordina
 
 // Unload implements runtime.Timed. Its effects answer all parked requests.
 func (s *Shard) Unload() []coordinator.Effect {
+	if s.cfg.Unloading != nil {
+		s.cfg.Unloading(s)
+	}
 	var out []coordinator.Effect
 	for _, id := range s.sortedGroups() {
 		if c := s.live[id]; c != nil {

@@ -50,10 +50,7 @@ func (s *Service) Commit(ctx context.Context, req *kmsg.OffsetCommitRequest) *km
 		return refuseCommit(req, err)
 	}
 	if takesOver {
-		select {
-		case s.takeovers <- req.Group:
-		default: // the next round has it
-		}
+		s.verifySoon(req.Group)
 	}
 	s.tellReset(ctx, req.Group, moved, resp)
 	return resp

@@ -2,6 +2,7 @@ package groupservice
 
 import (
 	"context"
+	"sync"
 
 	"github.com/tidemark-io/tidemark/internal/extension/series"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/group"
@@ -14,6 +15,8 @@ const (
 	partitionsPerTurn = 128
 	// maxTakeovers limits those that wait to be verified.
 	maxTakeovers = 64
+	// partingMs is how long a commit may wait for a round, and maxParting limits the partitions that wait in parting.
+	partingMs, maxParting = 60_000, 10_000
 	// These estimate the memory of a round.
 	sampleBytes  = 300
 	offsetsBytes = 200
@@ -75,13 +78,46 @@ func (p *Progress) Samples(ctx context.Context, nowMs int64, all bool) (samples 
 	return r.samples, complete
 }
 
+// parting has the last samples of the shards that this broker has given up. Only it knows who made their last commits.
+type parting struct {
+	mu         sync.Mutex
+	samples    []series.Sample
+	partitions int
+}
+
+func (s *Service) sampleParting(g *group.Shard) {
+	s.parting.mu.Lock()
+	defer s.parting.mu.Unlock()
+	nowMs := s.runtime.Now().WallMs
+	for _, id := range g.CommittedSince(nowMs - partingMs) {
+		if s.parting.partitions >= maxParting { // the next coordinator looks back at the rest
+			break
+		}
+		for _, sample := range g.Progress(id, nowMs) {
+			s.parting.samples = append(s.parting.samples, sample)
+			s.parting.partitions += len(sample.Partitions)
+		}
+	}
+	s.verifySoon("")
+}
+
+func (s *Service) verifySoon(id string) {
+	select {
+	case s.takeovers <- id:
+	default: // the next round has it
+	}
+}
+
 // Takeovers delivers the groups in which a new consumer has just made its first commit. That is when records are
-// skipped, so it is worth verifying before a restart can erase the evidence.
+// skipped, so it is worth verifying before a restart can erase the evidence. It delivers "" when a shard has moved away.
 func (p *Progress) Takeovers() <-chan string { return p.s.takeovers }
 
-// SamplesOf returns the samples of some groups.
+// SamplesOf returns the last samples of the shards that have moved away since its last call, and then those of some groups.
 func (p *Progress) SamplesOf(ctx context.Context, nowMs int64, ids []string) []series.Sample {
-	r := round{p: p, nowMs: nowMs}
+	p.s.parting.mu.Lock()
+	r := round{p: p, nowMs: nowMs, samples: p.s.parting.samples}
+	p.s.parting.samples, p.s.parting.partitions = nil, 0
+	p.s.parting.mu.Unlock()
 	for _, id := range ids {
 		if tp, err := p.s.shardOf(id); err == nil {
 			r.take(ctx, []shardGroups{{tp, []string{id}}})

@@ -104,8 +104,8 @@ func TestASampleHasTheCommitsAndReportsSinceTheLast(t *testing.T) {
 		for _, c := range [][2]int64{{1, 5}, {1, 7}, {1, 3}, {1, 4}, {2, 9}} {
 			n.commitOn(uint64(c[0]), "g", -1, c[1], "")
 		}
-		for _, report := range []string{"old 1", "old 2", "new 1", "new 2"} {
-			n.commitOn(uint64(report[0]), companion.Of("g"), -1, 0, report)
+		for _, report := range []string{"tm1 n=1 by=1", "tm1 n=2 by=1", "tm1 n=1 by=2", "tm1 n=2 by=2"} {
+			n.commitOn(3, companion.Of("g"), -1, 0, report)
 		}
 		var got []string
 		samples, _ := n.s.Progress(1<<20).Samples(t.Context(), n.now.Load(), false)
@@ -117,7 +117,7 @@ func TestASampleHasTheCommitsAndReportsSinceTheLast(t *testing.T) {
 		if takeovers := n.s.takeovers; len(takeovers) != 1 || <-takeovers != "g" {
 			t.Error("the second connection's commit is not the only takeover")
 		}
-		want := []string{"-1 7 false true", "3 4 false true", "4 9 true true", "7 3 false true", "new 2", "old 2"}
+		want := []string{"-1 7 false true", "3 4 false true", "4 9 true true", "7 3 false true", "tm1 n=2 by=1"}
 		if slices.Sort(got); !slices.Equal(got, want) {
 			t.Errorf("got %q", got)
 		}
@@ -142,6 +142,29 @@ func TestAnEvictedMemberThatCommitsItsWorkResetsNothing(t *testing.T) {
 			if err != nil || len(moved) > 0 != isReset {
 				t.Errorf("on connection %d: %+v, %v", conn, moved, err)
 			}
+		}
+	})
+}
+
+func TestAShardThatMovesAwayLeavesItsLastCommitsForVerification(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startNode(t, vfs.NewMem(), 0, topicRecords("t", types.UUID{9}, 0, 1)...)
+		defer n.stop(true)
+		synctest.Wait()
+		p := n.s.Progress(1 << 20)
+		n.commitOn(1, "old", -1, 3, "")
+		n.now.Add(partingMs)
+		n.commitOn(1, "job", -1, 7, "")
+		for _, tp := range n.s.runtime.Shards() {
+			n.s.OnResigned(tp)
+		}
+		synctest.Wait()
+		got := p.SamplesOf(t.Context(), n.now.Load(), nil)
+		if len(p.Takeovers()) == 0 || len(got) != 1 || got[0].Partitions[0].Commits[0].Client != readerreport.ClientHash("job", "h") {
+			t.Errorf("%d signals, and the samples %+v", len(p.Takeovers()), got)
+		}
+		if again := p.SamplesOf(t.Context(), n.now.Load(), nil); len(again) > 0 {
+			t.Errorf("they come twice: %+v", again)
 		}
 	})
 }

@@ -64,6 +64,7 @@ type Options struct {
 type Service struct {
 	opts           Options
 	takeovers      chan string // see Progress.Takeovers
+	parting        parting
 	runtime        *runtime.Runtime[*group.Shard]
 	topics         atomic.Pointer[topics]
 	configs        groupConfigs[consumer.GroupConfig]
@@ -110,7 +111,7 @@ func New(o Options) *Service {
 	}
 	o.Group.Classic.Observe, o.Group.Consumer.Observe, o.Group.Streams.Observe = s.observe, s.observe, s.observe
 	o.Group.Observe = s.observe
-	o.Group.Rebalanced = s.tellRebalance
+	o.Group.Rebalanced, o.Group.Unloading = s.tellRebalance, s.sampleParting
 	o.Group.Consumer.Resolve = s.resolve
 	o.Group.Share.Observe, o.Group.Share.StartWork = s.observe, s.startWork
 	o.Group.Share.Of = func(id string) share.GroupConfig { return o.ShareConfig(s.topics.Load().im, id) }
