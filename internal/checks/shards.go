@@ -74,6 +74,9 @@ var shards = slices.Concat(
 		return fmt.Sprintf("%s search -seed %d -runs 100", simulator, 1000+100*i)
 	}),
 	[]shard{{
+		name: "simulator/losses", what: "Reported lost records, checked against what simulated consumers processed",
+		commands: []string{goTest + " -v ./internal/sim -run '^TestLostRecords' -lossy-seeds 50"},
+	}, {
 		name: "sabotages/builds", what: "Tests catch builds with one safety rule broken",
 		commands: []string{slowTest + " ./test/sabotage -skip '^TestTheSimulatorFindsBrokenRules$'"},
 	}},

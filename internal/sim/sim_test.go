@@ -18,7 +18,10 @@ import (
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
-var seeds = flag.Int("seeds", 20, "how many seeds TestSeeds plays")
+var (
+	seeds      = flag.Int("seeds", 20, "how many seeds TestSeeds plays")
+	lossySeeds = flag.Int("lossy-seeds", 2, "how many seeds TestLostRecords plays with each kind of fault")
+)
 
 var build = sync.OnceValues(func() (sim.Player, error) {
 	player := sim.Player(filepath.Join(testkit.Root(), "bin", "sim-player"))
@@ -81,6 +84,39 @@ func TestARunRestoresALostCluster(t *testing.T) {
 	})
 	if err != nil || totals.Counts[run.Restores] == 0 {
 		t.Errorf("%d runs have had no %s: %v", totals.Runs, run.Restores, err)
+	}
+}
+
+// TestLostRecordsMatchWhatConsumersProcessed demands coverage only where the brokers can have it. These groups commit
+// all the time, so a broker that restarts or is cut off usually takes the evidence for some commit with it.
+func TestLostRecordsMatchWhatConsumersProcessed(t *testing.T) {
+	for _, c := range []struct {
+		name, with, without string
+		minCoveredPercent   int
+	}{
+		{"elections", "theme=gentle elect elect-coordinator", "stop pause isolate stays-failed disaster", 90},
+		{"restarts and partitions", "theme=gentle", "", 0},
+		{"crashes", "", "", 0},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			var totals sim.Totals
+			first := run.Spec{
+				Seed: testkit.Seed(t), With: strings.Fields("lossy-groups " + c.with), Without: strings.Fields("probes mirror transactions " + c.without),
+			}
+			err := player(t).Search(t.Context(), first, 1, func(o sim.Outcome) bool {
+				totals.Add(o)
+				if o.Failed() {
+					t.Error(o)
+				}
+				return totals.Runs < *lossySeeds
+			})
+			groups, withLoss, covered := totals.Counts[run.LossyGroups], totals.Counts[run.LossyGroupsWithALoss], totals.Counts[run.CoveredLossyGroups]
+			t.Logf("checked: %d groups, %d of them with a real loss, %d covered", groups, withLoss, covered)
+			if err != nil || 100*covered < c.minCoveredPercent*groups || c.minCoveredPercent > 0 && withLoss == 0 {
+				t.Errorf("want a real loss, and at least %d%% of the groups covered: %v", c.minCoveredPercent, err)
+			}
+		})
 	}
 }
 

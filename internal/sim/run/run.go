@@ -88,4 +88,8 @@ const (
 	Partitions          = "partitions"
 	UncheckedForLoss    = "partitions that are not checked for a loss"
 	UncheckedForRepeats = "further partitions that are not checked for repeats"
+	// LossyGroups are those whose reported losses were checked. Only for a covered one can a missed loss fail the run.
+	LossyGroups          = "lossy groups"
+	LossyGroupsWithALoss = "lossy groups with a loss"
+	CoveredLossyGroups   = "lossy groups that are covered"
 )

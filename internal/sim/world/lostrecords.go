@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/sim/promise"
+	"github.com/tidemark-io/tidemark/internal/sim/run"
 	"github.com/tidemark-io/tidemark/internal/testkit/lossoracle"
 )
 
@@ -59,6 +60,7 @@ func loseRecords(w *world) {
 	for _, g := range w.lossyGroups {
 		w.produce(g.partition.topic, g.partition)
 		go g.keepConsumer()
+		go g.keepElecting()
 		w.checkInTheEnd(promise.GroupGetsAll, g.hasCaughtUp)
 	}
 	w.endings = append(w.endings, func() {
@@ -67,6 +69,15 @@ func loseRecords(w *world) {
 			g.judgeReports()
 		}
 	})
+}
+
+// keepElecting moves the group's leader and its coordinator, which the operator's steps would hardly ever hit.
+func (g *lossyGroup) keepElecting() {
+	for ; !g.isOver; time.Sleep(g.UpTo(20 * time.Second)) {
+		if p := pick(g.world, g.partition, g.onlyPartitionOf(offsetsLog)); p != nil && !g.isCalm {
+			electNode(g.world, fault{node: pick(g.world, g.nodes...), partition: p})
+		}
+	}
 }
 
 func (g *lossyGroup) keepConsumer() {
@@ -157,6 +168,8 @@ func (g *lossyGroup) consume(client *kgo.Client) {
 		}
 		if !g.isLast {
 			time.Sleep(g.UpTo(pick(g.world, 100*time.Millisecond, 100*time.Millisecond, 2*time.Second)))
+		} else if len(records) == 0 && g.confirmed < g.highestSent { // a predecessor has ended before its answer
+			g.confirmed = max(g.confirmed, g.fetchCommit(client))
 		}
 	}
 }
@@ -232,12 +245,15 @@ func (g *lossyGroup) judgeReports() {
 		var history lossoracle.History
 		return errors.Join(g.decode(&why, "why", g.name), g.decode(&history, "history", "--group", g.name), lossoracle.Disagreement(view, why, history))
 	})
-	g.count("lossy groups judged")
+	g.count(run.LossyGroups)
 	if len(unprocessed) > 0 {
-		g.count("lossy groups with a loss")
+		g.count(run.LossyGroupsWithALoss)
 	}
 	if view.NotCovered() == "" {
-		g.count("lossy groups covered")
+		g.count(run.CoveredLossyGroups)
+	} else {
+		g.tell("%s is not covered: %s", g.name, view.NotCovered())
+		g.count("lossy groups not covered: " + view.NotCovered())
 	}
 }
 

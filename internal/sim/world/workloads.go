@@ -28,7 +28,7 @@ var workloads = []struct {
 	{name: "acks-0", percent: 4, main: func(w *world) { w.produceWithoutIdempotence(kgo.NoAck()) }},
 	{name: "tail-reader", percent: 25, main: followTails},
 	{name: "group", percent: 15, main: consumeInGroup},
-	// Only -with adds this one, while the monitor still misses a loss in some of its runs.
+	// Only -with adds this one, because it makes a run longer. It has a test of its own.
 	{name: "lossy-groups", percent: 0, main: loseRecords, prepare: prepareLossyGroups},
 	{name: "share-group", percent: 6, main: workQueue, settings: shareSettings, prepare: prepareShareGroup},
 	{name: "mirror", percent: 25, main: feedMirror, settings: mirrorSettings, prepare: prepareMirror},
