@@ -411,6 +411,12 @@ func TestUnfinishedRecords(t *testing.T) {
 		}},
 		{"a crash", "consumer_gone [3,4)", func(w *world) { w.hang(10); w.pass(60) }},
 		{"a crash after later commits", "consumer_gone [10,20)", func(w *world) { w.finish(1, 0); w.end = 25; w.finish(2, 20); w.pass(30) }},
+		{"also with assign, when the successor has already received more", "consumer_gone [10,20)", func(w *world) {
+			w.report.Delivery = &readerreport.Delivery{Sent: &w.sent}
+			w.finish(0, 0)
+			w.end = 60
+			w.finish(0, 20)
+		}},
 		{"a crash whose records the successor gets", "", func(w *world) { w.hang(10); w.finish(2, 3); w.pass(60) }},
 		{"a reporter that was only cut off", "", func(w *world) { w.hang(10); w.pass(60); w.finish(1, 0) }},
 		{"a hung record", hung, func(w *world) { w.hang(330) }},

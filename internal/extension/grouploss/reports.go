@@ -110,7 +110,9 @@ func (c *check) seeReport(o *series.Offsets, b *beacon.Beacon, reportedMs int64)
 		return
 	}
 	i := slices.IndexFunc(all, func(r *reporter) bool { return r.By == b.By && !r.restarted })
-	if i >= 0 && b.Delivered < all[i].Delivered {
+	// A new process counts from 0. Where every offset is a record, that shows even if it has already received more.
+	isDense := !fetchesOf(c.Sample, o).Sparse
+	if i >= 0 && (b.Delivered < all[i].Delivered || isDense && b.By == 0 && firstHeld(b) > all[i].Position) {
 		all[i].restarted, i = true, -1
 	}
 	isNew, began := i < 0, firstHeld(b)
@@ -145,7 +147,7 @@ func (c *check) seeReport(o *series.Offsets, b *beacon.Beacon, reportedMs int64)
 	c.followGivenUp(r, &was)
 	// Where every offset is a record, a jump is a seek. The brokers cannot see one that skips only prefetched records.
 	isNewJump := b.Committed >= b.JumpTo && (was.JumpTo != b.JumpTo || was.Committed < b.JumpTo)
-	if isNewJump && !fetchesOf(c.Sample, o).Sparse && c.nowMs-reportedMs < warnMs {
+	if isNewJump && isDense && c.nowMs-reportedMs < warnMs {
 		jump := Range{Partition: partition, From: b.JumpFrom, To: b.JumpTo, Count: b.JumpTo - b.JumpFrom, AtMs: reportedMs, Bound: AtMost, Doubt: Seek}
 		c.claim(finding.RecordsPossiblyLost, jump)
 	}

@@ -212,7 +212,7 @@ func (g *groupState) record(tp types.TopicPartition, old, o *Offset) {
 	*l = commitLog{commits: l.commits, by: by, heldMs: o.CommitTimeMs}
 }
 
-// isOtherReporter reports whether two successive reports are from different consumers, or processes. It reads only two
+// isOtherReporter reports whether two successive reports are from different consumers, or processes. It reads only a few
 // fields (docs/formats/beacon.md), since decoding every report would slow down a load.
 func isOtherReporter(old, next string) bool {
 	number := func(report, key string) int64 {
@@ -221,7 +221,9 @@ func isOtherReporter(old, next string) bool {
 		n, _ := strconv.ParseInt(strings.TrimRight(value, "\x00"), 10, 64) // a report leaves out a zero
 		return n
 	}
-	return number(next, " by=") != number(old, " by=") || number(next, " n=") < number(old, " n=")
+	delivered := number(next, " n=")
+	isRestart := delivered < number(old, " n=") || number(next, " pos=")-delivered > number(old, " pos=")
+	return isRestart || number(next, " by=") != number(old, " by=")
 }
 
 // add appends an event, or extends the last one.

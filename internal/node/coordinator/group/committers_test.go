@@ -20,13 +20,15 @@ func TestANewCoordinatorKnowsWhatItsLogShows(t *testing.T) {
 		g.commit(3, tp, o)
 		return g.logOf(tp).commits
 	}
-	for _, report := range []string{"tm1 n=5", "tm1 n=9", "tm1 n=1", "tm1 n=2", "tm1 n=3 by=7", "tm1 n=4 by=7"} {
+	for _, report := range []string{"tm1 n=5", "tm1 n=9", "tm1 n=1", "tm1 pos=2 n=2", "tm1 pos=9 n=3", "tm1 n=3 by=7", "tm1 n=4 by=7"} {
 		s.ensure(0, companion.Of("g")).commit(0, tp, Offset{CommitTimeMs: 1, Metadata: report})
 	}
 	s.ensure(1, "g").commit(1, tp, Offset{Offset: 30, CommitTimeMs: 1, TopicID: types.UUID{1}})
 	s.removeOffset(2, "g", tp)
 
-	want := []series.Commit{{AtMs: 1, Metadata: "tm1 n=9"}, {AtMs: 1, Metadata: "tm1 n=2"}, {AtMs: 1, Metadata: "tm1 n=4 by=7"}}
+	want := []series.Commit{
+		{AtMs: 1, Metadata: "tm1 n=9"}, {AtMs: 1, Metadata: "tm1 pos=2 n=2"}, {AtMs: 1, Metadata: "tm1 pos=9 n=3"}, {AtMs: 1, Metadata: "tm1 n=4 by=7"},
+	}
 	if got := commit(companion.Of("g"), Offset{CommitTimeMs: 2, Metadata: "tm1 n=4 by=8"}); !slices.Equal(got, want) {
 		t.Errorf("the last reports of former reporters are %+v", got)
 	}
