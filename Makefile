@@ -227,7 +227,7 @@ bench: build ## speed and memory beside Apache Kafka, RabbitMQ and NATS, over an
 	$(GO) run ./bench/cmd/bench $(BENCH_FLAGS)
 
 .PHONY: bench-publish
-bench-publish: build ## the rows that the README and docs/reference/performance.md quote, in about 90 minutes, and their tables
+bench-publish: build ## the rows that docs/reference/performance.md quotes, in about 90 minutes, and their tables
 	rm -f bench/results/published-*.svg
 	s=0; $(GO) run ./bench/cmd/bench -brief -name published $(BENCH_FLAGS) || s=$$?; $(GO) run ./bench/cmd/bench readme bench/results/published.json && exit $$s
 

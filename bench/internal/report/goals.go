@@ -79,8 +79,8 @@ func (r *Results) leads() (all []goal) {
 			zones := key{ToolsZones, what, Produced}
 			all = append(all,
 				r.timesKafka("three zones, "+what, zones, system, atLeast, 1),
-				r.timesKafka("three zones, "+what+BrokerCPU, brokerCPU(zones), system, atMost, 1),
-				r.timesKafka("one node, "+what+BrokerCPU, brokerCPU(key{Tools, what, Produced}), system, atMost, 1),
+				r.timesKafka("three zones, "+what+BrokerCPU, zones.cost(BrokerCPU), system, atMost, 1),
+				r.timesKafka("one node, "+what+BrokerCPU, key{Tools, what, Produced}.cost(BrokerCPU), system, atMost, 1),
 			)
 		}
 		for _, rate := range []int{1000, 20_000} {

@@ -86,19 +86,27 @@ func TestPagesShowWhatARunHasAndNameWhatItLacks(t *testing.T) {
 	put(r, fastLatency, peer.Replicated, 1, 1, 1)
 	put(r, fastLatency, peer.Strict, 3, 3, 3)
 	put(r, diskRate, peer.Disk, 300)
-	for i, want := range [][]string{
-		{"(" + runPage + ")"},
-		{"MB/s | 2,000 | 4,000 | **1,000** |", "| 20.0 |  | 200 |", "| 2.00 | 1.00 | **3.00** |", "(../../" + runPage + ")", "2 cores (X) and xfs", "300 MB/s"},
-	} {
-		text, missing, err := Pages[i].Fill(readFile(t, Pages[i].Path), runPage, r)
-		if err != nil {
-			t.Fatal(err)
-		}
-		wantLines(t, text, want...)
-		if absent := []string{"Memory of", "fetch"}[i]; strings.Contains(text, "| "+absent) || !strings.Contains(strings.Join(missing, "\n"), absent) {
-			t.Errorf("%s must leave out %q and say so, but misses %q", Pages[i].Path, absent, missing)
-		}
+	page := Pages[1]
+	text, missing, err := page.Fill(readFile(t, page.Path), runPage, r)
+	if err != nil {
+		t.Fatal(err)
 	}
+	wantLines(t, text, "MB/s | 2,000 | 4,000 | **1,000** |", "| 20.0 |  | 200 |", "| 2.00 | 1.00 | **3.00** |",
+		"(../../"+runPage+")", "2 cores (X) and xfs", "300 MB/s")
+	if strings.Contains(text, "| fetch") || !strings.Contains(strings.Join(missing, "\n"), "fetch") {
+		t.Errorf("%s must leave out the fetch and say so, but misses %q", page.Path, missing)
+	}
+}
+
+func TestTheREADMEQuotesThreeReplicasAndMarksWhatKafkaWins(t *testing.T) {
+	r := &Results{}
+	for _, k := range []key{zonesLatency, zonesToSix.cost(BrokerMemory)} {
+		put(r, k, peer.Kafka, 4, 4, 4)
+		put(r, k, peer.Replicated, 3, 3, 3)
+		put(r, k, peer.Strict, 5, 5, 5)
+	}
+	wantLines(t, fillAs(t, Tools, r)[0], "|---|\n| Broker memory after it, MiB | 4.00 | 3.00 | **5.00** |\n| Three replicas: mean",
+		"(bench/results/"+Tools+".md)")
 }
 
 func fillAll(t *testing.T, r *Results) []string {

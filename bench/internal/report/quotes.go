@@ -9,13 +9,10 @@ import (
 
 // Pages are the pages that "bench readme" writes.
 var Pages = []Page{
-	{"README.md", []part{
-		{name: Tools, run: Tools, table: &headlineTable, text: (*Results).source},
-		{name: "begin", table: &summary, text: (*Results).belowSummary},
-	}},
+	{"README.md", []part{{name: Tools, run: Tools, table: &headlineTable, text: (*Results).source}}},
 	{"docs/reference/performance.md", []part{
 		{name: Tools, run: Tools, table: &kafkaToolsTable, text: (*Results).source},
-		{name: "kafka-tools-cpu", run: Tools, table: &kafkaToolsCPUTable},
+		{name: "floor", run: Tools, table: &floorTable},
 		{name: Rabbit, run: Rabbit, table: &rabbitTable, text: (*Results).belowRabbit},
 		{name: Compaction, run: Compaction, table: &compactionTable, text: (*Results).source},
 		{name: "source", text: (*Results).source},
@@ -49,11 +46,7 @@ func ofTwo(corner string, quotes ...quote) table {
 	return table{head: "| " + corner + " | Kafka | Tidemark |", systems: []string{peer.Kafka, peer.Strict}, quotes: quotes}
 }
 
-var summary = ofThree("measure",
-	quoted("Memory of a secured three-node cluster at 1.7 MB/s, MiB", headline(16, ProductionMemory)),
-)
-
-// headline selects a figure of the case of production that the README shows.
+// headline selects a figure of the most common case of production.
 func headline(batchKiB int, metric string) key {
 	return key{Production, ProductionCase(peer.Java, "lz4", batchKiB), metric}
 }
@@ -129,6 +122,7 @@ var replicasTable = ofThree("three nodes, three replicas",
 
 var memoryTable = ofTwo("memory",
 	quoted("an idle node, MiB", idleMemory),
+	quoted("a secured three-node cluster at 1.7 MB/s", headline(16, ProductionMemory)),
 	quoted("with 10,000 idle partitions", key{"memory", "10,000 partitions, idle", "memory"}),
 	quoted("with 30,000, as one of three replicas", key{"idle-partitions", idleCPU.what, "memory"}),
 	quoted("the CPU of that node, % of a core", idleCPU),
@@ -214,9 +208,4 @@ func (r *Results) diskSentences() (text string) {
 		text += fmt.Sprintf("One small append with its fsync took %s ms.\n", grouped(Median(s.Values)))
 	}
 	return text
-}
-
-func (r *Results) belowSummary(link string) string {
-	return fmt.Sprintf("That is from [a longer run](%s), at %s.\n", link, r.Versions["Tidemark"]) +
-		"[Performance](docs/reference/performance.md) also covers cloud volumes, Kafka with `flush.messages=1`, and what is slow.\n"
 }

@@ -2,6 +2,7 @@ package report
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/tidemark-io/tidemark/bench/internal/peer"
 )
@@ -30,44 +31,51 @@ const (
 	DiskWrites   = ", write amplification"
 )
 
-var producerQuotes = []quote{
-	quoted("Producer, "+LargeToOne, key{Tools, LargeToOne, Produced}),
-	quoted("Producer, "+LargeToSix, key{Tools, LargeToSix, Produced}),
-	quoted("Producer, "+SmallToOne, key{Tools, SmallToOne, Produced}),
-	quoted("Producer, "+SmallToSix, key{Tools, SmallToSix, Produced}),
-	quoted("Producer on a gp3 model, "+LargeToOne, key{ToolsVolume, LargeToOne, Produced}),
-}
+var (
+	zonesToOne, zonesToSix = key{ToolsZones, LargeToOne, Produced}, key{ToolsZones, LargeToSix, Produced}
+	zonesLatency           = key{ToolsZones, EndToEnd, MeanLatency}
+	zonesSteadyAck         = key{ToolsZones, SteadyFlow, MedianAck}
 
-// headlineTable has what a newcomer measures first.
-var headlineTable = ofThree("Kafka's own tools at their defaults",
-	quoted("Producer, "+LargeToOne+", MiB/s", key{Tools, LargeToOne, Produced}),
-	quoted("Consumer, "+LargeToOne+", MiB/s", key{Tools, LargeToOne, Consumed}),
-	quoted("Mean end-to-end latency, ms", key{Tools, EndToEnd, MeanLatency}),
+	nodeToOne, nodeToSix = key{Tools, LargeToOne, Produced}, key{Tools, LargeToSix, Produced}
+	volumeToOne          = key{ToolsVolume, LargeToOne, Produced}
 )
 
-var kafkaToolsTable, kafkaToolsCPUTable = kafkaToolsTables()
+// cost selects BrokerCPU, BrokerMemory or DiskWrites of a measurement.
+func (k key) cost(suffix string) key { return key{k.row, k.what, k.metric + suffix} }
 
-func kafkaToolsTables() (speed, cpu table) {
-	speed, cpu = ofThree("Kafka's own tools at their defaults"), ofThree("broker CPU in those runs, seconds")
-	add := func(unit string, quotes ...quote) {
-		for _, q := range quotes {
-			speed.quotes = append(speed.quotes, quoted(q.label+", "+unit, q.key))
-			cpu.quotes = append(cpu.quotes, quoted(q.label, brokerCPU(q.key)))
-		}
-	}
-	add("MiB/s", producerQuotes...)
-	add("MiB/s",
-		quoted("Consumer, "+LargeToOne, key{Tools, LargeToOne, Consumed}),
-		quoted("Consumer on a gp3 model", key{ToolsVolume, LargeToOne, Consumed}),
-	)
-	add("ms",
-		quoted("Mean end-to-end latency", key{Tools, EndToEnd, MeanLatency}),
-		quoted("Mean end-to-end latency on a gp3 model", key{ToolsVolume, EndToEnd, MeanLatency}),
-	)
-	return speed, cpu
+const toolsCorner = "Kafka's own tools at their defaults"
+
+// headlineTable leads with three replicas, because that is how Kafka runs in production.
+var headlineTable = ofThree(toolsCorner,
+	quoted("Three replicas, 1 partition: throughput, MiB/s", zonesToOne),
+	quoted("Three replicas, 6 partitions: throughput, MiB/s", zonesToSix),
+	quoted("Broker CPU for that run, seconds", zonesToSix.cost(BrokerCPU)),
+	quoted("Broker memory after it, MiB", zonesToSix.cost(BrokerMemory)),
+	quoted("Three replicas: mean end-to-end latency, ms", zonesLatency),
+	quoted("One node, 1 partition: throughput, MiB/s", nodeToOne),
+)
+
+var kafkaToolsTable = ofThree(toolsCorner, slices.Concat(headlineTable.quotes, []quote{
+	quoted("One node, 6 partitions: throughput, MiB/s", nodeToSix),
+	quoted("One node on a gp3 model, 1 partition: throughput, MiB/s", volumeToOne),
+	quoted("One node: consumer throughput, MiB/s", key{Tools, LargeToOne, Consumed}),
+	quoted("One node: mean end-to-end latency, ms", key{Tools, EndToEnd, MeanLatency}),
+	quoted("One node on a gp3 model: mean end-to-end latency, ms", key{ToolsVolume, EndToEnd, MeanLatency}),
+})...)
+
+var floorTable = table{
+	head:    "| against the floor | `replicated` | the floor without a disk | `strict` | the floor |",
+	systems: []string{peer.Replicated, peer.FloorInMemory, peer.Strict, peer.Floor},
+	quotes: []quote{
+		quoted("Three replicas, 1 partition, MiB/s", zonesToOne),
+		quoted("Three replicas, 6 partitions, MiB/s", zonesToSix),
+		quoted("Write amplification of that run", zonesToSix.cost(DiskWrites)),
+		quoted("Three replicas: median acknowledgement at "+SteadyFlow+", ms", zonesSteadyAck),
+		quoted("One node, 1 partition, MiB/s", nodeToOne),
+		quoted("One node, 6 partitions, MiB/s", nodeToSix),
+		quoted("One node on a gp3 model, 1 partition, MiB/s", volumeToOne),
+	},
 }
-
-func brokerCPU(k key) key { return key{k.row, k.what, k.metric + BrokerCPU} }
 
 // timesFloor is a goal for the ratio of a durability to its floor.
 func (r *Results) timesFloor(what string, k key, system string, b bound, limit float64) goal {
@@ -80,18 +88,17 @@ func (r *Results) timesFloor(what string, k key, system string, b bound, limit f
 }
 
 func (r *Results) toolsGoals() []goal {
-	six, one := key{ToolsZones, LargeToSix, Produced}, key{ToolsZones, LargeToOne, Produced}
-	diskWrites := r.series(key{six.row, six.what, six.metric + DiskWrites}, peer.Strict)
+	diskWrites := r.series(zonesToSix.cost(DiskWrites), peer.Strict)
 	return []goal{
-		r.timesFloor("three zones, "+LargeToSix, six, peer.Strict, atLeast, 0.7),
+		r.timesFloor("three zones, "+LargeToSix, zonesToSix, peer.Strict, atLeast, 0.7),
 		fixedGoal("its write amplification, times 2", diskWrites, atMost, 2),
-		r.timesFloor("three zones, "+LargeToSix, six, peer.Replicated, atLeast, 0.7),
-		r.timesFloor("three zones, "+LargeToOne, one, peer.Strict, atLeast, 0.85),
-		r.timesFloor("three zones, "+LargeToOne, one, peer.Replicated, atLeast, 0.85),
-		r.timesKafka("three zones, mean end-to-end latency", key{ToolsZones, EndToEnd, MeanLatency}, peer.Strict, atMost, 0.7),
-		r.timesFloor("three zones, "+MedianAck+" at "+SteadyFlow, key{ToolsZones, SteadyFlow, MedianAck}, peer.Strict, atMost, 1.3),
-		r.timesFloor("one node, "+LargeToOne, key{Tools, LargeToOne, Produced}, peer.Strict, atLeast, 0.9),
-		r.timesFloor("one node, "+LargeToSix, key{Tools, LargeToSix, Produced}, peer.Strict, atLeast, 0.9),
-		r.timesFloor("one node on a gp3 model, "+LargeToOne, key{ToolsVolume, LargeToOne, Produced}, peer.Strict, atLeast, 0.9),
+		r.timesFloor("three zones, "+LargeToSix, zonesToSix, peer.Replicated, atLeast, 0.7),
+		r.timesFloor("three zones, "+LargeToOne, zonesToOne, peer.Strict, atLeast, 0.85),
+		r.timesFloor("three zones, "+LargeToOne, zonesToOne, peer.Replicated, atLeast, 0.85),
+		r.timesKafka("three zones, mean end-to-end latency", zonesLatency, peer.Strict, atMost, 0.7),
+		r.timesFloor("three zones, "+MedianAck+" at "+SteadyFlow, zonesSteadyAck, peer.Strict, atMost, 1.3),
+		r.timesFloor("one node, "+LargeToOne, nodeToOne, peer.Strict, atLeast, 0.9),
+		r.timesFloor("one node, "+LargeToSix, nodeToSix, peer.Strict, atLeast, 0.9),
+		r.timesFloor("one node on a gp3 model, "+LargeToOne, volumeToOne, peer.Strict, atLeast, 0.9),
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/tidemark-io/tidemark/bench/internal/peer"
 )
 
-// A brief run gets published. It has the rows that README.md and docs/reference/performance.md quote, and
+// A brief run gets published. It has the rows that docs/reference/performance.md quotes, and
 // of most only the quoted cases. Apache Kafka is warmed as in a whole run.
 
 // BriefBudget is how long a brief run may take.
