@@ -120,7 +120,9 @@ func addQuorum(r *reading, rows map[int32]*nodeRow, add func(id int32, role stri
 	}
 }
 
-var diskStates = map[finding.Kind]string{"": "online", finding.DiskOffline: "OFFLINE", finding.DiskFull: "FULL", finding.DiskFilling: "NEARLY FULL"}
+var diskStates = map[finding.Kind]string{
+	"": "online", finding.DiskOffline: "OFFLINE", finding.DiskHung: "HUNG", finding.DiskFull: "FULL", finding.DiskFilling: "NEARLY FULL",
+}
 
 func showDisks(a *app.App, r *reading) {
 	t := app.NewTable(">BROKER", "DATA-DIRECTORY", ">LOGS", ">FREE", ">CAPACITY", "STATUS")

@@ -21,7 +21,7 @@ func listCommand(a *app.App) *cobra.Command {
 		Short: "List log directories with their sizes and replicas",
 		Long: "Lists the data directories of the brokers, and the replicas moving between them. With names or --replicas, it also\n" +
 			"lists where each replica is and how large it is. JSON always includes the replicas.\n\n" +
-			"The exit code is 2 if a directory is offline, and 3 if a broker is down or does not answer.",
+			"The exit code is 2 if a directory is offline or hung, and 3 if a broker is down or does not answer.",
 		Example:           "  tidemark disk list\n  tidemark disk list orders --brokers 1,2",
 		ValidArgsFunction: a.CompleteTopics,
 		RunE: func(cmd *cobra.Command, names []string) error {
@@ -30,7 +30,9 @@ func listCommand(a *app.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return list(a, read, names, everyReplica || len(names) > 0)
+				dirs, gaps := cover.Seen(read)
+				gaps = append(gaps, from.MarkHung(ctx, dirs)...)
+				return list(a, cover.Of(dirs, gaps...), names, everyReplica || len(names) > 0)
 			})
 		},
 	}
@@ -68,7 +70,7 @@ func readDirs(ctx context.Context, from *cluster.Reader, wanted []int32) (read c
 type directory struct {
 	Broker      int32  `json:"broker"`
 	Path        string `json:"path"`
-	State       string `json:"state"` // online, cordoned or offline
+	State       string `json:"state"` // online, cordoned, hung or offline
 	Replicas    int    `json:"replicas"`
 	SizeBytes   int64  `json:"size_bytes"`
 	UsableBytes int64  `json:"usable_bytes"` // -1: unknown
@@ -77,15 +79,19 @@ type directory struct {
 
 func directoryOf(d cluster.Dir) directory {
 	out := directory{Broker: d.Broker, Path: d.Path, State: "online", Replicas: len(d.Sizes), SizeBytes: d.Size, UsableBytes: d.Usable, TotalBytes: d.Total}
-	if d.Err != nil {
+	switch {
+	case d.Err != nil:
 		out.State = "offline"
-	} else if d.Cordoned {
+	case d.Hung:
+		out.State = "hung"
+	case d.Cordoned:
 		out.State = "cordoned"
 	}
 	return out
 }
 
 func offline(d cluster.Dir) bool { return d.Err != nil }
+func failed(d cluster.Dir) bool  { return offline(d) || d.Hung }
 
 func list(a *app.App, read cover.Reading[[]cluster.Dir], names []string, everyReplica bool) error {
 	dirs, gaps := cover.Seen(read)
@@ -93,12 +99,16 @@ func list(a *app.App, read cover.Reading[[]cluster.Dir], names []string, everyRe
 	for _, d := range dirs {
 		shown = append(shown, directoryOf(d))
 	}
-	v := cover.Judge(read, func(dirs []cluster.Dir) bool { return slices.ContainsFunc(dirs, offline) })
+	v := cover.Judge(read, func(dirs []cluster.Dir) bool { return slices.ContainsFunc(dirs, failed) })
+	finding := "a data directory is hung"
+	if slices.ContainsFunc(dirs, offline) {
+		finding = "a data directory is offline"
+	}
 	if name, ok := unmatched(names, replicas); ok && len(gaps) == 0 && v.Outcome() == cover.Pass {
 		return app.Failed("these brokers have no replica of %s", name).Fix("see \"tidemark topic list\"")
 	}
 	return a.End(app.Ending{
-		Verdict: v, Finding: "a data directory is offline", Fix: "see the broker's log for the cause, and docs/operations/disks.md",
+		Verdict: v, Finding: finding, Fix: "see the broker's log for the cause, and docs/operations/disks.md",
 		JSON: struct {
 			Dirs     []directory `json:"dirs"`
 			Replicas []replica   `json:"replicas"`

@@ -78,3 +78,11 @@ func TestAMoveWithoutAnAnswerIsNotCalledFailed(t *testing.T) {
 		}
 	}
 }
+
+func TestAHungDirectoryIsNotListedAsOnline(t *testing.T) {
+	var out strings.Builder
+	err := list(&app.App{Out: &out}, cover.Of([]cluster.Dir{{Path: "/a", Hung: true}}), nil, false)
+	if app.Code(err) != app.ExitFinding || !strings.Contains(out.String(), "hung") || strings.Contains(out.String(), "online") {
+		t.Errorf("%v: %s", err, &out)
+	}
+}

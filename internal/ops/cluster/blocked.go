@@ -79,7 +79,6 @@ func (s *Status) cuts() map[link]int32 {
 // failedDisk is a broker's report of a full or hung disk.
 type failedDisk struct {
 	full bool
-	hung []Dir // the result of HungDataDirs
 	dirs []Dir // all of the broker's that were read
 }
 
@@ -87,7 +86,7 @@ func (s *Status) failedDisks() map[int32]*failedDisk {
 	failed := map[int32]*failedDisk{}
 	for _, u := range s.Unhealthy {
 		if u.HasFailedDisk() {
-			failed[u.Broker] = &failedDisk{full: u.Kind == replicahealth.FullDisk, hung: s.HungDataDirs(u)}
+			failed[u.Broker] = &failedDisk{full: u.Kind == replicahealth.FullDisk}
 		}
 	}
 	for _, d := range s.Dirs {
@@ -98,9 +97,9 @@ func (s *Status) failedDisks() map[int32]*failedDisk {
 	return failed
 }
 
-// HungDataDirs returns the data directories that a broker has named as hung.
-func (s *Status) HungDataDirs(u UnhealthyBroker) []Dir {
-	return slices.DeleteFunc(slices.Clone(s.Dirs), func(d Dir) bool { return d.Broker != u.Broker || !slices.Contains(u.HungDirs, d.Path) })
+// NamesHungDir reports whether a broker has named one of its data directories as hung.
+func (s *Status) NamesHungDir(broker int32) bool {
+	return slices.ContainsFunc(s.Dirs, func(d Dir) bool { return d.Broker == broker && d.Hung })
 }
 
 // stops reports whether the disk is known to hold a partition, and to take no more of its records.
@@ -108,12 +107,10 @@ func (f *failedDisk) stops(at TopicPartition, internal bool) bool {
 	if f.full && internal { // they append to the reserve
 		return false
 	}
-	holds := func(d Dir) bool {
-		_, found := d.Sizes[at]
-		return found
-	}
-	return len(f.dirs) == 1 || slices.ContainsFunc(f.hung, holds) ||
-		f.full && slices.ContainsFunc(f.dirs, func(d Dir) bool { return holds(d) && d.IsFull() })
+	return len(f.dirs) == 1 || slices.ContainsFunc(f.dirs, func(d Dir) bool {
+		_, holds := d.Sizes[at]
+		return holds && (d.Hung || f.full && d.IsFull())
+	})
 }
 
 // IsFull reports whether less than 2% of the volume is free.

@@ -8,6 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/extension/finding"
+	"github.com/tidemark-io/tidemark/internal/extension/history"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 )
@@ -28,5 +30,30 @@ func TestOnlyAStorageErrorMakesADirectoryOffline(t *testing.T) {
 	dirs, gaps := cover.Seen(r.LogDirs(t.Context(), []int32{0}))
 	if len(dirs) != 1 || dirs[0].Path != "/offline" || dirs[0].Err == nil || len(gaps) != 1 {
 		t.Errorf("directories %v, gaps %v", dirs, gaps)
+	}
+}
+
+// Release 0.8.0 ignores Query.Live. It must not be asked for its stored events, which have past hangs.
+func TestADirectoryIsHungOnlyWhileItsBrokerSaysSo(t *testing.T) {
+	for _, knowsLive := range []bool{true, false} {
+		fake := must(kfake.NewCluster(kfake.NumBrokers(1)))
+		t.Cleanup(fake.Close)
+		fake.ControlKey(kmsg.DescribeCluster.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
+			fake.KeepControl()
+			hang := history.Event{AtMs: 1000, Kind: history.FindingStarted, Finding: &history.Finding{Kind: finding.DiskHung, Subject: "/bad"}}
+			q, _ := history.Asked(req.(*kmsg.DescribeClusterRequest))
+			var a history.Answer
+			if q.Events || knowsLive && q.Live {
+				a.Events = append(a.Events, hang)
+			}
+			resp := req.ResponseKind().(*kmsg.DescribeClusterResponse)
+			a.AddTo(resp)
+			return resp, nil, true
+		})
+		dirs := []cluster.Dir{{Path: "/bad"}, {Path: "/good"}}
+		gaps := cluster.New(connect(t, fake.ListenAddrs()...), time.Minute).MarkHung(t.Context(), dirs)
+		if len(gaps) > 0 || dirs[0].Hung != knowsLive || dirs[1].Hung {
+			t.Errorf("knowsLive=%v: directories %+v, gaps %v", knowsLive, dirs, gaps)
+		}
 	}
 }

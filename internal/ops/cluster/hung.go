@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/extension/finding"
 	"github.com/tidemark-io/tidemark/internal/extension/history"
 	"github.com/tidemark-io/tidemark/internal/extension/replicahealth"
+	"github.com/tidemark-io/tidemark/internal/ops/cover"
 )
 
 // askAboutHungDisks asks the brokers themselves if the controller has reported a hung disk, because it has no paths, or has
@@ -21,34 +23,65 @@ func (r *Reader) askAboutHungDisks(parent context.Context, s *Status) {
 	ctx, cancel := withOwnDeadline(parent, r.patience)
 	defer cancel()
 	up := s.BrokersIn(BrokerUp)
-	for i, events := range Each(up, func(id int32) []history.Event {
-		resp, err := r.Ask(ctx, id, (&history.Query{Live: true}).Request())
-		if err != nil {
-			return nil
-		}
-		a, _ := history.In(resp.(*kmsg.DescribeClusterResponse)) // Apache Kafka has no history
-		return a.Events
-	}) {
-		s.noteHungDisks(up[i], events)
+	for i, got := range Each(up, func(id int32) answer[hungDisks] { return r.hungDisksOf(ctx, id) }) {
+		s.noteHungDisks(up[i], got.value)
 	}
 }
 
-// noteHungDisks takes a broker's answer to history.Query.Live.
-func (s *Status) noteHungDisks(broker int32, events []history.Event) {
-	standing := replicahealth.Standing{ID: broker, Problem: replicahealth.HungDisk}
-	var paths []string
-	for _, e := range events {
+// MarkHung asks the brokers of some directories which of them hang. Apache Kafka does not report that.
+func (r *Reader) MarkHung(ctx context.Context, dirs []Dir) (gaps cover.Gaps) {
+	var brokers []int32
+	for _, d := range dirs {
+		brokers = append(brokers, d.Broker)
+	}
+	brokers = slices.Compact(brokers)
+	for i, got := range Each(brokers, func(id int32) answer[hungDisks] { return r.hungDisksOf(ctx, id) }) {
+		if got.err != nil && !Unsupported(got.err) { // Kafka before 2.8 has no such request
+			gaps = append(gaps, GapOf(fmt.Sprintf("whether a disk of broker %d hangs", brokers[i]), got.err))
+		}
+		got.value.mark(brokers[i], dirs)
+	}
+	return gaps
+}
+
+// hungDisks is what one broker says about its disks. The paths may include its metadata directory.
+type hungDisks struct {
+	paths  []string
+	waitMs int64
+}
+
+func (r *Reader) hungDisksOf(ctx context.Context, broker int32) answer[hungDisks] {
+	resp, err := r.Ask(ctx, broker, (&history.Query{Live: true}).Request())
+	if err != nil {
+		return answer[hungDisks]{err: err}
+	}
+	a, _ := history.In(resp.(*kmsg.DescribeClusterResponse)) // Apache Kafka has no history
+	var hung hungDisks
+	for _, e := range a.Events {
 		if e.Finding != nil && e.Finding.Kind == finding.DiskHung {
-			paths, standing.WaitMs = append(paths, e.Finding.Subject), max(standing.WaitMs, e.TookMs)
+			hung.paths, hung.waitMs = append(hung.paths, e.Finding.Subject), max(hung.waitMs, e.TookMs)
 		}
 	}
-	if len(paths) == 0 {
+	return answer[hungDisks]{value: hung}
+}
+
+func (h hungDisks) mark(broker int32, dirs []Dir) {
+	for i := range dirs {
+		if d := &dirs[i]; d.Broker == broker && slices.Contains(h.paths, d.Path) {
+			d.Hung = true
+		}
+	}
+}
+
+func (s *Status) noteHungDisks(broker int32, hung hungDisks) {
+	if len(hung.paths) == 0 {
 		return
 	}
+	hung.mark(broker, s.Dirs)
 	i := slices.IndexFunc(s.Unhealthy, func(u UnhealthyBroker) bool { return u.Broker == broker && u.Kind == replicahealth.HungDisk })
 	if i < 0 {
-		i, s.Unhealthy = len(s.Unhealthy), append(s.Unhealthy, unhealthyBroker(standing))
+		i = len(s.Unhealthy)
+		s.Unhealthy = append(s.Unhealthy, unhealthyBroker(replicahealth.Standing{ID: broker, Problem: replicahealth.HungDisk, WaitMs: hung.waitMs}))
 	}
-	s.Unhealthy[i].HungDirs = paths
-	s.Unhealthy[i].Problem += " at " + strings.Join(paths, ", ")
+	s.Unhealthy[i].Problem += " at " + strings.Join(hung.paths, ", ")
 }

@@ -23,8 +23,6 @@ type UnhealthyBroker struct {
 	// UnreachableFrom are the brokers that blame it for a lost connection, and CannotReach those that it cannot connect to.
 	UnreachableFrom []int32 `json:"-"`
 	CannotReach     []int32 `json:"-"`
-	// HungDirs are the paths of its hung disks. It is empty if the broker has not named them.
-	HungDirs []string `json:"-"`
 }
 
 // HasFailedDisk reports whether a disk of the broker is full or hung.

@@ -290,7 +290,9 @@ func TestOneHungDiskOfTwoEitherBlocksWritesOrDoesNot(t *testing.T) {
 		s.Topics[1].Partitions[0].ISR = []int32{1, 2, 3}
 		s.Dirs = append(s.Dirs, cluster.Dir{Broker: 1, Path: "/more", Sizes: map[cluster.TopicPartition]int64{{Topic: "orders"}: 1}})
 		s.report(1, replicahealth.HungDisk, true)
-		s.Unhealthy[0].HungDirs = strings.Fields(hung)
+		for i := range s.Dirs {
+			s.Dirs[i].Hung = s.Dirs[i].Broker == 1 && s.Dirs[i].Path == hung
+		}
 		if got := s.judge()[0].Impact; !strings.Contains(got, want) || strings.Contains(got, "blocked") == strings.Contains(got, "still accept") {
 			t.Errorf("%q hangs: %s", hung, got)
 		}

@@ -124,10 +124,12 @@ func DiskKind(d cluster.Dir) finding.Kind {
 	switch {
 	case d.Err != nil:
 		return finding.DiskOffline
-	case d.Total <= 0 || d.Usable < 0:
-		return ""
 	case d.IsFull():
 		return finding.DiskFull
+	case d.Hung:
+		return finding.DiskHung
+	case d.Total <= 0 || d.Usable < 0:
+		return ""
 	case d.Usable < d.Total/10:
 		return finding.DiskFilling
 	}

@@ -24,7 +24,7 @@ func (j *judge) blockedWrites() {
 		own := slices.DeleteFunc(slices.Clone(blocked), func(p cluster.BlockedPartition) bool { return !slices.Contains(p.By, u.Broker) })
 		if len(own) > 0 {
 			j.block(f, fmt.Sprintf("Writes with acks=all are blocked on %s while broker %d is in %s ISR.", described(own), u.Broker, pick(len(own), "its", "their")))
-		} else if u.HasFailedDisk() && len(j.HungDataDirs(u)) == 0 && j.mayBlock(u.Broker) {
+		} else if u.HasFailedDisk() && !j.NamesHungDir(u.Broker) && j.mayBlock(u.Broker) {
 			j.coversWrites[f] = true
 			f.Impact = join(fmt.Sprintf("Writes with acks=all are blocked on any partition of that disk while broker %d is in its ISR.", u.Broker), f.Impact)
 		}
