@@ -46,11 +46,11 @@ func (r *Results) timesKafka(what string, k key, system string, b bound, limit f
 	return goal{label: label, ours: r.series(k, system), base: r.series(k, peer.Kafka), bound: b, limit: limit}
 }
 
-// fixedGoal is a goal for the ratio to an amount.
-func fixedGoal(label string, ours *Series, b bound, amount float64) goal {
-	g := goal{label: label, ours: ours, bound: b, limit: 1}
+// fixedGoal is a goal for the figure itself.
+func fixedGoal(label string, ours *Series, b bound, limit float64) goal {
+	g := goal{label: label, ours: ours, bound: b, limit: limit}
 	if ours != nil {
-		g.base = &Series{Values: slices.Repeat([]float64{amount}, len(ours.Values))}
+		g.base = &Series{Values: slices.Repeat([]float64{1}, len(ours.Values))}
 	}
 	return g
 }
@@ -65,7 +65,7 @@ func (r *Results) goals() []goal {
 		r.timesKafka("p99 "+Deleting, key{"tail", Deleting, "p99"}, peer.Replicated, atMost, 1),
 		r.timesKafka("CPU at an even "+EvenLoad, evenCPU, peer.Replicated, atMost, 0.45),
 		r.timesKafka("CPU at an even "+EvenLoad, evenCPU, peer.Strict, atMost, 0.6),
-		fixedGoal("memory of an idle node, times 32 MiB", r.series(idleMemory, peer.Strict), atMost, 32),
+		fixedGoal("memory of an idle node, MiB", r.series(idleMemory, peer.Strict), atMost, 32),
 	}, r.leads())
 }
 
@@ -115,7 +115,7 @@ func (r *Results) leads() (all []goal) {
 func (r *Results) markdownGoals(b *strings.Builder) {
 	goals := slices.DeleteFunc(r.goals(), func(g goal) bool { return g.ours == nil && g.base == nil })
 	if len(goals) > 0 {
-		b.WriteString("\n## Goals\n\n| goal | limit | figure | held |\n|---|---|---|---|\n")
+		b.WriteString("\n## Goals\n\n| goal | limit | figure | met |\n|---|---|---|---|\n")
 	}
 	for _, g := range goals {
 		r.writeGoal(b, g)

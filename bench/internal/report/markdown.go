@@ -89,7 +89,7 @@ func (r *Results) markdownRow(b *strings.Builder, row string) {
 	b.WriteString(" n |\n" + strings.Repeat("|---", len(systems)+4+len(against)) + "|\n")
 	for _, l := range lines {
 		get := func(system string) *Series { return r.Find(row, l.what, l.metric, system) }
-		fmt.Fprintf(b, "| %s: %s, %s |", l.what, l.metric, l.unit)
+		fmt.Fprintf(b, "| %s: %s |", l.what, strings.TrimSuffix(l.metric+", "+l.unit, ", "))
 		n := 0
 		for _, name := range systems {
 			s := get(name)

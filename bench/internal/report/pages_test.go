@@ -105,7 +105,7 @@ func TestTheREADMEQuotesThreeReplicasAndMarksWhatKafkaWins(t *testing.T) {
 		put(r, k, peer.Replicated, 3, 3, 3)
 		put(r, k, peer.Strict, 5, 5, 5)
 	}
-	wantLines(t, fillAs(t, Tools, r)[0], "|---|\n| Broker memory after it, MiB | 4.00 | 3.00 | **5.00** |\n| Three replicas: mean",
+	wantLines(t, fillAs(t, Tools, r)[0], "|---|\n| Their memory afterwards (Kafka has 1 GB heaps), MiB | 4.00 | 3.00 | **5.00** |\n| Three replicas: mean",
 		"(bench/results/"+Tools+".md)")
 }
 
@@ -182,7 +182,7 @@ func TestRunEndsWithTheGoalsOfItsRows(t *testing.T) {
 		"`replicated`, times the floor without a disk | at least 0.7 | 0.50 | **no** |",
 		"one node, 1 KiB, 1 partition, `strict`, times the floor | at least 0.9 | 0.75 | **no** |",
 		"6 partitions, `strict`, times Kafka | at least 1 |  | not measured |",
-		"32 MiB | at most 1 | 0.50 | yes |",
+		"MiB | at most 32 | 16.0 | yes |",
 	)
 	if strings.Contains(goals, Compaction) {
 		t.Errorf("a goal of a row that did not run:\n%s", goals)

@@ -49,18 +49,20 @@ const toolsCorner = "Kafka's own tools at their defaults"
 var headlineTable = ofThree(toolsCorner,
 	quoted("Three replicas, 1 partition: throughput, MiB/s", zonesToOne),
 	quoted("Three replicas, 6 partitions: throughput, MiB/s", zonesToSix),
-	quoted("Broker CPU for that run, seconds", zonesToSix.cost(BrokerCPU)),
-	quoted("Broker memory after it, MiB", zonesToSix.cost(BrokerMemory)),
+	quoted("CPU time of the three brokers in that run, seconds", zonesToSix.cost(BrokerCPU)),
+	quoted("Their memory afterwards (Kafka has 1 GB heaps), MiB", zonesToSix.cost(BrokerMemory)),
 	quoted("Three replicas: mean end-to-end latency, ms", zonesLatency),
 	quoted("One node, 1 partition: throughput, MiB/s", nodeToOne),
 )
 
 var kafkaToolsTable = ofThree(toolsCorner, slices.Concat(headlineTable.quotes, []quote{
+	quoted("CPU time of the broker in that run, seconds", nodeToOne.cost(BrokerCPU)),
 	quoted("One node, 6 partitions: throughput, MiB/s", nodeToSix),
 	quoted("One node on a gp3 model, 1 partition: throughput, MiB/s", volumeToOne),
 	quoted("One node: consumer throughput, MiB/s", key{Tools, LargeToOne, Consumed}),
 	quoted("One node: mean end-to-end latency, ms", key{Tools, EndToEnd, MeanLatency}),
 	quoted("One node on a gp3 model: mean end-to-end latency, ms", key{ToolsVolume, EndToEnd, MeanLatency}),
+	quoted("Three replicas at "+SteadyFlow+": CPU time, seconds", zonesSteadyAck.cost(BrokerCPU)),
 })...)
 
 var floorTable = table{
@@ -91,7 +93,7 @@ func (r *Results) toolsGoals() []goal {
 	diskWrites := r.series(zonesToSix.cost(DiskWrites), peer.Strict)
 	return []goal{
 		r.timesFloor("three zones, "+LargeToSix, zonesToSix, peer.Strict, atLeast, 0.7),
-		fixedGoal("its write amplification, times 2", diskWrites, atMost, 2),
+		fixedGoal("its write amplification", diskWrites, atMost, 2),
 		r.timesFloor("three zones, "+LargeToSix, zonesToSix, peer.Replicated, atLeast, 0.7),
 		r.timesFloor("three zones, "+LargeToOne, zonesToOne, peer.Strict, atLeast, 0.85),
 		r.timesFloor("three zones, "+LargeToOne, zonesToOne, peer.Replicated, atLeast, 0.85),

@@ -46,23 +46,16 @@ var (
 	crashStart       = key{VolumeStart, QuietLogs, "time"}
 )
 
-// amountGoal is a goal for a figure itself.
-func amountGoal(label string, ours *Series, b bound, limit float64) goal {
-	g := fixedGoal(label, ours, b, 1)
-	g.limit = limit
-	return g
-}
-
 func (r *Results) volumeGoals() (all []goal) {
 	for _, s := range r.Series {
 		if s.Row == VolumeBare && strings.HasSuffix(s.Metric, OfLimit) {
 			label := "the model, " + s.Case + ": " + s.Metric
-			all = append(all, amountGoal(label, s, atLeast, 0.95), amountGoal(label, s, atMost, 1.05))
+			all = append(all, fixedGoal(label, s, atLeast, 0.95), fixedGoal(label, s, atMost, 1.05))
 		}
 	}
 	for _, system := range []string{peer.Strict, peer.Replicated, peer.Relaxed} {
 		all = append(all,
-			amountGoal("fencings in overload, "+shortName(system), r.series(overloadFencings, system), atMost, 0),
+			fixedGoal("fencings in overload, "+shortName(system), r.series(overloadFencings, system), atMost, 0),
 			r.timesKafka("p99 of a quiet topic in overload", overloadP99, system, atMost, 1),
 		)
 	}
@@ -75,8 +68,8 @@ func (r *Results) volumeGoals() (all []goal) {
 	}
 	for _, who := range []string{SlowBroker, SlowLeader} {
 		all = append(all,
-			amountGoal("a slow volume under "+who+": "+StillSlow, strict(VolumeSlow, who, StillSlow), atMost, 0),
-			amountGoal("the same: seconds "+UntilUsual, strict(VolumeSlow, who, UntilUsual), atMost, 30),
+			fixedGoal("a slow volume under "+who+": "+StillSlow, strict(VolumeSlow, who, StillSlow), atMost, 0),
+			fixedGoal("the same: seconds "+UntilUsual, strict(VolumeSlow, who, UntilUsual), atMost, 30),
 		)
 	}
 	ofVolume := func(system string, limit float64) goal {
@@ -89,7 +82,7 @@ func (r *Results) volumeGoals() (all []goal) {
 		ofVolume(peer.Replicated, 0.9),
 		ofVolume(peer.Strict, 0.85),
 		r.timesKafka("write amplification", amplification, peer.Replicated, atMost, 1),
-		amountGoal("seconds of a start after kill -9", r.series(crashStart, peer.Strict), atMost, 4.8),
+		fixedGoal("seconds of a start after kill -9", r.series(crashStart, peer.Strict), atMost, 4.8),
 		r.timesKafka("start after kill -9", crashStart, peer.Strict, below, 1),
 	)
 }
