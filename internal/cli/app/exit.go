@@ -139,7 +139,7 @@ var hints = map[*kerr.Error]string{
 	kerr.InvalidPartitions:          "use at least 1 partition; an existing topic can only gain partitions",
 	kerr.InvalidConfig:              "list the valid configs with \"tidemark config describe --all --docs\" and --topic, --broker, --cluster or --group",
 	kerr.InvalidTopicException:      "use up to 249 letters, digits, dots, underscores and dashes; avoid . and .., and names that collide with another topic",
-	kerr.RequestTimedOut:            "run \"tidemark cluster health\": the quorum may be lost, or a disk full",
+	kerr.RequestTimedOut:            "run \"tidemark cluster health\": the quorum may be lost, or a disk may be full or hung",
 	kerr.LeaderNotAvailable:         checkHealth + ", then retry",
 	kerr.NotLeaderForPartition:      checkHealth + ", then retry",
 	kerr.GroupIDNotFound:            "see \"tidemark group list\"",

@@ -57,6 +57,7 @@ type dir struct {
 	Path      string `json:"path"`
 	LogsBytes int64  `json:"logs_bytes"`
 	FreeBytes int64  `json:"free_bytes"` // -1 if the broker does not report it
+	Hung      bool   `json:"hung,omitempty"`
 }
 
 func describeCommand(a *app.App) *cobra.Command {
@@ -117,7 +118,7 @@ func describe(r *reading) *description {
 	}
 	ofDisks := disks{Dirs: []dir{}, Findings: []string{}, Ephemeral: r.Ephemeral}
 	for _, at := range r.Dirs {
-		ofDisks.Dirs = append(ofDisks.Dirs, dir{at.Broker, at.Path, at.Size, at.Usable})
+		ofDisks.Dirs = append(ofDisks.Dirs, dir{at.Broker, at.Path, at.Size, at.Usable, at.Hung})
 	}
 	for _, f := range r.Findings {
 		if f.FailsCheck {

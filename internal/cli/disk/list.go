@@ -60,7 +60,7 @@ func readDirs(ctx context.Context, from *cluster.Reader, wanted []int32) (read c
 	unwanted := func(id int32) bool { return len(wanted) > 0 && !slices.Contains(wanted, id) }
 	for _, b := range fenced {
 		if !unwanted(b.ID) {
-			gaps = append(gaps, cover.Gap{What: fmt.Sprintf("the data directories of broker %d", b.ID), Why: "it is down", Cause: cover.Silent})
+			gaps = append(gaps, cover.Gap{What: fmt.Sprintf("the data directories of broker %d", b.ID), Why: `it is down, and "tidemark cluster health" says why`, Cause: cover.Silent})
 		}
 	}
 	return cover.Lacking(from.LogDirs(ctx, slices.DeleteFunc(up, unwanted)), gaps...), nil
@@ -90,8 +90,7 @@ func directoryOf(d cluster.Dir) directory {
 	return out
 }
 
-func offline(d cluster.Dir) bool { return d.Err != nil }
-func failed(d cluster.Dir) bool  { return offline(d) || d.Hung }
+func failed(d cluster.Dir) bool { return d.Err != nil || d.Hung }
 
 func list(a *app.App, read cover.Reading[[]cluster.Dir], names []string, everyReplica bool) error {
 	dirs, gaps := cover.Seen(read)
@@ -100,9 +99,9 @@ func list(a *app.App, read cover.Reading[[]cluster.Dir], names []string, everyRe
 		shown = append(shown, directoryOf(d))
 	}
 	v := cover.Judge(read, func(dirs []cluster.Dir) bool { return slices.ContainsFunc(dirs, failed) })
-	finding := "a data directory is hung"
-	if slices.ContainsFunc(dirs, offline) {
-		finding = "a data directory is offline"
+	var finding string
+	if i := slices.IndexFunc(dirs, failed); i >= 0 {
+		finding = fmt.Sprintf("data directory %s of broker %d is %s", shown[i].Path, shown[i].Broker, shown[i].State)
 	}
 	if name, ok := unmatched(names, replicas); ok && len(gaps) == 0 && v.Outcome() == cover.Pass {
 		return app.Failed("these brokers have no replica of %s", name).Fix("see \"tidemark topic list\"")

@@ -123,6 +123,10 @@ var incidents = []struct {
 	{"a lost quorum, and a dead follower in every ISR", func(s *site) {
 		s.AllBrokers[0].State, s.NoQuorum = cluster.BrokerUnreachable, errors.New("timeout")
 	}, "quorum_lost/cluster", "acks=all are blocked on 53 partitions"},
+	{"a quorum that is lost to a hung disk", func(s *site) {
+		s.NoQuorum = errors.New("timeout")
+		s.report(1, replicahealth.HungDisk, false)
+	}, "quorum_lost/cluster disk_hung/broker 1", "Broker 1 has a hung disk.|Check or replace that disk"},
 	{"a shared advertised address", func(s *site) { s.Brokers[2].Port = 1 }, "broker_unreachable/broker 1", "Brokers 1 and 3 advertise the same address, h:1"},
 	{"an address of another cluster", func(s *site) { s.Misrouted = s.Brokers[1:2] }, "broker_unreachable/broker 2", "Another broker or cluster answers at h:2"},
 	{"a full follower", func(s *site) { s.report(1, replicahealth.FullDisk, false) }, "disk_full/broker 1", "blocked on 3 partitions of topic orders while broker 1"},

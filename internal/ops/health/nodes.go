@@ -24,6 +24,10 @@ func (j *judge) outage() {
 		f.Impact = "Leaders cannot be elected, and topics and configs cannot change."
 		f.Cause = join(j.brokersThatAre(cluster.BrokerDown), j.brokersThatAre(cluster.BrokerUnreachable))
 		f.Action = "Start the stopped controllers. More than half of them must be running."
+		if hung := j.withHungDisk(); len(hung) > 0 {
+			f.Cause = join(sentence(named("broker", hung)+pick(len(hung), " has", " have")+" a hung disk"), f.Cause)
+			f.Action = "Check or replace " + pick(len(hung), "that disk", "those disks") + ", and start any stopped controller. More than half of them must be working."
+		}
 	case j.Unreachable != nil:
 		f = j.problem(finding.ClusterUnreachable, Cluster, "No broker is reachable.")
 		f.Cause = sentence(j.Unreachable.Error())
@@ -36,6 +40,15 @@ func (j *judge) outage() {
 			j.blame(m.ID, f)
 		}
 	}
+}
+
+func (j *judge) withHungDisk() (brokers []int32) {
+	for _, u := range j.Unhealthy {
+		if u.Kind == replicahealth.HungDisk {
+			brokers = append(brokers, u.Broker)
+		}
+	}
+	return brokers
 }
 
 func (j *judge) brokersUp() string {

@@ -38,7 +38,7 @@ func (j *judge) blockedByQuorum(f *Finding, blocked []cluster.BlockedPartition) 
 		offline = fmt.Sprintf("Reads and writes fail on %s led by an unreachable broker.", words.Of(n, "partition"))
 	}
 	if len(waiting) > 0 {
-		stalled = fmt.Sprintf("Writes with acks=all are blocked on %s with an unreachable in-sync replica.", words.Of(len(waiting), "partition"))
+		stalled = fmt.Sprintf("Writes with acks=all are blocked on %s with an unreachable or failed in-sync replica.", words.Of(len(waiting), "partition"))
 	}
 	if len(blocked) > 0 {
 		j.block(f, join(offline, stalled))

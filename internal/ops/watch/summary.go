@@ -64,7 +64,7 @@ func (d *Dir) Summary() line.Summary {
 	case trouble == finding.DiskOffline:
 		return line.Summary{Level: line.Bad, Text: fmt.Sprintf("data directory %s is offline: %s", d.Path, d.Err)}
 	case trouble == finding.DiskHung:
-		return line.Summary{Level: line.Bad, Text: fmt.Sprintf("the disk of %s hangs", d.Path)}
+		return line.Summary{Level: line.Bad, Text: fmt.Sprintf("data directory %s is hung", d.Path)}
 	case trouble == finding.DiskFull:
 		return line.Summary{Level: line.Bad, Text: "the disk is full: " + free}
 	case trouble == finding.DiskFilling:
