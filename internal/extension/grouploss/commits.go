@@ -18,6 +18,8 @@ const (
 	// verifyMs is how long a coordinator may take to verify a commit, and lookBackMs how long before its successor's first
 	// sample it may have accepted such a commit.
 	verifyMs, lookBackMs = 7000, 20_000
+	// electionMs is how long a leader may fail to answer before the commits that wait for it count as unverified.
+	electionMs = 4000
 )
 
 // commitMark is one partition of a group at the last sample. It outlasts the deletion of the offset, after which
@@ -38,7 +40,9 @@ type commitMark struct {
 	// run has sent the offset at base, if any has. It is kept in case the brokers forget it.
 	run readerreport.Run
 	// missedMs is when the detector found commits that it had not seen. It is 0 once lookBack has checked their fetches.
-	missedMs           int64
+	missedMs int64
+	// waitingMs is since when a commit has waited for the leader's answer, or 0.
+	waitingMs          int64
 	movedMs, unownedMs int64
 }
 
@@ -56,13 +60,18 @@ func (c *check) seeCommits(assigned bool) {
 	var expired []Range
 	for i := range c.Partitions {
 		o := &c.Partitions[i]
-		if o.Committed < 0 || o.Start < 0 { // the events wait until the leader answers
+		if o.Committed < 0 {
 			continue
 		}
 		if c.commits[o.Partition] == nil {
 			c.commits[o.Partition] = &commitMark{}
 		}
 		mark := c.commits[o.Partition]
+		if o.Start < 0 {
+			c.awaitLeader(mark, o)
+			continue
+		}
+		mark.waitingMs = 0
 		p := partitionCheck{c, fetchesOf(c.Sample, o), o, *mark, *mark}
 		c.refused = false
 		c.ranLately = c.ranLately || (len(p.own) > 0 || c.Committers.Joins) && c.nowMs-o.CommitMs < series.DormantAfterMs
@@ -80,6 +89,17 @@ func (c *check) seeCommits(assigned bool) {
 		}
 	}
 	c.claimExpired(expired)
+}
+
+// awaitLeader lets commits wait until the leader answers. If that takes longer than an election, it enters the blind
+// spot in the ledger, because the commits are only in memory, and a later coordinator would take them as verified.
+func (c *check) awaitLeader(m *commitMark, o *series.Offsets) {
+	if m.committed == o.Committed || c.nowMs-o.MovedMs >= series.DormantAfterMs {
+		return
+	}
+	if m.waitingMs = cmp.Or(m.waitingMs, c.nowMs); c.nowMs-m.waitingMs >= electionMs {
+		c.ledger.noteUnverified(c.of)
+	}
 }
 
 // beforeEvents returns the offset that was committed before the coordinator's events, and since when.

@@ -197,7 +197,29 @@ func TestBlindSpots(t *testing.T) {
 			w.sent.Crashed = true
 			w.pass(5)
 		}},
-		{"but not their clean restart", "", func(w *world) { w.restartLeader(); w.moveCoordinator(); w.pass(5) }},
+		{"a commit waits for a leader that does not answer, and its coordinator crashes", "broker_restarted", func(w *world) {
+			w.end = 65
+			w.read(60)
+			w.start = series.Unknown
+			w.pass(10)
+			w.start = 0
+			w.restartLeader()
+			w.moveCoordinator()
+			w.pass(5)
+		}},
+		{"but not for one election", "", func(w *world) {
+			for range 2 {
+				from := w.end
+				w.end += 5
+				w.read(from)
+				w.start = series.Unknown
+				w.pass(5)
+				w.start = 0
+				w.pass(5)
+			}
+		}},
+		{"nor if all commits were verified", "", func(w *world) { w.start = series.Unknown; w.pass(60) }},
+		{"a clean restart of the coordinator and the leader", "", func(w *world) { w.restartLeader(); w.moveCoordinator(); w.pass(5) }},
 		{"without its fetches, a commit with assign looks like a reset", "broker_restarted", func(w *world) {
 			w.useAssign()
 			w.end = 65
@@ -359,6 +381,15 @@ func TestExpiredRecords(t *testing.T) {
 			w.pass(10)
 			w.end += 5
 			w.read(60)
+			w.pass(10)
+		}},
+		{"or by two consumers in turn, which a new coordinator does not know", "deleted_uncommitted [10,40)", func(w *world) {
+			w.prefetch(30)
+			w.join("app")
+			w.fetch(w.client, 30, 40)
+			w.deleteBelow(40, 40)
+			w.crash()
+			w.moveCoordinator()
 			w.pass(10)
 		}},
 		{"or all restarts, and its successor commits before the first sample", "deleted_uncommitted [10,40)", func(w *world) {

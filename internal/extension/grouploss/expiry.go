@@ -47,10 +47,9 @@ func (p *partitionCheck) findExpired() (lost []Range) {
 		// Nothing is known about the group's fetches, so only a partition that nobody has read gives an exact count.
 		unread := len(gaps) > 0 && !slices.ContainsFunc(p.Runs, func(r readerreport.Run) bool { return r.From < to && from < r.To })
 		isInherited := p.known && len(p.Commits) == 0 && p.nowMs-p.CommitMs < series.DormantAfterMs
-		isSent := slices.ContainsFunc(p.Runs, func(r readerreport.Run) bool { return r.From <= from && to <= r.To })
 		switch {
 		case !unread && !p.hasMembers() && (!p.of.Idle || isInherited): // its consumer may still run
-		case isInherited && isSent: // perhaps to the consumer that an earlier coordinator knew
+		case isInherited && p.wasSentToAny(from, to): // perhaps to the consumers that an earlier coordinator knew
 			p.suspect(from, to, DeletedUncommitted)
 		default:
 			lost = append(lost, p.dataIn(p.lost(from, gap{from: from, to: to, proven: unread})))

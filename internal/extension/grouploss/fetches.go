@@ -188,6 +188,15 @@ func (f *fetches) gaps(from, to int64) (gaps []gap) {
 	return gaps
 }
 
+// wasSentToAny reports whether each of the offsets [from, to) is in the run of some client.
+func (f *fetches) wasSentToAny(from, to int64) bool {
+	var all fetches
+	for _, r := range f.Runs {
+		all.add(r)
+	}
+	return len(all.gaps(from, to)) == 0
+}
+
 // jumped reports whether a consumer may have left a run to continue at an offset. If anybody had already got that far,
 // the runs are those of two consumers with one client.id, and one says nothing about what the other had received.
 func (f *fetches) jumped(left *readerreport.Run, to int64) bool {
