@@ -162,16 +162,21 @@ func (l *Loss) lastMs() int64 { return max(l.EndedMs, l.ChangedMs) }
 func (lg *Ledger) claim(of Loss, claim Range) bool {
 	claim.Count = min(claim.Count, claim.To-claim.From, maxLostCount)
 	var into *ledgerEntry
+	var known []Range
 	for e := range lg.inTopic(&of) {
 		switch {
 		case e.Kind == of.Kind && e.Outcome == of.Outcome:
 			into = cmp.Or(into, e)
 		case e.Kind != of.Kind && of.Kind != finding.RecordsPossiblyLost:
 		case e.IsOpen(), e.Outcome == Acknowledged, e.Outcome == NoData, e.Outcome == Lapsed, claim.AtMs <= e.EndedMs:
-			claim = e.excuse(claim)
+			for _, r := range e.Ranges {
+				if !r.Done && r.overlaps(claim) {
+					known = append(known, r)
+				}
+			}
 		}
 	}
-	if claim.isEmpty() || claim.From < 0 {
+	if claim = claim.without(known); claim.isEmpty() || claim.From < 0 {
 		return true
 	}
 	if of.Ranges = []Range{claim}; of.IsOpen() && (into == nil || !slices.ContainsFunc(into.Ranges, claim.overlaps)) {

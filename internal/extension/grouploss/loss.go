@@ -257,16 +257,3 @@ func (l *Loss) absorb(i int) {
 	})
 	l.Ranges = l.Ranges[:i+1+len(rest)]
 }
-
-// excuse returns what is left of a claim after the ranges of a loss that has ended.
-func (l *Loss) excuse(claim Range) Range {
-	for i := range l.Ranges {
-		if r := &l.Ranges[i]; !r.Done && r.overlaps(claim) {
-			claim.Count -= min(r.Count, r.To-max(r.From, claim.From))
-			if r.From <= claim.From {
-				claim.From = r.To
-			}
-		}
-	}
-	return claim
-}

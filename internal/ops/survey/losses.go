@@ -63,8 +63,8 @@ func (s *Surveyor) readLedger(ctx context.Context) <-chan *ledger {
 	read := make(chan *ledger, 1)
 	go func() {
 		lg := &ledger{s.ledger.LossReport(ctx), map[string][]*grouploss.Loss{}}
-		for i := range lg.Losses {
-			lg.byGroup[lg.Losses[i].Group] = append(lg.byGroup[lg.Losses[i].Group], &lg.Losses[i])
+		for _, l := range grouploss.Distinct(lg.Losses) {
+			lg.byGroup[l.Group] = append(lg.byGroup[l.Group], &l)
 		}
 		read <- lg
 	}()

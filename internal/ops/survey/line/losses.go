@@ -43,7 +43,7 @@ type Lost struct {
 	DeletedDataEnd Offset
 }
 
-// TakeLoss adds the ranges of a loss that are in the reading's partition.
+// TakeLoss adds the ranges of one of the grouploss.Distinct losses that are in the reading's partition.
 func (r *Reading) TakeLoss(l *grouploss.Loss) {
 	r.WrittenOff = r.WrittenOff || l.WritesOff(r.Partition, r.Committed.OrZero())
 	for _, lost := range l.Ranges {
@@ -62,12 +62,10 @@ func (r *Reading) TakeLoss(l *grouploss.Loss) {
 		if summary {
 			loss.From, loss.To = 0, 0
 		}
-		// Two coordinators that could not reach each other may have found the same records.
-		same := func(o Loss) bool { return o.Kind == l.Kind && o.From == lost.From }
 		switch {
 		case l.Outcome == grouploss.Acknowledged, l.Outcome == grouploss.NoData, l.Outcome == grouploss.Lapsed:
 			r.Excused = append(r.Excused, loss)
-		case !l.IsOpen(), slices.ContainsFunc(r.Losses, same), slices.ContainsFunc(r.PossiblyLost, same):
+		case !l.IsOpen():
 		case l.Kind == finding.RecordsPossiblyLost:
 			r.PossiblyLost = append(r.PossiblyLost, loss)
 		default:
