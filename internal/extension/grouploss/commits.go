@@ -174,6 +174,9 @@ func (p *partitionCheck) verifyCommits() {
 		case c.From < 0 && !c.Recreated && (!m.seen || isNew && m.base > c.To):
 			isCurrent := func(r readerreport.Run) bool { return r.Open || r.LastMs > c.AtMs-commitWithinMs }
 			m.base = p.firstOf(isCurrent, p.Start, c.To) // a new group starts wherever it likes
+			if c.Repeated && p.known && 0 < p.All.Offset && m.base <= p.All.Offset && c.AtMs-lookBackMs < p.All.SinceMs {
+				p.ledger.noteUnverified(p.of) // it may have started earlier, on a broker that has forgotten it
+			}
 			p.verify(&c, false)
 		default:
 			if isNew && c.From >= 0 && (!m.seen || c.From != m.committed) {

@@ -191,6 +191,24 @@ func TestBlindSpots(t *testing.T) {
 			w.moveCoordinator()
 			w.pass(5)
 		}},
+		{"the leader restarts between the first commits of a new group", "broker_restarted", func(w *world) {
+			w.deleteGroup()
+			w.read(0)
+			w.end = 30
+			w.restartLeader()
+			w.read(25)
+			w.detector.tracks = nil
+			w.pass(5)
+		}},
+		{"but not if it starts after what the leader has forgotten", "", func(w *world) {
+			w.restartLeader()
+			w.deleteGroup()
+			for w.end = 30; w.end < 50; w.end += 10 {
+				w.read(w.end - 10)
+			}
+			w.detector.tracks = nil
+			w.pass(5)
+		}},
 		{"a crash of the coordinator and the leader", "broker_restarted", func(w *world) {
 			w.restartLeader()
 			w.moveCoordinator()

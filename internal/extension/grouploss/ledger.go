@@ -110,6 +110,12 @@ func (lg *Ledger) Merge(l Loss) {
 		if e.IsOpen() && e.addMissing(other.Ranges) {
 			e.changed, e.unnoted = true, true
 		}
+		if rest := e.leftOpen(&other); len(rest.Ranges) > 0 {
+			isNew := !lg.has(&rest, func(o *Loss) bool { return o.Key() == rest.Key() })
+			if lg.Merge(rest); isNew {
+				lg.byGroup[l.Group][len(lg.byGroup[l.Group])-1].unnoted = true
+			}
+		}
 	}
 	for _, r := range l.Ranges {
 		if l.IsOpen() && l.Kind != finding.RecordsPossiblyLost && len(known) > 0 {

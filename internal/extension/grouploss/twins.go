@@ -5,10 +5,10 @@ import (
 	"slices"
 )
 
-// This file counts each record once. Two coordinators that have not yet heard of each other's findings each open a loss
-// for the same records. The ledger keeps both, because either may be the only copy of some range.
+// This file counts each record once, although brokers change their ledgers before they have heard of each other's changes.
 
-// Distinct returns losses with the open ones of each kind, group and topic folded into the earliest.
+// Distinct returns losses with the open ones of each kind, group and topic folded into the earliest. The ledger keeps
+// those of two coordinators apart, because each has its own events.
 func Distinct(losses []Loss) (distinct []Loss) {
 	type name struct{ kind, group, topic, topicID string }
 	open := map[name]int{}
@@ -33,6 +33,22 @@ func (l *Loss) fold(ranges []Range) {
 			l.add(r)
 		}
 	}
+}
+
+// leftOpen returns the ranges of an open version that a broker did not have when it found l to be over. They become a
+// loss of their own, with the same key on every broker.
+func (l *Loss) leftOpen(version *Loss) Loss {
+	rest := *version
+	rest.StartedMs, rest.Ranges = l.EndedMs+1, nil
+	if version.IsOpen() && (l.Outcome == Reprocessed || l.Outcome == Confirmed || l.Outcome == Lapsed) {
+		for _, r := range version.Ranges {
+			known := slices.DeleteFunc(slices.Clone(l.Ranges), func(k Range) bool { return !k.overlaps(r) })
+			if r = r.without(known); !r.Done && !r.isEmpty() && r.Partition != AllPartitions {
+				rest.Ranges = append(rest.Ranges, r)
+			}
+		}
+	}
+	return rest
 }
 
 // without returns what is left of a claim after the known ranges that overlap it, which may also overlap each other.

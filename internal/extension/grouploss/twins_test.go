@@ -51,3 +51,28 @@ func TestAnAcknowledgementExcusesOnlyItsOwnOffsets(t *testing.T) {
 		t.Errorf("offsets 0 to 4 are lost too: %+v", losses)
 	}
 }
+
+func TestABrokerThatEndsALossDoesNotDropTheRangesItNeverHad(t *testing.T) {
+	known, added := Range{From: 10, To: 20, Count: 10}, Range{From: 30, To: 36, Count: 6}
+	open := Loss{Kind: finding.RecordsSkipped, Group: "g", StartedMs: 1, ChangedMs: 5, Ranges: []Range{known, added}}
+	known.Done = true
+	for outcome, want := range map[string]int64{Reprocessed: 6, Confirmed: 6, Lapsed: 6, Acknowledged: 0, Deleted: 0} {
+		ended := Loss{Kind: finding.RecordsSkipped, Group: "g", StartedMs: 1, ChangedMs: 3, EndedMs: 3, Outcome: outcome, Ranges: []Range{known}}
+		digests := map[uint32]bool{}
+		for _, versions := range [][]Loss{{open, ended}, {ended, open}, {open, ended, open, ended}} {
+			var lg Ledger
+			for _, l := range versions {
+				lg.Merge(l)
+			}
+			var got int64
+			_, events := lg.Changes(9)
+			_, digest := lg.Encoded(func(l *Loss) bool {
+				got += l.Count()
+				return true
+			})
+			if digests[digest] = true; got != want || len(digests) > 1 || len(events) != int(min(want, 1)) {
+				t.Errorf("%s: want %d open records and the same ledger in any order: %+v, events %+v", outcome, want, lg.Losses(), events)
+			}
+		}
+	}
+}
