@@ -81,7 +81,7 @@ func (c *check) seeCommits(assigned bool) {
 		p.m.run = p.lastWith(p.m.base)
 		p.noteOwner(assigned)
 		p.noteBlindSpots()
-		if !c.Mirrored && !p.m.left && (o.Owner != nil || !assigned) {
+		if !c.Mirrored && !c.Outdated && !p.m.left && (o.Owner != nil || !assigned) {
 			expired = append(expired, p.findExpired()...)
 		}
 		if !c.refused { // otherwise the next round finds the same records
@@ -91,13 +91,13 @@ func (c *check) seeCommits(assigned bool) {
 	c.claimExpired(expired)
 }
 
-// awaitLeader lets commits wait until the leader answers. If that takes longer than an election, it enters the blind
-// spot in the ledger, because the commits are only in memory, and a later coordinator would take them as verified.
+// awaitLeader lets commits wait until the leader answers. If that takes longer than an election, or the group may have
+// moved, it enters the blind spot in the ledger, because a later coordinator would take the commits as verified.
 func (c *check) awaitLeader(m *commitMark, o *series.Offsets) {
 	if m.committed == o.Committed || c.nowMs-o.MovedMs >= series.DormantAfterMs {
 		return
 	}
-	if m.waitingMs = cmp.Or(m.waitingMs, c.nowMs); c.nowMs-m.waitingMs >= electionMs {
+	if m.waitingMs = cmp.Or(m.waitingMs, c.nowMs); c.nowMs-m.waitingMs >= electionMs || c.Outdated {
 		c.ledger.noteUnverified(c.of)
 	}
 }

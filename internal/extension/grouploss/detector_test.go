@@ -225,6 +225,12 @@ func TestBlindSpots(t *testing.T) {
 			w.moveCoordinator()
 			w.pass(5)
 		}},
+		{"the leader does not answer a coordinator that has given the group up", "broker_restarted", func(w *world) {
+			w.end = 65
+			w.read(60)
+			w.start, w.outdated = series.Unknown, true
+			w.pass(5)
+		}},
 		{"but not for one election", "", func(w *world) {
 			for range 2 {
 				from := w.end
@@ -321,7 +327,7 @@ func TestExpiredRecords(t *testing.T) {
 			w.deleteBelow(40, 40)
 			w.pass(10)
 		}},
-		{"retention overtakes a running consumer", "expired at least 10 [30,40)", func(w *world) { w.prefetch(30); w.deleteBelow(40, 40); w.pass(5) }},
+		{"retention overtakes a running consumer", "expired at least 10 [30,40)", func(w *world) { w.prefetch(30); w.deleteBelow(40, 40); w.pass(10) }},
 		{"which goes on at the log start", "expired at least 10 [10,40)", func(w *world) { w.prefetch(30); w.deleteBelow(40, 40); w.read(40); w.pass(60) }},
 		{"after a response that had less than the leader thought", "expired at least 10 [10,40)", func(w *world) {
 			w.prefetch(40)
@@ -549,5 +555,22 @@ func TestNoLossIsInventedAndNoneGoesUnmentioned(t *testing.T) {
 				t.Fatalf("offset %d was not processed, and the findings are %q", offset, w.findings())
 			}
 		}
+	})
+}
+
+func TestABrokerThatWasReplacedReportsNoFalseLoss(t *testing.T) {
+	playAll(t, []story{
+		{"a skip", "skipped 50 [10,60)", func(w *world) { w.outdated = true; w.skip() }},
+		{"the group may have committed elsewhere", "", func(w *world) { w.outdated = true; w.expire() }},
+		{"until the doubt ends", "expired 30 [10,40)", func(w *world) { w.outdated = true; w.expire(); w.outdated = false; w.pass(5) }},
+		{"a leader that is cut off deletes records, and its successor serves them", "", func(w *world) {
+			w.end = 60
+			w.deleteBelow(40, 40)
+			w.pass(5)
+			w.deleteBelow(0, -1)
+			w.read(10)
+			w.pass(10)
+		}},
+		{"a reporter may report elsewhere", "", func(w *world) { w.hang(90); w.outdated = true; w.pass(600) }},
 	})
 }

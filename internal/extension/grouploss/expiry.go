@@ -37,6 +37,9 @@ func (p *partitionCheck) findExpired() (lost []Range) {
 	switch {
 	case p.isHeld(from) && len(p.own) > 0:
 		for _, g := range gaps {
+			if g.to > p.end() { // a leader that is cut off may have deleted what its successor still serves
+				g.to = min(g.to, p.was.logStart)
+			}
 			if !p.filledByOther(from, g) || p.hasMembers() {
 				g.cut = g.cut || from < g.from // the consumer may yet discard what it has prefetched
 				lost = append(lost, p.dataIn(p.lost(g.from, g)))

@@ -228,3 +228,17 @@ func FuzzLosses(f *testing.F) {
 		}
 	})
 }
+
+func TestRangesThatArriveOutOfOrderAreJoinedWithoutOverlap(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		var l Loss
+		for _, from := range rapid.Permutation([]int64{0, 10, 20, 30, 40}).Draw(t, "order") {
+			l.add(Range{From: from, To: from + 2, Count: 2})
+		}
+		for i, r := range l.Ranges {
+			if l.Count() != 10 || slices.ContainsFunc(l.Ranges[:i], r.overlaps) {
+				t.Fatalf("%+v", l.Ranges)
+			}
+		}
+	})
+}

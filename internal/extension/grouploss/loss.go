@@ -196,7 +196,7 @@ func (l *Loss) add(claim Range) bool {
 	if claim.Partition != AllPartitions { // the offsets of a group that is back replace its summary
 		l.Ranges = slices.DeleteFunc(l.Ranges, func(r Range) bool { return r.Partition == AllPartitions })
 	}
-	var same []int
+	same := 0
 	for i := range l.Ranges {
 		r := &l.Ranges[i]
 		switch {
@@ -213,25 +213,37 @@ func (l *Loss) add(claim Range) bool {
 			l.absorb(i)
 			return l.Ranges[min(i, len(l.Ranges)-1)] != before
 		default:
-			same = append(same, i)
+			same++
 		}
 	}
-	if len(same) < maxRangesPerPartition && len(l.Ranges) < maxRanges {
-		l.Ranges = append(slices.DeleteFunc(l.Ranges, claim.reopens), claim)
-		return true
-	}
-	if len(same) < 2 {
+	isFull := same >= maxRangesPerPartition || len(l.Ranges) >= maxRanges
+	if isFull && same < 2 {
 		return false
 	}
-	// The two oldest become one, so that the newest can still be compared with its next claim.
-	a, b := &l.Ranges[same[0]], l.Ranges[same[1]]
+	l.Ranges = append(slices.DeleteFunc(l.Ranges, claim.reopens), claim)
+	if isFull {
+		l.joinLowest(claim.Partition, claim.AtMs)
+	}
+	return true
+}
+
+// joinLowest makes one range of the two lowest in a partition. No other lies between them, so none is overlapped, and
+// the newest can still be compared with its next claim.
+func (l *Loss) joinLowest(partition int32, atMs int64) {
+	var open []int
+	for i, r := range l.Ranges {
+		if r.Partition == partition && !r.Done {
+			open = append(open, i)
+		}
+	}
+	slices.SortFunc(open, func(i, j int) int { return cmp.Compare(l.Ranges[i].From, l.Ranges[j].From) })
+	a, b := &l.Ranges[open[0]], l.Ranges[open[1]]
 	bound := a.CountBound().Plus(b.CountBound())
 	*a = Range{
-		Partition: a.Partition, From: min(a.From, b.From), To: max(a.To, b.To), Count: min(a.countAs(bound)+b.countAs(bound), maxLostCount),
-		AtMs: claim.AtMs, GivenUp: a.GivenUp && b.GivenUp, Bound: bound, Doubt: b.Doubt,
+		Partition: partition, From: a.From, To: max(a.To, b.To), Count: min(a.countAs(bound)+b.countAs(bound), maxLostCount),
+		AtMs: atMs, GivenUp: a.GivenUp && b.GivenUp, Bound: bound, Doubt: b.Doubt,
 	}
-	l.Ranges = append(slices.Delete(l.Ranges, same[1], same[1]+1), claim)
-	return true
+	l.Ranges = slices.Delete(l.Ranges, open[1], open[1]+1)
 }
 
 // addMissing adds those of some open ranges that the loss does not cover, and reports whether that has changed it.

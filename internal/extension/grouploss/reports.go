@@ -207,7 +207,7 @@ func (c *check) findUnfinished(busy map[reporterKey]bool) {
 			passed, stillMs := r.passed(), r.reportedMs-r.effectMs
 			switch {
 			case r.settled || r.Untracked != "" || r.next >= 0 && r.next <= r.Effect: // its successor has all the records
-			case r.restarted || c.nowMs-max(r.reportedMs, c.firstMs) >= silentMs:
+			case r.restarted || !c.Outdated && c.nowMs-max(r.reportedMs, c.firstMs) >= silentMs:
 				c.refused = false
 				c.judgeSilence(r)
 				r.settled = !c.refused

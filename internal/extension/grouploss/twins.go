@@ -26,12 +26,16 @@ func Distinct(losses []Loss) (distinct []Loss) {
 	return distinct
 }
 
-func (l *Loss) fold(ranges []Range) {
-	l.Ranges = slices.Clone(l.Ranges)
-	for _, r := range ranges {
-		if !r.Done && r.Partition != AllPartitions {
-			l.add(r)
-		}
+// fold adds the ranges of a twin. It goes by offset, so that no range falls into the gap between two that were joined.
+func (l *Loss) fold(twin []Range) {
+	twin = slices.DeleteFunc(slices.Clone(twin), func(r Range) bool { return r.Partition == AllPartitions })
+	all := slices.DeleteFunc(slices.Concat(l.Ranges, twin), func(r Range) bool { return r.Done })
+	slices.SortStableFunc(all, func(a, b Range) int {
+		return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.From, b.From))
+	})
+	l.Ranges = nil
+	for _, r := range all {
+		l.add(r)
 	}
 }
 

@@ -24,6 +24,7 @@ type world struct {
 
 	topicID                types.UUID
 	mirrored, kafka, skips bool
+	outdated               bool
 	end, start, dataEnd    int64
 	sent                   readerreport.Sent
 
@@ -178,14 +179,14 @@ func (w *world) pass(seconds int64, each ...func(elapsedMs int64)) {
 		o := w.commit
 		o.End, o.Start, o.Owner = w.end, w.start, w.owner
 		o.Delivery = &readerreport.Delivery{LogStart: w.start, DataEnd: w.dataEnd, Sent: &w.sent}
-		s := series.Sample{Group: "g", Topic: "t", TopicID: w.topicID, Mirrored: w.mirrored, Committers: w.committers}
+		s := series.Sample{Group: "g", Topic: "t", TopicID: w.topicID, Mirrored: w.mirrored, Outdated: w.outdated, Committers: w.committers}
 		if w.kafka {
 			o.Delivery, o.Commits, o.CommitMs, o.MovedMs, s.Committers = nil, nil, 0, 0, series.Committers{}
 		}
 		if s.Partitions = []series.Offsets{o}; w.owner != nil {
 			s.Members = 1
 		}
-		reports := series.Sample{Group: companion.Of("g"), Topic: "t", TopicID: w.topicID, Partitions: []series.Offsets{w.report}}
+		reports := series.Sample{Group: companion.Of("g"), Topic: "t", TopicID: w.topicID, Outdated: w.outdated, Partitions: []series.Offsets{w.report}}
 		w.detector.Observe(&w.ledger, w.nowMs, slices.Concat(w.others, []series.Sample{s, reports}), func(string) bool { return w.skips })
 		changed, events := w.ledger.Changes(w.nowMs)
 		w.events, w.writtenBytes = append(w.events, events...), w.writtenBytes+len(slices.Concat(changed...))

@@ -20,6 +20,8 @@ type Sample struct {
 	Mirrored bool
 	// Share is true for a share group, of which only Offsets.Expired is known.
 	Share bool
+	// Outdated is true if another coordinator may have the group by now, and with it later commits and other members.
+	Outdated bool
 	// Partitions are in the order of their numbers.
 	Partitions []Offsets
 }

@@ -94,6 +94,7 @@ func (s *Service) sampleParting(g *group.Shard) {
 			break
 		}
 		for _, sample := range g.Progress(id, nowMs) {
+			sample.Outdated = true
 			s.parting.samples = append(s.parting.samples, sample)
 			s.parting.partitions += len(sample.Partitions)
 		}
@@ -161,7 +162,9 @@ func (r *round) take(ctx context.Context, groups []shardGroups) []shardGroups {
 		if next.ids = ids[got.groups:]; err != nil && ctx.Err() == nil { // the shard has moved
 			next.ids = nil
 		}
+		inDoubt := len(r.p.s.runtime.Proof(next.shard)) > 0
 		for i := range got.samples {
+			got.samples[i].Outdated = inDoubt
 			r.sizeBytes += sampleBytes + len(got.samples[i].Partitions)*offsetsBytes
 		}
 		r.samples = append(r.samples, got.samples...)

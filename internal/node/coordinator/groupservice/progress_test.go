@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -160,11 +161,29 @@ func TestAShardThatMovesAwayLeavesItsLastCommitsForVerification(t *testing.T) {
 		}
 		synctest.Wait()
 		got := p.SamplesOf(t.Context(), n.now.Load(), nil)
-		if len(p.Takeovers()) == 0 || len(got) != 1 || got[0].Partitions[0].Commits[0].Client != readerreport.ClientHash("job", "h") {
+		if len(p.Takeovers()) == 0 || len(got) != 1 || !got[0].Outdated || got[0].Partitions[0].Commits[0].Client != readerreport.ClientHash("job", "h") {
 			t.Errorf("%d signals, and the samples %+v", len(p.Takeovers()), got)
 		}
 		if again := p.SamplesOf(t.Context(), n.now.Load(), nil); len(again) > 0 {
 			t.Errorf("they come twice: %+v", again)
+		}
+	})
+}
+
+func TestTheSamplesOfACoordinatorInDoubtAreOutdated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var doubt atomic.Bool
+		n := startNodeWith(t, vfs.NewMem(), 0, func(o *Options) {
+			o.InDoubt = func(types.TopicPartition) bool { return doubt.Load() }
+		}, topicRecords("t", types.UUID{9}, 0, 1)...)
+		defer n.stop(true)
+		synctest.Wait()
+		n.commitOn(1, "job", -1, 7, "")
+		for _, want := range []bool{false, true} {
+			doubt.Store(want)
+			if got, _ := n.s.Progress(1<<20).Samples(t.Context(), n.now.Load(), false); len(got) != 1 || got[0].Outdated != want {
+				t.Errorf("in doubt: %v, samples %+v", want, got)
+			}
 		}
 	})
 }
