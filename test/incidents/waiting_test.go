@@ -37,10 +37,15 @@ func aRecordWithoutATimestampHasNoAge(s *site) {
 	s.send(topic, ids("a", 10), func(r *kgo.Record) { r.Timestamp = time.UnixMilli(-1) })
 	s.consume(waits, topic, 4)
 	s.consume(finished, topic, 10)
-	s.serve("exporter").shows("/metrics", fmt.Sprintf(`^tidemark_line_uncommitted_records\{group=%q.* 6$`, waits)).
-		lacks(`^tidemark_line_(unread|uncommitted)_age_seconds`)
-	s.both("lines %s --once --stalled-after 1ms", waits).wants(3, "it has no timestamp").lacks("days")
-	s.tm("why %s -v --stalled-after 1ms", waits).wants(3, `lag starts at offset 4, no timestamp$`).lacks("1969|days")
+	metrics := s.serve("exporter").shows("/metrics", fmt.Sprintf(`^tidemark_line_uncommitted_records\{group=%q.* 6$`, waits))
+	if s.kafka != nil {
+		metrics.lacks(`^tidemark_line_(unread|uncommitted)_age_seconds`)
+		s.both("lines %s --once --stalled-after 1ms", waits).wants(3, "it has no timestamp").lacks("days")
+		s.tm("why %s -v --stalled-after 1ms", waits).wants(3, `lag starts at offset 4, no timestamp$`).lacks("1969|days")
+	} else { // from its first sample on, the coordinator knows how long the records have waited at least
+		s.until("DESERTED", "why %s -v --stalled-after 1ms", waits).wants(0, `lag starts at offset 4, no timestamp$`).lacks("1969|days")
+		s.both("lines %s --once --stalled-after 1ms", waits).wants(2, "No consumers").lacks("days")
+	}
 	s.tm("lines %s --once --stalled-after 1ms", finished).wants(0)
 }
 
