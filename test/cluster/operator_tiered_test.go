@@ -272,7 +272,9 @@ func turnTieringOffAndOn(o *operator) *node {
 // stopTheStore takes the bucket away. Producers must go on, also through a change of leaders.
 func stopTheStore(o *operator) *node {
 	o.resumeTiering()
-	o.check() // a leader whose log is empty would wait for the bucket
+	// A leader would wait for the bucket after a crash of the only replica, or if its log were empty.
+	o.spread(archive)
+	o.check()
 	away := o.bucket.dir + ".away"
 	o.tell("take the bucket away")
 	o.must(os.Rename(o.bucket.dir, away))
