@@ -98,7 +98,7 @@ var (
 )
 
 var cleanerSettings = map[string][]string{
-	"min.cleanable.dirty.ratio": {"0.1", "0", "0.5"},
+	"min.cleanable.dirty.ratio": {"0.1", "0.0", "0.5"},
 	"delete.retention.ms":       {"500", "0", "30000"},
 	"max.compaction.lag.ms":     {"9223372036854775807", "3000"},
 }

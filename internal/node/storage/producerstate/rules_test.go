@@ -65,6 +65,11 @@ func (w *world) append(b producerstate.Batch, origin record.Origin, nowMs int64)
 	if err != nil || v.Duplicate {
 		return v, err
 	}
+	if b.Marker != nil { // the log stores neither field
+		stored := *b.Marker
+		stored.TransactionVersion, stored.Serial = producerstate.VersionUnknown, 0
+		b.Marker = &stored
+	}
 	w.batches = append(w.batches, b)
 	w.commit(u)
 	w.end = b.LastOffset + 1
