@@ -356,6 +356,7 @@ func (p *Partition) noteFollower(in *FetchInput, fp *FetchPartition, res *FetchR
 	var code kerrors.Code
 	p.step(func(c *partition.Core, now int64) partition.Effects {
 		var fx partition.Effects
+		c.AckedAloneBelow(p.acksOneEnd.Load())
 		fx, code = c.ReplicaFetched(now, partition.ReplicaFetch{
 			ReplicaID: in.ReplicaID, BrokerEpoch: in.ReplicaEpoch, FetchOffset: fp.FetchOffset, LogStart: fp.LogStartOffset,
 			Durable: fp.DurableOffset, LeaderStart: leaderStart, LeaderEnd: leaderEnd, KeepsCommitted: fp.KeepsCommitted,

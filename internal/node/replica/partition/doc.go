@@ -20,6 +20,7 @@
 //     ISR is the union of the committed and the proposed ISR.
 //   - Only the lag limit and LacksCommitted make the leader propose fewer replicas than replicahealth.Floor.
 //   - A follower joins the ISR only with records that were compared with the leader's, or with none.
+//   - While the leader has an heir, a follower joins only with what was acknowledged with acks=1 (join.go).
 //   - A follower removes records only where its leader's epochs say so (see NextFetch), or
 //     when it is known to lack committed ones (see noteAbsence).
 //   - A follower with a gap joins the ISR only if its leader cannot fill it (gap.go).

@@ -36,6 +36,7 @@ type View struct {
 	retiring   bool // see Core.Retire
 	handedOver bool // another broker leads. This one may be too slow to read that in the metadata soon
 	leaving    bool // see Core.mayBeReplacedSoon
+	admitting  bool // see Core.admitting
 	strict     bool // acknowledged means fsynced
 	enoughISR  bool // the committed ISR is large enough to accept acks=-1
 	enoughAcks bool // the maximal ISR is large enough to acknowledge acks=-1
@@ -46,7 +47,7 @@ func (c *Core) View() View {
 	return View{
 		Role: c.role, Leader: c.leader, LeaderEpoch: c.leaderEpoch, PartitionEpoch: c.partitionEpoch,
 		Reign: c.reign, EpochStart: c.epochStart, Solo: len(c.replicas) <= 1, InSync: c.inISR, Heir: c.heir(),
-		retiring: c.retiring || c.handedOver, handedOver: c.handedOver, leaving: c.mayBeReplacedSoon(),
+		retiring: c.retiring || c.handedOver, handedOver: c.handedOver, leaving: c.mayBeReplacedSoon(), admitting: c.admitting(),
 		AwaitsBucket: c.awaitsBucket, strict: c.cfg.Strict, enoughISR: !c.underMinISR(), enoughAcks: len(c.maximal) >= c.minISR(),
 	}
 }
@@ -107,6 +108,7 @@ func (v *View) Waits(acks int16) bool { return acks == -1 || acks == 1 && (v.str
 //   - acks=0: when it is written.
 //   - acks=1: when it is written, and in strict durability fsynced and sent to the heir. A leader
 //     that may be replaced without knowing it waits for the high watermark, or for its lease.
+//     One that is adding a follower to the ISR waits for the high watermark.
 //   - acks=-1: when the high watermark has passed it, so that every in-sync replica has
 //     it. In strict durability the high watermark waits for the fsync of each.
 //
