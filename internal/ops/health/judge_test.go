@@ -259,6 +259,25 @@ func TestWritesAreSaidToWorkOnlyIfThatIsProved(t *testing.T) {
 			s.report(1, replicahealth.FullDisk, false)
 			s.Topics[1].Partitions[0].ISR = []int32{1, 2, 3}
 		}, false, true},
+		"an unreported full replica has left every ISR": {func(s *site) { s.Dirs[0].Usable = 0 }, true, false},
+		"an unreported full replica has yet to leave one ISR": {func(s *site) {
+			s.Dirs[0].Usable = 0
+			s.Topics[1].Partitions[0] = cluster.Partition{Leader: 3, Replicas: []int32{1, 3}, ISR: []int32{1, 3}}
+		}, false, false},
+		"a silent replica has yet to leave one ISR": {func(s *site) {
+			s.AllBrokers[0].State = cluster.BrokerUnreachable
+			s.Topics[1].Partitions[0].ISR = []int32{1, 2, 3}
+		}, false, false},
+		"another broker blocks another partition": {func(s *site) {
+			s.Topics[1].Partitions[0] = cluster.Partition{Leader: 3, Replicas: []int32{3, 4}, ISR: []int32{3, 4}}
+			s.report(4, replicahealth.Unreachable, true)
+			s.Unhealthy[0].CannotReach = []int32{3}
+		}, false, true},
+		"another partition is below min ISR": {func(s *site) { s.Topics[1].Partitions[0].ISR = []int32{3} }, false, true},
+		"another partition is offline": {func(s *site) {
+			s.kill(1)
+			s.Topics[1].Partitions[0] = cluster.Partition{Leader: -1, Replicas: []int32{1}}
+		}, false, true},
 	} {
 		s := newSite(3)
 		s.leaveISR(1)

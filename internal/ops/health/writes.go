@@ -67,11 +67,12 @@ func (j *judge) mayBlock(broker int32) bool {
 	})
 }
 
-// doubted returns the brokers that may be unable to append or to replicate.
-func (j *judge) doubted() []int32 {
+// failing returns the brokers that may block any partition whose ISR they are in. Blocked misses them if the controller
+// has no report of the failure, as when the broker exits after its disks were read.
+func (j *judge) failing() []int32 {
 	ids := append(j.BrokersIn(cluster.BrokerDown), j.BrokersIn(cluster.BrokerUnreachable)...)
 	for _, u := range j.Unhealthy {
-		if u.HasFailedDisk() || u.Kind == replicahealth.Unreachable {
+		if u.HasFailedDisk() && !j.NamesHungDir(u.Broker) {
 			ids = append(ids, u.Broker)
 		}
 	}
@@ -83,10 +84,33 @@ func (j *judge) doubted() []int32 {
 	return ids
 }
 
+// doubted returns the brokers that may be unable to append or to replicate.
+func (j *judge) doubted() []int32 {
+	ids := j.failing()
+	for _, u := range j.Unhealthy {
+		if u.HasFailedDisk() || u.Kind == replicahealth.Unreachable {
+			ids = append(ids, u.Broker)
+		}
+	}
+	return ids
+}
+
+// anyWritesInDoubt reports whether any partition in the cluster refuses or blocks writes, or may do so.
+func (j *judge) anyWritesInDoubt() bool {
+	if !j.HealthRead || j.QuorumLost() || j.Replication.Offline+j.Replication.UnderMinISR > 0 || len(j.Blocked()) > 0 {
+		return true
+	}
+	failing := j.failing()
+	return slices.ContainsFunc(j.Topics, func(t cluster.Topic) bool {
+		return slices.ContainsFunc(t.Partitions, func(p cluster.Partition) bool { return len(cluster.Without(p.ISR, failing)) < len(p.ISR) })
+	})
+}
+
 // writesTo says whether under-replicated partitions accept writes, if that is known. They do if they have enough in-sync
-// replicas, and none of those is in doubt.
+// replicas, and none of those is in doubt. Readers take "all" to mean the whole cluster, so no other partition may be in
+// doubt either.
 func (j *judge) writesTo(partitions []cluster.DegradedPartition) string {
-	refusing, proved := 0, j.HealthRead && !j.QuorumLost()
+	refusing, proved := 0, !j.anyWritesInDoubt()
 	doubted := j.doubted()
 	for _, p := range partitions {
 		proved = proved && p.MinISR > 0 && len(cluster.Without(p.ISR, doubted)) == len(p.ISR)
