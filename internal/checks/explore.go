@@ -62,9 +62,7 @@ func nextSearch(candidates []search, s settings, left time.Duration, history []a
 	return slices.MinFunc(fitting, func(a, b search) int { return len(roundsOf(a, history)) - len(roundsOf(b, history)) }), true
 }
 
-func roundsOf(s search, all []attempt) []attempt {
-	return slices.DeleteFunc(slices.Clone(all), func(a attempt) bool { return a.Name != s.name })
-}
+func roundsOf(s search, all []attempt) []attempt { return attemptsAt(s.name, all) }
 
 func totalTime(attempts []attempt) (total time.Duration) {
 	for _, a := range attempts {

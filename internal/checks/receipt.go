@@ -61,6 +61,11 @@ func (r receipt) attemptsOn(code string) []attempt {
 	return r.Attempts
 }
 
+// attemptsAt returns the attempts at one shard or search. The name of their file proves nothing, since it can be a copy.
+func attemptsAt(name string, all []attempt) []attempt {
+	return slices.DeleteFunc(slices.Clone(all), func(a attempt) bool { return a.Name != name })
+}
+
 // verdict is what a receipt proves about a tree.
 type verdict string
 
@@ -81,7 +86,7 @@ type standing struct {
 }
 
 func standingOf(s shard, r receipt, tree fingerprint) standing {
-	attempts := r.attemptsOn(tree.code)
+	attempts := attemptsAt(s.name, r.attemptsOn(tree.code))
 	if len(attempts) == 0 {
 		return standing{shard: s, verdict: notRun}
 	}

@@ -132,3 +132,11 @@ func TestTheShellCannotShrinkAShard(t *testing.T) {
 		}
 	}
 }
+
+func TestAReceiptProvesOnlyItsOwnShard(t *testing.T) {
+	s := newSite(t, shardThat("a", ""), shardThat("b", ""))
+	s.want("release-check -parts a", true, "a")
+	s.write(receiptDir+"/b.json", s.read(receiptDir+"/a.json"))
+	s.want("verify", false, "")
+	s.want("release-check", true, "b")
+}
