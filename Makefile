@@ -195,8 +195,9 @@ release-check explore soak: build-quick checks-program
 	@bin/checks $@ -parts "$(PARTS)" -for "$(FOR)"
 release-verify: checks-program ## fail unless every shard of release-check has a valid receipt
 	@bin/checks verify
+# It ignores GO and GOFLAGS, as the shards do. Either could leave an outdated bin/checks in place.
 checks-program:
-	@$(QUICK) $(GO) build -o bin/checks ./internal/checks
+	@GOFLAGS= $(QUICK) go build -o bin/checks ./internal/checks
 
 .PHONY: apache-kafka
 apache-kafka: build-quick ## Apache Kafka's own integration tests, on Tidemark (TESTS=)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -124,11 +125,24 @@ func TestADamagedReceiptIsAnError(t *testing.T) {
 }
 
 func TestTheShellCannotShrinkAShard(t *testing.T) {
-	for _, variable := range []string{"RAPID_CHECKS=1", "TESTKIT_TARGET=test", "GOFLAGS=-short", "MAKEFLAGS=-n", "TIDEMARK=", "SEED=0"} {
-		for _, got := range environment([]string{variable}, "/repository") {
-			if got == variable {
-				t.Errorf("%s reaches the tests", variable)
-			}
+	for _, variable := range []string{
+		"RAPID_CHECKS=1", "TESTKIT_TARGET=test", "GOFLAGS=-short", "MAKEFLAGS=-n", "TIDEMARK=", "SEED=0", "SOAK_CHECKS=1",
+		"GO=true", "MAKE=true", "JAVA=true", "GNUMAKEFLAGS=-n", "MAKEFILES=other.mk", "GORACE=exitcode=0", "GOWORK=/other/go.work",
+		"BASH_ENV=exit.sh", "SHELLOPTS=noexec", "BASH_FUNC_make%%=() { true; }", "CONSUMER_ROUNDS=0", "NOT_INVENTED_YET=PATH",
+	} {
+		if slices.Contains(environment([]string{variable}, "/repository"), variable) {
+			t.Errorf("%s reaches the tests", variable)
+		}
+	}
+}
+
+func TestShardsInheritWhatDescribesTheMachine(t *testing.T) {
+	for _, variable := range []string{
+		"PATH=/bin", "HOME=/home/a", "TMPDIR=/tmp", "GOCACHE=/cache", "GOPROXY=off", "https_proxy=proxy", "SSL_CERT_FILE=ca.pem",
+		"NODE_EXTRA_CA_CERTS=ca.pem", "PIP_INDEX_URL=mirror", "TESTKIT_CONTAINER_PROGRAMS=/opt", "SOAK_LIMIT=60",
+	} {
+		if !slices.Contains(environment([]string{variable}, "/repository"), variable) {
+			t.Errorf("%s does not reach the tests", variable)
 		}
 	}
 }

@@ -157,17 +157,30 @@ func (r *runner) execute(ctx context.Context, log *os.File, command string, limi
 	return err
 }
 
-// scrubbed are the prefixes of the variables that change which tests run, or on what. A receipt must mean the same in
-// every shell.
-var scrubbed = []string{
-	"TESTKIT_", "RAPID_", "TIDEMARK", "SEED=", "SOAK_CHECKS=", "KAFKA_VERSION=", "GOFLAGS=", "MAKEFLAGS=", "MFLAGS=", "MAKELEVEL=",
+// inherited has the patterns of the only variables that commands inherit. They describe the machine, and do not change
+// which tests a shard runs. A receipt must mean the same in every shell, and a denylist is never complete.
+var inherited = []string{
+	// The user, and the locations of programs and caches.
+	"PATH", "HOME", "USER", "LOGNAME", "SHELL", "TERM", "LANG", "LC_*", "TMPDIR", "XDG_*", "LD_LIBRARY_PATH", "CC", "CXX",
+	"GOROOT", "GOPATH", "GOCACHE", "GOMODCACHE", "GOTMPDIR", "GOTOOLCHAIN", "JAVA_HOME", "PYENV_*", "DOTNET_ROOT",
+	"CARGO_HOME", "RUSTUP_*", "PEERS", "KUBERNETES_DIR", "TESTKIT_CONTAINER_PROGRAMS",
+	// Proxies, certificates and package mirrors.
+	"*PROXY", "*_proxy", "*_CERT*", "*_CA_BUNDLE", "*_CAINFO", "GO*SUMDB", "GOPRIVATE", "PIP_*", "NPM_CONFIG_*", "npm_config_*",
+	"COREPACK_*", "CONDA_*", "MAMBA_*", "MAVEN_OPTS", "DEBIAN_FRONTEND",
+	// Parallelism, and the variables of scripts/properties.sh, which no shard runs.
+	"*_JOBS", "SOAK_LIMIT", "SOAK_FLAGS", "SOAK_BUILD",
+}
+
+func isInherited(variable string) bool {
+	name, _, _ := strings.Cut(variable, "=")
+	return slices.ContainsFunc(inherited, func(pattern string) bool {
+		matches, _ := filepath.Match(pattern, name)
+		return matches
+	})
 }
 
 func environment(ambient []string, root string) []string {
-	kept := slices.DeleteFunc(slices.Clone(ambient), func(variable string) bool {
-		isScrubbed := slices.ContainsFunc(scrubbed, func(prefix string) bool { return strings.HasPrefix(variable, prefix) })
-		return isScrubbed && !strings.HasPrefix(variable, "TESTKIT_CONTAINER_PROGRAMS=")
-	})
+	kept := slices.DeleteFunc(slices.Clone(ambient), func(variable string) bool { return !isInherited(variable) })
 	return append(kept,
 		"TESTKIT_BIN="+filepath.Join(root, "bin", "tidemark"),
 		"TESTKIT_NEED_ALL=1",             // a test that this machine cannot run fails

@@ -107,7 +107,7 @@ var searches = []search{
 	{
 		name: "long", what: "Long procedures, such as rolling restarts and reassignments", takes: 25 * time.Minute,
 		commands: always(
-			goTest+" -p 1 $(${GO:-go} list ./test/soak/... | grep -vE '/(alerts|containers|fleet|oracle|rehearsal|systemd)$')",
+			goTest+" -p 1 $(go list ./test/soak/... | grep -vE '/(alerts|containers|fleet|oracle|rehearsal|systemd)$')",
 			slowTest+" ./test/throwaway",
 		),
 	},

@@ -27,9 +27,9 @@ func (s shard) budget() time.Duration { return cmp.Or(s.realTime, usualBudget) }
 
 const (
 	quick     = "scripts/quick.sh"
-	goTest    = quick + " ${GO:-go} test -vet=off -timeout 2h"
+	goTest    = quick + " go test -vet=off -timeout 2h"
 	slowTest  = "TESTKIT_SOAK=1 " + goTest
-	simulator = quick + " ${GO:-go} run ./internal/sim/cmd/sim"
+	simulator = quick + " go run ./internal/sim/cmd/sim"
 )
 
 // shards are in the order in which they run: those most likely to fail after a change come first.
