@@ -191,7 +191,7 @@ sim-power: ## how soon the simulator finds each fault that can be switched on (S
 release-check: ## every shard that has no valid receipt in test/receipts; resumes after an interruption (PARTS=)
 explore: ## look for failures with new seeds, fuzzing, leak checks and arm64 (FOR=8h, PARTS=)
 soak: ## release-check, then explore (FOR=, PARTS=)
-release-check explore soak: build-quick checks-program
+release-check explore soak: checks-program
 	@bin/checks $@ -parts "$(PARTS)" -for "$(FOR)"
 release-verify: checks-program ## fail unless every shard of release-check has a valid receipt
 	@bin/checks verify

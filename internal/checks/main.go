@@ -1,4 +1,4 @@
-// Command checks runs what is too slow for the gate. Start it through make, which builds the binary under test first:
+// Command checks runs what is too slow for the gate. Start it through make:
 //
 //	make release-check     runs each shard that has no valid receipt (shards.go)
 //	make explore FOR=8h    looks for failures with new seeds (searches.go)
@@ -26,7 +26,7 @@ const usage = "usage: checks release-check|explore|soak|verify|parts [-parts NAM
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
-	r := &runner{root: ".", out: os.Stdout, shards: shards, searches: searches, now: time.Now}
+	r := &runner{root: ".", out: os.Stdout, shards: shards, searches: searches, now: time.Now, build: buildCommand}
 	err := r.main(ctx, os.Args[1:])
 	stop()
 	if err != nil {

@@ -154,3 +154,37 @@ func TestAReceiptProvesOnlyItsOwnShard(t *testing.T) {
 	s.want("verify", false, "")
 	s.want("release-check", true, "b")
 }
+
+func TestEachShardTestsAFreshBuild(t *testing.T) {
+	s := newSite(t, shardThat("a", `cmp main.go "$TESTKIT_BIN"; `+fakeBuild))
+	s.write("bin/tidemark", "outdated")
+	s.want("release-check", true, "a")
+}
+
+func TestABinaryThatChangesEarnsNoReceipt(t *testing.T) {
+	for name, change := range map[string]string{
+		"overwritten":           "echo other >bin/tidemark",
+		"removed":               "rm bin/tidemark",
+		"replaced and restored": "rm bin/tidemark; echo other >bin/tidemark; rm bin/tidemark; " + fakeBuild,
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t, shardThat("a", change))
+			s.write("bin/tidemark", s.read("main.go"))
+			s.wantError("release-check", "bin/tidemark changed")
+			s.want("verify", false, "")
+		})
+	}
+}
+
+func TestAChangedBinaryHidesNoFailure(t *testing.T) {
+	s := newSite(t, shardThat("a", "echo other >bin/tidemark; false"))
+	s.want("release-check", false, "a")
+	s.wantIn(s.output.String(), "Failure in a")
+}
+
+func TestNothingRunsAfterAFailedBuild(t *testing.T) {
+	s := newSite(t, shardThat("a", ""))
+	s.write("bin/tidemark", "outdated")
+	s.build = "false"
+	s.want("release-check", false, "")
+}

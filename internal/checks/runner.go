@@ -34,6 +34,8 @@ type runner struct {
 	shards   []shard
 	searches []search
 	now      func() time.Time
+	// build is the command that builds the binary under test.
+	build string
 	// tree is the fingerprint at the start. No result is recorded after the code has changed.
 	tree fingerprint
 }
@@ -76,6 +78,11 @@ func (r *runner) attempt(ctx context.Context, j job) (attempt, error) {
 	}
 	defer log.Close()
 	fmt.Fprintf(r.out, "=== %s (log: %s)\n", j.name, log.Name())
+	tested, err := r.buildBinary(ctx, log)
+	if err != nil {
+		return a, err
+	}
+	defer tested.file.Close()
 	for _, command := range j.commands {
 		if ctx.Err() != nil {
 			break
@@ -86,6 +93,9 @@ func (r *runner) attempt(ctx context.Context, j job) (attempt, error) {
 	}
 	a.Seconds = int64(r.now().Sub(started).Round(time.Second).Seconds())
 	a.Passed = len(a.Failures) == 0
+	if a.Passed && !tested.isUnchanged() {
+		return a, errBinaryChanged
+	}
 	return a, nil
 }
 
@@ -182,7 +192,7 @@ func isInherited(variable string) bool {
 func environment(ambient []string, root string) []string {
 	kept := slices.DeleteFunc(slices.Clone(ambient), func(variable string) bool { return !isInherited(variable) })
 	return append(kept,
-		"TESTKIT_BIN="+filepath.Join(root, "bin", "tidemark"),
+		"TESTKIT_BIN="+filepath.Join(root, binaryFile),
 		"TESTKIT_NEED_ALL=1",             // a test that this machine cannot run fails
 		"GOFLAGS=-trimpath -count=1",     // Go's test cache does not know the binary under test
 		"TESTKIT_SEED=1", "RAPID_SEED=1", // searches override these

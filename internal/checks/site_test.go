@@ -11,6 +11,9 @@ import (
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
+// fakeBuild, like "go build", only touches a binary that is up to date.
+const fakeBuild = "cmp -s main.go bin/tidemark || cat ./*.go >bin/tidemark || true; touch bin/tidemark"
+
 // site is a small repository. Its commands append to bin/ran, which git ignores.
 type site struct {
 	*runner
@@ -22,7 +25,7 @@ type site struct {
 func newSite(t *testing.T, shards ...shard) *site {
 	testkit.NeedProgram(t, "git", "git")
 	s := &site{t: t, clock: time.Date(2030, 1, 2, 0, 0, 0, 0, time.UTC)}
-	s.runner = &runner{root: t.TempDir(), out: &s.output, shards: shards, now: s.tick}
+	s.runner = &runner{root: t.TempDir(), out: &s.output, shards: shards, now: s.tick, build: fakeBuild}
 	s.write(".gitignore", "/bin/\n")
 	s.write("main.go", "package main\n")
 	s.write("README.md", "# Title\n")
@@ -75,6 +78,14 @@ func (s *site) want(args string, succeeds bool, ran string) {
 	err := s.main(s.t.Context(), strings.Fields(args))
 	if got := strings.Join(strings.Fields(s.read("bin/ran")), " "); (err == nil) != succeeds || got != ran {
 		s.t.Fatalf("%s ran %q with the error %v; want %q, success %t\n%s", args, got, err, ran, succeeds, &s.output)
+	}
+}
+
+// wantError runs the program, and checks that it fails with this text.
+func (s *site) wantError(args, text string) {
+	s.t.Helper()
+	if err := s.main(s.t.Context(), strings.Fields(args)); err == nil || !strings.Contains(err.Error(), text) {
+		s.t.Errorf("%s ended with the error %v, want %q", args, err, text)
 	}
 }
 
