@@ -31,6 +31,16 @@ func TestExplorationReportsWhatItFoundAndContinues(t *testing.T) {
 	s.want("soak -parts b", true, "b")
 }
 
+func TestExplorationContinuesAfterAFailedProperty(t *testing.T) {
+	s := newSite(t, shardThat("shard", ""))
+	const property = "mkdir -p p/testdata/rapid/TestP; touch p/testdata/rapid/TestP/TestP-1.fail; false"
+	s.searches = []search{searchThat("properties", 0, property), searchThat("b", 0, "")}
+	s.want("soak", false, "shard properties b")
+	s.want("verify", true, "")
+	s.commit() // makes the saved case code
+	s.want("verify", false, "")
+}
+
 func TestTheLastRoundIsShortened(t *testing.T) {
 	timed := search{takes: time.Minute, length: operatorLength, shortest: 5 * time.Minute, commands: func(r round) []string {
 		return []string{r.length.String()}

@@ -20,6 +20,8 @@ type fingerprint struct {
 	code, prose string
 	// commit is for people. It ends in "-dirty" if the code differs from it.
 	commit string
+	// untracked has the code files that git neither tracks nor ignores.
+	untracked []string
 }
 
 // fileKind says which hash a file belongs to.
@@ -45,13 +47,35 @@ func kindOf(name string) fileKind {
 	return codeFile
 }
 
-// exceptFuzzFindings keeps an exploration going after the fuzzer has saved a failing input. The input counts as code once
-// it is added to git.
-const exceptFuzzFindings = "--exclude=**/testdata/fuzz/"
+// listFiles returns the untracked files that git does not ignore, and those that the flags add. It omits the failing
+// inputs that the fuzzer and rapid save, so that an exploration continues. They count as code once they are added to git.
+func listFiles(ctx context.Context, root string, flags ...string) ([]string, error) {
+	args := []string{"ls-files", "-z", "--others", "--exclude-standard", "--exclude=**/testdata/fuzz/", "--exclude=**/testdata/rapid/**/*.fail"}
+	return gitFiles(ctx, root, append(args, flags...)...)
+}
+
+func onlyCode(names []string) []string {
+	return slices.DeleteFunc(names, func(name string) bool { return kindOf(name) != codeFile })
+}
+
+// maxNamedFiles limits the files that an error lists.
+const maxNamedFiles = 10
+
+// untrackedError names the untracked files. It is nil if there are none.
+func (f fingerprint) untrackedError() error {
+	if len(f.untracked) == 0 {
+		return nil
+	}
+	names := strings.Join(f.untracked[:min(len(f.untracked), maxNamedFiles)], ", ")
+	if more := len(f.untracked) - maxNamedFiles; more > 0 {
+		names += fmt.Sprintf(" and %d more", more)
+	}
+	return fmt.Errorf(`untracked files change the code hash: %s; remove them, or "git add" them`, names)
+}
 
 // takeFingerprint hashes every file that git does not ignore, because the compiler also sees untracked files.
 func takeFingerprint(ctx context.Context, root string) (fingerprint, error) {
-	names, err := gitFiles(ctx, root, "ls-files", "-z", "--cached", "--others", "--exclude-standard", exceptFuzzFindings)
+	names, err := listFiles(ctx, root, "--cached")
 	if err != nil {
 		return fingerprint{}, err
 	}
@@ -67,8 +91,13 @@ func takeFingerprint(ctx context.Context, root string) (fingerprint, error) {
 		kind := kindOf(name)
 		lists[kind] = fmt.Appendf(lists[kind], "%s %s\x00", entry, name)
 	}
-	commit, err := describeCommit(ctx, root)
-	return fingerprint{code: shortHash(lists[codeFile]), prose: shortHash(lists[proseFile]), commit: commit}, err
+	untracked, err := listFiles(ctx, root)
+	if err != nil {
+		return fingerprint{}, err
+	}
+	f := fingerprint{code: shortHash(lists[codeFile]), prose: shortHash(lists[proseFile]), untracked: onlyCode(untracked)}
+	f.commit, err = describeCommit(ctx, root, f.untracked)
+	return f, err
 }
 
 func shortHash(data []byte) string { return fmt.Sprintf("%.8x", sha256.Sum256(data)) }
@@ -88,7 +117,7 @@ func describeFile(name string) (string, error) {
 	return fmt.Sprintf("%t %x", isExecutable, sha256.Sum256(data)), err
 }
 
-func describeCommit(ctx context.Context, root string) (string, error) {
+func describeCommit(ctx context.Context, root string, untracked []string) (string, error) {
 	head, err := git(ctx, root, "rev-parse", "--short=8", "HEAD")
 	if err != nil {
 		return "", err
@@ -97,12 +126,11 @@ func describeCommit(ctx context.Context, root string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	untracked, err := gitFiles(ctx, root, "ls-files", "-z", "--others", "--exclude-standard", exceptFuzzFindings)
 	commit := strings.TrimSpace(head)
-	if slices.ContainsFunc(append(changed, untracked...), func(name string) bool { return kindOf(name) == codeFile }) {
+	if len(onlyCode(changed)) > 0 || len(untracked) > 0 {
 		commit += "-dirty"
 	}
-	return commit, err
+	return commit, nil
 }
 
 func gitFiles(ctx context.Context, root string, args ...string) ([]string, error) {

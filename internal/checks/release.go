@@ -20,6 +20,10 @@ func (r *runner) releaseCheck(ctx context.Context, selected []shard) error {
 	if len(selected) == 0 {
 		return nil
 	}
+	// An attempt with a stray file would replace a valid receipt by one that no clone accepts.
+	if err := r.tree.untrackedError(); err != nil {
+		return err
+	}
 	standings, err := r.standings(selected, r.tree)
 	if err != nil {
 		return err
@@ -60,7 +64,7 @@ func (r *runner) require(ctx context.Context, required []shard, otherwise error)
 	names := namesOf(required, nil)
 	for _, st := range standings {
 		if st.verdict != passed && slices.Contains(names, st.shard.name) {
-			return otherwise
+			return errors.Join(tree.untrackedError(), otherwise)
 		}
 	}
 	return nil

@@ -34,8 +34,8 @@ func TestReceiptsLastUntilTheirInputsChange(t *testing.T) {
 
 	for _, change := range []func(){
 		func() { s.write("main.go", "package other\n") },
-		func() { s.write("untracked.go", "") },
-		func() { s.write("pkg/testdata/golden.md", "") },
+		func() { s.write("new.go", ""); s.git("add", "new.go") },
+		func() { s.write("pkg/testdata/golden.md", ""); s.git("add", "pkg") },
 		func() { s.git("mv", "main.go", "moved.go") },
 		func() { os.Chmod(filepath.Join(s.root, "moved.go"), 0o755) },
 		func() { os.Remove(filepath.Join(s.root, "moved.go")) },
@@ -50,6 +50,7 @@ func TestReceiptsLastUntilTheirInputsChange(t *testing.T) {
 func TestACloneHasTheSameHashes(t *testing.T) {
 	s := newSite(t, shardThat("a", ""))
 	s.write("new.go", "")
+	s.git("add", "new.go")
 	s.want("release-check", true, "a")
 	s.commit()
 	clone := t.TempDir()
@@ -187,4 +188,15 @@ func TestNothingRunsAfterAFailedBuild(t *testing.T) {
 	s.write("bin/tidemark", "outdated")
 	s.build = "false"
 	s.want("release-check", false, "")
+}
+
+func TestAStrayFileIsNamedAndCostsNoReceipt(t *testing.T) {
+	s := newSite(t, shardThat("a", ""), shardThat("b", "touch left.log"))
+	s.want("release-check -parts a", true, "a")
+	s.write("nohup.log", "")
+	s.wantError("verify", "nohup.log")
+	s.wantError("release-check -parts a", "nohup.log")
+	s.git("clean", "-f", "nohup.log")
+	s.want("release-check -parts a", true, "")
+	s.wantError("release-check", "left.log")
 }

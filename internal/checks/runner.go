@@ -207,6 +207,7 @@ func (r *runner) unchangedTree(ctx context.Context) (fingerprint, error) {
 	tree, err := takeFingerprint(context.WithoutCancel(ctx), r.root)
 	if err == nil && tree.code != r.tree.code {
 		err = errors.New(`the code changed during the run, so no further result is recorded; "git status" shows the files`)
+		err = errors.Join(err, tree.untrackedError())
 	}
 	return tree, err
 }
