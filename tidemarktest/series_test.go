@@ -61,7 +61,10 @@ func TestSeriesSurviveANewCoordinatorAndRestarts(t *testing.T) {
 	testkit.NeedSoak(t) // it waits for samples
 	c := startWithACLs(t, 3)
 	admin := clientAs(t, c, "admin", kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	member := clientAs(t, c, "admin", kgo.ClientID("billing"), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
+	join := func(clientID string) *kgo.Client {
+		return clientAs(t, c, "admin", kgo.ClientID(clientID), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
+	}
+	member := join("billing-1")
 	work := func(records int32, commit bool) {
 		for i := range records {
 			if err := admin.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Partition: i % 3}).FirstErr(); err != nil {
@@ -94,10 +97,16 @@ func TestSeriesSurviveANewCoordinatorAndRestarts(t *testing.T) {
 	before.ToMs = time.Now().UnixMilli()
 	c.Stop(coordinator)
 	sampled("in 0, read 0, committed 0, lag 6, gaps 1")
+	// The member has reconnected, so a leader may list it twice, which leaves its position unknown. The manual
+	// promises "read" only for a distinct client.id, so a member with a new one takes over.
+	testkit.Await(t, "a commit", member.CommitUncommittedOffsets)
+	member.Close()
+	member = join("billing-2")
 	work(3, true) // nobody knows the member's position until it has fetched from the new leaders
 	after := sampled("in 0, read 0, committed 0, lag 0, gaps 1")
 	work(3, true)
 	sampled("in 0, read 0, committed 0, lag 0, gaps 1")
+	awaitSeries(t, admin, after, "in 3, read 3, committed 3, lag 0, gaps 1")
 	c.Restart(coordinator)
 	for _, node := range []int32{1, 2, 3} {
 		c.Stop(node)
