@@ -30,10 +30,11 @@ func (c *Core) admitting() bool {
 	return false
 }
 
-// forgetJoiners stops waiting for the followers that have dropped out on the way. They start over.
+// forgetJoiners stops waiting for the followers that have stalled or may no longer join. They start over.
 func (c *Core) forgetJoiners(nowMs int64) {
 	for i := range c.remotes {
-		if r := &c.remotes[i]; r.joinsAt > 0 && (c.heir() == NoLeader || !c.joining(r, nowMs)) {
+		r := &c.remotes[i]
+		if r.joinsAt > 0 && (c.heir() == NoLeader || r.stalled || !c.mayJoin(r) || c.staysOut(nowMs, r.id)) {
 			r.joinsAt = 0
 		}
 	}

@@ -138,3 +138,24 @@ func TestAcksOneStopsWaitingForAFollowerThatDiesWhileItRejoins(t *testing.T) {
 		t.Error("it rejoins without the record that was acknowledged while it was away")
 	}
 }
+
+// A follower may join at the high watermark without ever having been caught up with the log end.
+func TestAFollowerRejoinsWhileAllFollowersLag(t *testing.T) {
+	const lag = 5
+	r := newRejoin()
+	r.nowMs = 2 * r.cfg.LagTimeMaxMs // follower 1 has been away for long
+	r.fetch(2, 0)
+	for range lag {
+		r.produce()
+	}
+	for range 2 * lag {
+		r.nowMs += 100
+		r.produce()
+		r.fetch(2, r.logEnd-lag)
+		r.fetch(1, r.logEnd-lag)
+		r.Tick(r.nowMs)
+	}
+	if !slices.Contains(r.maximal, 1) {
+		t.Error("the follower keeps pace with the ISR, but is not proposed")
+	}
+}
