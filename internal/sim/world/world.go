@@ -161,7 +161,8 @@ func (w *world) finish() {
 // a slow copy, and the followers gain on their leaders.
 func (w *world) await(kept promise.Promise, try func(context.Context) error) {
 	leastToCopy := w.offsetsToCopy()
-	defer func() { w.isOutrunning = false }()
+	hasPaused := false // workloads await too, and must not end the pause of another call
+	defer func() { w.isOutrunning = w.isOutrunning && !hasPaused }()
 	var copied copyProgress
 	for until := machine.Now() + patience; ; time.Sleep(200 * time.Millisecond) {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
@@ -173,7 +174,7 @@ func (w *world) await(kept promise.Promise, try func(context.Context) error) {
 		copied = copied.next(w.partitions)
 		if machine.Now() > until && !w.isOutrunning && w.fetchesOneBatch() && copied.allGoOn() {
 			w.tell("the producers pause, because they outrun followers that get one batch with each fetch")
-			w.isOutrunning = true
+			w.isOutrunning, hasPaused = true, true
 			leastToCopy = w.offsetsToCopy()
 			until = machine.Now() + patience
 		}
