@@ -293,6 +293,13 @@ func fallBehindTheLocalStart(o *operator) *node {
 	o.resumeTiering()
 	n := o.anyNode()
 	fromEnd := pick(o.random, "true", "")
+	// An open transaction blocks uploads, so its coordinator must be able to end it without the node.
+	o.replan(func(topic string, replicas []int32) []int32 {
+		if topic == transactionLog && len(replicas) < len(o.nodes) {
+			return nodeIDs(o.nodes)
+		}
+		return replicas
+	})
 	o.spread(archive)
 	o.tell("set follower.fetch.last.tiered.offset.enable=%s", fromEnd)
 	o.setForBrokers("follower.fetch.last.tiered.offset.enable", fromEnd)
