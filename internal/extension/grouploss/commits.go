@@ -309,8 +309,10 @@ func (p *partitionCheck) lost(sent int64, g gap) Range {
 }
 
 // forgot reports whether an earlier consumer may have received an offset from a broker that has restarted since.
+// A commit that is dated in the future was stamped by a wrong clock, so it may precede the restart too.
 func (p *partitionCheck) forgot(offset int64) bool {
-	return offset < p.All.Offset && p.m.movedMs < p.All.SinceMs
+	committedSince := p.All.SinceMs <= p.m.movedMs && p.m.movedMs <= p.nowMs+lateMs
+	return offset < p.All.Offset && !committedSince
 }
 
 func (p *partitionCheck) suspect(from, to int64, why Doubt) {
