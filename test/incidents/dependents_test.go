@@ -203,6 +203,11 @@ func TestEvidenceDoubtsAGroupThatWentOnBehindDeletedRecords(t *testing.T) {
 		s.send(topic, ids("b", 10))
 		s.consume(group, topic, 10)
 		take("after")
-		s.both("evidence diff before after").wants(3, "has read offsets 40 to 99").lacks("no group has lost")
+		diff := s.both("evidence diff before after").lacks("no group has lost")
+		if diff.matches("EXPIRED") { // Tidemark's monitor has had its next round, and has proved the loss
+			diff.wants(2, "EXPIRED 60")
+		} else {
+			diff.wants(3, "has read offsets 40 to 99")
+		}
 	})
 }
