@@ -154,8 +154,10 @@ func seeIntoQueue(s *site, reported bool) {
 
 	s.tm("group reset %s --topic %s:0 --to 8 --yes", group, topic).wants(0)
 	s.tm("consume %s --share %s --count 1 --layout %%k", topic, group).wants(0, "^a8$")
-	s.expire(topic, 10)
-	s.until("up to [12] records? deleted unfinished", "lines %s --once", group).wants(2)
+	// The consumer may have prefetched a9, which is then only possibly lost. Nobody has fetched offset 10. The count
+	// starts with "up to" until Tidemark's monitor has proved it.
+	s.expire(topic, 11)
+	s.until(`\b[1-3] records? deleted unfinished`, "lines %s --once", group).wants(2)
 	s.tm("group describe %s", group).wants(0, "tidemark queue describe")
 	s.tm("group save %s saved.json", group).wants(1, "share group")
 	s.tm("group offsets %s --delete %s --yes", group, topic).wants(1, "tidemark queue delete")
