@@ -1,4 +1,4 @@
-# golangci-lint v2; the version is pinned in tools/go.mod ("make lint").
+# golangci-lint v2; the version is pinned in tools/lint/go.mod ("make lint").
 # House rules that are ours (layers, pure cores, sizes, docs) are tests in internal/tidy.
 version: "2"
 

@@ -127,7 +127,7 @@ needs: ## install what the tests need beside Go, or say what is missing
 	@scripts/needs.sh
 
 .PHONY: lint
-lint: $(LINT) ## golangci-lint, at the version in tools/go.mod
+lint: $(LINT) ## golangci-lint, at the version in tools/lint/go.mod
 	$(QUICK) $(LINT) run --allow-parallel-runners ./...
 
 .PHONY: fmt
@@ -135,8 +135,8 @@ fmt: $(LINT) ## format all files and mend what the linters can mend
 	$(LINT) fmt ./...
 	$(QUICK) $(LINT) run --fix ./...
 
-$(LINT): tools/go.mod tools/go.sum
-	cd tools && $(QUICK) $(GO) build -o ../$(LINT) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+$(LINT): tools/lint/go.mod tools/lint/go.sum
+	cd tools/lint && $(QUICK) $(GO) build -o ../../$(LINT) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 
 .PHONY: vet
 vet: nested ## go vet of all modules; lint runs it too

@@ -11,7 +11,7 @@
 #
 # Every instruction works without BuildKit, and test/packaging follows each. So a second build gets its modules and
 # compiled packages from layers, and not from a cache mount.
-FROM golang:1.26 AS modules
+FROM golang:1.27 AS modules
 WORKDIR /src
 # All steps compile with the same flags, so that one can use what another has compiled.
 ENV CGO_ENABLED=0
@@ -35,14 +35,14 @@ ARG VERSION
 RUN go build -ldflags "-w -X github.com/tidemark-io/tidemark/internal/cli.version=$VERSION" -o bin/tidemark ./cmd/tidemark && \
     go clean -cache
 
-FROM golang:1.26 AS files
+FROM golang:1.27 AS files
 # A new volume gets the owner and mode of the directory on which it is mounted. Group 0 may write,
 # since that is the group of any user that the image does not know.
 RUN umask 002 && mkdir /image && cd /image && \
     mkdir -p data var/lib/tidemark var/lib/kafka/data bitnami/kafka/data tmp/kraft-combined-logs tmp/kafka-logs && chmod 1777 tmp
 RUN umask 022 && mkdir -p /image-path/usr/bin && ln -s /tidemark /image-path/usr/bin/tidemark
 
-FROM golang:1.26 AS files-compat
+FROM golang:1.27 AS files-compat
 RUN apt-get update && apt-get install -y --no-install-recommends busybox netcat-openbsd
 WORKDIR /src
 COPY packaging/compat packaging/compat

@@ -29,7 +29,7 @@ jobs:
       contents: read
     # scripts/needs.sh installs Debian's packages, as root. Ubuntu has Chromium only as a snap.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       # The suites mount file systems, make namespaces, trace and kill processes, and listen on ::1.
       # test/peers/kubernetes creates a cgroup next to the container's.
       options: --privileged --cgroupns=host --init --ulimit nofile=65536:65536 --sysctl net.ipv6.conf.all.disable_ipv6=0

@@ -1,6 +1,6 @@
 module github.com/tidemark-io/tidemark/bench/rabbitclient
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/rabbitmq/amqp091-go v1.16.0

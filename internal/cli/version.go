@@ -66,7 +66,7 @@ func describeBuild(release string, info *debug.BuildInfo) buildInfo {
 }
 
 // String returns the text of "tidemark version", for example
-// "1.2.3 (commit 4522cfa81b02 of 2026-12-17, go1.26.0, linux/amd64)".
+// "1.2.3 (commit 4522cfa81b02 of 2026-12-17, go1.27.0, linux/amd64)".
 func (b buildInfo) String() string {
 	out := b.Version + " ("
 	if b.Commit != "" {

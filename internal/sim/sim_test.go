@@ -173,9 +173,9 @@ func TestAGoThatDoesNotFitIsNamed(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, toolchain := range map[string]overlay.Toolchain{
-		"another release": {GOROOT: changed, GOVERSION: "go1.27.1"},
-		"other sources":   {GOROOT: changed, GOVERSION: "go1.26.1"},
-		"downloaded":      {GOROOT: "/mod/toolchain", GOVERSION: "go1.26.1", GOMODCACHE: "/mod"},
+		"another release": {GOROOT: changed, GOVERSION: "go1.99.1"},
+		"other sources":   {GOROOT: changed, GOVERSION: overlay.PinnedGo},
+		"downloaded":      {GOROOT: "/mod/toolchain", GOVERSION: overlay.PinnedGo, GOMODCACHE: "/mod"},
 	} {
 		if _, err := overlay.Write(toolchain, testkit.Root(), t.TempDir()); !errors.Is(err, overlay.ErrOtherGo) {
 			t.Errorf("%s: %v", name, err)

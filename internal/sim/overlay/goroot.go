@@ -1,10 +1,10 @@
 package overlay
 
 // goRelease is the minor release of Go that gorootEdits were written for.
-const goRelease = "go1.26"
+const goRelease = "go1.27"
 
 // PinnedGo builds the simulator where gorootEdits do not fit the installed Go.
-const PinnedGo = goRelease + ".8"
+const PinnedGo = goRelease + ".5"
 
 // gorootEdits have paths below GOROOT/src.
 var gorootEdits = []edit{
@@ -24,7 +24,8 @@ var gorootEdits = []edit{
 	// All chance comes from the seed. Goroutine 1 initializes the packages, which draw seeds for hashes too.
 	{"runtime/rand.go", "globalRand.state.Init(*seed)", "globalRand.state.Init([32]byte{1})"},
 	{"runtime/rand.go", "func rand() uint64 {\n", "$0 if gp := getg(); gp.simMember || gp.goid == 1 { return simRand() }\n"},
-	{"runtime/rand.go", "mp.cheaprand = rand()", "mp.cheaprand = seed[0]"},
+	{"runtime/rand.go", "mp.cheaprand = uint32(rand())", "mp.cheaprand = uint32(seed[0])"},
+	{"runtime/rand.go", "mp.cheaprand64 = rand()", "mp.cheaprand64 = seed[1]"},
 	{"runtime/select.go", "\t\tj := cheaprandn(uint32(norder + 1))\n", "$0 if getg().simMember { j = simRandBelow(uint32(norder + 1)) }\n"},
 	{"runtime/time.go", "t.rand = cheaprand()", "t.rand = uint32(simRand())"},
 	{"runtime/sema.go", "func internal_sync_nanotime() int64 {\n", "$0 if getg().simMember { return sim.bubble.now }\n"},
@@ -32,7 +33,7 @@ var gorootEdits = []edit{
 	{"internal/sync/hashtriemap.go", "ht.keyHash = mapType.Hasher",
 		"ht.keyHash = func(p unsafe.Pointer, seed uintptr) uintptr { return simHash(mapType.Key, p, seed) }"},
 	{"internal/sync/hashtriemap.go", "\ntype hashFunc ", "\n//go:linkname simHash\nfunc simHash(*abi.Type, unsafe.Pointer, uintptr) uintptr\n$0"},
-	{"hash/maphash/maphash_runtime.go", "hasher := (*abi.MapType)(unsafe.Pointer(mTyp)).Hasher",
+	{"hash/maphash/maphash.go", "hasher := (*abi.MapType)(unsafe.Pointer(mTyp)).Hasher",
 		"hasher := func(p unsafe.Pointer, seed uintptr) uintptr { return maps.SimHashKey((*abi.MapType)(unsafe.Pointer(mTyp)), p, seed) }"},
 	{"crypto/internal/sysrand/rand.go", "func Read(b []byte) {\n", "$0 if true { simRandBytes(b); return }\n"},
 	{"crypto/internal/sysrand/rand.go", "var testingOnlyFailRead bool\n", "$0\n//go:linkname simRandBytes\n//go:noescape\nfunc simRandBytes([]byte)\n"},
@@ -53,8 +54,14 @@ var gorootEdits = []edit{
 		"\nvar SimDial func(context.Context, string) (Conn, error)\nvar SimListen func(string) (Listener, error)\n$0"},
 }
 
-// mapFiles call the hash function of keys that may hold pointers.
-var mapFiles = []string{"map.go", "table.go", "runtime.go", "runtime_fast64.go"}
+// mapEdits replace every place in a file of internal/runtime/maps that hashes a key that may hold pointers.
+var mapEdits = []edit{
+	{"map.go", "typ.Hasher(", "SimHashKey(typ, "},
+	{"table.go", "typ.Hasher(", "SimHashKey(typ, "},
+	{"runtime.go", "typ.Hasher(", "SimHashKey(typ, "},
+	{"runtime_fast64.go", "if memHashAESImplemented && UseAeshash {",
+		"if k := key; typ.Key.Pointers() { hash = simHash(typ.Key, unsafe.Pointer(&k), m.seed) } else $0"},
+}
 
 // gorootFiles are added from the folder "added".
 var gorootFiles = map[string]string{

@@ -19,6 +19,8 @@ var ErrOtherGo = errors.New("the simulator needs " + PinnedGo)
 // edit replaces text that a file has exactly once. In the replacement, $0 stands for that text.
 type edit struct{ file, text, replacement string }
 
+func (e edit) expanded() string { return strings.ReplaceAll(e.replacement, "$0", e.text) }
+
 // Toolchain is what "go env" says about the Go that will build the binary.
 type Toolchain struct{ GOROOT, GOVERSION, GOMODCACHE string }
 
@@ -69,16 +71,16 @@ func (s sources) changeGoroot(toolchain Toolchain) error {
 		return errors.New("go has downloaded this toolchain into its module cache, where -overlay may change nothing")
 	}
 	src := filepath.Join(toolchain.GOROOT, "src")
-	for _, name := range mapFiles {
-		path := filepath.Join(src, "internal/runtime/maps", name)
+	for _, e := range mapEdits {
+		path := filepath.Join(src, "internal/runtime/maps", e.file)
 		content, err := os.ReadFile(path)
 		if err != nil {
 			return err
 		}
-		if !strings.Contains(string(content), "typ.Hasher(") {
+		if !strings.Contains(string(content), e.text) {
 			return fmt.Errorf("%s hashes no key in the expected way: adapt internal/sim/overlay to the new code", path)
 		}
-		s[path] = strings.ReplaceAll(string(content), "typ.Hasher(", "SimHashKey(typ, ")
+		s[path] = strings.ReplaceAll(string(content), e.text, e.expanded())
 	}
 	return errors.Join(s.apply(src, gorootEdits), s.add(src, gorootFiles))
 }
@@ -123,7 +125,7 @@ func (s sources) apply(root string, edits []edit) error {
 		if n := strings.Count(s[path], e.text); n != 1 {
 			return fmt.Errorf("%s has %q %d times instead of once: adapt internal/sim/overlay to the new code", path, e.text, n)
 		}
-		s[path] = strings.Replace(s[path], e.text, strings.ReplaceAll(e.replacement, "$0", e.text), 1)
+		s[path] = strings.Replace(s[path], e.text, e.expanded(), 1)
 	}
 	return nil
 }
