@@ -157,7 +157,8 @@ func seeIntoQueue(s *site, reported bool) {
 	// The consumer may have prefetched a9, which is then only possibly lost. Nobody has fetched offset 10. The count
 	// starts with "up to" until Tidemark's monitor has proved it.
 	s.expire(topic, 11)
-	s.until(`\b[1-3] records? deleted unfinished`, "lines %s --once", group).wants(2)
+	bound := map[bool]string{true: `\b`, false: "up to "}[reported]
+	s.until(bound+"[1-3] records? deleted unfinished", "lines %s --once", group).wants(2)
 	s.tm("group describe %s", group).wants(0, "tidemark queue describe")
 	s.tm("group save %s saved.json", group).wants(1, "share group")
 	s.tm("group offsets %s --delete %s --yes", group, topic).wants(1, "tidemark queue delete")

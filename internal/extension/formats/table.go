@@ -141,6 +141,7 @@ var table = []Format{
 	{Name: "Exposure", Where: "tag 10030 of DescribeCluster", Constant: "exposure.ReportTag"},
 	{Name: "CommittedSince", Where: "tag 10002 of OffsetFetch", Constant: "groupreport.CommittedSinceTag"},
 	{Name: "StreamsStatus", Where: "tag 10080 of StreamsGroupDescribe", Constant: "groupreport.StreamsStatusTag"},
+	{Name: "LastCommit", Where: "tag 10002 of ListGroups", Constant: "groupreport.LastCommitTag"},
 	{Name: "Rebalances", Where: "tag 10120 of DescribeGroups", Constant: "groupreport.RebalancesTag"},
 	{Name: "Denials", Where: "tag 10020 of DescribeCluster", Constant: "denials.QuestionTag"},
 	{Name: "StopQuestion", Where: "tag 10040 of ListPartitionReassignments and ElectLeaders", Constant: "stopping.QuestionTag"},

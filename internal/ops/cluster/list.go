@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/extension/companion"
+	"github.com/tidemark-io/tidemark/internal/extension/groupreport"
 	"github.com/tidemark-io/tidemark/internal/extension/mirroring"
 	"github.com/tidemark-io/tidemark/internal/ops/cover"
 	"github.com/tidemark-io/tidemark/internal/wait"
@@ -28,6 +29,8 @@ type Listed struct {
 	ProtocolType string
 	State        string
 	Coordinator  int32
+	// LastCommit changes whenever a group without members commits. It is -1 if the broker does not report it.
+	LastCommit int64
 }
 
 // Groups lists all groups by name, except those that only hold the notes of a mirror or the reports on another
@@ -71,14 +74,17 @@ func (r *Reader) GroupsAndNotes(ctx context.Context) (cover.Reading[[]Listed], e
 
 func (r *Reader) groupsOf(ctx context.Context, broker int32) (got answer[[]Listed]) {
 	for range maxLookups {
-		resp, err := r.Ask(ctx, broker, kmsg.NewPtrListGroupsRequest())
+		req := kmsg.NewPtrListGroupsRequest()
+		req.UnknownTags.Set(uint32(groupreport.LastCommitTag), nil)
+		resp, err := r.Ask(ctx, broker, req)
 		if err != nil {
 			return answer[[]Listed]{err: err}
 		}
 		listed := resp.(*kmsg.ListGroupsResponse)
 		got = answer[[]Listed]{err: kerr.ErrorForCode(listed.ErrorCode)}
 		for _, g := range listed.Groups {
-			got.value = append(got.value, Listed{g.Group, strings.ToLower(g.GroupType), g.ProtocolType, g.GroupState, broker})
+			lastCommit := groupreport.LastCommitTag.Or(&g.UnknownTags, -1)
+			got.value = append(got.value, Listed{g.Group, strings.ToLower(g.GroupType), g.ProtocolType, g.GroupState, broker, lastCommit})
 		}
 		if !coordinatorMoves(got.err) || wait.Sleep(ctx, backoff) != nil {
 			break

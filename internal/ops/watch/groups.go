@@ -15,8 +15,9 @@ import (
 )
 
 const (
-	// Each reading covers the active groups, and those dormant ones that were read longest ago: at least fewDormant, and
-	// enough to cover all within dormantEvery. So that active groups do not wait, it never covers more than manyDormant.
+	// Each reading covers the active groups, the dormant ones that have committed, and those that were read longest ago:
+	// at least fewDormant, and enough to cover all within dormantEvery. So that active groups do not wait, it covers at
+	// most manyDormant for each reason.
 	fewDormant, manyDormant = 50, 1000
 	dormantEvery            = 10 * time.Minute
 	// activeFor is how long a group stays active after it was last seen with members, or was looked at.
@@ -40,6 +41,8 @@ type Group struct {
 	finding  *health.Finding // nil if there is nothing to report
 	dormant  bool
 	activeAt time.Time
+	// lastCommit is from the listing before the group was read. It is -1 if that reading failed.
+	lastCommit int64
 }
 
 // TopicLag is the lag of a group in a topic.
@@ -50,7 +53,7 @@ type TopicLag struct {
 
 // groupOf sums a view up.
 func groupOf(v survey.View) *Group {
-	g := &Group{View: v, Name: v.Group, Members: -1, Summary: v.Summary(), verdict: v.Verdict(), dormant: v.Dormant() || v.Err != nil}
+	g := &Group{View: v, Name: v.Group, Members: -1, lastCommit: -1, Summary: v.Summary(), verdict: v.Verdict(), dormant: v.Dormant() || v.Err != nil}
 	quarantined := false
 	if n, ok := v.Members.Get(); ok {
 		g.Members = int(n)
@@ -107,10 +110,11 @@ func (s *Snapshot) dueDormant(now time.Time) map[string]bool {
 // addGroups reads the groups that are due, and takes the others from the previous snapshot.
 func (w *Watcher) addGroups(ctx context.Context, s, prev *Snapshot) {
 	now, wanted := time.Now(), w.takeWanted()
-	var dormant, newEmpty int
-	due := prev.dueDormant(now)
+	var dormant, newEmpty, committed int
+	due, lastCommits := prev.dueDormant(now), map[string]int64{}
 	isDue := func(listed cluster.Listed) bool {
 		old := prev.Group(listed.Name)
+		lastCommits[listed.Name] = listed.LastCommit
 		if old == nil && listed.State == "Empty" {
 			newEmpty++
 			return newEmpty <= manyDormant
@@ -118,11 +122,18 @@ func (w *Watcher) addGroups(ctx context.Context, s, prev *Snapshot) {
 		if old == nil || old.isActive(now) || listed.State != "Empty" || due[listed.Name] || wanted[listed.Name] {
 			return true
 		}
+		if listed.LastCommit != old.lastCommit && committed < manyDormant {
+			committed++
+			return true
+		}
 		s.Groups = append(s.Groups, old.shortened(now))
 		return false
 	}
 	unlisted := w.groups.Each(ctx, survey.Scope{Match: isDue}, w.o.Lines, func(v *survey.View) {
 		g := groupOf(*v)
+		if v.Err == nil {
+			g.lastCommit = lastCommits[g.Name]
+		}
 		if old := prev.Group(g.Name); old != nil {
 			g.activeAt = old.activeAt
 		}

@@ -1,7 +1,9 @@
 package watch
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -13,18 +15,7 @@ import (
 
 func TestDormantGroupsAreReadInTurnAndKeepOnlyASummary(t *testing.T) {
 	const abandoned = 4 * fewDormant
-	cl, err := kgo.NewClient(kgo.SeedBrokers(testkit.StartQuickServer(t).Bootstrap()), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer cl.Close()
-	if _, err := kadm.NewClient(cl).CreateTopic(t.Context(), 4, 1, nil, "orders"); err != nil {
-		t.Fatal(err)
-	}
-	produce(t, cl, 10)
-	for i := range abandoned {
-		abandon(t, cl, fmt.Sprintf("g%03d", i))
-	}
+	cl := abandonGroups(t, abandoned)
 	w := New(cl, Options{RequestsPerSecond: 1e6})
 	s := w.read(t.Context(), w.latest.Load())
 	produce(t, cl, 1)
@@ -47,6 +38,40 @@ func TestDormantGroupsAreReadInTurnAndKeepOnlyASummary(t *testing.T) {
 	if current, _ := count(); current != abandoned {
 		t.Errorf("after four readings, %d groups are up to date", current)
 	}
+}
+
+// A consumer that uses assign() returns without joining, so its group stays Empty.
+func TestADormantGroupThatCommitsIsReadAtOnce(t *testing.T) {
+	const abandoned = 4 * fewDormant
+	cl := abandonGroups(t, abandoned)
+	w := New(cl, Options{RequestsPerSecond: 1e6})
+	s := w.read(t.Context(), w.latest.Load())
+	for offset := int64(2); offset <= 4; offset++ {
+		// The group that was read last is the last in turn.
+		last := slices.MaxFunc(s.Groups, func(a, b *Group) int { return cmp.Or(cmp.Compare(a.AtMs, b.AtMs), cmp.Compare(a.Name, b.Name)) })
+		commit(t, cl, last.Name, map[int32]int64{0: offset})
+		s = w.read(t.Context(), s)
+		if got := s.Group(last.Name).Behind(); got != 40-offset {
+			t.Errorf("after a commit of offset %d, the lag of %s is %d", offset, last.Name, got)
+		}
+	}
+}
+
+// abandonGroups starts a node whose topic has ten records in each of four partitions, and leaves groups on it.
+func abandonGroups(t *testing.T, count int) *kgo.Client {
+	cl, err := kgo.NewClient(kgo.SeedBrokers(testkit.StartQuickServer(t).Bootstrap()), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(cl.Close)
+	if _, err := kadm.NewClient(cl).CreateTopic(t.Context(), 4, 1, nil, "orders"); err != nil {
+		t.Fatal(err)
+	}
+	produce(t, cl, 10)
+	for i := range count {
+		abandon(t, cl, fmt.Sprintf("g%03d", i))
+	}
+	return cl
 }
 
 // abandon joins a group, commits one record and leaves.

@@ -7,9 +7,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/tidemark-io/tidemark/internal/extension/companion"
+	"github.com/tidemark-io/tidemark/internal/extension/groupreport"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/group/classic"
 	"github.com/tidemark-io/tidemark/internal/node/coordinator/group/share"
+	"github.com/tidemark-io/tidemark/internal/protocol/apis"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 )
 
@@ -49,8 +51,10 @@ func (s *Shard) DescribeGroup(now coordinator.Now, id string, version int16, com
 func (s *Shard) ListGroups(now coordinator.Now, req *kmsg.ListGroupsRequest, committed int64) []kmsg.ListGroupsResponseGroup {
 	var out []kmsg.ListGroupsResponseGroup
 	states, groupTypes := trimmed(req.StatesFilter), trimmed(req.TypesFilter)
+	wantsLastCommit := apis.HasTag(&req.UnknownTags, uint32(groupreport.LastCommitTag))
 	for _, id := range s.sortedGroups() {
-		if _, ok := s.group(id, committed); !ok && s.live[id] == nil || s.isStray(id) {
+		stored, ok := s.group(id, committed)
+		if !ok && s.live[id] == nil || s.isStray(id) {
 			continue // not committed yet, or not ours
 		}
 		g := kmsg.NewListGroupsResponseGroup()
@@ -60,6 +64,9 @@ func (s *Shard) ListGroups(now coordinator.Now, req *kmsg.ListGroupsRequest, com
 			g.GroupState = cg.StateName(committed)
 		} else if c := s.classicGroup(now, id); c != nil {
 			g.ProtocolType, g.GroupState = c.ProtocolType(), c.State().String()
+		}
+		if wantsLastCommit && ok && g.GroupState == classic.Empty.String() {
+			groupreport.LastCommitTag.Set(&g.UnknownTags, stored.lastCommit(committed))
 		}
 		isCompanion := g.ProtocolType == "" && companion.Is(id)
 		if !isCompanion && matches(states, g.GroupState) && matches(groupTypes, g.GroupType) {
@@ -73,6 +80,15 @@ func (s *Shard) ListGroups(now coordinator.Now, req *kmsg.ListGroupsRequest, com
 		}
 	}
 	return out
+}
+
+// lastCommit returns the offset of the group's latest commit record, or -1.
+func (g *groupState) lastCommit(asOf int64) int64 {
+	last := int64(-1)
+	for _, o := range g.offsets.All(asOf) {
+		last = max(last, o.RecordOffset)
+	}
+	return last
 }
 
 // trimmed removes the spaces around each entry. There may be megabytes of them, so it is done once
