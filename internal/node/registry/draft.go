@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"unicode/utf8"
 
 	"github.com/tidemark-io/tidemark/internal/protocol/schemas"
@@ -39,8 +38,7 @@ func decodeBody[V any](body []byte, into *V) error {
 		if wrong.Field == "" {
 			return Refuse(BadRequest, "the body must be a JSON object, and is a JSON %s", wrong.Value)
 		}
-		field := strings.TrimPrefix(wrong.Field, "Schema.") // the struct within Draft, which the JSON does not have
-		return Refuse(BadRequest, "the field %.100q cannot be a JSON %.40s", field, wrong.Value)
+		return Refuse(BadRequest, "the field %.100q cannot be a JSON %.40s", wrong.Field, wrong.Value)
 	}
 	if err != nil {
 		return Refuse(BadRequest, "the body is not JSON: %v", err)

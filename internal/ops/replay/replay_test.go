@@ -115,7 +115,7 @@ func TestPositionOfAnOlderReleaseMayBeBehind(t *testing.T) {
 func TestWrongPositionIsRefusedInPlainWords(t *testing.T) {
 	for next, want := range map[string]string{
 		`"3"`: "number", `-1`: "negative", `3,"mark":{"offset":3}`: "not below", `3},{"topic":"t"`: "twice", `3.5`: "number",
-		`3,"mark":{"offset":"x"}`: `"points.mark.offset" must be`,
+		`3,"mark":{"offset":"x"}`: `"points.0.mark.offset" must be`,
 	} {
 		_, err := parse("p", []byte(strings.Replace(oldPosition, `"next":3`, `"next":`+next, 1)))
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "int64") {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
@@ -123,27 +124,32 @@ func unfinished(text []byte) bool {
 // that follow each other.
 func (f *textFile) readValues(text io.Reader, list bool) error {
 	in := &itemReader{text: text}
-	values := json.NewDecoder(in)
+	values := jsontext.NewDecoder(in, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
 	fail := func(n int, err error) error {
-		switch {
-		case errors.As(err, new(*textfile.Error)):
-			return err
-		case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
+		if bad, ok := errors.AsType[*textfile.Error](err); ok {
+			return bad
+		}
+		switch syntax, isSyntax := errors.AsType[*jsontext.SyntacticError](err); {
+		case errors.Is(err, errLongItem):
+			err = errLongItem
+		case errors.Is(err, io.ErrUnexpectedEOF):
 			err = errors.New("the file ends within its JSON: it is cut off")
-		case errors.As(err, new(*json.SyntaxError)):
-			err = fmt.Errorf("not valid JSON: %w", err)
+		case isSyntax:
+			err = fmt.Errorf("not valid JSON: %w", syntax.Err)
 		}
 		return fmt.Errorf("%s, item %d: %w", f.at, n, err)
 	}
 	if list {
-		if _, err := values.Token(); err != nil {
+		if _, err := values.ReadToken(); err != nil {
 			return fail(1, err)
 		}
 	}
 	n := 1
-	for ; values.More(); n++ {
-		var raw json.RawMessage
-		err := values.Decode(&raw)
+	for ; values.PeekKind() != ']'; n++ {
+		raw, err := values.ReadValue()
+		if errors.Is(err, io.EOF) { // within a list, it is io.ErrUnexpectedEOF
+			return nil
+		}
 		if err == nil {
 			err = f.item(raw)
 		}
@@ -153,11 +159,11 @@ func (f *textFile) readValues(text io.Reader, list bool) error {
 		in.taken = 0
 	}
 	if list {
-		if _, err := values.Token(); err != nil {
+		if _, err := values.ReadToken(); err != nil {
 			return fail(n, err)
 		}
 	}
-	switch _, err := values.Token(); {
+	switch _, err := values.ReadToken(); {
 	case err == nil:
 		return fail(n, errors.New("more follows after the end of the list"))
 	case !errors.Is(err, io.EOF):
@@ -187,9 +193,11 @@ type itemReader struct {
 // readAheadBytes is how much a parser may take at once.
 const readAheadBytes = 4 << 10
 
+var errLongItem = fmt.Errorf("it is %w of %d MiB", textfile.ErrTooLarge, textfile.MaxLineBytes>>20)
+
 func (r *itemReader) Read(p []byte) (int, error) {
 	if r.taken > textfile.MaxLineBytes+readAheadBytes {
-		return 0, fmt.Errorf("it is %w of %d MiB", textfile.ErrTooLarge, textfile.MaxLineBytes>>20)
+		return 0, errLongItem
 	}
 	n, err := r.text.Read(p[:min(len(p), readAheadBytes)])
 	r.taken += n

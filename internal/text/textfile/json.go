@@ -2,13 +2,11 @@ package textfile
 
 import (
 	"bytes"
-	"cmp"
 	"encoding"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"reflect"
-	"slices"
 	"strings"
 	"time"
 )
@@ -102,9 +100,7 @@ func tooDeep(text []byte) int {
 func explain(e *json.UnmarshalTypeError) error {
 	subject := "it"
 	if e.Field != "" {
-		// The path also has the Go names of embedded structs, which the file does not.
-		path := slices.DeleteFunc(strings.Split(e.Field, "."), func(name string) bool { return name != strings.ToLower(name) && name[0] <= 'Z' })
-		subject = fmt.Sprintf("%q", cmp.Or(strings.Join(path, "."), e.Field))
+		subject = fmt.Sprintf("%.100q", e.Field)
 	}
 	if number, ok := strings.CutPrefix(e.Value, "number "); ok {
 		return fmt.Errorf("%s cannot be %.40s: it must be %s in its range", subject, number, expected(e.Type))
