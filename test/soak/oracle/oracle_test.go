@@ -60,6 +60,7 @@ func TestLostRecordsMatchWhatConsumersProcessed(t *testing.T) {
 
 func runSite(t *testing.T, scenarios []scenario, total *score) {
 	s := startSite(t)
+	s.keepConsoleOpen(t)
 	afterWarmUp := func() {}
 	if scenarios[0].neighbors == abandonedGroups {
 		afterWarmUp = sync.OnceFunc(s.addAbandonedGroups(t))

@@ -13,8 +13,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
+	"testing"
 
 	"github.com/tidemark-io/tidemark/internal/testkit/lossoracle"
+	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
 // run ignores the exit code, which is not 0 after a loss.
@@ -53,6 +56,18 @@ func get(ctx context.Context, url string) (string, error) {
 		return "", fmt.Errorf("%s: %s", url, resp.Status)
 	}
 	return string(body), err
+}
+
+// keepConsoleOpen reloads a page until the test ends. The console reads the cluster only while somebody looks, and its
+// first pass over thousands of groups would use up the time that the views have to agree.
+func (s *site) keepConsoleOpen(t *testing.T) {
+	var looking sync.WaitGroup
+	looking.Go(func() {
+		for wait.Sleep(t.Context(), readEvery) == nil {
+			_, _ = get(t.Context(), "http://"+s.Nodes[0].Admin+"/groups") // it fails while the node restarts
+		}
+	})
+	t.Cleanup(looking.Wait)
 }
 
 // listings has the views that show many groups at once, each by group.
