@@ -2,6 +2,12 @@ module github.com/tidemark-io/tidemark/tools
 
 go 1.27.4
 
+tool (
+	github.com/goreleaser/nfpm/v2/cmd/nfpm
+	golang.org/x/perf/cmd/benchstat
+	golang.org/x/vuln/cmd/govulncheck
+)
+
 require golang.org/x/tools v0.54.0
 
 require (
@@ -89,10 +95,4 @@ require (
 	golang.org/x/vuln v1.11.0 // indirect
 	gopkg.in/warnings.v0 v0.1.2 // indirect
 	software.sslmate.com/src/go-pkcs12 v0.8.0 // indirect
-)
-
-tool (
-	github.com/goreleaser/nfpm/v2/cmd/nfpm
-	golang.org/x/perf/cmd/benchstat
-	golang.org/x/vuln/cmd/govulncheck
 )

@@ -44,7 +44,8 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: 1.27.x
+          check-latest: true
       - run: make test
       - name: Run the integration tests that need only Go
         run: TESTKIT_TARGET=test make integration CLUSTER_JOBS=3 # the Mac has three cores and 7 GB

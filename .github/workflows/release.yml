@@ -34,7 +34,8 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: 1.27.x
+          check-latest: true
           cache: false
       - name: Require the receipts of the release check
         run: make release-verify
@@ -71,7 +72,8 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: 1.27.x
+          check-latest: true
           cache: false
       - name: Build both images, and run them under Docker and Testcontainers
         run: VERSION="${GITHUB_REF_NAME#v}" SOURCE="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" scripts/images.sh
