@@ -13,7 +13,7 @@ RESULTS=${RESULTS:-$here/../../bin/apache-kafka}
 light=(-XX:TieredStopAtLevel=1 -XX:+UseSerialGC)
 
 die() { echo "run.sh: $*" >&2; exit 2; }
-need() { command -v "$1" >/dev/null || die "$1 is missing (Debian: apt-get install -y $2)"; }
+need() { command -v "$1" >/dev/null || die "$1 is missing (install $2)"; }
 digest() { cat "$@" | sha256sum | cut -c1-12; }
 
 # Both are named after what they are made from, so checkouts can share the cache.
@@ -24,7 +24,7 @@ trap 'rm -rf "$tmp"' EXIT
 
 install() {
   [ ! -d "$jars" ] || return 0
-  need mvn maven
+  need mvn "Maven 3.10"
   # The Kerberos server would bring a second, older Bouncy Castle.
   MAVEN_OPTS="${MAVEN_OPTS:-${light[*]}}" mvn -q -B -f "$here/pom.xml" dependency:copy-dependencies \
     -DexcludeArtifactIds=bcprov-jdk15on -DoutputDirectory="$jars.part$$" >&2 </dev/null
@@ -33,7 +33,7 @@ install() {
 
 compile() {
   [ ! -f "$shim" ] || return 0
-  need javac default-jdk-headless
+  need javac "JDK 25"
   # The warnings "path" and "classfile" are about the jars, and not about the shim.
   javac "${light[@]/#/-J}" -Xlint:all,-path,-classfile -Werror -proc:none -cp "$jars/*" -d "$tmp/classes" \
     "$here"/shim/*.java
@@ -66,6 +66,7 @@ run() {
   rm -f "$RESULTS"/{results.tsv,java.log,*.failure}
   echo "127.0.0.1 localhost $(hostname)" >"$tmp/hosts" # in the place of DNS
   isolated java "${light[@]}" -XX:ReservedCodeCacheSize=240m -XX:-UsePerfData -Xms1g -Xmx4g -Xss4m \
+    --enable-native-access=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow \
     --add-opens=java.security.jgss/sun.security.krb5=ALL-UNNAMED \
     -Djava.io.tmpdir="$tmp/data" -Djdk.net.hosts.file="$tmp/hosts" -Dnet.sf.ehcache.skipUpdateCheck=true \
     -Dlog4j2.configurationFile="$here/log4j2.properties" \

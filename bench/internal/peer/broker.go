@@ -59,7 +59,7 @@ func NewTidemark(name, binary, durability, dir string) (Peer, error) {
 func NewKafka(root, dir string) (Peer, error) {
 	for _, tool := range []string{"java", "mvn"} {
 		if _, err := exec.LookPath(tool); err != nil {
-			return nil, fmt.Errorf("%s is missing (apt-get install -y openjdk-17-jre-headless maven)", tool)
+			return nil, fmt.Errorf("%s is missing (install Java 25 and Maven)", tool)
 		}
 	}
 	if out, err := exec.Command("bash", Script(root), "install").CombinedOutput(); err != nil {

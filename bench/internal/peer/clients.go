@@ -27,7 +27,7 @@ func ClientCommand(root, library, program string) (argv []string, version string
 	dir := filepath.Join(root, "bench", "clients")
 	if library == Java {
 		if _, err := exec.LookPath("javac"); err != nil {
-			return nil, "", errors.New("javac is missing (apt-get install -y openjdk-17-jdk-headless maven)")
+			return nil, "", errors.New("javac is missing (install JDK 25 and Maven)")
 		}
 		_, err := output("bash", Script(root), "install")
 		return []string{"bash", Script(root), "run", filepath.Join(dir, program+".java")}, rig.KafkaVersion(), err

@@ -21,9 +21,9 @@ type ParallelConsumer struct{ source, jars string }
 // NewParallelConsumer downloads the jars from Maven once. If it cannot run on this
 // machine, it returns the reason.
 func NewParallelConsumer(root string) (*ParallelConsumer, error) {
-	for tool, pkg := range map[string]string{"javac": "openjdk-17-jdk-headless", "mvn": "maven"} {
+	for _, tool := range []string{"javac", "mvn"} {
 		if _, err := exec.LookPath(tool); err != nil {
-			return nil, fmt.Errorf("%s is missing (apt-get install -y %s)", tool, pkg)
+			return nil, fmt.Errorf("%s is missing (install JDK 25 and Maven)", tool)
 		}
 	}
 	cache := os.Getenv("PEERS") // as in test/peers/kafka
