@@ -12,9 +12,6 @@ needs=(
   "gcc:gcc:the race detector links with it"
   "g++:g++:confluent-kafka-javascript is compiled with it"
   "make:make:this file is run by it"
-  "java:default-jre-headless:Apache Kafka and its tools, to compare with"
-  "javac:default-jdk-headless:compiles reporters/java"
-  "mvn:maven:fetches Apache Kafka's jars"
   "kcat:kcat:a client on librdkafka"
   "krb5kdc:krb5-kdc:a Kerberos server for the tests of GSSAPI"
   "kadmin.local:krb5-admin-server:makes its principals and keytabs"
@@ -24,9 +21,6 @@ needs=(
   "curl:curl:the commands of the manual"
   "rpm:rpm:reads the .rpm"
   "groff:groff-base:reads the manual pages"
-  "node:nodejs:KafkaJS and confluent-kafka-javascript"
-  "npm:npm:fetches them"
-  "python3:python3:confluent-kafka"
   "chromium:chromium:opens the console"
   "strace:strace:makes fsync fail"
   "mkfs.ext4:e2fsprogs:file systems that lose power"
@@ -40,9 +34,32 @@ needs=(
   "my_print_defaults:mariadb-client-core:makes the data directory of that server"
 )
 
+# program:minimum version, why it is needed. Debian's packages of these are too old, so they are only checked.
+toolchains=(
+  "java:25:Apache Kafka and its tools, to compare with"
+  "javac:25:compiles reporters/java"
+  "mvn:3.10:fetches Apache Kafka's jars"
+  "node:26:KafkaJS and confluent-kafka-javascript"
+  "npm:11:fetches them"
+  "python3:3.15:confluent-kafka"
+)
+
 # Debian keeps the tools of root in directories that others may not search.
 PATH=$PATH:/usr/sbin:/sbin
 cd "$(dirname "$0")/.."
+
+for need in "${toolchains[@]}"; do
+  IFS=: read -r program minimum why <<<"$need"
+  if command -v "$program" >/dev/null; then
+    version=$("$program" --version | grep -oE '[0-9]+(\.[0-9]+)*' | sed -n 1p)
+    printf '%s\n' "$minimum" "$version" | sort -CV && continue
+    echo "$program $version is too old for the tests ($why). Put $minimum or later into the PATH." >&2
+    exit 1
+  fi
+  echo "$program is missing ($why). Put $minimum or later into the PATH." >&2
+  [ -z "${TESTKIT_NEED_ALL:-}" ] || exit 1
+  echo "The tests that need it are left out, and listed at the end." >&2
+done
 
 missing=() packages=()
 for need in "${needs[@]}"; do

@@ -52,6 +52,24 @@ jobs:
         uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      # Debian's Java, Node.js, Python and Maven are too old.
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
+      # The environment stays out of the PATH, where it would shadow Debian's OpenSSL and Kerberos.
+      - name: Install Python and Maven
+        working-directory: /tmp # Maven leaves files behind
+        env:
+          MAVEN: 3.10.3 # conda-forge has an older one, which fetches this one
+        run: |
+          micromamba create -q -y -p /opt/tools -c conda-forge python=3.15 maven
+          /opt/tools/bin/mvn -q -B dependency:unpack -DoutputDirectory=/opt -DmarkersDirectory=/tmp \
+            -Dartifact="org.apache.maven:apache-maven:$MAVEN:tar.gz:bin"
+          ln -s /opt/tools/bin/python3 "/opt/apache-maven-$MAVEN/bin/mvn" /usr/local/bin
       - name: Name the week, after which the caches are saved again
         id: date
         run: date +week=%G-%V >>"$GITHUB_OUTPUT"
