@@ -48,4 +48,4 @@ jobs:
           check-latest: true
       - run: make test
       - name: Run the integration tests that need only Go
-        run: TESTKIT_TARGET=test make integration CLUSTER_JOBS=3 # the Mac has three cores and 7 GB
+        run: TESTKIT_TARGET="test" make integration CLUSTER_JOBS=3 # the Mac has three cores and 7 GB
