@@ -2,7 +2,7 @@
 # Makes sure that this machine has what the tests use beside Go, Apache Kafka's
 # jars and the client libraries of other projects included.
 #
-# As root on Debian it installs what is missing, and SeaweedFS wherever micromamba is. Otherwise it says what is missing
+# As root on Debian it installs missing packages, and SeaweedFS wherever micromamba is. Otherwise it says what is missing
 # and how to get it, and the tests that need it are left out. With TESTKIT_NEED_ALL,
 # as in CI, that is a failure.
 set -euo pipefail

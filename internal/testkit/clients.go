@@ -33,21 +33,21 @@ func installClients(kind string) (string, error) {
 }
 
 // foreign returns the directory from installClients, or calls LeftOut.
-func foreign(t testing.TB, clients func() (string, error), what, debian string) (string, bool) {
+func foreign(t testing.TB, clients func() (string, error), what, packages string) (string, bool) {
 	t.Helper()
 	dir, err := clients()
 	if err != nil {
 		t.Fatalf("install client libraries: %v", err)
 	}
 	if dir == "" {
-		LeftOut(t, what, "apt-get install "+debian)
+		LeftOut(t, what, "install "+packages)
 	}
 	return dir, dir != ""
 }
 
 // Libraries returns the directory with one kind of libraries of scripts/clients.sh. It calls Missing if this machine
-// cannot install them. debian names the packages that it then needs.
-func Libraries(t testing.TB, kind, debian string) string {
+// cannot install them. packages names what it then needs.
+func Libraries(t testing.TB, kind, packages string) string {
 	t.Helper()
 	NeedMoreThanGo(t)
 	dir, err := installClients(kind)
@@ -55,7 +55,7 @@ func Libraries(t testing.TB, kind, debian string) string {
 		t.Fatalf("install client libraries: %v", err)
 	}
 	if dir == "" {
-		Missing(t, "the libraries for "+kind, "apt-get install "+debian)
+		Missing(t, "the libraries for "+kind, "install "+packages)
 	}
 	return dir
 }
@@ -64,7 +64,7 @@ func Libraries(t testing.TB, kind, debian string) string {
 // returns false if this machine has no Python.
 func Python(t testing.TB) (string, bool) {
 	t.Helper()
-	dir, ok := foreign(t, pythonClients, "Python with venv", "python3 python3-venv")
+	dir, ok := foreign(t, pythonClients, "Python with venv", "Python 3.15")
 	return filepath.Join(dir, "bin", "python"), ok
 }
 
@@ -72,7 +72,7 @@ func Python(t testing.TB) (string, bool) {
 // test/clients/package.json. It returns false if this machine has no node.
 func Node(t testing.TB) (env string, ok bool) {
 	t.Helper()
-	dir, ok := foreign(t, nodeClients, "Node.js with a C++ compiler", "nodejs npm g++ zlib1g-dev libzstd-dev")
+	dir, ok := foreign(t, nodeClients, "Node.js with a C++ compiler", "Node.js 26, g++, zlib1g-dev and libzstd-dev")
 	return "NODE_PATH=" + filepath.Join(dir, "node_modules"), ok
 }
 

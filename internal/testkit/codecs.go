@@ -48,6 +48,7 @@ func OddBatches(t testing.TB, timestampMs int64) []OddBatch {
 	linked := lz4Frame(t, plain)
 	linked[4], linked[6] = 0x40, 0xc0 // the flags, and their checksum
 	skippable := []byte{0x50, 0x2a, 0x4d, 0x18, 1, 0, 0, 0, 7}
+	s2Block := s2.Encode(nil, plain) //nolint:staticcheck // a broker must refuse this format
 	return []OddBatch{
 		odd("lz4 with size and checksums", true, kgo.CodecLz4, lz4Frame(t, plain, lz4.SizeOption(uint64(len(plain))), lz4.ChecksumOption(true), lz4.BlockChecksumOption(true))),
 		odd("lz4 with blocks of 4 MiB", true, kgo.CodecLz4, lz4Frame(t, plain, lz4.BlockSizeOption(lz4.Block4Mb))),
@@ -58,8 +59,8 @@ func OddBatches(t testing.TB, timestampMs int64) []OddBatch {
 		odd("snappy in a bare block", true, kgo.CodecSnappy, s2.EncodeSnappy(nil, plain)),
 		odd("snappy in two streams", true, kgo.CodecSnappy, xerial(1, s2.EncodeSnappy(nil, head)), xerial(1, s2.EncodeSnappy(nil, rest))),
 		odd("snappy in framing of version 0", true, kgo.CodecSnappy, xerial(0, s2.EncodeSnappy(nil, plain))),
-		odd("S2 as snappy", false, kgo.CodecSnappy, s2.Encode(nil, plain)),
-		odd("S2 in snappy's framing", false, kgo.CodecSnappy, xerial(1, s2.Encode(nil, plain))),
+		odd("S2 as snappy", false, kgo.CodecSnappy, s2Block),
+		odd("S2 in snappy's framing", false, kgo.CodecSnappy, xerial(1, s2Block)),
 		odd("zstd with a window of 128 MiB", true, kgo.CodecZstd, zstdFrame(t, plain, 27)),
 		odd("zstd in several frames", true, kgo.CodecZstd, zstdFrame(t, head, 20), skippable, zstdFrame(t, rest, 20)),
 		odd("zstd with a window of 256 MiB", false, kgo.CodecZstd, zstdFrame(t, plain, 28)),

@@ -15,8 +15,8 @@ func PeerScript() string { return rig.PeerScript() }
 // NeedJava calls Missing if this machine cannot run Apache Kafka.
 func NeedJava(t testing.TB) {
 	t.Helper()
-	NeedProgram(t, "java", "default-jre-headless")
-	NeedProgram(t, "mvn", "maven")
+	NeedProgram(t, "java", "JDK 25")
+	NeedProgram(t, "mvn", "Maven 3.10")
 }
 
 // ToolOpts are the JVM options for Kafka's command-line tools in tests. The tools run

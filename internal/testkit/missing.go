@@ -51,25 +51,25 @@ func LeftOut(t testing.TB, what, howToGet string) {
 	}
 }
 
-// HasProgram reports whether a program is in the PATH, and calls LeftOut if not. debian is the package that has it.
+// HasProgram reports whether a program is in the PATH, and calls LeftOut if not. packages names the Debian package or toolchain that has it.
 // "make test" uses no program, and leaves that part to "make test-all".
-func HasProgram(t testing.TB, program, debian string) bool {
+func HasProgram(t testing.TB, program, packages string) bool {
 	t.Helper()
 	if onlyGo(t) {
 		return false
 	}
 	_, err := exec.LookPath(program)
 	if err != nil {
-		LeftOut(t, program, "apt-get install "+debian)
+		LeftOut(t, program, "install "+packages)
 	}
 	return err == nil
 }
 
 // NeedProgram is HasProgram for a test that can do nothing without the program.
-func NeedProgram(t testing.TB, program, debian string) {
+func NeedProgram(t testing.TB, program, packages string) {
 	t.Helper()
 	NeedMoreThanGo(t)
-	if !HasProgram(t, program, debian) {
+	if !HasProgram(t, program, packages) {
 		t.SkipNow()
 	}
 }

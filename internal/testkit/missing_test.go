@@ -44,7 +44,7 @@ func TestWhatIsMissingIsListedOrFails(t *testing.T) {
 		t.Errorf("in CI, without and with the program, a test has %s", got)
 	}
 	got, err := os.ReadFile(list)
-	if want := "no-such-program\tapt-get install its-package\tinternal/testkit " + t.Name() + "\n"; err != nil || string(got) != want {
+	if want := "no-such-program\tinstall its-package\tinternal/testkit " + t.Name() + "\n"; err != nil || string(got) != want {
 		t.Errorf("the list has %q, %v, want %q", got, err, want)
 	}
 }

@@ -29,6 +29,6 @@ var registryClients = sync.OnceValues(func() (string, error) { return installCli
 // node finds those for JavaScript. It returns false if this machine lacks one of the two.
 func SchemaClients(t testing.TB) (python, nodeEnv string, ok bool) {
 	t.Helper()
-	dir, ok := foreign(t, registryClients, "Python with venv, and Node.js", "python3 python3-venv nodejs npm")
+	dir, ok := foreign(t, registryClients, "Python with venv, and Node.js", "Python 3.15 and Node.js 26")
 	return filepath.Join(dir, "bin", "python"), "NODE_PATH=" + filepath.Join(dir, "node_modules"), ok
 }

@@ -47,7 +47,7 @@ type launcher struct {
 }
 
 func javaCommand(l *launcher) ([]string, bool) {
-	ok := testkit.HasProgram(l.t, "javac", "default-jdk-headless") && testkit.HasProgram(l.t, "mvn", "maven")
+	ok := testkit.HasProgram(l.t, "javac", "JDK 25") && testkit.HasProgram(l.t, "mvn", "Maven 3.10")
 	return []string{"env", "KAFKA_TOOL_OPTS=" + testkit.ToolOpts, "bash", testkit.PeerScript(), "run", "Ledger.java", l.kit.ConfigOf(loadUser)}, ok
 }
 

@@ -79,7 +79,7 @@ func (g *gate) clients(t *testing.T) []loginClient {
 		{"franz-go with Kerberos", []way{byKerberos}, false, program(buildClient(t, "franzkerberos"))},
 		{"sarama", with(byBearer, byKerberos), true, program(buildClient(t, "saramalogin"))},
 	}
-	if need(t, "java", "apt-get install default-jdk-headless") {
+	if need(t, "java", "install JDK 25") {
 		all = append(all, loginClient{"java", with(byBearer, byDelegation), true, program("env", "KAFKA_TOOL_OPTS="+testkit.ToolOpts+" "+g.jvmOption(),
 			testkit.PeerScript(), "run", filepath.Join(clientsDir(), "Login.java"))})
 	}

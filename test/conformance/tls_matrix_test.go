@@ -36,7 +36,7 @@ type matrixRow struct {
 // A soak also asks those two whether the matrix tells the truth about them.
 func TestTLSMatrix(t *testing.T) {
 	testkit.NeedProgram(t, "openssl", "openssl")
-	testkit.NeedProgram(t, "javac", "default-jdk-headless")
+	testkit.NeedProgram(t, "javac", "JDK 25")
 	scripts, err := filepath.Abs("testdata/tls")
 	if err != nil {
 		t.Fatal(err)

@@ -127,7 +127,7 @@ func kafkaJSKinds(t *testing.T) []kind {
 // javaKinds is Apache Kafka's own consumer, in kafka-verifiable-consumer.
 func javaKinds(t *testing.T) []kind {
 	t.Helper()
-	if !testkit.HasProgram(t, "java", "default-jre-headless") || !testkit.HasProgram(t, "mvn", "maven") {
+	if !testkit.HasProgram(t, "java", "JDK 25") || !testkit.HasProgram(t, "mvn", "Maven 3.10") {
 		return nil
 	}
 	var out []kind

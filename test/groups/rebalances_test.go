@@ -79,7 +79,7 @@ func (s story) franz(id, protocol string, more ...kgo.Opt) *kgo.Client {
 func (s story) librdkafka(settings ...string) *exec.Cmd {
 	python, ok := testkit.Python(s.t)
 	if !ok {
-		testkit.Missing(s.t, "Python with venv", "apt-get install python3 python3-venv")
+		testkit.Missing(s.t, "Python with venv", "install Python 3.15")
 	}
 	cmd := exec.Command(python, append([]string{filepath.Join(clientsDir(), "confluent_slow.py"), s.p.bootstrap, s.name, s.name}, settings...)...)
 	log, err := os.Create(filepath.Join(s.t.TempDir(), "log"))

@@ -47,7 +47,7 @@ func TestDrillThatKillsTheLeaderPasses(t *testing.T) {
 func (s *site) python(client string) {
 	python, ok := testkit.Python(s.t)
 	if !ok {
-		testkit.Missing(s.t, "Python with venv", "apt-get install python3 python3-venv")
+		testkit.Missing(s.t, "Python with venv", "install Python 3.15")
 	}
 	s.write(client, fmt.Sprintf(`exec '%s' '%s/examples/drill/%s.py' "$@"`, python, testkit.Root(), client))
 }

@@ -139,7 +139,7 @@ func TestJavaLogsInWithKerberosAndTokens(t *testing.T) {
 
 func TestTheTableOfNamesHasJavasAnswers(t *testing.T) {
 	testkit.NeedSoak(t)
-	testkit.NeedProgram(t, "javac", "default-jdk-headless")
+	testkit.NeedProgram(t, "javac", "JDK 25")
 	table := filepath.Join(testkit.Root(), "internal", "security", "principal", "testdata", "names.tsv")
 	want, err := os.ReadFile(table)
 	if err != nil {

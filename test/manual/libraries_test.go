@@ -31,9 +31,9 @@ var libraries = map[string]func(*testing.T) (setup string, ok bool){
 }
 
 func javaLibrary(t *testing.T) (string, bool) {
-	for program, debian := range map[string]string{"javac": "default-jdk-headless", "mvn": "maven"} {
+	for program, packages := range map[string]string{"javac": "JDK 25", "mvn": "Maven 3.10"} {
 		if _, err := exec.LookPath(program); err != nil {
-			testkit.LeftOut(t, program, "apt-get install "+debian)
+			testkit.LeftOut(t, program, "install "+packages)
 			return "", false
 		}
 	}

@@ -38,7 +38,7 @@ func TestPythonAppliesEachEffectOnce(t *testing.T) {
 func TestJavaAppliesEachEffectOnce(t *testing.T) {
 	t.Parallel()
 	testkit.NeedJava(t)
-	testkit.NeedProgram(t, "javac", "default-jdk-headless")
+	testkit.NeedProgram(t, "javac", "JDK 25")
 	classes := t.TempDir()
 	mustRun(t, "javac", "-J-XX:TieredStopAtLevel=1", "-d", classes, example("Shop.java"), example("Billing.java"))
 	// The driver unpacks a library, which a killed process leaves behind.

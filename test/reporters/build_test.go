@@ -59,7 +59,7 @@ func runOnce(t *testing.T, folder string, argv ...string) {
 }
 
 func pythonTools(t *testing.T) string {
-	return filepath.Join(testkit.Libraries(t, "reporter", "python3 python3-venv"), "bin")
+	return filepath.Join(testkit.Libraries(t, "reporter", "Python 3.15"), "bin")
 }
 
 // python returns the command that runs a program of testdata with the installed library.
@@ -71,7 +71,7 @@ func python(t *testing.T, program string) []string {
 }
 
 func springJars(t *testing.T, kind string) string {
-	return filepath.Join(testkit.Libraries(t, kind, "default-jdk-headless maven"), "jars")
+	return filepath.Join(testkit.Libraries(t, kind, "JDK 25 and Maven"), "jars")
 }
 
 // javaLibrary returns the jar. "mvn verify" runs javac with all warnings as errors, the unit tests and Checkstyle.

@@ -34,7 +34,7 @@ func ClientCommand(root, library, program string) (argv []string, version string
 	}
 	environment, err := output("bash", filepath.Join(root, "scripts", "clients.sh"), "python")
 	if err != nil {
-		return nil, "", fmt.Errorf("install confluent-kafka (apt-get install -y python3 python3-venv): %w", err)
+		return nil, "", fmt.Errorf("install confluent-kafka, which needs Python 3.15: %w", err)
 	}
 	python := filepath.Join(environment, "bin", "python")
 	version, err = output(python, "-c", "import confluent_kafka; print(confluent_kafka.libversion()[0])")

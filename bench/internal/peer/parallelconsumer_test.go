@@ -10,7 +10,7 @@ import (
 func TestParallelConsumerSaysWhatIsMissing(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	p, err := NewParallelConsumer("../../..")
-	if p != nil || err == nil || !strings.Contains(err.Error(), "is missing (apt-get install -y ") {
+	if p != nil || err == nil || !strings.Contains(err.Error(), "is missing (install JDK 25") {
 		t.Errorf("%v, %v", p, err)
 	}
 }

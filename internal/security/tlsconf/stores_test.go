@@ -14,7 +14,7 @@ import (
 // out, unless the machine must have it.
 func run(t *testing.T, name string, args ...string) {
 	t.Helper()
-	testkit.NeedProgram(t, name, map[string]string{"openssl": "openssl", "keytool": "default-jre-headless"}[name])
+	testkit.NeedProgram(t, name, map[string]string{"openssl": "openssl", "keytool": "JDK 25"}[name])
 	if out, err := exec.Command(name, args...).CombinedOutput(); err != nil {
 		t.Fatalf("%s %s: %v\n%s", name, strings.Join(args, " "), err, out)
 	}

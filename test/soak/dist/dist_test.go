@@ -10,7 +10,7 @@ import (
 )
 
 func TestTheChartAndTheReportersHaveTheVersionOfTheRelease(t *testing.T) {
-	testkit.NeedProgram(t, "mvn", "maven")
+	testkit.NeedProgram(t, "mvn", "Maven 3.10")
 	testkit.NeedProgram(t, "python3", "python3-pip")
 	dir := t.TempDir()
 	script := filepath.Join(testkit.Root(), "scripts", "dist.sh")

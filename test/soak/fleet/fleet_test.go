@@ -104,7 +104,7 @@ func startFleet(t *testing.T) *fleet {
 	testkit.NeedJava(t)
 	python := []string{
 		"env", "PYTHONPATH=" + filepath.Join(testkit.Root(), "reporters", "python"), "PYTHONDONTWRITEBYTECODE=1",
-		filepath.Join(testkit.Libraries(t, "reporter", "python3 python3-venv"), "bin", "python"),
+		filepath.Join(testkit.Libraries(t, "reporter", "Python 3.15"), "bin", "python"),
 	}
 	testkit.Run(t, testkit.PeerScript(), "install")
 	nodes := rig.Combined(3)

@@ -59,7 +59,7 @@ func startSite(t *testing.T) *site {
 	}
 	c.AwaitCoordinator()
 	s := &site{Cluster: c, binary: testkit.Binary(t)}
-	s.python = filepath.Join(testkit.Libraries(t, "reporter", "python3 python3-venv"), "bin", "python")
+	s.python = filepath.Join(testkit.Libraries(t, "reporter", "Python 3.15"), "bin", "python")
 	s.root = testkit.NewClient(t, s.producerOptions()...)
 	s.admin = kadm.NewClient(s.root)
 
