@@ -84,7 +84,7 @@ func writeHelp(w io.Writer, cmd *cobra.Command) {
 	if len(cmd.Aliases) > 0 {
 		fmt.Fprintf(w, "\nAliases: %s\n", strings.Join(cmd.Aliases, ", "))
 	}
-	section("Flags", ownFlags(cmd).FlagUsagesWrapped(helpWidth))
+	section("Flags", FlagHelp(ownFlags(cmd), helpWidth))
 	fmt.Fprint(w, "\nGlobal flags: -b HOST:PORT, --command-config FILE, --context NAME, --json, --timeout DURATION. See \"tidemark --help\".\n")
 }
 
@@ -136,6 +136,20 @@ func ownFlags(cmd *cobra.Command) *pflag.FlagSet {
 	return own
 }
 
+// FlagHelp lists flags, wrapped at width unless that is 0. It leaves out the "[=true|false]" that pflag would append to
+// every boolean flag.
+func FlagHelp(flags *pflag.FlagSet, width int) string {
+	shown := pflag.NewFlagSet(flags.Name(), pflag.ContinueOnError)
+	flags.VisitAll(func(f *pflag.Flag) {
+		plain := *f
+		if f.Value.Type() == "bool" {
+			plain.Value = struct{ pflag.Value }{f.Value} // hides the method IsBoolFlag
+		}
+		shown.AddFlag(&plain)
+	})
+	return shown.FlagUsagesWrapped(width)
+}
+
 func writeRootHelp(w io.Writer, root *cobra.Command) {
 	fmt.Fprintf(w, "%s\n\nUsage:\n  tidemark COMMAND [flags]\n", root.Long)
 	for i, group := range HelpGroups(root) {
@@ -147,7 +161,7 @@ func writeRootHelp(w io.Writer, root *cobra.Command) {
 			fmt.Fprintf(w, "\nExamples:\n%s\n", root.Example)
 		}
 	}
-	fmt.Fprintf(w, "\nFlags:\n%s\n%s\n\n", root.LocalFlags().FlagUsagesWrapped(helpWidth), WhereTheManualIs)
+	fmt.Fprintf(w, "\nFlags:\n%s\n%s\n\n", FlagHelp(root.LocalFlags(), helpWidth), WhereTheManualIs)
 	fmt.Fprint(w, "Exit codes: 0 pass, 1 tool error, 2 finding, 3 inconclusive, 4 refused.\n\n"+
 		"Run \"tidemark COMMAND --help\" for details. Common commands and flags of Kafka's scripts, rpk and kcat work too,\n"+
 		"as in \"tidemark kafka-topics --list\" or \"tidemark topic consume orders --from-beginning\".\n")

@@ -73,7 +73,7 @@ func manFlags(w *strings.Builder, title string, flags *pflag.FlagSet) {
 		// Only pflag knows how the help shows a flag's value and default.
 		alone := pflag.NewFlagSet("", pflag.ContinueOnError)
 		alone.AddFlag(f)
-		if name, usage, shown := strings.Cut(strings.TrimSpace(alone.FlagUsages()), "   "); shown {
+		if name, usage, shown := strings.Cut(strings.TrimSpace(cli.FlagHelp(alone, 0)), "   "); shown {
 			fmt.Fprintf(w, ".TP\n\\fB%s\\fR\n%s\n", roff(name), roff(strings.Join(strings.Fields(usage), " ")))
 		}
 	})

@@ -48,7 +48,7 @@ func markdown(root *cobra.Command) string {
 		fmt.Fprintf(&w, "| %d | %s |\n", e.code, e.meaning)
 	}
 	fmt.Fprintf(&w, "\n## Flags of all commands\n\n[Connecting](../start/connecting.md) explains addresses, TLS and logins.\n\n```text\n%s```\n",
-		root.PersistentFlags().FlagUsagesWrapped(120))
+		cli.FlagHelp(root.PersistentFlags(), 120))
 	var earlier []describedFlags
 	for _, cmd := range all(root)[1:] {
 		level := "###"
@@ -95,7 +95,7 @@ func writeFlags(w *strings.Builder, cmd *cobra.Command, earlier []describedFlags
 		}
 	})
 	if own.HasAvailableFlags() {
-		fmt.Fprintf(w, "\nFlags:\n%s", own.FlagUsagesWrapped(120))
+		fmt.Fprintf(w, "\nFlags:\n%s", cli.FlagHelp(own, 120))
 	}
 	if sibling != nil {
 		fmt.Fprintf(w, "\nFlags shared with %q:\n", sibling.CommandPath())
