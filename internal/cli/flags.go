@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"math/big"
 	"strconv"
 	"strings"
 	"time"
@@ -55,12 +56,18 @@ func explainFlag(cmd *cobra.Command, err error) error {
 	kind := invalid.GetFlag().Value.Type()
 	reason := invalid.Unwrap().Error()
 	switch value := invalid.GetValue(); {
-	case errors.Is(err, strconv.ErrRange):
+	case errors.Is(err, strconv.ErrRange), overflows(kind, value):
 		reason = fmt.Sprintf("%q is out of range", value)
 	case takes(kind) != "":
 		reason = fmt.Sprintf("%q is not %s", value, takes(kind))
 	}
 	return app.Usage("--%s: %s", invalid.GetFlag().Name, reason).Fix("see \"%s --help\"", cmd.CommandPath())
+}
+
+// overflows reports whether an integer flag has refused a well-formed value. pflag says why only for lists.
+func overflows(kind, refused string) bool {
+	n, ok := new(big.Int).SetString(refused, 0)
+	return ok && (strings.HasPrefix(kind, "int") || strings.HasPrefix(kind, "uint") && n.Sign() > 0)
 }
 
 // takes describes the values of one of pflag's types, or returns "" for a type whose errors are ours.
