@@ -3,6 +3,9 @@ package faults
 import (
 	"context"
 	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,7 +21,7 @@ func TestMemoryOfAnIdleNodeAndOfItsClients(t *testing.T) {
 	if network.DescriptorLimit() < 2*clients {
 		testkit.Missing(t, "8,000 descriptors", "ulimit -n 8192")
 	}
-	s := testkit.StartServer(t, "")
+	s := testkit.StartServerOf(t, copyInSmallPages(t, testkit.Binary(t)), "")
 	testkit.Await(t, "an idle node within 32 MiB", func(context.Context) error { // it answers before its start has ended
 		if got := rss(t, s.Pid()); got > idleBytes {
 			return fmt.Errorf("it takes %d KiB", got>>10)
@@ -56,4 +59,20 @@ func TestMemoryOfAnIdleNodeAndOfItsClients(t *testing.T) {
 	if each > clientBytes {
 		t.Errorf("a client costs %d bytes, and %d are allowed", each, clientBytes)
 	}
+}
+
+// copyInSmallPages returns a copy of a program that the page cache holds in single pages. Linux can cache a large write
+// as one folio of up to 2 MiB, and counts all of it as resident once a process touches any part. So the RSS of the
+// original depends on how it was written.
+func copyInSmallPages(t *testing.T, program string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), filepath.Base(program))
+	// If this process wrote the file, a concurrent fork could inherit the descriptor, and exec would fail with ETXTBSY.
+	if out, err := exec.CommandContext(t.Context(), "dd", "if="+program, "of="+path, "bs=4096").CombinedOutput(); err != nil {
+		t.Fatalf("dd: %v: %s", err, out)
+	}
+	if err := os.Chmod(path, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	return path
 }
