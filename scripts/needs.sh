@@ -123,6 +123,8 @@ fi
 for kind in python node browser registry reporter spring; do
   scripts/clients.sh "$kind" >/dev/null || [ $? -eq 3 ] # the tests say what they leave out
 done
+# test/cluster builds these clients in a network namespace, where it cannot download them.
+"${GO:-go}" -C test/conformance/clients mod download
 
 # Debian has no SeaweedFS.
 if ! scripts/seaweedfs.sh >/dev/null; then
