@@ -26,6 +26,9 @@ type Report struct {
 	Rack    string `json:"rack,omitempty"`
 	// FollowerFetching means that the broker redirects consumers to a replica in their rack (KIP-392).
 	FollowerFetching bool `json:"follower_fetching,omitempty"`
+	// PackPuts and PackGets count the bucket requests of replication.
+	PackPuts int64 `json:"pack_puts,omitempty"`
+	PackGets int64 `json:"pack_gets,omitempty"`
 	// Topics omits those without any traffic. If Truncated is set, it omits others too.
 	Topics    []Topic `json:"topics,omitempty"`
 	Truncated bool    `json:"truncated,omitempty"`
@@ -50,8 +53,9 @@ type Topic struct {
 	Generation uint32 `json:"generation"`
 	// ProducedBytes has no zone, because a Produce request has no rack.
 	ProducedBytes int64 `json:"produced,omitempty"`
-	// Replicated is what followers received.
-	Replicated Flow `json:"replicated,omitzero"`
+	// Replicated is what followers received directly, and ViaBucketBytes what they received through the bucket.
+	Replicated     Flow  `json:"replicated,omitzero"`
+	ViaBucketBytes int64 `json:"via_bucket,omitempty"`
 	// Consumed includes share consumers, whose zone is unknown.
 	Consumed Flow `json:"consumed,omitzero"`
 }

@@ -5,9 +5,9 @@ import (
 	"testing"
 )
 
-const golden = `{"generation":7,"clock_ms":1000,"rack":"a","follower_fetching":true,` +
+const golden = `{"generation":7,"clock_ms":1000,"rack":"a","follower_fetching":true,"pack_puts":4,"pack_gets":8,` +
 	`"topics":[{"name":"orders","generation":9,"produced":100,"replicated":{"same_zone":1,"cross_zone":2,"unknown":3},` +
-	`"consumed":{"cross_zone":60}}],"truncated":true,` +
+	`"via_bucket":50,"consumed":{"cross_zone":60}}],"truncated":true,` +
 	`"consumers":[{"topic":"orders","client_id":"billing","host":"10.0.0.1","rack":"b","generation":1,"consumed":{"cross_zone":60}}],` +
 	`"partitions":[{"partition":2,"produced":100,"batches":5}]}`
 

@@ -47,12 +47,14 @@ type partitionTraffic struct {
 	generation             generation
 	producedBytes, batches atomic.Int64
 	replicated, consumed   flow
+	viaBucketBytes         atomic.Int64
 }
 
 // brokerTraffic has the counters that belong to no partition.
 type brokerTraffic struct {
-	generation generation
-	racks      atomic.Pointer[rackSet]
+	generation         generation
+	packPuts, packGets atomic.Int64
+	racks              atomic.Pointer[rackSet]
 
 	mu        sync.Mutex // guards the fields below, and is a leaf
 	consumers map[trafficreport.ConsumerID]*consumerTraffic
@@ -82,6 +84,15 @@ func (p *Partition) countProduced(sizeBytes int) {
 func (p *Partition) countDirect(follower int32, sizeBytes int) {
 	p.traffic.replicated[p.m.zoneOfBroker(follower)].Add(int64(sizeBytes))
 }
+
+// countViaBucket counts record bytes that a follower receives through the bucket. Call it once for each follower.
+func (p *Partition) countViaBucket(sizeBytes int) { p.traffic.viaBucketBytes.Add(int64(sizeBytes)) }
+
+// CountPackPut counts a request that uploads a pack.
+func (m *Manager) CountPackPut() { m.traffic.packPuts.Add(1) }
+
+// CountPackGet counts a request that downloads from a pack.
+func (m *Manager) CountPackGet() { m.traffic.packGets.Add(1) }
 
 // CountFetched counts the response to a Fetch request. Fetch cannot do that, because a quota may withhold its results.
 func (m *Manager) CountFetched(in *FetchInput, results []FetchResult) {
@@ -206,6 +217,7 @@ func (m *Manager) Traffic(topic string) *trafficreport.Report {
 	r := &trafficreport.Report{
 		Generation: m.traffic.generation.get(), ClockMs: m.opts.SteadyMs(),
 		Rack: m.rackOf(m.opts.NodeID), FollowerFetching: m.opts.Config.Selector == rackAwareSelector,
+		PackPuts: m.traffic.packPuts.Load(), PackGets: m.traffic.packGets.Load(),
 		Consumers: m.traffic.reportConsumers(),
 	}
 	for h := range m.table.Load().topics() {
@@ -232,6 +244,7 @@ func (h *hosted) traffic() trafficreport.Topic {
 		}
 		sum.Generation += p.traffic.generation.get()
 		sum.ProducedBytes += p.traffic.producedBytes.Load()
+		sum.ViaBucketBytes += p.traffic.viaBucketBytes.Load()
 		p.traffic.replicated.addTo(&sum.Replicated)
 		p.traffic.consumed.addTo(&sum.Consumed)
 	}

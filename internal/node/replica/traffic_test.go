@@ -45,12 +45,16 @@ func TestTrafficIsCountedByTheZoneOfItsReceiver(t *testing.T) {
 	r.apply(brokerIn(3, "a"), brokerIn(4, ""))
 	p.countDirect(3, 30)
 	p.countDirect(4, 40)
+	p.countViaBucket(70)
 	r.apply(brokerIn(5, "c"))
 	r.fetchAndCount(consumerIn("c", "app"))
+	r.m.CountPackPut()
+	r.m.CountPackGet()
+	r.m.CountPackGet()
 
 	got := r.m.Traffic("t")
 	want := []trafficreport.Topic{{
-		Name: "t", Generation: got.Topics[0].Generation, ProducedBytes: 3000,
+		Name: "t", Generation: got.Topics[0].Generation, ProducedBytes: 3000, ViaBucketBytes: 70,
 		Replicated: trafficreport.Flow{SameZone: 30, CrossZone: 2000, Unknown: 40},
 		Consumed:   trafficreport.Flow{SameZone: 3000, CrossZone: 9000, Unknown: 9005},
 	}}
@@ -70,7 +74,7 @@ func TestTrafficIsCountedByTheZoneOfItsReceiver(t *testing.T) {
 	if diff := cmp.Diff([]trafficreport.Partition{{ProducedBytes: 3000, Batches: 3}}, got.Partitions); diff != "" {
 		t.Error(diff)
 	}
-	if got.Rack != "a" {
+	if got.Rack != "a" || got.PackPuts != 1 || got.PackGets != 2 {
 		t.Errorf("got %+v", got)
 	}
 }
