@@ -54,7 +54,7 @@ func (v *viewer) traffic(r *http.Request) (page, error) {
 
 func pricesIn(r *http.Request) (traffic.Prices, error) {
 	prices := traffic.ListPrices()
-	for name, price := range map[string]*float64{"transfer": &prices.TransferPerGB} {
+	for name, price := range map[string]*float64{"transfer": &prices.TransferPerGB, "put": &prices.PutsPer1000, "get": &prices.GetsPer1000} {
 		text := r.URL.Query().Get(name)
 		if text == "" {
 			continue

@@ -23,7 +23,8 @@ func trafficCommand(a *app.App) *cobra.Command {
 		Use:   "traffic",
 		Short: "Show the traffic between zones, and what it costs",
 		Long: "Show the record bytes that cross zones for each topic, and what they cost per month.\n\n" +
-			"A zone is a broker.rack. The command also lists the consumers that are not known to fetch from their own zone.\n" +
+			"A zone is a broker.rack. The command also lists the consumers that are not known to fetch from their own zone,\n" +
+			"the bucket requests of replication, and the topics that would cost less with replication.path=bucket.\n" +
 			"Traffic that cannot be attributed, such as that of producers, is shown as unknown, with its upper bound. The default\n" +
 			"prices are AWS list prices in us-east-1. It needs Describe on the cluster. The exit code is 3 if some traffic could\n" +
 			"not be measured, as on Apache Kafka.",
@@ -33,7 +34,7 @@ func trafficCommand(a *app.App) *cobra.Command {
 			if sample < 100*time.Millisecond {
 				return app.Usage("--sample must be at least 100ms")
 			}
-			if !traffic.ValidPrice(prices.TransferPerGB) {
+			if !traffic.ValidPrice(prices.TransferPerGB) || !traffic.ValidPrice(prices.PutsPer1000) || !traffic.ValidPrice(prices.GetsPer1000) {
 				return app.Usage("a price must be from 0 to 1,000,000 dollars")
 			}
 			return showTraffic(cmd.Context(), a, sample, prices)
@@ -42,6 +43,8 @@ func trafficCommand(a *app.App) *cobra.Command {
 	f := cmd.Flags()
 	f.DurationVar(&sample, "sample", 10*time.Second, "how long to measure")
 	f.Float64Var(&prices.TransferPerGB, "transfer-price", prices.TransferPerGB, "`DOLLARS` per GB between zones, for both sides together")
+	f.Float64Var(&prices.PutsPer1000, "put-price", prices.PutsPer1000, "`DOLLARS` per 1,000 PUT requests to the bucket")
+	f.Float64Var(&prices.GetsPer1000, "get-price", prices.GetsPer1000, "`DOLLARS` per 1,000 GET requests to the bucket")
 	return cmd
 }
 

@@ -29,10 +29,12 @@ type Flows struct {
 	Replication Flow `json:"replication_bytes_per_second"`
 	Producers   Flow `json:"producer_bytes_per_second"`
 	Consumers   Flow `json:"consumer_bytes_per_second"`
+	// ViaBucket is what followers receive through the bucket. It is not part of Replication.
+	ViaBucket float64 `json:"bucket_bytes_per_second"`
 }
 
 func (f Flows) plus(o Flows) Flows {
-	return Flows{f.Replication.plus(o.Replication), f.Producers.plus(o.Producers), f.Consumers.plus(o.Consumers)}
+	return Flows{f.Replication.plus(o.Replication), f.Producers.plus(o.Producers), f.Consumers.plus(o.Consumers), f.ViaBucket + o.ViaBucket}
 }
 
 func (f Flows) all() Flow { return f.Replication.plus(f.Producers).plus(f.Consumers) }
@@ -44,6 +46,10 @@ type Broker struct {
 	FollowerFetching bool
 	Topics           map[string]Flows
 	Consumers        map[trafficreport.ConsumerID]Flow
+	// Partitions are those of Meter.Topic.
+	Partitions map[int32]Writes
+	// PackPuts and PackGets are requests per second.
+	PackPuts, PackGets float64
 }
 
 // Between returns the rates between two readings. What cannot be compared is a gap, and is left out.
@@ -93,6 +99,8 @@ func (s interval) flow(was, now trafficreport.Flow) Flow {
 func ratesOf(was, now *cluster.TrafficCounters) (Broker, coverage.Gaps) {
 	s := interval(float64(now.ClockMs)-float64(was.ClockMs)) / 1000
 	b := Broker{ID: now.Broker, Rack: now.Rack, FollowerFetching: now.FollowerFetching, Consumers: s.consumers(was.Consumers, now.Consumers)}
+	b.Partitions = s.partitions(was.Partitions, now.Partitions)
+	b.PackPuts, b.PackGets = s.rate(was.PackPuts, now.PackPuts), s.rate(was.PackGets, now.PackGets)
 	var moved []string
 	b.Topics, moved = s.topics(&was.Report, &now.Report)
 	var gaps coverage.Gaps
@@ -127,6 +135,7 @@ func (s interval) topics(was, now *trafficreport.Report) (rates map[string]Flows
 			Replication: s.flow(old.Replicated, t.Replicated),
 			Producers:   Flow{Unknown: s.rate(old.ProducedBytes, t.ProducedBytes)},
 			Consumers:   s.flow(old.Consumed, t.Consumed),
+			ViaBucket:   s.rate(old.ViaBucketBytes, t.ViaBucketBytes),
 		}
 	}
 	if now.Truncated {
@@ -147,6 +156,19 @@ func (s interval) consumers(was, now []trafficreport.Consumer) map[trafficreport
 			old = trafficreport.Consumer{}
 		}
 		rates[c.ConsumerID] = s.flow(old.Consumed, c.Consumed)
+	}
+	return rates
+}
+
+func (s interval) partitions(was, now []trafficreport.Partition) map[int32]Writes {
+	before := map[int32]trafficreport.Partition{}
+	for _, p := range was {
+		before[p.Partition] = p
+	}
+	rates := map[int32]Writes{}
+	for _, p := range now {
+		old := before[p.Partition]
+		rates[p.Partition] = Writes{s.rate(old.ProducedBytes, p.ProducedBytes), s.rate(old.Batches, p.Batches)}
 	}
 	return rates
 }

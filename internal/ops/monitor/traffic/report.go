@@ -17,10 +17,14 @@ const (
 type Prices struct {
 	// TransferPerGB is what both zones together pay.
 	TransferPerGB float64 `json:"transfer_per_gb"`
+	PutsPer1000   float64 `json:"per_1000_puts"`
+	GetsPer1000   float64 `json:"per_1000_gets"`
 }
 
 // ListPrices returns those of AWS in us-east-1.
-func ListPrices() Prices { return Prices{TransferPerGB: 0.02} }
+func ListPrices() Prices {
+	return Prices{TransferPerGB: 0.02, PutsPer1000: 0.005, GetsPer1000: 0.0004}
+}
 
 // ValidPrice reports whether a number can be a price. The limit keeps every cost finite.
 func ValidPrice(dollars float64) bool { return dollars >= 0 && dollars <= 1e6 }
@@ -71,8 +75,11 @@ type Report struct {
 	Topics    []Line     `json:"topics"`
 	Consumers []Consumer `json:"remote_consumers"`
 	// UnnamedBytesPerSecond may cross zones to consumers that the brokers do not name.
-	UnnamedBytesPerSecond float64 `json:"unnamed_consumer_bytes_per_second"`
-	BrokersWithoutRack    []int32 `json:"brokers_without_rack"`
+	UnnamedBytesPerSecond float64  `json:"unnamed_consumer_bytes_per_second"`
+	BrokersWithoutRack    []int32  `json:"brokers_without_rack"`
+	Bucket                Requests `json:"bucket_requests"`
+	// Payoff is nil if the bucket would save nothing, or if the report is partial.
+	Payoff *Payoff `json:"bucket_payoff"`
 }
 
 // Price sums the rates of the brokers, and adds what they cost.
@@ -81,6 +88,8 @@ func Price(rates coverage.Reading[[]Broker], prices Prices) Report {
 	r := Report{Prices: prices, Partial: len(gaps) > 0, Topics: []Line{}, Consumers: []Consumer{}, BrokersWithoutRack: []int32{}}
 	r.addTopics(brokers)
 	r.addConsumers(brokers)
+	r.addRequests(brokers)
+	r.addPayoff(brokers)
 	return r
 }
 

@@ -9,6 +9,8 @@ import (
 	"github.com/tidemark-io/tidemark/internal/text/words"
 )
 
+const maxTopicsNamed = 10
+
 // Rate writes bytes per second.
 func Rate(bytesPerSecond float64) string {
 	return words.Bytes(int64(math.Ceil(bytesPerSecond))) + "/s"
@@ -71,6 +73,17 @@ func (r Report) Notes() (notes []string) {
 	has := func(causes ...Cause) bool {
 		return slices.ContainsFunc(r.Consumers, func(c Consumer) bool { return slices.Contains(causes, c.Cause) })
 	}
+	add(r.Bucket.PutsPerSecond+r.Bucket.GetsPerSecond+r.Total.ViaBucket > 0,
+		"Followers receive %s through the bucket, with %s PUTs and %s GETs per second. Those cost %s per month, which the total includes.",
+		Rate(r.Total.ViaBucket), words.Rate(r.Bucket.PutsPerSecond), words.Rate(r.Bucket.GetsPerSecond), r.Bucket.Cost)
+	if p := r.Payoff; p != nil {
+		names := strings.Join(p.Topics[:min(len(p.Topics), maxTopicsNamed)], ", ")
+		if len(p.Topics) > maxTopicsNamed {
+			names += fmt.Sprintf(" and %d more", len(p.Topics)-maxTopicsNamed)
+		}
+		add(true, "Replicating %s through the bucket (replication.path=bucket) would save about %s per month, with slower acknowledgements.",
+			names, Dollars(p.Saving))
+	}
 	add(len(r.BrokersWithoutRack) > 0, "No broker.rack on broker %s, so the zone of that traffic is unknown.",
 		strings.ReplaceAll(strings.Trim(fmt.Sprint(r.BrokersWithoutRack), "[]"), " ", ", "))
 	add(has(NoClientRack, UnknownRack), "Set each consumer's client.rack to the broker.rack of its zone.")
@@ -80,8 +93,9 @@ func (r Report) Notes() (notes []string) {
 	add(r.Total.Producers.Unknown > 0, "Producers do not report their zone. With three zones, about two thirds of their traffic crosses.")
 	source := ""
 	if r.Prices == ListPrices() {
-		source = " (AWS list price, us-east-1)"
+		source = " (AWS list prices, us-east-1)"
 	}
-	add(true, "Costs assume these rates for 30 days, at $%g per GB between zones%s.", r.Prices.TransferPerGB, source)
+	add(true, "Costs assume these rates for 30 days, at $%g per GB between zones, $%g per 1,000 PUTs and $%g per 1,000 GETs%s.",
+		r.Prices.TransferPerGB, r.Prices.PutsPer1000, r.Prices.GetsPer1000, source)
 	return notes
 }
