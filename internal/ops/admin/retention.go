@@ -148,6 +148,9 @@ func (p *Plan) weighTopic(ctx context.Context, r *cluster.Reader, timeout time.D
 		if e.name == cleanupPolicy && e.gains("compact") {
 			p.sampleForCompaction(ctx, r, topic)
 		}
+		if e.startsBucketPath() {
+			p.weighBucketPath(ctx, r, timeout, topic)
+		}
 		if before, after, ok := e.limits(); ok && after < before && (e.name == "retention.ms" || e.name == "retention.bytes") {
 			shorter[e.name] = e.after
 		}

@@ -44,7 +44,7 @@ func MayHarm(of cluster.Resource, c cluster.Change) bool {
 		}
 		endsMirror := name == mirroring.StateSetting && strings.TrimSpace(c.Set[name]) == ""
 		return of.Type == kmsg.ConfigResourceTypeTopic && (slices.Contains(losing, name) || sparedByCompaction[name] != "" ||
-			name == durabilitySetting || name == minISRSetting || endsMirror)
+			name == durabilitySetting || name == minISRSetting || endsMirror || isBucketPath(name, c.Set[name]))
 	})
 }
 
