@@ -9,5 +9,7 @@
 //   - Grow, for what a running application needs to go on. When the budget is used up, it draws on a reserve. Only Grow
 //     does, so the reserve is whole however much a start or a failover has loaded.
 //
+// Pool reuses the buffers of requests and packs, which have budgets of their own.
+//
 // Budget.mu is a leaf: nothing is called while it is held.
 package memory

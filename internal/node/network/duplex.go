@@ -75,7 +75,7 @@ func (d *Duplex) Read() ([]byte, error) {
 	if d.bytesIn += n + len(in.sizePrefix); in.ReceivedAt.Sub(d.sampledAt) >= duplexSampleEvery {
 		d.sample(in.ReceivedAt)
 	}
-	return in.frame.b, c.admitRequest(in)
+	return in.frame.B, c.admitRequest(in)
 }
 
 func (d *Duplex) sample(now time.Time) {

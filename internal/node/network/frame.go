@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"github.com/tidemark-io/tidemark/internal/node/memory"
 	"github.com/tidemark-io/tidemark/internal/node/socket"
 )
 
@@ -66,7 +67,7 @@ type frameWatch interface {
 type frameReader struct {
 	conn  net.Conn
 	raw   syscall.RawConn // nil for TLS and in-memory pipes
-	pool  *pool
+	pool  *memory.Pool
 	limit int // largest frame
 	watch frameWatch
 	// frugal keeps the buffer between frames small, for a client that has not logged in.
@@ -74,7 +75,7 @@ type frameReader struct {
 	// scarce does the same while requests wait for memory, because each keeps that buffer meanwhile. It may be nil.
 	scarce *atomic.Bool
 
-	scratch *buffer // read but not consumed yet: scratch.b[lo:hi]
+	scratch *memory.Buffer // read but not consumed yet: scratch.B[lo:hi]
 	lo, hi  int
 	stash   [4]byte // the first bytes of a frame's size, while scratch is nil
 	stashed int
@@ -87,7 +88,7 @@ type frameReader struct {
 	ready func(fd uintptr) bool // readReady, bound once to save allocations
 }
 
-func newFrameReader(conn net.Conn, raw syscall.RawConn, p *pool, limit int, w frameWatch) *frameReader {
+func newFrameReader(conn net.Conn, raw syscall.RawConn, p *memory.Pool, limit int, w frameWatch) *frameReader {
 	f := &frameReader{conn: conn, raw: raw, pool: p, limit: limit, watch: w}
 	f.ready = f.readReady
 	return f
@@ -131,14 +132,14 @@ func (f *frameReader) scratchSize() int {
 }
 
 // body reads the frame of n bytes that size announced into a pooled buffer.
-func (f *frameReader) body(n int) (*buffer, error) {
+func (f *frameReader) body(n int) (*memory.Buffer, error) {
 	f.last = n
 	if f.unread() >= n {
-		if err := f.watch.takeMemory(roundUp(n)); err != nil {
+		if err := f.watch.takeMemory(memory.RoundUp(n)); err != nil {
 			return nil, err
 		}
-		buf := f.pool.get(n)
-		f.consume(buf.b)
+		buf := f.pool.Get(n)
+		f.consume(buf.B)
 		f.dropEmptyScratch()
 		return buf, nil
 	}
@@ -152,31 +153,31 @@ func (f *frameReader) body(n int) (*buffer, error) {
 
 // grow reads a frame that has not fully arrived. Its buffer never gets larger than a
 // few times the bytes received.
-func (f *frameReader) grow(n int) (*buffer, error) {
+func (f *frameReader) grow(n int) (*memory.Buffer, error) {
 	capacity := min(n, max(firstGrowth, f.unread(), f.earned))
-	if err := f.watch.takeMemory(roundUp(capacity)); err != nil {
+	if err := f.watch.takeMemory(memory.RoundUp(capacity)); err != nil {
 		return nil, err
 	}
-	buf := f.pool.get(capacity)
+	buf := f.pool.Get(capacity)
 	got := f.unread()
-	f.consume(buf.b[:got])
+	f.consume(buf.B[:got])
 	f.dropEmptyScratch()
 	f.watch.frameProgress(got)
 	for got < n {
 		if got == capacity {
 			capacity = min(n, capacity*growthFactor)
-			if err := f.watch.takeMemory(roundUp(capacity) - roundUp(got)); err != nil {
-				f.pool.put(buf)
+			if err := f.watch.takeMemory(memory.RoundUp(capacity) - memory.RoundUp(got)); err != nil {
+				f.pool.Put(buf)
 				return nil, err
 			}
-			bigger := f.pool.get(capacity)
-			copy(bigger.b, buf.b)
-			f.pool.put(buf)
+			bigger := f.pool.Get(capacity)
+			copy(bigger.B, buf.B)
+			f.pool.Put(buf)
 			buf = bigger
 		}
-		m, err := f.read(buf.b[got:])
+		m, err := f.read(buf.B[got:])
 		if err != nil {
-			f.pool.put(buf)
+			f.pool.Put(buf)
 			return nil, unexpectedEOF(err)
 		}
 		got += m
@@ -191,13 +192,13 @@ func (f *frameReader) wholeFrameUnread() bool {
 	if f.scratch == nil || f.hi-f.lo < 4 {
 		return false
 	}
-	n := int(int32(binary.BigEndian.Uint32(f.scratch.b[f.lo:])))
+	n := int(int32(binary.BigEndian.Uint32(f.scratch.B[f.lo:])))
 	return n < 0 || f.hi-f.lo-4 >= n
 }
 
 // close returns the reader's buffer to the pool.
 func (f *frameReader) close() {
-	f.pool.put(f.scratch)
+	f.pool.Put(f.scratch)
 	f.scratch, f.lo, f.hi, f.stashed = nil, 0, 0, 0
 }
 
@@ -212,7 +213,7 @@ func (f *frameReader) unread() int {
 // that many.
 func (f *frameReader) consume(dst []byte) {
 	if f.scratch != nil {
-		f.lo += copy(dst, f.scratch.b[f.lo:f.hi])
+		f.lo += copy(dst, f.scratch.B[f.lo:f.hi])
 		return
 	}
 	n := copy(dst, f.stash[:f.stashed])
@@ -221,7 +222,7 @@ func (f *frameReader) consume(dst []byte) {
 
 func (f *frameReader) dropEmptyScratch() {
 	if f.scratch != nil && f.lo == f.hi {
-		f.pool.put(f.scratch)
+		f.pool.Put(f.scratch)
 		f.scratch, f.lo, f.hi = nil, 0, 0
 	}
 }
@@ -229,8 +230,8 @@ func (f *frameReader) dropEmptyScratch() {
 // more reads more bytes when fewer than four are unread.
 func (f *frameReader) more() error {
 	if f.scratch != nil { // keep the few bytes and free the buffer while waiting
-		f.stashed = copy(f.stash[:], f.scratch.b[f.lo:f.hi])
-		f.pool.put(f.scratch)
+		f.stashed = copy(f.stash[:], f.scratch.B[f.lo:f.hi])
+		f.pool.Put(f.scratch)
 		f.scratch, f.lo, f.hi = nil, 0, 0
 	}
 	if f.raw == nil {
@@ -266,8 +267,8 @@ func (f *frameReader) read(dst []byte) (int, error) {
 func (f *frameReader) readReady(fd uintptr) bool {
 	dst := f.dst
 	if dst == nil {
-		f.scratch = f.pool.get(f.scratchSize())
-		dst = f.scratch.b[copy(f.scratch.b, f.stash[:f.stashed]):]
+		f.scratch = f.pool.Get(f.scratchSize())
+		dst = f.scratch.B[copy(f.scratch.B, f.stash[:f.stashed]):]
 	}
 	n, err := socket.Read(fd, dst)
 	switch {
@@ -292,7 +293,7 @@ func (f *frameReader) readReady(fd uintptr) bool {
 
 func (f *frameReader) dropScratchUnused() {
 	if f.dst == nil {
-		f.pool.put(f.scratch)
+		f.pool.Put(f.scratch)
 		f.scratch = nil
 	}
 }

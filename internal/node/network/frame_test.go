@@ -8,6 +8,8 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/tidemark-io/tidemark/internal/node/memory"
 )
 
 // noWatch sets no deadlines and counts the memory charged.
@@ -65,16 +67,16 @@ func readFrames(t *testing.T, f *frameReader, w *noWatch, want [][]byte) error {
 	for i := 0; ; i++ {
 		n, err := f.size()
 		if err == nil {
-			var buf *buffer
+			var buf *memory.Buffer
 			w.taken = 0
 			if buf, err = f.body(n); err == nil {
-				if i >= len(want) || !bytes.Equal(buf.b, want[i]) {
-					t.Fatalf("frame %d is %d bytes %.20x", i, len(buf.b), buf.b)
+				if i >= len(want) || !bytes.Equal(buf.B, want[i]) {
+					t.Fatalf("frame %d is %d bytes %.20x", i, len(buf.B), buf.B)
 				}
-				if w.taken < cap(buf.b) {
-					t.Fatalf("frame %d took %d of the budget for a buffer of %d", i, w.taken, cap(buf.b))
+				if w.taken < cap(buf.B) {
+					t.Fatalf("frame %d took %d of the budget for a buffer of %d", i, w.taken, cap(buf.B))
 				}
-				f.pool.put(buf)
+				f.pool.Put(buf)
 				continue
 			}
 		}
@@ -100,7 +102,7 @@ func FuzzFrames(f *testing.F) {
 	f.Add([]byte{0, 0, 0x4e, 0x21}, []byte{})
 	f.Fuzz(func(t *testing.T, stream, cuts []byte) {
 		want, bad := reference(stream, fuzzLimit)
-		p := &pool{}
+		p := &memory.Pool{}
 		var w noWatch
 		err := readFrames(t, newFrameReader(&chunked{stream: stream, cuts: cuts}, nil, p, fuzzLimit, &w), &w, want)
 		checkEnd(t, err, bad, stream, want)
@@ -171,29 +173,4 @@ func socketPair(t testing.TB) (client, server *net.TCPConn) {
 	nc.SetDeadline(time.Now().Add(testTimeout))
 	other.SetDeadline(time.Now().Add(testTimeout))
 	return nc.(*net.TCPConn), other.(*net.TCPConn)
-}
-
-func TestPoolClasses(t *testing.T) {
-	var p pool
-	for _, n := range []int{0, 1, 511, 512, 513, 4096, 1 << 20, 1<<22 - 1, 1 << 22, 1<<22 + 1} {
-		b := p.get(n)
-		if len(b.b) != n || cap(b.b) != roundUp(n) {
-			t.Errorf("get(%d): len %d cap %d, budget is charged %d", n, len(b.b), cap(b.b), roundUp(n))
-		}
-		p.put(b)
-	}
-	p.put(nil)
-	grown := p.get(100)
-	grown.b = append(grown.b, make([]byte, 2000)...)
-	p.put(grown)
-	if b := p.get(512); cap(b.b) < 512 {
-		t.Errorf("a grown buffer came back with %d", cap(b.b))
-	}
-	q := pool{poison: true}
-	b := q.get(10)
-	kept := b.b
-	q.put(b)
-	if kept[0] != poisonByte || kept[9] != poisonByte {
-		t.Error("a freed buffer is not poisoned")
-	}
 }

@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/node/memory"
 	"github.com/tidemark-io/tidemark/internal/node/wire"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 	"github.com/tidemark-io/tidemark/internal/testkit/allocs"
@@ -438,7 +439,7 @@ func TestB6BudgetBackPressure(t *testing.T) {
 	}
 	wg.Wait()
 	w.await(t, "all finished", func() bool { return len(w.samples) == 24*20 })
-	if most > limit+int64(2*roundUp(size)) {
+	if most > limit+int64(2*memory.RoundUp(size)) {
 		t.Errorf("%d bytes were taken of a budget of %d", most, limit)
 	}
 	if used := s.Stats().RequestMemoryBytes; used != 0 {

@@ -216,7 +216,7 @@ func (c *Conn) endHandle(r *Request) {
 // giveBackFrame frees r.Body, which no answer needs any more. If r is not answered yet,
 // it stays charged for the memory it was decoded into.
 func (c *Conn) giveBackFrame(r *Request) {
-	c.srv.pool.put(r.frame)
+	c.srv.pool.Put(r.frame)
 	r.frame, r.Body = nil, nil
 	kept := 0
 	if !r.claimed.Load() {
@@ -315,7 +315,7 @@ func (c *Conn) finish(r *Request) {
 	}
 	answered := r.bytesOut > 0
 	r.payload.Release()
-	s.pool.put(r.resp)
+	s.pool.Put(r.resp)
 	r.resp = nil
 	s.memory.release(&r.mem)
 	s.inFlight.Add(-1)

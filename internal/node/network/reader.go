@@ -158,8 +158,8 @@ func (c *Conn) readRequest(r *Request, n int) error {
 	c.silence.noteFrame(r.ReceivedAt)
 	c.frameDone(r.ReceivedAt)
 	if c.bare() {
-		r.Header, r.Body = wire.RequestHeader{Key: int16(kmsg.SASLAuthenticate), ClientID: c.clientID}, frame.b
-	} else if r.Header, r.Body, err = wire.ParseNextRequestHeader(frame.b, c.clientID); err != nil {
+		r.Header, r.Body = wire.RequestHeader{Key: int16(kmsg.SASLAuthenticate), ClientID: c.clientID}, frame.B
+	} else if r.Header, r.Body, err = wire.ParseNextRequestHeader(frame.B, c.clientID); err != nil {
 		return &badRequestError{err}
 	}
 	if err := c.introduce(r.Header.ClientID); err != nil {
@@ -207,7 +207,7 @@ func (c *Conn) handle(r *Request) {
 
 // forget frees what a request holds that never reached the Handler.
 func (c *Conn) forget(r *Request) {
-	c.srv.pool.put(r.frame)
+	c.srv.pool.Put(r.frame)
 	r.frame = nil
 	c.srv.memory.release(&r.mem)
 }
@@ -339,10 +339,10 @@ func (c *Conn) linger() {
 
 // readOn reads and drops at most lingerBytes until the deadline.
 func (c *Conn) readOn(from io.Reader) {
-	buf := c.srv.pool.get(copyBytes)
-	defer c.srv.pool.put(buf)
+	buf := c.srv.pool.Get(copyBytes)
+	defer c.srv.pool.Put(buf)
 	for left := lingerBytes; left > 0; {
-		n, err := from.Read(buf.b)
+		n, err := from.Read(buf.B)
 		if err != nil {
 			return
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/tidemark-io/tidemark/internal/node/memory"
 	"github.com/tidemark-io/tidemark/internal/node/wire"
 	"github.com/tidemark-io/tidemark/internal/security/principal"
 )
@@ -56,15 +57,15 @@ type Request struct {
 	// before it answers.
 	Code int16
 
-	frame     *buffer // Body points into it; nil once Handle has returned, and if it never goes back to the pool
-	sizeBytes int     // of the frame, with its size field
-	heapBytes int     // what decoding may allocate; charged until r is answered
+	frame     *memory.Buffer // Body points into it; nil once Handle has returned, and if it never goes back to the pool
+	sizeBytes int            // of the frame, with its size field
+	heapBytes int            // what decoding may allocate; charged until r is answered
 	mem       memoryGrant
 
 	claimed atomic.Bool // r has been answered or closed
 
 	// Set by the goroutine that claimed r, before it calls complete.
-	resp       *buffer // the whole frame, with its size field
+	resp       *memory.Buffer // the whole frame, with its size field
 	payload    wire.Payload
 	hasPayload bool
 	sizePrefix [4]byte
@@ -201,7 +202,7 @@ func (r *Request) Respond(resp kmsg.Response) {
 
 // encode writes size, header and body into a pooled buffer. If the encoder panics (on a
 // nil field, for example), only this connection ends.
-func (r *Request) encode(resp kmsg.Response) (buf *buffer, err error) {
+func (r *Request) encode(resp kmsg.Response) (buf *memory.Buffer, err error) {
 	s := r.Conn.srv
 	defer func() {
 		if p := recover(); p != nil {
@@ -210,16 +211,16 @@ func (r *Request) encode(resp kmsg.Response) (buf *buffer, err error) {
 		}
 	}()
 	hint := s.sizeHint(r.Header.Key)
-	buf = s.pool.get(int(hint.Load()))
-	if buf.b, err = wire.AppendResponse(append(buf.b[:0], 0, 0, 0, 0), r.Header, resp); err != nil {
+	buf = s.pool.Get(int(hint.Load()))
+	if buf.B, err = wire.AppendResponse(append(buf.B[:0], 0, 0, 0, 0), r.Header, resp); err != nil {
 		return nil, err
 	}
-	if len(buf.b)-4 > math.MaxInt32 {
-		return nil, fmt.Errorf("answer to API %d is %d bytes long", r.Header.Key, len(buf.b))
+	if len(buf.B)-4 > math.MaxInt32 {
+		return nil, fmt.Errorf("answer to API %d is %d bytes long", r.Header.Key, len(buf.B))
 	}
-	binary.BigEndian.PutUint32(buf.b, uint32(len(buf.b)-4))
+	binary.BigEndian.PutUint32(buf.B, uint32(len(buf.B)-4))
 	old := int(hint.Load())
-	hint.Store(int32(min(max(len(buf.b), old-old/8), maxSizeHint)))
+	hint.Store(int32(min(max(len(buf.B), old-old/8), maxSizeHint)))
 	return buf, nil
 }
 
@@ -276,7 +277,7 @@ const rangeOverhead = 128
 // memoryOut returns how much memory the unwritten answer holds.
 func (r *Request) memoryOut() int {
 	if r.resp != nil {
-		return cap(r.resp.b)
+		return cap(r.resp.B)
 	}
 	n := 0
 	if r.hasPayload {

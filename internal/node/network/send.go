@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/node/memory"
 	"github.com/tidemark-io/tidemark/internal/node/socket"
 	"github.com/tidemark-io/tidemark/internal/node/wire"
 )
@@ -78,10 +79,10 @@ type sender struct {
 	batch       []*Request
 	vec         [][]byte // gathered but not written yet
 	vecBytes    int
-	limit       int       // largest vecBytes
-	copies      []*buffer // pooled buffers that vec points into
-	copiedBytes int       // their size, which Server.copyBytes includes
-	deadline    time.Time // deadline of the socket's writes
+	limit       int              // largest vecBytes
+	copies      []*memory.Buffer // pooled buffers that vec points into
+	copiedBytes int              // their size, which Server.copyBytes includes
+	deadline    time.Time        // deadline of the socket's writes
 	// due is when the write that is under way becomes overdue, in nanoseconds since the server's start, or else 0.
 	// watchPressure reads it.
 	due atomic.Int64
@@ -114,8 +115,8 @@ func (s *sender) responses(batch []*Request) error {
 func (s *sender) response(r *Request) error {
 	switch {
 	case r.resp != nil:
-		r.bytesOut = len(r.resp.b)
-		return s.head(r, r.resp.b)
+		r.bytesOut = len(r.resp.B)
+		return s.head(r, r.resp.B)
 	case r.hasPayload:
 		r.bytesOut = r.payload.SizeBytes() + len(r.sizePrefix)
 		if err := s.head(r, r.sizePrefix[:]); err != nil {
@@ -180,18 +181,18 @@ func (s *sender) copyRange(r wire.Range) error {
 				return err
 			}
 		}
-		buf := s.c.srv.pool.get(piece)
+		buf := s.c.srv.pool.Get(piece)
 		s.copies = append(s.copies, buf)
-		s.copiedBytes += cap(buf.b)
-		s.c.srv.copyBytes.Add(int64(cap(buf.b)))
-		n, err := r.File.ReadAt(buf.b, r.Pos+int64(done))
-		if n < len(buf.b) {
+		s.copiedBytes += cap(buf.B)
+		s.c.srv.copyBytes.Add(int64(cap(buf.B)))
+		n, err := r.File.ReadAt(buf.B, r.Pos+int64(done))
+		if n < len(buf.B) {
 			if err == nil || errors.Is(err, io.EOF) {
 				err = io.ErrUnexpectedEOF
 			}
-			return fmt.Errorf("read %d bytes of a segment at %d: %w", len(buf.b), r.Pos+int64(done), err)
+			return fmt.Errorf("read %d bytes of a segment at %d: %w", len(buf.B), r.Pos+int64(done), err)
 		}
-		if err := s.bytes(buf.b); err != nil {
+		if err := s.bytes(buf.B); err != nil {
 			return err
 		}
 		done += n
@@ -257,9 +258,9 @@ func (s *sender) writeJoined(vec [][]byte) error {
 	for _, v := range vec {
 		n += len(v)
 	}
-	buf := s.c.srv.pool.get(n)
-	defer s.c.srv.pool.put(buf)
-	b := buf.b[:0]
+	buf := s.c.srv.pool.Get(n)
+	defer s.c.srv.pool.Put(buf)
+	b := buf.B[:0]
 	for _, v := range vec {
 		b = append(b, v...)
 	}
@@ -270,7 +271,7 @@ func (s *sender) writeJoined(vec [][]byte) error {
 // forget drops what is gathered and returns the copies to the pool.
 func (s *sender) forget() {
 	for i, b := range s.copies {
-		s.c.srv.pool.put(b)
+		s.c.srv.pool.Put(b)
 		s.copies[i] = nil
 	}
 	if s.copiedBytes > 0 {

@@ -24,7 +24,7 @@ type Server struct {
 	handler   Handler
 	log       *slog.Logger
 	started   time.Time
-	pool      pool
+	pool      memory.Pool
 	memory    requestMemory
 	quota     *quota
 	sendfiles chan struct{} // one slot for each running sendfile call
@@ -71,7 +71,7 @@ func NewServer(o Options, h Handler) (*Server, error) {
 		sendfiles: make(chan struct{}, o.MaxSendfiles), conns: map[*Conn]struct{}{}, empty: make(chan struct{}),
 	}
 	o.Memory.SetHolders(memory.Connections, s.connectionsByAddress)
-	s.pool.poison = o.PoisonFreed
+	s.pool.Poison = o.PoisonFreed
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.acceptCtx, s.stopAccept = context.WithCancel(s.ctx)
 	return s, nil

@@ -7,6 +7,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/tidemark-io/tidemark/internal/node/memory"
 )
 
 // shakeHands completes the TLS handshake. The client has the idle time for each of its
@@ -84,13 +86,13 @@ const recordRoom = 64
 // of 1 MiB takes a few writes.
 type tlsSocket struct {
 	net.Conn
-	pool *pool
+	pool *memory.Pool
 	// shaking is the connection while its handshake runs. That holds a turn to compute from the end of a
 	// read to the next read or write, and so never while it waits for the client.
 	shaking *Conn
 
-	mu   sync.Mutex // the reader goroutine may write too: alerts and key updates
-	held *buffer    // nil: writes go straight to the socket
+	mu   sync.Mutex     // the reader goroutine may write too: alerts and key updates
+	held *memory.Buffer // nil: writes go straight to the socket
 }
 
 // Read passes encrypted records to crypto/tls.
@@ -116,15 +118,15 @@ func (t *tlsSocket) Write(b []byte) (int, error) {
 	if t.held == nil {
 		return t.Conn.Write(b)
 	}
-	t.held.b = append(t.held.b, b...)
+	t.held.B = append(t.held.B, b...)
 	return len(b), nil
 }
 
 // hold starts gathering. The caller will write n bytes, before encryption, in at most
 // writes calls.
 func (t *tlsSocket) hold(n, writes int) {
-	buf := t.pool.get(n + (n/recordBytes+writes+1)*recordRoom)
-	buf.b = buf.b[:0]
+	buf := t.pool.Get(n + (n/recordBytes+writes+1)*recordRoom)
+	buf.B = buf.B[:0]
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.held = buf
@@ -137,10 +139,10 @@ func (t *tlsSocket) release() error {
 	defer t.mu.Unlock()
 	buf := t.held
 	t.held = nil
-	defer t.pool.put(buf)
-	if len(buf.b) == 0 {
+	defer t.pool.Put(buf)
+	if len(buf.B) == 0 {
 		return nil
 	}
-	_, err := t.Conn.Write(buf.b)
+	_, err := t.Conn.Write(buf.B)
 	return err
 }

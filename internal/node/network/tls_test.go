@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/node/memory"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
@@ -214,7 +215,7 @@ func (c *countingConn) Write(b []byte) (int, error) {
 // records.
 func TestTLSAnswersLeaveInFewWrites(t *testing.T) {
 	sink := &countingConn{}
-	p := &pool{}
+	p := &memory.Pool{}
 	sock := &tlsSocket{Conn: sink, pool: p}
 	sock.Write([]byte("through"))
 	sock.hold(100<<10, 1)
