@@ -150,9 +150,10 @@ var siblings = map[string][]string{
 	"metadata/quorumnet":        {"peer", "metadata/quorum"},
 	"registry/registryservice":  {"replica"},
 	"registry/rest":             {"registry/registryservice"},
+	"replica/transit":           {"bucket/objstore"},
 	"replica/mirrorfetch":       {"replica"},
 	"replica": {
-		"peer", "replica/purgatory", "storage/checkpoint", "storage/log",
+		"peer", "replica/purgatory", "replica/transit", "storage/checkpoint", "storage/log",
 		"storage/logdir", "bucket/objstore", "storage/producerstate", "storage/remote", "storage/segment",
 	},
 	"storage/cleaner":    {"storage/filecache", "storage/index", "storage/scheduler", "storage/segment"},

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -26,6 +27,14 @@ type s3 struct {
 	location
 	core *minio.Core
 	keys *keyring
+
+	isVersioned atomic.Bool
+}
+
+// KeepsVersions reports whether a Put has shown that the store keeps deleted objects as old versions.
+func KeepsVersions(s Store) bool {
+	bucket, isS3 := s.(*s3)
+	return isS3 && bucket.isVersioned.Load()
 }
 
 func openS3(at location, o Options, transport http.RoundTripper) (Store, error) {
@@ -113,12 +122,18 @@ var errNoETag = errors.New("the store has not confirmed the object with an ETag"
 func (s *s3) Put(ctx context.Context, key string, content Content) error {
 	err := s.do(ctx, "write "+key, checkKey(key), func() error {
 		lent := &lentReader{reader: content.Reader, leftBytes: content.SizeBytes}
-		digest := content.Sum()
-		sum := base64.StdEncoding.EncodeToString(digest[:])
+		sum := ""
+		if !content.isSelfChecked {
+			digest := content.Sum()
+			sum = base64.StdEncoding.EncodeToString(digest[:])
+		}
 		opts := minio.PutObjectOptions{DisableContentSha256: true, ServerSideEncryption: s.serverSide()}
 		written, err := s.core.PutObject(ctx, s.bucket, s.prefix+key, lent, content.SizeBytes, sum, "", opts)
 		if err == nil && written.ETag == "" {
 			err = errNoETag
+		}
+		if written.VersionID != "" && written.VersionID != "null" {
+			s.isVersioned.Store(true)
 		}
 		return cmp.Or(lent.takeBack(), err)
 	})

@@ -71,7 +71,8 @@ type Content struct {
 	// MD5 is unset in the result of InMemory. Stores ask Sum.
 	MD5 [md5.Size]byte
 
-	parts [][]byte
+	parts         [][]byte
+	isSelfChecked bool
 }
 
 // InMemory returns some bytes as one Content. They cannot change while they are sent, so only a store that sends them over
@@ -84,6 +85,13 @@ func InMemory(parts ...[]byte) Content {
 		c.SizeBytes += int64(len(part))
 	}
 	c.Reader = io.MultiReader(readers...)
+	return c
+}
+
+// SelfChecked is InMemory for bytes whose readers verify them. No store spends the time for their MD5.
+func SelfChecked(b []byte) Content {
+	c := InMemory(b)
+	c.isSelfChecked = true
 	return c
 }
 

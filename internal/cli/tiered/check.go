@@ -64,6 +64,10 @@ func checkStore(ctx context.Context, a *app.App, b *tiered.Bucket) error {
 					a.Printf("ok: %s\n", s.Name)
 				}
 			}
+			if probed.Versioned {
+				a.Printf("The bucket is versioned, so it keeps and bills deleted objects, including every pack of replication.path=bucket.\n" +
+					"Make sure that a lifecycle rule expires noncurrent versions.\n")
+			}
 			if !failed {
 				showNotProved(a, probed.NotProved)
 			}

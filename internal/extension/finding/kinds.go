@@ -32,6 +32,7 @@ var (
 	MetadataLagging      = define("metadata_lagging", Warning, "NodeDegraded")
 	VoterLagging         = define("voter_lagging", Warning, "NodeDegraded")
 	BucketUnavailable    = define("bucket_unavailable", Warning, "NodeDegraded")
+	BucketBypassed       = define("bucket_bypassed", Warning, "NodeDegraded")
 	DiskFilling          = define("disk_filling", Warning, "DiskFillsUp")
 	MemoryLow            = define("memory_low", Warning, "MemoryFillsUp")
 	CertificateExpiring  = define("certificate_expiring", Warning, "CertificateExpires")

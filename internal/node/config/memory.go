@@ -58,6 +58,8 @@ type Memory struct {
 	LoginBytes int64
 	// HeldBytes is for the batches that are in the journal, and not in their segments yet.
 	HeldBytes int64
+	// PackBytes is for the packs that are being uploaded for followers.
+	PackBytes int64
 	// DecompressedBatchBytes is the most that a producer's batch may hold, compressed or not. Followers take a batch
 	// whole, and the cleaner needs several times as much.
 	DecompressedBatchBytes int64
@@ -92,6 +94,7 @@ func (l *loader) fitMemory() error {
 		ResponseBytes:          total / 16,
 		LoginBytes:             total / 32,
 		HeldBytes:              total / 16,
+		PackBytes:              total / 16,
 		DecompressedBatchBytes: max(spare/16, minBatchBytes),
 		Decompressions:         int(max(total/bytesPerDecompression, 2)),
 	}.limitedTo(limitBytes)

@@ -105,7 +105,7 @@ func TestBudgetsFitIntoEveryLimit(t *testing.T) {
 		if all := m.HeapBytes + c.Cleaner.DedupeBufferBytes + c.Remote.CacheBytes; all > limit-limit/4+4 {
 			rt.Errorf("the heap and what lies outside it take %d bytes", all)
 		}
-		if buffers := m.RequestBytes + 2*m.ResponseBytes + m.LoginBytes + m.HeldBytes; buffers > m.HeapBytes {
+		if buffers := m.RequestBytes + 2*m.ResponseBytes + m.LoginBytes + m.HeldBytes + m.PackBytes; buffers > m.HeapBytes {
 			rt.Errorf("buffers of %d bytes in a heap of %d", buffers, m.HeapBytes)
 		}
 		if c.Cleaner.DedupeBufferBytes > usual.Cleaner.DedupeBufferBytes || c.Remote.CacheBytes > usual.Remote.CacheBytes ||

@@ -351,6 +351,7 @@ type TopicConfig struct {
 	RemoteCopyLagMs             int64              // remote.copy.lag.ms
 	RemoteCopyDisabled          bool               // remote.log.copy.disable
 	RemoteLogID                 string             // remote.log.id
+	ViaBucket                   bool               // replication.path
 	RetentionBytes              int64              // retention.bytes
 	RetentionMs                 int64              // retention.ms
 	SegmentBytes                int                // segment.bytes

@@ -8,7 +8,7 @@ import (
 )
 
 // tellStrays adds the logs that lie aside to each directory, the records that followers keep against their
-// leaders, the replicas that have no log or a gap, and a fault of the bucket, if the request asks for them.
+// leaders, the replicas that have no log or a gap, and faults of the bucket, if the request asks for them.
 func (b *Broker) tellStrays(req *kmsg.DescribeLogDirsRequest, resp *kmsg.DescribeLogDirsResponse) {
 	b.tellLosses(req, resp)
 	if apis.HasTag(&req.UnknownTags, strayreport.KeptTag) {
@@ -24,6 +24,11 @@ func (b *Broker) tellStrays(req *kmsg.DescribeLogDirsRequest, resp *kmsg.Describ
 	if apis.HasTag(&req.UnknownTags, strayreport.BucketTag) {
 		if fault, found := b.d.Replicas.BucketFault(); found {
 			resp.UnknownTags.Set(strayreport.BucketTag, fault.Encode())
+		}
+	}
+	if apis.HasTag(&req.UnknownTags, strayreport.PackTag) {
+		if fault, found := b.d.Replicas.PackFault(); found {
+			resp.UnknownTags.Set(strayreport.PackTag, fault.Encode())
 		}
 	}
 	if !apis.HasTag(&req.UnknownTags, strayreport.Tag) {

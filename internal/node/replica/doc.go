@@ -12,6 +12,9 @@
 // throttles limit those that are being added on both sides. A dirMove takes a replica to another data directory.
 // The leader of a mirror gets its batches from internal/node/replica/mirrorfetch, and none from producers (mirror.go).
 //
+// With replication.path=bucket, the packer uploads a leader's new records (packer.go), and the stream carries pointers to
+// them (streamer_packs.go, fetcher_packs.go). internal/node/replica/transit makes the requests.
+//
 // A replica that lacks records before its end has a mender, which fetches them from the others (mend.go).
 //
 // A replica of a tiered topic has a remote.Partition, which talks to the bucket (tiered.go). Reads below the local start
@@ -34,6 +37,7 @@
 //   - No replica copies across another's gap, so a copy never passes for more than it has.
 //   - When a data directory fails, its partitions answer KAFKA_STORAGE_ERROR. All other
 //     partitions continue.
+//   - A pointer is sent only after its pack is uploaded, and only in the leader epoch in which its records were read.
 //   - Nothing waits for tiered storage under a lock. A read that needs it gets ErrLoading, and is woken later.
 //   - A leader that may lack records of the bucket serves nobody until it has read it. The only broker of a cluster
 //     does not wait for that after a crash, unless its log is empty or has lost tiered records.

@@ -278,6 +278,9 @@ func checkPosition(l *log.Log, fp *FetchPartition, res *FetchResult) kerrors.Cod
 
 func (p *Partition) readLog(l *log.Log, in *FetchInput, fp *FetchPartition, res *FetchResult, maxBytes int, minOne bool) kerrors.Code {
 	upper := in.visibleEnd(l)
+	if fp.below > 0 {
+		upper = min(upper, fp.below)
+	}
 	res.visibleEnd = upper
 	if in.ReplicaID == -1 && in.ReadCommitted {
 		res.AbortedTransactions = []wire.AbortedTransaction{}

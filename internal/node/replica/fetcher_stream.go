@@ -8,7 +8,9 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
@@ -36,6 +38,10 @@ type streaming struct {
 	frames   *bufio.Reader
 	entries  []wire.StreamEntry
 	deadline time.Time
+	// Frames that wait for a pack, or for one that does, are applied by goroutines of their own (fetcher_packs.go).
+	downloading sync.WaitGroup
+	queued      atomic.Int32
+	lastQueued  chan struct{} // closed when the last of them has been applied
 
 	mu          sync.Mutex // guards the fields below, and those of the fetcher that its method run uses
 	ack         wire.StreamAck
@@ -82,17 +88,18 @@ func (f *fetcher) stream(ctx context.Context) error {
 	var acknowledging sync.WaitGroup
 	ctx, cancel := context.WithCancel(ctx)
 	acknowledging.Go(func() { s.acknowledgeLater(ctx) })
-	err := s.receive()
+	err := s.receive(ctx)
 	for err == nil {
 		if f.conn.nc.IsRenewalDue() || o.BrokerEpoch() != epoch {
 			err = errHurried // a new connection follows at once
 		} else {
-			err = s.receive()
+			err = s.receive(ctx)
 		}
 	}
 	cancel()
 	_ = f.conn.nc.Close() // it ends a write
 	acknowledging.Wait()
+	s.downloading.Wait()
 	if s.err != nil && !errors.Is(err, errHurried) {
 		return s.err
 	}
@@ -122,7 +129,7 @@ func (s *streaming) extendDeadline(now time.Time) error {
 }
 
 // receive reads and applies one frame.
-func (s *streaming) receive() error {
+func (s *streaming) receive(ctx context.Context) error {
 	c := &s.f.conn
 	var head [4]byte
 	if _, err := io.ReadFull(s.frames, head[:]); err != nil {
@@ -140,20 +147,25 @@ func (s *streaming) receive() error {
 		return err
 	}
 	now := time.Now()
-	s.apply(now)
+	if s.queued.Load() == 0 && !slices.ContainsFunc(s.entries, func(e wire.StreamEntry) bool { return e.Pointer.IsSet() }) {
+		s.apply(now, s.entries)
+	} else if err := s.enqueue(ctx, c.in.Bytes()); err != nil {
+		return err
+	}
 	return s.extendDeadline(now)
 }
 
 // apply gives each partition its entry, and acknowledges the frame unless that can wait for an fsync.
-func (s *streaming) apply(now time.Time) {
+func (s *streaming) apply(now time.Time, entries []wire.StreamEntry) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f := s.f
 	f.heard()
 	var changeLanes []*Partition
-	owes := false
-	for i := range s.entries {
-		e := &s.entries[i]
+	owes, sizeBytes := false, 0
+	for i := range entries {
+		e := &entries[i]
+		sizeBytes += len(e.Records)
 		fp := f.parts[e.PartitionKey]
 		if fp == nil || fp.generation == 0 || fp.generation != e.Generation {
 			continue
@@ -169,7 +181,7 @@ func (s *streaming) apply(now time.Time) {
 	}
 	s.applied, s.arrivedAt = s.applied+1, now
 	if owes {
-		s.acknowledgeWithin(now, s.syncWait())
+		s.acknowledgeWithin(now, s.syncWait(sizeBytes))
 	} else {
 		s.acknowledge()
 	}
@@ -182,6 +194,8 @@ func (s *streaming) applyEntry(fp *followed, e *wire.StreamEntry) {
 	case e.NeedsFetch:
 		fp.p.needsFetch.Store(true)
 	case code == kerrors.None && e.From != fp.asked.Offset:
+		fp.generation = 0
+	case e.Pointer.IsSet() && e.Records == nil: // the download has failed
 		fp.generation = 0
 	default:
 		a := leaderAnswer{highWatermark: e.HighWatermark, records: e.Records, leaderCompacts: e.LeaderCompacts, isStreamed: true}
@@ -211,8 +225,8 @@ func (s *streaming) continueAt(fp *followed, at partition.FetchPosition) {
 }
 
 // syncWait is how long an acknowledgement waits for the fsyncs of a frame. See fetcher.firstSyncWait.
-func (s *streaming) syncWait() time.Duration {
-	if s.f.conn.in.Len() > smallAnswerBytes {
+func (s *streaming) syncWait(sizeBytes int) time.Duration {
+	if sizeBytes > smallAnswerBytes {
 		return minSyncWait
 	}
 	return min(max(s.f.conn.distance/2, minSyncWait), maxSyncWait)
@@ -258,6 +272,7 @@ func (s *streaming) acknowledge() {
 		return
 	}
 	a.Frames, a.DelayUs = s.applied, uint32(min(now.Sub(s.arrivedAt).Microseconds(), math.MaxUint32))
+	a.ReadsPacks = f.lane == viaBucket && f.m.opts.Transit.Works()
 	a.Health = f.m.opts.Health().AppendToAck(a.Health[:0])
 	a.Positions, a.Left = a.Positions[:0], a.Left[:0]
 	for _, want := range changes.Partitions {

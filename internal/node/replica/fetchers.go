@@ -19,7 +19,7 @@ const maxFetcherPartitions = 4000
 // source is where a fetcher gets its records.
 type source struct {
 	leader int32
-	// lane is catchingUp, moving, comparing, or the number of a fetcher of the replicas in sync.
+	// lane is catchingUp, moving, comparing, viaBucket, or the number of a fetcher of the replicas in sync.
 	lane int
 }
 
@@ -60,6 +60,8 @@ func (m *Manager) laneOf(p *Partition) int {
 		return catchingUp
 	case !p.view.Load().InSync || p.needsFetch.Load():
 		return comparing
+	case p.readsPacks():
+		return viaBucket
 	}
 	// The partitions that one broker leads have numbers at even distances, so those are mixed first.
 	mixed := crc32.ChecksumIEEE(binary.BigEndian.AppendUint32(slices.Clone(p.tp.TopicID[:]), uint32(p.tp.Partition)))

@@ -37,6 +37,7 @@ type Manager struct {
 	feeds       feeds
 	waker       *waker
 	fetchers    fetchers
+	packer      packer
 	mirrors     mirrors
 	menders     menders
 	scrubHints  map[*logdir.Dir]chan suspicion // read-only after Start
@@ -92,6 +93,7 @@ func New(opts Options) *Manager {
 	m.mirrors.led = map[*Partition]bool{}
 	m.mirrors.changed = make(chan struct{}, 1)
 	m.fetchers.lanes.Store(int32(fetchersFor(m.opts.Config.Fetchers, runtime.GOMAXPROCS(0))))
+	m.packer.bucket = m.opts.Transit
 	m.peers.m = m
 	m.peers.byID = map[int32]*peerState{}
 	m.menders.init()
@@ -130,6 +132,7 @@ func (m *Manager) Start(logs *log.Manager) {
 	}
 	m.checkpoints.load(m.dirs(), logs, m.opts.Logger)
 	m.startScrub()
+	m.opts.Transit.Start()
 	if len(m.opts.Dirs) > 1 {
 		m.background.Go(m.watchStuckDisks)
 	}
@@ -161,6 +164,8 @@ func (m *Manager) Close() {
 	m.menders.close()
 	m.fetchers.close()
 	m.background.Wait()
+	m.opts.Transit.Close()
+	m.packer.close()
 	m.produces.Close()
 	m.fetches.Close()
 	m.feedFetches.Close()

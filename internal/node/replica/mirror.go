@@ -240,7 +240,7 @@ func (mi Mirror) Apply(s mirror.Step) (end int64, err error) {
 func (p *Partition) appendCopies(v *view, s mirror.Step) error {
 	marker, err := appendBatches(v, s.Batches)
 	if v.log.LogEndOffset() > s.End {
-		p.appended(v.log, marker)
+		p.appended(v.log, len(s.Batches), marker)
 	}
 	return err
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/peer"
 	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
+	"github.com/tidemark-io/tidemark/internal/node/replica/transit"
 	"github.com/tidemark-io/tidemark/internal/node/storage/logdir"
 	"github.com/tidemark-io/tidemark/internal/node/storage/remote"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
@@ -66,6 +67,8 @@ type Options struct {
 	Moves config.MovesConfig
 	// Remote is the tiered storage. Its owner closes it before the manager. Default: one without a bucket.
 	Remote *remote.Service
+	// Transit replicates through the bucket. The manager starts and closes it. Default: one without a bucket.
+	Transit *transit.Service
 	// Controller receives ISR proposals. It is nil if there are no other replicas.
 	Controller AlterPartitionSender
 	// Listener is the name of the listener on which followers reach their leaders, and Dial
@@ -119,6 +122,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.Remote == nil {
 		o.Remote = remote.New(remote.Options{Store: objstore.Failing(remote.ErrNoStore), Config: config.RemoteConfig{TaskIntervalMs: 30_000}})
+	}
+	if o.Transit == nil {
+		o.Transit = transit.New(transit.Options{Store: objstore.Failing(remote.ErrNoStore)})
 	}
 	if o.SpareBytes == nil {
 		o.SpareBytes = func(string) int64 { return math.MaxInt64 }

@@ -9,6 +9,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
 	"github.com/tidemark-io/tidemark/internal/node/replica/partition"
 	"github.com/tidemark-io/tidemark/internal/node/replica/repair"
+	"github.com/tidemark-io/tidemark/internal/node/replica/transit"
 	"github.com/tidemark-io/tidemark/internal/node/storage/log"
 	"github.com/tidemark-io/tidemark/internal/node/storage/remote"
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
@@ -89,6 +90,9 @@ type Partition struct {
 
 	needsFetch atomic.Bool // a stream could not continue its log, and no Fetch has since
 
+	viaBucket atomic.Bool             // the topic has replication.path=bucket
+	packRun   atomic.Pointer[packRun] // nil unless it has packed its last append as leader
+
 	leaderCompacts atomic.Bool // as the last answer of a leader said (see MayCompact)
 
 	// fed has the feeds of the followers. Replacing it takes feedsMu, the last lock that is taken.
@@ -135,15 +139,20 @@ func newPartition(m *Manager, tp types.TopicIDPartition, cfg *config.TopicConfig
 // setConfig replaces the topic's settings. The caller holds p.mu.
 func (p *Partition) setConfig(cfg *config.TopicConfig) {
 	p.cfg = cfg
+	p.viaBucket.Store(cfg.ViaBucket)
 	p.named.leader = cfg.LeaderThrottled.Has(p.tp.Partition, p.m.opts.NodeID)
 	p.named.follower = cfg.FollowerThrottled.Has(p.tp.Partition, p.m.opts.NodeID)
 }
 
 func (p *Partition) coreConfig(cfg *config.TopicConfig) partition.Config {
+	var transitMs int64
+	if cfg.ViaBucket {
+		transitMs = transit.MaxDelay.Milliseconds()
+	}
 	return partition.Config{
 		NodeID: p.m.opts.NodeID, LagTimeMaxMs: p.m.opts.Config.LagTimeMaxMs, MinISR: cfg.MinInsyncReplicas,
 		Strict: cfg.Durability == config.Strict, StallTimeMaxMs: p.m.opts.Config.StallTimeMaxMs, Brokers: p.m.broker,
-		Paces: &p.m.paces, Peers: &p.m.peers,
+		Paces: &p.m.paces, Peers: &p.m.peers, TransitMs: transitMs,
 	}
 }
 
@@ -241,7 +250,8 @@ func (p *Partition) stepQuietly(input func(c *partition.Core, nowMs int64) parti
 }
 
 // appended tells the core about the new log end after an append as leader.
-func (p *Partition) appended(l *log.Log, marker bool) {
+func (p *Partition) appended(l *log.Log, sizeBytes int, marker bool) {
+	p.m.packer.appended(p, sizeBytes, marker)
 	end := l.LogEndOffset()
 	p.step(func(c *partition.Core, now int64) partition.Effects {
 		if marker {

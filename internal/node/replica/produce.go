@@ -241,7 +241,7 @@ func (p *Partition) appendAsLeader(acks int16, in log.AppendInput) (log.AppendIn
 		return info, v, err
 	}
 	if !info.Duplicate {
-		p.appended(v.log, info.Marker)
+		p.appended(v.log, info.SizeBytes, info.Marker)
 	}
 	return info, v, nil
 }

@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/tidemark-io/tidemark/internal/extension/replicahealth"
@@ -59,6 +60,8 @@ type streamer struct {
 	conn    StreamConn
 	started time.Time
 	wake    chan struct{} // there may be a frame to send
+	// readsPacks is as in the last acknowledgement.
+	readsPacks atomic.Bool
 
 	// Feed.mu guards these, and Feed.marked has the partitions that the next frame looks at.
 	window   stream.Window
@@ -158,6 +161,7 @@ func (s *streamer) takeAck(nowMs int64) error {
 	if err != nil {
 		return err
 	}
+	s.setReadsPacks(s.ack.ReadsPacks)
 	for _, key := range s.ack.Left {
 		s.forget(key)
 	}

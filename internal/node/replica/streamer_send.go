@@ -18,6 +18,9 @@ type plannedEntry struct {
 	want   FetchPartition // at the cursor
 	// logStart is the one that the follower was told last.
 	logStart int64
+	// For a follower that reads packs: the end of what it may get, and the chunk at its cursor if this frame has that pack.
+	offeredEnd int64
+	chunk      *stream.Chunk
 
 	// What the read has found.
 	entry     wire.StreamEntry
@@ -52,8 +55,14 @@ func (s *streamer) isUrgent(e *fed) bool {
 		return e.cursor.OwesAnswer()
 	}
 	v := e.p.view.Load()
-	return v.leading(e.want.CurrentLeaderEpoch) != kerrors.None || v.log.LogEndOffset() > e.seenEnd ||
-		v.log.LogStartOffset() != e.logStart || e.want.AwaitsHighWatermark && v.log.HighWatermark() > e.toldHW
+	if v.leading(e.want.CurrentLeaderEpoch) != kerrors.None {
+		return true
+	}
+	end := v.log.LogEndOffset()
+	if offers := s.offersFor(e); offers != nil {
+		end = min(end, offers.End)
+	}
+	return end > e.seenEnd || v.log.LogStartOffset() != e.logStart || e.want.AwaitsHighWatermark && v.log.HighWatermark() > e.toldHW
 }
 
 func (s *streamer) wakeIfDue() {
@@ -114,6 +123,10 @@ func (s *streamer) sendFrame() error {
 
 // planFrame takes the marked partitions, and returns the room for their records. It returns 0 if no frame is due.
 func (s *streamer) planFrame() (roomBytes int) {
+	if s.readsPacks.Load() {
+		s.m.packer.mu.Lock()
+		defer s.m.packer.mu.Unlock()
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if roomBytes = s.window.Room(); !s.urgent || roomBytes == 0 {
@@ -133,6 +146,7 @@ func (s *streamer) planFrame() (roomBytes int) {
 	}
 	clear(s.marked)
 	s.marked = s.marked[:0]
+	s.route()
 	return roomBytes
 }
 
@@ -154,6 +168,9 @@ func (s *streamer) readEntry(frame *wire.Payload, pl *plannedEntry, budget int, 
 	sizeBytes = res.Records.SizeBytes()
 	pl.isRefused, pl.entry.To, pl.seenEnd = refused, from, res.visibleEnd
 	switch isCut := res.olderSegment || res.throttled || sizeBytes >= min(budget, int(pl.want.MaxBytes)); {
+	case pl.chunk != nil && !refused: // nothing was read
+		pl.entry.Pointer, pl.entry.To, pl.seenEnd = pl.chunk.Pointer, pl.chunk.To, pl.chunk.To
+		sizeBytes = int(pl.chunk.Pointer.SizeBytes)
 	case sizeBytes == 0 && res.throttled:
 		pl.isPutOff, pl.seenEnd = true, math.MaxInt64 // no append hurries it
 	case sizeBytes == 0 && !minOne && from < res.visibleEnd: // the frame is full
@@ -164,14 +181,19 @@ func (s *streamer) readEntry(frame *wire.Payload, pl *plannedEntry, budget int, 
 	default:
 		pl.entry.To = res.visibleEnd
 	}
+	pl.isPutOff = pl.isPutOff || pl.seenEnd < pl.offeredEnd
 	pl.isSent = refused || sizeBytes > 0 || pl.before.cursor.OwesAnswer() ||
 		res.HighWatermark != pl.before.toldHW || res.LogStartOffset != pl.logStart
 	if pl.isSent {
 		wire.AppendStreamEntry(frame, &pl.entry, &res.Records)
 	}
-	if sizeBytes > 0 {
+	if sizeBytes == 0 {
+		return 0
+	}
+	if s.in.OnCopied(pl.want.TP.Topic); pl.entry.Pointer.IsSet() {
+		pl.p.countViaBucket(sizeBytes)
+	} else {
 		pl.p.countDirect(s.in.ReplicaID, sizeBytes)
-		s.in.OnCopied(pl.want.TP.Topic)
 	}
 	return sizeBytes
 }

@@ -52,9 +52,8 @@ type partitionTraffic struct {
 
 // brokerTraffic has the counters that belong to no partition.
 type brokerTraffic struct {
-	generation         generation
-	packPuts, packGets atomic.Int64
-	racks              atomic.Pointer[rackSet]
+	generation generation
+	racks      atomic.Pointer[rackSet]
 
 	mu        sync.Mutex // guards the fields below, and is a leaf
 	consumers map[trafficreport.ConsumerID]*consumerTraffic
@@ -87,12 +86,6 @@ func (p *Partition) countDirect(follower int32, sizeBytes int) {
 
 // countViaBucket counts record bytes that a follower receives through the bucket. Call it once for each follower.
 func (p *Partition) countViaBucket(sizeBytes int) { p.traffic.viaBucketBytes.Add(int64(sizeBytes)) }
-
-// CountPackPut counts a request that uploads a pack.
-func (m *Manager) CountPackPut() { m.traffic.packPuts.Add(1) }
-
-// CountPackGet counts a request that downloads from a pack.
-func (m *Manager) CountPackGet() { m.traffic.packGets.Add(1) }
 
 // CountFetched counts the response to a Fetch request. Fetch cannot do that, because a quota may withhold its results.
 func (m *Manager) CountFetched(in *FetchInput, results []FetchResult) {
@@ -217,9 +210,9 @@ func (m *Manager) Traffic(topic string) *trafficreport.Report {
 	r := &trafficreport.Report{
 		Generation: m.traffic.generation.get(), ClockMs: m.opts.SteadyMs(),
 		Rack: m.rackOf(m.opts.NodeID), FollowerFetching: m.opts.Config.Selector == rackAwareSelector,
-		PackPuts: m.traffic.packPuts.Load(), PackGets: m.traffic.packGets.Load(),
 		Consumers: m.traffic.reportConsumers(),
 	}
+	r.PackPuts, r.PackGets = m.opts.Transit.Requests()
 	for h := range m.table.Load().topics() {
 		sum := h.traffic()
 		switch {

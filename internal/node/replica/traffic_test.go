@@ -48,9 +48,6 @@ func TestTrafficIsCountedByTheZoneOfItsReceiver(t *testing.T) {
 	p.countViaBucket(70)
 	r.apply(brokerIn(5, "c"))
 	r.fetchAndCount(consumerIn("c", "app"))
-	r.m.CountPackPut()
-	r.m.CountPackGet()
-	r.m.CountPackGet()
 
 	got := r.m.Traffic("t")
 	want := []trafficreport.Topic{{
@@ -74,7 +71,7 @@ func TestTrafficIsCountedByTheZoneOfItsReceiver(t *testing.T) {
 	if diff := cmp.Diff([]trafficreport.Partition{{ProducedBytes: 3000, Batches: 3}}, got.Partitions); diff != "" {
 		t.Error(diff)
 	}
-	if got.Rack != "a" || got.PackPuts != 1 || got.PackGets != 2 {
+	if got.Rack != "a" {
 		t.Errorf("got %+v", got)
 	}
 }

@@ -117,6 +117,8 @@ type FetchPartition struct {
 	// With AwaitsHighWatermark, the wait ends when the high watermark is above HighWatermark.
 	AwaitsHighWatermark bool
 	HighWatermark       int64
+
+	below int64 // if positive, the read ends there
 }
 
 // FetchResult answers one FetchPartition, in request order. With an error, all offsets

@@ -30,6 +30,9 @@ func (m *Manager) BucketFault() (strayreport.BucketFault, bool) {
 	return m.opts.Remote.BucketFault()
 }
 
+// PackFault returns why replication through the bucket has failed, if it has lately.
+func (m *Manager) PackFault() (strayreport.PackFault, bool) { return m.opts.Transit.Fault() }
+
 func (p *Partition) unserved() (strayreport.Unserved, bool) {
 	v := p.view.Load()
 	u := strayreport.Unserved{Topic: p.tp.Topic, Partition: p.tp.Partition, HasLog: v.log != nil}

@@ -85,10 +85,11 @@ type brokerRole struct {
 func (b *brokerRole) openLogs(context.Context) error {
 	b.openLifecycle() // first, because a data directory may fail during recovery
 	b.publishHealth(replicahealth.Report{}, b.node.Starved())
+	packs := b.newTransit() // before the lease guards the store
 	b.openRemote()
 	b.replicas = replica.New(replica.Options{
 		NodeID: b.cfg.NodeID, Dirs: b.dataDirs(), FailedDirs: slices.Sorted(maps.Keys(b.dirs.Failed)), TopicConfig: b.topicConfig,
-		Config: b.cfg.Replica, Moves: b.cfg.Moves, Remote: b.remote, Logger: b.log, OnPanic: b.contained("purgatory"),
+		Config: b.cfg.Replica, Moves: b.cfg.Moves, Remote: b.remote, Transit: packs, Logger: b.log, OnPanic: b.contained("purgatory"),
 		Controller: replica.NewISRSender(b.cfg.NodeID, b.lifecycle.Epoch, b.isrChannel.Send),
 		Listener:   b.cfg.InterBrokerListener, BrokerEpoch: b.lifecycle.Epoch, Lease: b.lifecycle.Lease,
 		SpareBytes:  b.fs.SpareBytes,

@@ -81,6 +81,7 @@ func (s *Server) conditions() []eventlog.Condition {
 		{Kind: finding.MirrorLagging, For: 5 * time.Minute, Check: broker(b.laggingMirrors)},
 		{Kind: finding.MirrorCommitsStale, For: 5 * time.Minute, Check: broker(b.staleMirrorCommits)},
 		{Kind: finding.BucketUnavailable, For: 2 * time.Minute, Check: broker(b.withoutBucket)},
+		{Kind: finding.BucketBypassed, Check: broker(b.bypassesBucket)},
 		{Kind: finding.TieredReadsFailing, For: 2 * time.Minute, Check: broker(b.tieredThat(func(t telemetry.TieredSample) bool { return t.ReadCause != "" }))},
 		{Kind: finding.TieredUploadsLate, For: 10 * time.Minute, Check: broker(b.tieredThat(func(t telemetry.TieredSample) bool { return t.Cause != "" }))},
 		{Kind: finding.RestorePointOverdue, Check: broker(b.backupsThat(func(p telemetry.BackupSample) bool { return p.AgeMs > p.AgeLimitMs }))},
@@ -223,6 +224,11 @@ func notCaughtUp(states []quorum.ReplicaState, nowMs int64, counts func(id int32
 func (b *brokerRole) withoutBucket() subjects {
 	_, fails := b.replicas.BucketFault()
 	return b.selfIf(fails)
+}
+
+func (b *brokerRole) bypassesBucket() subjects {
+	_, hasFailed := b.replicas.PackFault()
+	return b.selfIf(hasFailed)
 }
 
 // unreachableBrokers leaves out those that are down.

@@ -8,6 +8,7 @@ import (
 	"github.com/tidemark-io/tidemark/internal/bucket/objstore"
 	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/node/metadata/image"
+	"github.com/tidemark-io/tidemark/internal/node/replica/transit"
 	"github.com/tidemark-io/tidemark/internal/node/storage/remote"
 	"github.com/tidemark-io/tidemark/internal/node/telemetry"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
@@ -65,6 +66,25 @@ func (b *brokerRole) openRemote() {
 	})
 }
 
+// newTransit prepares replication through the bucket.
+func (b *brokerRole) newTransit() *transit.Service {
+	o := transit.Options{Store: b.store, ClusterID: b.dirs.ClusterID, NodeID: b.cfg.NodeID, BudgetBytes: b.cfg.Memory.PackBytes, Logger: b.log}
+	if b.cfg.Remote.URL != "" && b.dryRun == nil {
+		o.Keep = func() time.Duration { return time.Duration(b.remote.Config().DeleteDelayMs) * time.Millisecond }
+		o.SweepsAll = func() bool { return b.isLowestLiveBroker(b.loader.Image()) }
+	}
+	return transit.New(o)
+}
+
+func (b *brokerRole) isLowestLiveBroker(im *image.Image) bool {
+	for broker := range im.Cluster.All() { // by id
+		if !broker.Fenced {
+			return broker.ID == b.cfg.NodeID
+		}
+	}
+	return false
+}
+
 // markDeletedFolders follows the metadata from the start, because only then does it see the records that are replayed.
 func (b *brokerRole) markDeletedFolders(d *image.Delta, _ *image.Image) {
 	if b.remover != nil {
@@ -80,16 +100,10 @@ func (b *brokerRole) tieredCluster(ctx context.Context) (remote.Cluster, error) 
 	if err != nil {
 		return remote.Cluster{}, err
 	}
-	cluster := remote.Cluster{IDs: map[string]bool{}}
+	cluster := remote.Cluster{IDs: map[string]bool{}, Removes: b.isLowestLiveBroker(im)}
 	for r, values := range im.Configs.All() {
 		if id := values[tiering.IDSetting]; r.Type == image.ResourceTopic && id != "" {
 			cluster.IDs[id] = true
-		}
-	}
-	for broker := range im.Cluster.All() { // by id
-		if !broker.Fenced {
-			cluster.Removes = broker.ID == b.cfg.NodeID
-			break
 		}
 	}
 	return cluster, nil

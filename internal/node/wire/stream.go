@@ -81,10 +81,12 @@ type StreamAck struct {
 	// Frames is how many frames the follower has applied.
 	Frames uint64
 	// DelayUs is the time since the last of them arrived.
-	DelayUs   uint32
-	Health    []byte
-	Positions []StreamPosition
-	Left      []types.PartitionKey
+	DelayUs uint32
+	// ReadsPacks is set while the follower wants pointers to packs in place of records.
+	ReadsPacks bool
+	Health     []byte
+	Positions  []StreamPosition
+	Left       []types.PartitionKey
 }
 
 // StreamPosition is where a follower's log ends. The first one of a generation asks for the records from Offset on.
@@ -119,7 +121,7 @@ func readPartitionKey(b *kbin.Reader) types.PartitionKey {
 // AppendTo appends the message without its size.
 func (a *StreamAck) AppendTo(dst []byte) []byte {
 	dst = kbin.AppendUint32(kbin.AppendInt64(dst, int64(a.Frames)), a.DelayUs)
-	dst = kbin.AppendBytes(dst, a.Health)
+	dst = kbin.AppendBytes(kbin.AppendBool(dst, a.ReadsPacks), a.Health)
 	dst = kbin.AppendArrayLen(dst, len(a.Positions))
 	for i := range a.Positions {
 		p := &a.Positions[i]
@@ -140,7 +142,7 @@ func (a *StreamAck) AppendTo(dst []byte) []byte {
 // ReadFrom reuses the memory of the lists. Health points into src.
 func (a *StreamAck) ReadFrom(src []byte) error {
 	b := kbin.Reader{Src: src}
-	a.Frames, a.DelayUs, a.Health = uint64(b.Int64()), b.Uint32(), b.Bytes()
+	a.Frames, a.DelayUs, a.ReadsPacks, a.Health = uint64(b.Int64()), b.Uint32(), b.Bool(), b.Bytes()
 	a.Positions, a.Left = a.Positions[:0], a.Left[:0]
 	n := b.ArrayLen()
 	for ; n > 0 && n <= MaxStreamPartitions && b.Ok(); n-- {
@@ -177,18 +179,52 @@ type StreamEntry struct {
 	HighWatermark, LogStart int64
 	// Records is set by ReadStreamFrame, and points into the frame.
 	Records []byte
+	// Pointer, if it is set, takes the place of the records.
+	Pointer PackPointer
 }
 
-const needsFetchBit, leaderCompactsBit = 1, 2
+// PackID is a tier.TransitID.
+type PackID struct {
+	TimeMs int64
+	Random uint64
+}
 
-// AppendStreamEntry appends e to a frame, and moves records there.
+// PackPointer says where an entry's records are in a pack of the leader.
+type PackPointer struct {
+	Pack                PackID
+	Position, SizeBytes int32
+	CRC                 uint32
+}
+
+// IsSet reports whether it points to any records.
+func (p *PackPointer) IsSet() bool { return p.SizeBytes > 0 }
+
+// End returns the position after the records.
+func (p *PackPointer) End() int64 { return int64(p.Position) + int64(p.SizeBytes) }
+
+func (p *PackPointer) appendTo(dst []byte) []byte {
+	dst = kbin.AppendInt64(kbin.AppendInt64(dst, p.Pack.TimeMs), int64(p.Pack.Random))
+	return kbin.AppendUint32(kbin.AppendInt32(kbin.AppendInt32(dst, p.Position), p.SizeBytes), p.CRC)
+}
+
+func readPackPointer(b *kbin.Reader) PackPointer {
+	return PackPointer{Pack: PackID{TimeMs: b.Int64(), Random: uint64(b.Int64())}, Position: b.Int32(), SizeBytes: b.Int32(), CRC: b.Uint32()}
+}
+
+const needsFetchBit, leaderCompactsBit, pointerBit = 1, 2, 4
+
+// AppendStreamEntry appends e to a frame, and moves records there. An entry with a pointer has none.
 func AppendStreamEntry(frame *Payload, e *StreamEntry, records *Payload) {
 	frame.grow(func(dst []byte) []byte {
 		dst = kbin.AppendUint32(appendPartitionKey(dst, e.PartitionKey), e.Generation)
 		dst = kbin.AppendInt16(dst, e.ErrorCode)
-		dst = kbin.AppendInt8(dst, bitIf(e.NeedsFetch, needsFetchBit)|bitIf(e.LeaderCompacts, leaderCompactsBit))
+		dst = kbin.AppendInt8(dst, bitIf(e.NeedsFetch, needsFetchBit)|bitIf(e.LeaderCompacts, leaderCompactsBit)|
+			bitIf(e.Pointer.IsSet(), pointerBit))
 		dst = kbin.AppendInt64(kbin.AppendInt64(dst, e.From), e.To)
 		dst = kbin.AppendInt64(kbin.AppendInt64(dst, e.HighWatermark), e.LogStart)
+		if e.Pointer.IsSet() {
+			return e.Pointer.appendTo(dst)
+		}
 		return kbin.AppendInt32(dst, int32(records.SizeBytes()))
 	})
 	frame.AppendPayload(records)
@@ -205,7 +241,12 @@ func ReadStreamFrame(dst []StreamEntry, frame []byte) ([]StreamEntry, error) {
 		flags := b.Int8()
 		e.NeedsFetch, e.LeaderCompacts = flags&needsFetchBit != 0, flags&leaderCompactsBit != 0
 		e.From, e.To = b.Int64(), b.Int64()
-		e.HighWatermark, e.LogStart, e.Records = b.Int64(), b.Int64(), b.Bytes()
+		e.HighWatermark, e.LogStart = b.Int64(), b.Int64()
+		if flags&pointerBit == 0 {
+			e.Records = b.Bytes()
+		} else if e.Pointer = readPackPointer(&b); !e.Pointer.IsSet() || e.Pointer.Position < 0 {
+			return dst, fmt.Errorf("%w: a pointer to %d bytes at %d", ErrMalformed, e.Pointer.SizeBytes, e.Pointer.Position)
+		}
 		dst = append(dst, e)
 	}
 	return dst, completeStream(&b, "a frame of a stream")

@@ -2,9 +2,9 @@ package admin
 
 import (
 	"context"
-	"strings"
 	"time"
 
+	"github.com/tidemark-io/tidemark/internal/extension/tiering"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster"
 	"github.com/tidemark-io/tidemark/internal/ops/cluster/coverage"
 	"github.com/tidemark-io/tidemark/internal/ops/monitor/traffic"
@@ -12,7 +12,6 @@ import (
 )
 
 const (
-	replicationPathSetting = "replication.path"
 	// pathSample is short, because a plan is made again before it is applied, and for each topic of a file.
 	pathSample = time.Second
 
@@ -21,7 +20,7 @@ const (
 )
 
 func isBucketPath(name, value string) bool {
-	return name == replicationPathSetting && strings.EqualFold(strings.TrimSpace(value), "bucket")
+	return name == tiering.PathSetting && tiering.IsBucketPath(value)
 }
 
 func (e edit) startsBucketPath() bool {
@@ -32,7 +31,7 @@ func (e edit) startsBucketPath() bool {
 func (p *Plan) weighBucketPath(ctx context.Context, r *cluster.Reader, timeout time.Duration, topic string) {
 	const caution = "Acknowledgements will take hundreds of milliseconds, which throttles producers with small batches."
 	p.note(caution)
-	p.Cautions = append(p.Cautions, replicationPathSetting+": "+caution)
+	p.Cautions = append(p.Cautions, tiering.PathSetting+": "+caution)
 	rates, err := traffic.Meter{Cluster: r, Sample: pathSample, Timeout: timeout, Topic: topic}.Measure(ctx)
 	brokers, gaps := coverage.Seen(rates)
 	if err != nil {

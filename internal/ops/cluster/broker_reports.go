@@ -53,6 +53,12 @@ type Difference struct {
 	strayreport.Difference
 }
 
+// PackFault tells why Broker has lately bypassed the bucket in replication.
+type PackFault struct {
+	Broker int32 `json:"broker"`
+	strayreport.PackFault
+}
+
 // MemoryShortage tells who uses the memory of Broker, which has little left.
 type MemoryShortage struct {
 	Broker int32 `json:"broker"`
@@ -65,6 +71,7 @@ type BrokerReports struct {
 	Kept         []KeptRecords
 	Unserved     []UnservedReplica
 	BucketFaults []BucketFault
+	PackFaults   []PackFault
 	Ephemeral    []EphemeralDir
 	Differences  []Difference
 	Shortages    []MemoryShortage
@@ -73,7 +80,7 @@ type BrokerReports struct {
 // BrokerReports asks each of some brokers once for all its reports.
 func (r *Reader) BrokerReports(ctx context.Context, brokers []int32) coverage.Reading[BrokerReports] {
 	return r.brokerReports(ctx, brokers, strayreport.Tag, strayreport.KeptTag, strayreport.UnservedTag, strayreport.BucketTag,
-		strayreport.EphemeralTag, strayreport.DifferencesTag, memoryreport.Tag)
+		strayreport.PackTag, strayreport.EphemeralTag, strayreport.DifferencesTag, memoryreport.Tag)
 }
 
 // brokerReports asks only for the reports with some tags.
@@ -113,6 +120,9 @@ func (all *BrokerReports) add(broker int32, resp *kmsg.DescribeLogDirsResponse) 
 	}
 	if fault, told := reportIn(&resp.UnknownTags, strayreport.BucketTag, strayreport.ParseBucketFault, &err); told {
 		all.BucketFaults = append(all.BucketFaults, BucketFault{broker, fault})
+	}
+	if fault, told := reportIn(&resp.UnknownTags, strayreport.PackTag, strayreport.ParsePackFault, &err); told {
+		all.PackFaults = append(all.PackFaults, PackFault{broker, fault})
 	}
 	if shortage, told := reportIn(&resp.UnknownTags, memoryreport.Tag, memoryreport.Parse, &err); told {
 		all.Shortages = append(all.Shortages, MemoryShortage{broker, shortage})

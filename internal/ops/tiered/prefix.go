@@ -123,7 +123,7 @@ func (b *Bucket) prefixesOf(ctx context.Context, clusterID string) (found []*Pre
 			found = append(found, &Prefix{Cluster: clusterID, ID: id})
 		case e.Name == tier.BackupFolder:
 			rest.backups = append(rest.backups, clusterID)
-		case !tier.IsBucketObject(e.Name) && !tier.IsLeaseObject(e.Name):
+		case !tier.IsBucketObject(e.Name) && !tier.IsLeaseObject(e.Name) && e.Name != tier.TransitFolder:
 			rest.foreign++
 		}
 	}

@@ -38,6 +38,8 @@ type Probed struct {
 	Steps []Step `json:"steps"`
 	// Left is the folder in which objects may have stayed, or "".
 	Left string `json:"left_behind,omitempty"`
+	// Versioned is set if the store has given the probe's objects version IDs.
+	Versioned bool `json:"versioned,omitempty"`
 	// NotProved has what a pass does not mean.
 	NotProved []string `json:"not_proved"`
 }
@@ -80,6 +82,7 @@ func (b *Bucket) Probe(ctx context.Context) Probed {
 		}
 		result.Steps = append(result.Steps, Step{Name: s.name})
 	}
+	result.Versioned = objstore.KeepsVersions(b.store)
 	return result
 }
 

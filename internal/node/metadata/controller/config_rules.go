@@ -27,7 +27,7 @@ func (c *Core) checkConfigs(r image.Resource, proposed map[string]string) *kerro
 	switch r.Type {
 	case image.ResourceTopic:
 		if err = config.ValidateTopic(stored, proposed, layers...); err == nil {
-			return cmp.Or(c.checkMirror(r.Name, proposed), c.checkTruncation(r.Name, stored, proposed))
+			return cmp.Or(c.checkMirror(r.Name, proposed), c.checkTruncation(r.Name, stored, proposed), c.checkPath(r.Name, stored, proposed))
 		}
 	case image.ResourceGroup:
 		err = config.ValidateGroup(stored, proposed, layers...)

@@ -113,6 +113,20 @@ func (c *Core) newTieringID(topic, restore string) (string, *kerrors.Error) {
 	return from.ID, nil
 }
 
+// checkPath refuses a switch to replication through the bucket that could not work.
+func (c *Core) checkPath(topic string, stored, proposed map[string]string) *kerrors.Error {
+	switch {
+	case !tiering.IsBucketPath(proposed[tiering.PathSetting]) || tiering.IsBucketPath(stored[tiering.PathSetting]):
+		return nil
+	case types.IsInternalTopic(topic):
+		return kerrors.New(kerrors.InvalidConfig, "%s belongs to the coordinators of this cluster, and always replicates directly", topic)
+	case c.fixedConfig(image.ResourceBroker, config.BucketSetting) == "":
+		return kerrors.New(kerrors.InvalidConfig, "%s=bucket needs %s in the settings of all brokers and controllers, and "+
+			"controller %d has none", tiering.PathSetting, config.BucketSetting, c.opts.NodeID)
+	}
+	return nil
+}
+
 // firstTiered returns the name of the topic with that remote.log.id, or with any if id is "". It returns "" if there is
 // none.
 func (c *Core) firstTiered(id string) string {

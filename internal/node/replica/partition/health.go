@@ -66,7 +66,7 @@ func (c *Core) health(nowMs int64, id int32) replicahealth.Replica {
 	if r != nil {
 		h.Dir, h.Stalled = r.dir, r.stalled && r.awaited
 		if r.awaited {
-			h.WaitingMs = nowMs - r.awaitedSinceMs
+			h.WaitingMs = max(nowMs-r.awaitedSinceMs, 0)
 		}
 	}
 	return h

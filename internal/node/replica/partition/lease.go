@@ -9,7 +9,7 @@ import "github.com/tidemark-io/tidemark/internal/node/metadata/brokerlease"
 // acksAlone reports whether the leader may acknowledge acks=1 before its followers have the record. What they
 // lack is lost if the leader is replaced, so a shaky lease is enough only while the high watermark cannot move.
 func (v *View) acksAlone(lease brokerlease.State) bool {
-	if v.retiring || v.leaving {
+	if v.IsHandingOver() {
 		return false
 	}
 	return v.Solo || lease == brokerlease.Steady || lease == brokerlease.Shaky && !v.enoughISR

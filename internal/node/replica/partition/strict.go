@@ -53,7 +53,7 @@ func (c *Core) findStalled(nowMs int64) {
 		case max(r.position(true), c.hw) >= own:
 			r.awaited = false
 		case !r.awaited:
-			r.awaited, r.awaitedSinceMs = true, nowMs
+			r.awaited, r.awaitedSinceMs = true, nowMs+c.cfg.TransitMs
 		case !r.stalled && nowMs-r.awaitedSinceMs >= c.cfg.StallTimeMaxMs:
 			r.stalled = c.paces().Stalled(r.disk(), nowMs, Wait{
 				SinceMs: r.awaitedSinceMs, InSync: slices.Contains(c.committed, r.id),

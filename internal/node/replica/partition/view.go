@@ -88,6 +88,9 @@ func (v *View) Admit(acks int16) kerrors.Code {
 	return kerrors.None
 }
 
+// IsHandingOver reports whether a leader has a successor, or has asked for one.
+func (v *View) IsHandingOver() bool { return v.retiring || v.leaving }
+
 // UnderMinISR reports whether a leader has fewer in-sync replicas than min.insync.replicas.
 func (v *View) UnderMinISR() bool { return !v.enoughISR }
 

@@ -1,6 +1,6 @@
-// Package stream has a leader's decisions about a replication stream: what each partition sends next (Cursor), and how
-// much may be in flight (Window). It is pure. internal/node/replica runs both ends, and docs/formats/replication.md has
-// the protocol.
+// Package stream has a leader's decisions about a replication stream: what each partition sends next (Cursor), whether
+// that goes through the bucket (Offers), and how much may be in flight (Window). It is pure. internal/node/replica runs
+// both ends, and docs/formats/replication.md has the protocol.
 //
 // Invariants:
 //   - What was sent proves nothing. A Cursor is never a follower's position, and a frame confirms its leader only once

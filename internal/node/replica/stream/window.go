@@ -5,6 +5,8 @@ import "errors"
 const (
 	// MaxFrames is how many frames may be in flight while the brokers keep up.
 	MaxFrames = 3
+	// MaxWideFrames is the limit of a wide window. It covers a download that takes a second.
+	MaxWideFrames = 64
 	// slackUs keeps the jitter of a very short round trip from counting as a queue.
 	slackUs = 200
 	// smoothing is the weight of the past in the average round trip, as in TCP.
@@ -22,9 +24,11 @@ var ErrUnsent = errors.New("the follower acknowledges frames out of order")
 type Window struct {
 	// MaxBytes limits the records in flight.
 	MaxBytes int
+	// IsWide is set while the follower reads packs. Its round trips then include a download, and show no queue.
+	IsWide bool
 
 	sent, acknowledged uint64
-	frames             [MaxFrames]frame // by number
+	frames             [MaxWideFrames]frame // by number
 	bytes              int
 	minUs, averageUs   int64 // round trips, without the time for which the follower has held its acknowledgement back
 }
@@ -37,7 +41,9 @@ type frame struct {
 // Room returns how many bytes of records the next frame may have, or 0 if it must wait.
 func (w *Window) Room() int {
 	limit := uint64(MaxFrames)
-	if w.averageUs > 2*w.minUs+slackUs {
+	if w.IsWide {
+		limit = MaxWideFrames
+	} else if w.averageUs > 2*w.minUs+slackUs {
 		limit = 1
 	}
 	if w.sent-w.acknowledged >= limit {
@@ -49,7 +55,7 @@ func (w *Window) Room() int {
 // Sent notes a frame for which there was Room, and returns its number. The first is 1.
 func (w *Window) Sent(nowUs int64, bytes int) uint64 {
 	w.sent++
-	w.frames[w.sent%MaxFrames] = frame{sentUs: nowUs, bytes: bytes}
+	w.frames[w.sent%MaxWideFrames] = frame{sentUs: nowUs, bytes: bytes}
 	w.bytes += bytes
 	return w.sent
 }
@@ -66,10 +72,12 @@ func (w *Window) Acknowledged(nowUs int64, frames uint64, delayUs int64) (ageUs 
 	}
 	for w.acknowledged < frames {
 		w.acknowledged++
-		w.bytes -= w.frames[w.acknowledged%MaxFrames].bytes
+		w.bytes -= w.frames[w.acknowledged%MaxWideFrames].bytes
 	}
-	ageUs = nowUs - w.frames[frames%MaxFrames].sentUs
-	w.measure(max(ageUs-delayUs, 1))
+	ageUs = nowUs - w.frames[frames%MaxWideFrames].sentUs
+	if !w.IsWide {
+		w.measure(max(ageUs-delayUs, 1))
+	}
 	return ageUs, nil
 }
 

@@ -42,7 +42,7 @@ func Judge(in Input) []Finding {
 	for _, step := range []func(){
 		j.outage, j.addresses, j.brokersDown, j.disks, j.unhealthyBrokers, j.unservedReplicas, j.laggingMetadata,
 		j.offlinePartitions, j.underMinISR, j.blockedWrites, j.underReplicated,
-		j.losses, j.keptRecords, j.troubledLogs, j.buckets, j.restorePoints,
+		j.losses, j.keptRecords, j.troubledLogs, j.buckets, j.bypassedBucket, j.restorePoints,
 		j.acls, j.certificates, j.memory, j.differences, j.setUp,
 	} {
 		step()

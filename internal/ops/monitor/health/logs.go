@@ -148,3 +148,28 @@ func (j *judge) buckets() {
 	f := j.problem(finding.BucketUnavailable, Cluster, "The bucket is unavailable to %s.", named("broker", brokers))
 	f.Details, f.Action = details, `Test it with "tidemark tiered check URL".`
 }
+
+// bypassedBucket reports failures of replication through the bucket. They fail the check only while they last.
+func (j *judge) bypassedBucket() {
+	var direct, resumed []int32
+	var details []string
+	for _, b := range j.PackFaults {
+		if b.Resumed {
+			resumed = append(resumed, b.Broker)
+		} else {
+			direct = append(direct, b.Broker)
+		}
+		details = append(details, closed(fmt.Sprintf("Broker %d: %s", b.Broker, b.Cause)))
+	}
+	var f *Finding
+	switch {
+	case len(direct) > 0:
+		f = j.problem(finding.BucketBypassed, Cluster, "Replication bypasses the bucket on %s.", named("broker", direct))
+		f.Impact = "Topics with replication.path=bucket replicate directly, which loses nothing but costs cross-zone traffic."
+	case len(resumed) > 0:
+		f = j.risk(finding.BucketBypassed, Cluster, "Replication through the bucket failed recently on %s, and has resumed.", named("broker", resumed))
+	default:
+		return
+	}
+	f.Details, f.Action = details, `Test the bucket with "tidemark tiered check URL".`
+}

@@ -241,7 +241,7 @@ groups:
       - alert: NodeDegraded
         expr: >-
           max by (cluster, kind, subject) (
-          tidemark_health_finding{kind=~"broker_unreachable|metadata_lagging|voter_lagging|bucket_unavailable|config_mismatch|retention_held"}
+          tidemark_health_finding{kind=~"broker_unreachable|metadata_lagging|voter_lagging|bucket_unavailable|bucket_bypassed|config_mismatch|retention_held"}
           or tidemark_health_finding{kind=~"records_missing|replicas_offline",severity="warning"})
           or ignoring (alertname, severity) tidemark:held_by_exporter{alertname="NodeDegraded"}
         for: 5m
