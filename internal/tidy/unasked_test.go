@@ -69,6 +69,8 @@ var automaticActions = []struct{ action, lookAlike, allAtOnce string }{
 	{"Suspends uploads and deletions", "TestAMarkerSettingFromAnotherClusterIsReplaced", "TestNoRecordLeavesTheDisksWhileTheBucketHasVanished"},
 	{"Stays out of the bucket", "TestARestartIsNoCopy", "TestAllBrokersOfACopyStayOutOfTheBucketUntilAPersonActs"},
 	{"Rewrites a manifest", "TestAFirstUploadWithoutItsManifestIsNoDamage", "allLeadersWriteTheirManifestsAgain"},
+	{"Bypasses the bucket in replication", "TestOneSlowOrBusyRequestIsNoFailure", "TestReplicationThroughTheBucketSurvivesItsFaultsAndKills"},
+	{"Deletes replication packs", "TestOnlyOldPacksAreDeleted", "TestOnlyOldPacksAreDeleted"},
 }
 
 func TestEachAutomaticActionHasItsTwoTests(t *testing.T) {

@@ -78,10 +78,12 @@ func TestRollingUpgradeFromTheLastReleaseAndBack(t *testing.T) {
 	replace(c.nodes[1], today)
 	c.expect(4, " 3 only supports versions 0-3", "upgrade")
 	replace(c.nodes[2], today)
+	c.setConfig("replication.path", "bucket") // the last release ignores it, and replicates directly
 	c.finalizeAndDowngrade(older)
 	for _, n := range c.nodes {
 		replace(n, older)
 	}
+	c.setConfig("retention.ms", "-1")
 	c.finish()
 	for _, n := range c.nodes {
 		n.Kill()
@@ -121,6 +123,13 @@ func (c *rolling) expect(code int, text string, args ...string) {
 	if got.code != code || !strings.Contains(got.out+got.complaints, text) {
 		c.t.Fatalf("cluster %v: %+v, want exit code %d and %q", args, got, code, text)
 	}
+}
+
+func (c *rolling) setConfig(name, value string) {
+	c.t.Helper()
+	altered, err := c.admin.AlterTopicConfigs(patient(c.t), []kadm.AlterConfig{{Name: name, Value: &value}}, "copy")
+	must(c.t, err)
+	must(c.t, altered[0].Err)
 }
 
 func (c *rolling) replace(n *testkit.Server, program string) {

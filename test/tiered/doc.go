@@ -1,4 +1,5 @@
-// Package tiered tests tiered storage as its users see it: real nodes, real clients, and SeaweedFS as the store.
+// Package tiered tests tiered storage and replication through the bucket as their users see them: real nodes, real
+// clients, and SeaweedFS as the store.
 //
 // With TESTKIT_SOAK=1, as in "make soak", Apache Kafka's consumer and its dump-log take part too.
 //

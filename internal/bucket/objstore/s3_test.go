@@ -318,3 +318,14 @@ func TestWritesAndCopiesAskForTheEncryptionOfTheURL(t *testing.T) {
 		}
 	}
 }
+
+func TestAVersionIDShowsThatDeletedObjectsAreKept(t *testing.T) {
+	for id, want := range map[string]bool{"": false, "null": false, "3HL4kqtJ": true} {
+		synctest.Test(t, func(t *testing.T) {
+			s := withKeys(t, answer(http.StatusOK, "ETag: \"1\"\r\nX-Amz-Version-Id: "+id+"\r\n", ""))
+			if err := s.Put(t.Context(), "key", SelfChecked([]byte("text"))); err != nil || KeepsVersions(s) != want {
+				t.Errorf("with the version %q, it keeps versions: %v, %v", id, KeepsVersions(s), err)
+			}
+		})
+	}
+}

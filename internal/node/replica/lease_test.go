@@ -17,7 +17,7 @@ type leasedRig struct {
 	state atomic.Int32
 }
 
-func newLeasedRig(t *testing.T, durability config.Durability) *leasedRig {
+func newLeasedRig(t *testing.T, durability config.Durability, tune ...func(*rig)) *leasedRig {
 	r := &leasedRig{}
 	r.state.Store(int32(brokerlease.Steady))
 	r.leaderRig = newLeaderRig(t, func(rig *rig) {
@@ -25,6 +25,9 @@ func newLeasedRig(t *testing.T, durability config.Durability) *leasedRig {
 		cfg.Durability = durability
 		rig.cfg["t"] = cfg
 		rig.opts.Lease = func() brokerlease.State { return brokerlease.State(r.state.Load()) }
+		for _, change := range tune {
+			change(rig)
+		}
 	})
 	r.apply(sharedPartition(0, self, true, false))
 	return r

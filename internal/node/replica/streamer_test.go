@@ -27,6 +27,8 @@ type fakeFollower struct {
 	why     error
 	applied uint64
 	denied  atomic.Bool
+
+	readsPacks bool
 }
 
 func (f *fakeFollower) Read() ([]byte, error) {
@@ -38,17 +40,21 @@ func (f *fakeFollower) Read() ([]byte, error) {
 	}
 }
 
-func (f *fakeFollower) Write(p *wire.Payload) error {
+// bytesOf releases the payload.
+func bytesOf(p *wire.Payload) (all []byte) {
 	defer p.Release()
-	var frame []byte
 	for c := range p.Chunks() {
 		if c.Range.File != nil {
 			c.Bytes = make([]byte, c.Range.Len)
 			_, _ = c.Range.File.ReadAt(c.Bytes, c.Range.Pos)
 		}
-		frame = append(frame, c.Bytes...)
+		all = append(all, c.Bytes...)
 	}
-	entries, err := wire.ReadStreamFrame(nil, frame)
+	return all
+}
+
+func (f *fakeFollower) Write(p *wire.Payload) error {
+	entries, err := wire.ReadStreamFrame(nil, bytesOf(p))
 	f.frames <- entries
 	return err
 }
@@ -56,22 +62,23 @@ func (f *fakeFollower) Write(p *wire.Payload) error {
 func (f *fakeFollower) Close(why error) { f.closing.Do(func() { f.why = why; close(f.closed) }) }
 
 func withStream(t *testing.T, test func(f *fakeFollower)) {
-	synctest.Test(t, func(t *testing.T) {
-		f := &fakeFollower{
-			leasedRig: newLeasedRig(t, config.Relaxed),
-			acks:      make(chan []byte), frames: make(chan []wire.StreamEntry, 100), closed: make(chan struct{}),
-		}
-		var serving sync.WaitGroup
-		serving.Go(func() {
-			f.m.ServeStream(f, StreamInput{
-				ReplicaID: 2, ReplicaEpoch: 22, HeartbeatMs: 500, MaxBytes: 1 << 20,
-				Authorized: func() bool { return !f.denied.Load() }, OnCopied: func(string) {},
-			})
+	synctest.Test(t, func(t *testing.T) { test(startStream(t)) })
+}
+
+func startStream(t *testing.T, tune ...func(*rig)) *fakeFollower {
+	f := &fakeFollower{
+		leasedRig: newLeasedRig(t, config.Relaxed, tune...),
+		acks:      make(chan []byte), frames: make(chan []wire.StreamEntry, 100), closed: make(chan struct{}),
+	}
+	var serving sync.WaitGroup
+	serving.Go(func() {
+		f.m.ServeStream(f, StreamInput{
+			ReplicaID: 2, ReplicaEpoch: 22, HeartbeatMs: 500, MaxBytes: 1 << 20,
+			Authorized: func() bool { return !f.denied.Load() }, OnCopied: func(string) {},
 		})
-		defer serving.Wait()
-		defer f.Close(nil)
-		test(f)
 	})
+	t.Cleanup(func() { f.Close(nil); serving.Wait() })
+	return f
 }
 
 func positionAt(offset int64) wire.StreamPosition {
@@ -80,7 +87,7 @@ func positionAt(offset int64) wire.StreamPosition {
 
 // ack acknowledges all frames that the test has taken.
 func (f *fakeFollower) ack(positions ...wire.StreamPosition) {
-	f.acks <- (&wire.StreamAck{Frames: f.applied, Positions: positions}).AppendTo(nil)
+	f.acks <- (&wire.StreamAck{Frames: f.applied, ReadsPacks: f.readsPacks, Positions: positions}).AppendTo(nil)
 	synctest.Wait()
 }
 

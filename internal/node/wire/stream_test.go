@@ -15,12 +15,15 @@ import (
 
 var (
 	streamedKey = types.PartitionKey{TopicID: types.UUID{15: 1}, Partition: 2}
-	someAck     = &StreamAck{Frames: 5, DelayUs: 300, Left: []types.PartitionKey{streamedKey}, Positions: []StreamPosition{{
+	someAck     = &StreamAck{Frames: 5, DelayUs: 300, ReadsPacks: true, Left: []types.PartitionKey{streamedKey}, Positions: []StreamPosition{{
 		PartitionKey: streamedKey, Generation: 3, LeaderEpoch: 4, LastEpoch: 4, Offset: 9, Durable: 8, LogStart: 1, MaxBytes: 256,
 		AwaitsHighWatermark: true,
 	}}}
 	someEntry = StreamEntry{
 		PartitionKey: streamedKey, Generation: 3, LeaderCompacts: true, From: 9, To: 10, HighWatermark: 8, LogStart: 1, Records: []byte{7},
+	}
+	somePointer = StreamEntry{
+		PartitionKey: streamedKey, Pointer: PackPointer{Pack: PackID{TimeMs: 1, Random: 2}, Position: 3, SizeBytes: 4, CRC: 5},
 	}
 )
 
@@ -46,9 +49,10 @@ func TestStreamGolden(t *testing.T) {
 			ReplicaID: 2, ReplicaEpoch: 22, HeartbeatMs: 500, MaxBytes: 10 << 20,
 		}).AppendTo(header),
 		"001f": (&StreamResponse{ErrorCode: 31}).AppendTo(nil),
-		"0000000000000005 0000012c 00000000 00000001" + key + "00000003 00000004 00000004 0000000000000009 0000000000000008" +
+		"0000000000000005 0000012c 01 00000000 00000001" + key + "00000003 00000004 00000004 0000000000000009 0000000000000008" +
 			"0000000000000001 00000100 02 00000001" + key: someAck.AppendTo(nil),
-		key + "00000003 0000 02 0000000000000009 000000000000000a 0000000000000008 0000000000000001 00000001 07": frameWith(someEntry),
+		key + "00000003 0000 02 0000000000000009 000000000000000a 0000000000000008 0000000000000001 00000001 07":            frameWith(someEntry),
+		key + "00000000 0000 04" + strings.Repeat("0", 64) + "0000000000000001 0000000000000002 00000003 00000004 00000005": frameWith(somePointer),
 	} {
 		if hex.EncodeToString(got) != strings.ReplaceAll(want, " ", "") {
 			t.Errorf("the bytes are %x, want %s", got, want)
@@ -70,7 +74,7 @@ func TestStreamMessagesHaveALimit(t *testing.T) {
 
 func FuzzStream(f *testing.F) {
 	f.Add(someAck.AppendTo(nil))
-	f.Add(frameWith(someEntry, someEntry))
+	f.Add(frameWith(someEntry, somePointer))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var req StreamRequest
 		if req.ReadFrom(b) == nil && !bytes.HasPrefix(b, req.AppendTo(nil)) {

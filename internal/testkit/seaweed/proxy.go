@@ -3,9 +3,11 @@ package seaweed
 import (
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
+	"strconv"
 	"sync"
 	"testing"
 	"time"
@@ -25,6 +27,10 @@ const (
 	Forbidden Fault = "forbidden"
 	// Full answers 507 to writes.
 	Full Fault = "full"
+	// Missing answers 404 to reads. Corrupt changes the first byte of a ranged read, and Truncated leaves out its last.
+	Missing   Fault = "missing"
+	Corrupt   Fault = "corrupt"
+	Truncated Fault = "truncated"
 	// Slow lets each request wait for slowBy.
 	Slow Fault = "slow"
 )
@@ -105,12 +111,31 @@ func (p *Proxy) serve(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusForbidden, "InvalidAccessKeyId")
 	case fault == Full && r.Method == http.MethodPut:
 		refuse(w, http.StatusInsufficientStorage, "InsufficientStorage")
+	case fault == Missing && r.Method == http.MethodGet:
+		refuse(w, http.StatusNotFound, "NoSuchKey")
+	case (fault == Corrupt || fault == Truncated) && r.Header.Get("Range") != "":
+		p.damage(w, r, fault)
 	case fault == Slow:
 		time.Sleep(slowBy)
 		fallthrough
 	default:
 		p.forward.ServeHTTP(w, r)
 	}
+}
+
+func (p *Proxy) damage(w http.ResponseWriter, r *http.Request, fault Fault) {
+	answer := httptest.NewRecorder()
+	p.forward.ServeHTTP(answer, r)
+	body := answer.Body.Bytes()
+	if len(body) > 0 && fault == Corrupt {
+		body[0]++
+	} else if len(body) > 0 {
+		body = body[:len(body)-1]
+	}
+	maps.Copy(w.Header(), answer.Header())
+	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
+	w.WriteHeader(answer.Code)
+	_, _ = w.Write(body) // the client may have left
 }
 
 func refuse(w http.ResponseWriter, status int, code string) {

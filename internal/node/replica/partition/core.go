@@ -42,7 +42,7 @@ type Config struct {
 	Strict       bool  // durability=strict: only durable bytes count
 	// StallTimeMaxMs is replica.stall.time.max.ms. With 0, no replica counts as stalled or slow.
 	StallTimeMaxMs int64
-	// TransitMs is how long records may wait for the bucket on their way to a follower. That is no stall.
+	// TransitMs is how long records may wait for the bucket on their way to a follower. That is neither a stall nor lag.
 	TransitMs int64
 	// Brokers looks up a broker in the newest image. If nil, every broker is unknown.
 	Brokers func(id int32) Broker

@@ -65,7 +65,7 @@ func (r *remote) reset(nowMs, leaderEnd int64, newLeader, inSync bool) {
 // caughtUp reports whether the follower is at the leader's log end, or was caught up
 // within the lag limit.
 func (c *Core) caughtUp(r *remote, nowMs int64) bool {
-	return r.position(c.strict()) == c.logEnd || nowMs-r.lastCaughtUpMs <= c.cfg.LagTimeMaxMs
+	return r.position(c.strict()) == c.logEnd || nowMs-r.lastCaughtUpMs <= c.cfg.LagTimeMaxMs+c.cfg.TransitMs
 }
 
 func (r *remote) disk() Disk { return Disk{Broker: r.id, Dir: r.dir} }

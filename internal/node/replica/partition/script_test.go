@@ -87,7 +87,7 @@ func (h *harness) run(t *testing.T, d *datadriven.TestData) string {
 	case "new":
 		h.cfg = Config{
 			NodeID: int32(a.int("node", 1)), LagTimeMaxMs: 1000, MinISR: int(a.int("min-isr", 1)), Strict: d.HasArg("strict"),
-			StallTimeMaxMs: a.int("stall", 0), Brokers: func(id int32) Broker { return h.brokers[id] },
+			StallTimeMaxMs: a.int("stall", 0), TransitMs: a.int("transit", 0), Brokers: func(id int32) Broker { return h.brokers[id] },
 		}
 		h.c = New(h.cfg, a.int("hw", 0))
 		h.log = LogEnds{}

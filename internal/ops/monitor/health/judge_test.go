@@ -216,6 +216,12 @@ var incidents = []struct {
 	{"a wrong bucket", func(s *site) {
 		s.BucketFaults = []cluster.BucketFault{{Broker: 1, BucketFault: strayreport.BucketFault{Wrong: true, Cause: "no marker"}}}
 	}, "bucket_unavailable/cluster", "no marker"},
+	{"a bypassed bucket", func(s *site) {
+		s.PackFaults = []cluster.PackFault{{Broker: 1, PackFault: strayreport.PackFault{Cause: "it is full"}}}
+	}, "bucket_bypassed/cluster", "replicate directly|it is full"},
+	{"a pack that was missing", func(s *site) {
+		s.PackFaults = []cluster.PackFault{{Broker: 1, PackFault: strayreport.PackFault{Resumed: true, Cause: "it is missing"}}}
+	}, "bucket_bypassed/cluster?", "has resumed|it is missing"},
 	{"a store that fails", func(s *site) {
 		s.log(logstate.Unavailable, nil)
 		s.BucketFaults = []cluster.BucketFault{{Broker: 1, BucketFault: strayreport.BucketFault{Cause: "timeout"}}}
