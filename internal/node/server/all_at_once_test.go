@@ -33,14 +33,14 @@ func noNodeMendsWhatAllLack(s *choreScene) {
 				s.must(errors.Join(disk.RemoveAll(path), disk.MkdirAll("/a"), disk.MkdirAll("/b")))
 			}
 			s.disks[id] = disk
-			before = append(before, s.filesBelow(disk, "/"))
+			before = append(before, s.storedFiles(disk, "/"))
 			nodes = append(nodes, runNode(s.config(id), disk))
 		}
 		for id, n := range nodes {
 			if err := <-n.done; err == nil || !strings.Contains(err.Error(), "could not make up for that") {
 				s.t.Errorf("without %v, node %d has ended with %v", gone, id, err)
 			}
-			if after := s.filesBelow(s.disks[id], "/"); !slices.Equal(after, before[id]) {
+			if after := s.storedFiles(s.disks[id], "/"); !slices.Equal(after, before[id]) {
 				s.t.Errorf("without %v, the files of node %d were %v, and are %v", gone, id, before[id], after)
 			}
 		}

@@ -417,12 +417,17 @@ func unmountedDiskComesBack(s *choreScene) {
 	s.hasEverything()
 }
 
+// storedFiles leaves out the space reserve, which a timer creates at any point of a start.
+func (s *choreScene) storedFiles(disk vfs.FS, name string) []string {
+	return slices.DeleteFunc(s.filesBelow(disk, name), func(file string) bool { return path.Base(file) == "space-reserve" })
+}
+
 func refusalStandsWithoutPeers(s *choreScene) {
 	s.remove(metadataLogInA + "/quorum-state")
-	before := s.filesBelow(s.disks[0], "/a")
+	before := s.storedFiles(s.disks[0], "/a")
 	s.set = append(s.set, "initial.broker.registration.timeout.ms=300")
 	s.refuses(0, "has forgotten whom it voted for")
-	if after := s.filesBelow(s.disks[0], "/a"); !slices.Equal(after, before) {
+	if after := s.storedFiles(s.disks[0], "/a"); !slices.Equal(after, before) {
 		s.t.Errorf("the files were %v, and are %v", before, after)
 	}
 }
