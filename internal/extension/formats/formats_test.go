@@ -42,7 +42,9 @@ func TestThePageHasTheTable(t *testing.T) {
 		if f.Level > CurrentLevel {
 			t.Errorf("%s has level %d, which no cluster of this release reaches", f.Name, f.Level)
 		}
-		want += fmt.Sprintf("| %d | %s | %s |\n", f.Level, f.Name, f.Where)
+		if f.Level > 0 {
+			want += fmt.Sprintf("| %d | %s | %s |\n", f.Level, f.Name, f.Where)
+		}
 	}
 	if *update {
 		if err := os.WriteFile(page, []byte(want), 0o644); err != nil {
