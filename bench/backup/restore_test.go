@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/tidemark-io/tidemark/bench/internal/load"
+	"github.com/tidemark-io/tidemark/bench/internal/memstore"
 	"github.com/tidemark-io/tidemark/internal/bucket/objstore"
 	"github.com/tidemark-io/tidemark/internal/bucket/tier"
 	"github.com/tidemark-io/tidemark/internal/testkit"
@@ -21,30 +22,33 @@ import (
 	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
-// restoring is a node whose point is in a distantStore.
+// distant is a store that is slow and unreliable.
+var distant = memstore.Model{Delay: func(string) time.Duration { return 30 * time.Millisecond }, StreamBytesPerSecond: 90e6, BusyEvery: 100}
+
+// restoring is a node whose point is in a distant store.
 type restoring struct {
 	cluster
-	store *distantStore
+	store *memstore.Store
 }
 
 func BenchmarkRestore(b *testing.B) {
 	for _, logMiB := range sized([]int64{256, 2560}, []int64{24}) {
 		b.Run(fmt.Sprint(logMiB, "-MiB"), func(b *testing.B) {
-			store := newDistantStore(b)
-			r := restoring{start(b, 1, store.settings(onlyOnDemand, "remote.log.upload.interval.ms=200", "remote.log.manager.task.interval.ms=100")...), store}
+			store := memstore.Start(b)
+			r := restoring{start(b, 1, store.Settings(onlyOnDemand, "remote.log.upload.interval.ms=200", "remote.log.manager.task.interval.ms=100")...), store}
 			r.fill(topic, logMiB, nil)
 			smallBytes := r.fill("small", logMiB/20, nil)
 			tieredBytes := r.fill("tiered", logMiB/20, map[string]string{"remote.storage.enable": "true"})
 			testkit.Until(b, "the slices", func() bool {
-				_, sizeBytes := store.find("", tier.LogSuffix)
+				_, sizeBytes := store.Find("", tier.LogSuffix)
 				return sizeBytes >= tieredBytes
 			})
 			r.turnOn()
-			store.isDistant.Store(true)
+			store.Behave(distant)
 
-			store.sentBytes.Store(0)
-			r.awaitExit(r.begin("remote", "restore", store.url(), "small", "--as", "back", "--at", "latest", "--yes", "-b", r.Bootstrap()))
-			b.ReportMetric(float64(store.sentBytes.Load()-store.sliceBytes.Load())/float64(smallBytes), "topic-read/needed")
+			store.SentBytes.Store(0)
+			r.awaitExit(r.begin("remote", "restore", store.URL(), "small", "--as", "back", "--at", "latest", "--yes", "-b", r.Bootstrap()))
+			b.ReportMetric(float64(store.SentBytes.Load()-store.SliceBytes.Load())/float64(smallBytes), "topic-read/needed")
 			r.Nodes[0].Stop()
 			r.measureInterruptions(r.measureWhole())
 			r.measureOneOfThree()
@@ -87,13 +91,13 @@ func (r restoring) beginRestore(more ...string) *exec.Cmd {
 // reset empties the disk and the counters.
 func (r restoring) reset() {
 	r.must(os.RemoveAll(r.Nodes[0].Dir))
-	r.store.sentBytes.Store(0)
-	r.store.sliceBytes.Store(0)
+	r.store.SentBytes.Store(0)
+	r.store.SliceBytes.Store(0)
 }
 
 // measureWhole returns what a restore downloads without trouble.
 func (r restoring) measureWhole() int64 {
-	packs, neededBytes := r.store.find("", ".pack")
+	packs, neededBytes := r.store.Find("", ".pack")
 	r.reset()
 	bare := r.download(packs)
 	r.reset()
@@ -103,14 +107,14 @@ func (r restoring) measureWhole() int64 {
 	took := time.Since(began).Seconds()
 	r.b.ReportMetric(float64(neededBytes)/1e6/took, "MB/s")
 	r.b.ReportMetric(bare.Seconds()/took, "rate/bare")
-	r.b.ReportMetric(float64(r.store.sentBytes.Load())/float64(neededBytes), "read/needed")
-	r.b.ReportMetric(float64(r.store.sliceBytes.Load()), "tiered-bytes")
-	return r.store.sentBytes.Load()
+	r.b.ReportMetric(float64(r.store.SentBytes.Load())/float64(neededBytes), "read/needed")
+	r.b.ReportMetric(float64(r.store.SliceBytes.Load()), "tiered-bytes")
+	return r.store.SentBytes.Load()
 }
 
 // download writes the packs to files on the node's disk, and fsyncs those.
 func (r restoring) download(packs []string) time.Duration {
-	store, err := objstore.Open(objstore.Options{URL: r.store.url()})
+	store, err := objstore.Open(objstore.Options{URL: r.store.URL()})
 	r.must(err, os.MkdirAll(r.Nodes[0].Dir, 0o700))
 	began := time.Now()
 	r.must(objstore.Each(r.b.Context(), len(packs), func(ctx context.Context, i int) error {
@@ -138,9 +142,9 @@ func (r restoring) measureInterruptions(wholeBytes int64) {
 		cmd := r.beginRestore("--cluster-id", id)
 		ctx, cancel := context.WithTimeout(r.b.Context(), time.Minute)
 		defer cancel()
-		r.must(wait.Until(ctx, time.Millisecond, func() (bool, error) { return r.store.sentBytes.Load() > wholeBytes/4*3, nil }))
+		r.must(wait.Until(ctx, time.Millisecond, func() (bool, error) { return r.store.SentBytes.Load() > wholeBytes/4*3, nil }))
 		r.awaitExit(interrupt(cmd))
-		r.b.ReportMetric(float64((r.store.sentBytes.Load()-wholeBytes)/(1<<20)), unit)
+		r.b.ReportMetric(float64((r.store.SentBytes.Load()-wholeBytes)/(1<<20)), unit)
 	}
 	measure("kill-again-MiB", "KilledKilledKilledKilQ", func(cmd *exec.Cmd) *exec.Cmd {
 		r.must(cmd.Process.Kill())
@@ -148,8 +152,8 @@ func (r restoring) measureInterruptions(wholeBytes int64) {
 		return r.begin(cmd.Args[1:]...)
 	})
 	measure("503-again-MiB", "BusyBusyBusyBusyBusyBQ", func(cmd *exec.Cmd) *exec.Cmd {
-		r.store.isBusy.Store(true)
-		defer r.store.isBusy.Store(false)
+		r.store.Behave(memstore.Model{Delay: distant.Delay, BusyEvery: 1})
+		defer r.store.Behave(distant)
 		r.must(wait.Sleep(r.b.Context(), sized(*outage, time.Second)))
 		return cmd
 	})
@@ -159,8 +163,8 @@ func (r restoring) measureInterruptions(wholeBytes int64) {
 func (r restoring) measureOneOfThree() {
 	r.reset()
 	r.awaitExit(r.beginRestore("--cluster-id", "ThirdThirdThirdThirdTQ", "--brokers", "0,1,2"))
-	_, allBytes := r.store.find("", ".pack")
-	r.b.ReportMetric(3*float64(r.store.sentBytes.Load())/float64(allBytes), "third-read/needed")
+	_, allBytes := r.store.Find("", ".pack")
+	r.b.ReportMetric(3*float64(r.store.SentBytes.Load())/float64(allBytes), "third-read/needed")
 }
 
 // BenchmarkCleaning gives a node the expired packs of ten minutes, which is the time between two of its checks.
@@ -168,21 +172,21 @@ func BenchmarkCleaning(b *testing.B) {
 	const packMiB = 8
 	for _, writtenMiBPerSecond := range sized([]int32{14, 140}, []int32{2}) {
 		b.Run(fmt.Sprint(writtenMiBPerSecond, "-MiB-a-second"), func(b *testing.B) {
-			store := newDistantStore(b)
-			c := start(b, 1, store.settings(onlyOnDemand)...)
+			store := memstore.Start(b)
+			c := start(b, 1, store.Settings(onlyOnDemand)...)
 			c.turnOn()
 			old := tier.Upload{Attempt: tier.Attempt{TimeMs: 1e12}, Packs: writtenMiBPerSecond * 600 / packMiB}
 			for n := range old.Packs {
-				store.put(tier.PackFolder(rig.ClusterID)+old.PackName(n), []byte{0}, time.UnixMilli(old.Attempt.TimeMs))
+				store.Put(tier.PackFolder(rig.ClusterID)+old.PackName(n), []byte{0}, time.UnixMilli(old.Attempt.TimeMs))
 			}
-			store.isDistant.Store(true)
+			store.Behave(distant)
 			began := time.Now()
 			c.takePoint()
 			ctx, cancel := context.WithTimeout(b.Context(), 20*time.Second)
 			defer cancel()
 			var left []string
 			wait.Until(ctx, 50*time.Millisecond, func() (bool, error) {
-				left, _ = store.find(tier.PackFolder(rig.ClusterID)+old.Attempt.String(), "")
+				left, _ = store.Find(tier.PackFolder(rig.ClusterID)+old.Attempt.String(), "")
 				return len(left) == 0, nil
 			})
 			b.ReportMetric(1-float64(len(left))/float64(old.Packs), "deleted/written")

@@ -21,6 +21,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -296,7 +297,7 @@ func serveLinks(delayText string, routes []string) error {
 		if err != nil {
 			return err
 		}
-		go func() { failed <- link.Serve(l, to, delay) }()
+		go func() { failed <- link.Serve(l, to, delay, new(atomic.Int64)) }()
 	}
 	return <-failed
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -23,7 +24,7 @@ func listen(t *testing.T) (l *net.TCPListener, port int) {
 // linkTo returns the port of a link to toPort.
 func linkTo(t *testing.T, toPort int, delay time.Duration) int {
 	l, port := listen(t)
-	go func() { _ = Serve(l, toPort, delay) }()
+	go func() { _ = Serve(l, toPort, delay, new(atomic.Int64)) }()
 	return port
 }
 

@@ -7,6 +7,7 @@ import (
 	"net"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -24,18 +25,19 @@ const (
 func Addr(port int) string { return fmt.Sprint("127.0.0.1:", port) }
 
 // Serve connects each connection of l to toPort, with the delay in each direction. It returns when l fails.
-func Serve(l *net.TCPListener, toPort int, delay time.Duration) error {
+// It adds the bytes of both directions to carried.
+func Serve(l *net.TCPListener, toPort int, delay time.Duration, carried *atomic.Int64) error {
 	for {
 		near, err := l.AcceptTCP()
 		if err != nil {
 			return err
 		}
-		go join(near, toPort, delay)
+		go join(near, toPort, delay, carried)
 	}
 }
 
 // join returns when both sides have closed. If nothing listens on toPort, it closes near at once.
-func join(near *net.TCPConn, toPort int, delay time.Duration) {
+func join(near *net.TCPConn, toPort int, delay time.Duration, carried *atomic.Int64) {
 	defer near.Close()
 	far, err := net.DialTCP("tcp", nil, &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: toPort})
 	if err != nil {
@@ -53,8 +55,8 @@ func join(near *net.TCPConn, toPort int, delay time.Duration) {
 	}
 	defer unix.Close(farFd)
 	var directions sync.WaitGroup
-	directions.Go(func() { forward(nearFd, farFd, delay) })
-	directions.Go(func() { forward(farFd, nearFd, delay) })
+	directions.Go(func() { forward(nearFd, farFd, delay, carried) })
+	directions.Go(func() { forward(farFd, nearFd, delay, carried) })
 	directions.Wait()
 }
 
@@ -77,10 +79,12 @@ func detach(c *net.TCPConn) (fd int, err error) {
 }
 
 // forward copies one direction. The end of the stream arrives behind the last byte. After an error both directions end.
-func forward(from, to int, delay time.Duration) {
-	runtime.LockOSThread() // the thread ends with the goroutine, and its priority with it
-	prioritizeThread()
-	d := direction{from: from, to: to, delay: delay, buffer: make([]byte, readBytes)}
+func forward(from, to int, delay time.Duration, carried *atomic.Int64) {
+	if delay > 0 {
+		runtime.LockOSThread() // the thread ends with the goroutine, and its priority with it
+		prioritizeThread()
+	}
+	d := direction{from: from, to: to, delay: delay, carried: carried, buffer: make([]byte, readBytes)}
 	if err := d.run(); err == nil {
 		_ = unix.Shutdown(to, unix.SHUT_WR) // if the receiver is gone, the other direction notices
 		return
@@ -109,6 +113,7 @@ func HasPriority() bool {
 type direction struct {
 	from, to  int
 	delay     time.Duration
+	carried   *atomic.Int64
 	buffer    []byte
 	held      []chunk // the oldest first
 	heldBytes int
@@ -160,6 +165,7 @@ func (d *direction) read() error {
 	d.ended = n == 0
 	d.held = append(d.held, chunk{bytes: append([]byte(nil), d.buffer[:n]...), due: due})
 	d.heldBytes += n
+	d.carried.Add(int64(n))
 	return nil
 }
 

@@ -18,12 +18,14 @@ const retryBackoff = 100 * time.Millisecond
 // Numbered is an idempotent producer that writes a numbered record every millisecond to a
 // topic with one partition, whichever broker leads it.
 type Numbered struct {
-	client      *kgo.Client
-	topic       string
-	ctx         context.Context // ends with the first record that fails, or with Close
-	cancel      context.CancelCauseFunc
-	stop, done  chan struct{}
-	sent, acked atomic.Uint64
+	client       *kgo.Client
+	topic        string
+	ctx          context.Context // ends with the first record that fails, or with Close
+	cancel       context.CancelCauseFunc
+	stop, done   chan struct{}
+	sent, acked  atomic.Uint64
+	lastAck      time.Time // belongs to the callbacks, which run one at a time
+	longestPause atomic.Int64
 }
 
 // StartNumbered starts to produce. Call Close in the end.
@@ -54,10 +56,20 @@ func (n *Numbered) produce() {
 				n.cancel(err)
 				return
 			}
-			n.acked.Add(1)
+			n.noteAck(time.Now())
 		})
 	}
 }
+
+func (n *Numbered) noteAck(now time.Time) {
+	if n.acked.Add(1) > 1 {
+		n.longestPause.Store(max(n.longestPause.Load(), int64(now.Sub(n.lastAck))))
+	}
+	n.lastAck = now
+}
+
+// LongestPause returns the longest time between two acknowledgements so far.
+func (n *Numbered) LongestPause() time.Duration { return time.Duration(n.longestPause.Load()) }
 
 func (n *Numbered) await(what string, every time.Duration, done func(context.Context) bool) error {
 	ctx, cancel := context.WithTimeout(n.ctx, ioTimeout)

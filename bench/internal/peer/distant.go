@@ -21,6 +21,9 @@ type Links struct {
 	p         rig.Process
 }
 
+// SplitListeners keep the traffic between brokers apart from that of clients.
+var SplitListeners = []rig.Listener{{Protocol: rig.Plaintext}, {Name: rig.InternalListener, Protocol: rig.Plaintext}}
+
 // NewDistantCluster is NewCluster for nodes that reach each other only through Links, both as brokers and as
 // controllers. Clients reach them directly.
 func NewDistantCluster(p Peer, settings ...string) (Cluster, *Links, error) {
@@ -30,22 +33,25 @@ func NewDistantCluster(p Peer, settings ...string) (Cluster, *Links, error) {
 	}
 	c, err := newCluster(p, "-distant", func(spec *rig.Spec) {
 		spec.Settings = slices.Concat(spec.Settings, settings)
-		spec.Listeners = []rig.Listener{{Protocol: rig.Plaintext}, {Name: rig.InternalListener, Protocol: rig.Plaintext}}
+		spec.Listeners = SplitListeners
 	})
 	if err != nil {
 		return nil, nil, err
 	}
 	links := &Links{}
 	for _, member := range c {
-		if err := links.putInFrontOf(member.(*broker).node); err != nil {
+		if err := Reroute(member.(*broker).node, links.add); err != nil {
 			return nil, nil, err
 		}
 	}
 	return c, links, nil
 }
 
-// putInFrontOf takes over the two ports at which other nodes expect n, and lets n listen on new ones.
-func (l *Links) putInFrontOf(n *rig.Node) error {
+func (l *Links) add(from, to int) { l.routes = append(l.routes, fmt.Sprintf("%d:%d", from, to)) }
+
+// Reroute frees the two ports at which other nodes expect n, and lets n listen on new ones. It calls connect for each
+// pair. The cluster must have SplitListeners.
+func Reroute(n *rig.Node, connect func(from, to int)) error {
 	port, err := rig.FreePorts(2)
 	if err != nil {
 		return err
@@ -55,7 +61,7 @@ func (l *Links) putInFrontOf(n *rig.Node) error {
 	for i, name := range []string{rig.InternalListener, rig.ControllerListener} {
 		listeners += "," + name + "://" + link.Addr(port+i)
 		advertised += "," + name + "://" + n.Addr(name)
-		l.routes = append(l.routes, fmt.Sprintf("%d:%d", n.Port(name), port+i))
+		connect(n.Port(name), port+i)
 	}
 	n.Settings = append(n.Settings, "listeners="+listeners, "advertised.listeners="+advertised, "inter.broker.listener.name="+rig.InternalListener)
 	return nil

@@ -1,4 +1,4 @@
-package backup
+package memstore
 
 import (
 	"cmp"
@@ -19,20 +19,28 @@ import (
 	"github.com/tidemark-io/tidemark/internal/wait"
 )
 
-const (
-	requestTakes         = 30 * time.Millisecond
-	streamBytesPerSecond = 90e6
-	// busyEvery is the number of requests of which one gets 503.
-	busyEvery = 100
-)
+// Model is how a store behaves. The zero value answers at once, and never fails.
+type Model struct {
+	// Delay returns how long a request with an HTTP method takes.
+	Delay func(method string) time.Duration
+	// StreamBytesPerSecond limits each download.
+	StreamBytesPerSecond int64
+	// BusyEvery is the number of requests of which one gets 503.
+	BusyEvery int64
+	// Keep is the time after which an uploaded object is deleted.
+	Keep time.Duration
+}
 
-// distantStore is a bucket in memory with the API of S3, on loopback. It is slow and unreliable while isDistant is set.
-type distantStore struct {
-	endpoint          string
-	isDistant, isBusy atomic.Bool
-	requests          atomic.Int64
-	// sentBytes counts what reads have got, and sliceBytes the tiered records among that.
-	sentBytes, sliceBytes atomic.Int64
+// Store is one bucket.
+type Store struct {
+	// Puts and Gets count uploads and downloads as they arrive.
+	Puts, Gets atomic.Int64
+	// SentBytes counts what reads have got, and SliceBytes the tiered records among that.
+	SentBytes, SliceBytes atomic.Int64
+
+	endpoint string
+	model    atomic.Pointer[Model]
+	requests atomic.Int64
 
 	mu      sync.Mutex
 	objects map[string]storedObject
@@ -43,8 +51,10 @@ type storedObject struct {
 	written time.Time
 }
 
-func newDistantStore(b *testing.B) *distantStore {
-	s := &distantStore{objects: map[string]storedObject{}}
+// Start serves an empty store until the benchmark ends, and puts its keys into the environment.
+func Start(b *testing.B) *Store {
+	s := &Store{objects: map[string]storedObject{}}
+	s.Behave(Model{})
 	server := httptest.NewServer(s)
 	b.Cleanup(server.Close)
 	s.endpoint = server.URL
@@ -54,33 +64,40 @@ func newDistantStore(b *testing.B) *distantStore {
 	return s
 }
 
-func (s *distantStore) url() string { return "s3://bench?endpoint=" + s.endpoint }
+// Behave applies a model to the requests that arrive from now on.
+func (s *Store) Behave(m Model) { s.model.Store(&m) }
 
-func (s *distantStore) settings(more ...string) []string {
-	return append(more, "remote.log.storage.url="+s.url(), "remote.log.storage.access.key=bench", "remote.log.storage.secret.key=bench-secret")
+// URL returns the address of the bucket.
+func (s *Store) URL() string { return "s3://bench?endpoint=" + s.endpoint }
+
+// Settings returns more, and the settings that give a node this bucket.
+func (s *Store) Settings(more ...string) []string {
+	return append(more, "remote.log.storage.url="+s.URL(), "remote.log.storage.access.key=bench", "remote.log.storage.secret.key=bench-secret")
 }
 
-func (s *distantStore) put(key string, data []byte, written time.Time) {
+// Put stores an object without a request.
+func (s *Store) Put(key string, data []byte, written time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.objects[key] = storedObject{data, written}
 }
 
-func (s *distantStore) get(key string) (storedObject, bool) {
+func (s *Store) get(key string) (storedObject, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	o, exists := s.objects[key]
 	return o, exists
 }
 
-func (s *distantStore) remove(key string) {
+// Remove deletes an object without a request.
+func (s *Store) Remove(key string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.objects, key)
 }
 
-// find returns keys in their order, and the size of their objects.
-func (s *distantStore) find(prefix, suffix string) (keys []string, sizeBytes int64) {
+// Find returns keys in their order, and the size of their objects.
+func (s *Store) Find(prefix, suffix string) (keys []string, sizeBytes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for key, o := range s.objects {
@@ -98,55 +115,64 @@ func refuse(w http.ResponseWriter, status int, code string) {
 	fmt.Fprintf(w, "<Error><Code>%s</Code></Error>", code)
 }
 
-func (s *distantStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+// ServeHTTP implements http.Handler.
+func (s *Store) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body := make([]byte, max(r.ContentLength, 0))
 	_, err := io.ReadFull(r.Body, body)
-	if s.isDistant.Load() {
-		wait.Sleep(r.Context(), requestTakes)
+	key, m := strings.TrimPrefix(r.URL.Path, "/bench/"), s.model.Load()
+	if r.Method == http.MethodPut {
+		s.Puts.Add(1)
+	} else if r.Method == http.MethodGet && key != "" {
+		s.Gets.Add(1)
+	}
+	if m.Delay != nil {
+		_ = wait.Sleep(r.Context(), m.Delay(r.Method)) // a request that the client has given up still takes effect
 	}
 	w.Header().Set("ETag", `"0"`)
 	w.Header().Set("Content-Type", "application/xml")
-	key := strings.TrimPrefix(r.URL.Path, "/bench/")
 	_, copied, _ := strings.Cut(r.Header.Get("X-Amz-Copy-Source"), "bench/")
 	o, exists := s.get(cmp.Or(copied, key))
 	switch {
-	case err != nil || s.isBusy.Load() || s.isDistant.Load() && s.requests.Add(1)%busyEvery == 0:
+	case err != nil || m.BusyEvery > 0 && s.requests.Add(1)%m.BusyEvery == 0:
 		refuse(w, http.StatusServiceUnavailable, "SlowDown")
 	case r.Method == http.MethodPost:
 		s.removeBatch(w, body)
 	case r.Method == http.MethodDelete:
-		s.remove(key)
+		s.Remove(key)
 		w.WriteHeader(http.StatusNoContent)
 	case r.Method == http.MethodPut && copied == "":
-		s.put(key, body, time.Now())
+		s.Put(key, body, time.Now())
+		if m.Keep > 0 {
+			time.AfterFunc(m.Keep, func() { s.Remove(key) })
+		}
 	case key == "":
 		s.list(w, r.FormValue("prefix"), r.FormValue("continuation-token"))
 	case !exists:
 		refuse(w, http.StatusNotFound, "NoSuchKey")
 	case copied != "":
-		s.put(key, o.data, time.Now())
+		s.Put(key, o.data, time.Now())
 		fmt.Fprint(w, `<CopyObjectResult><ETag>"0"</ETag></CopyObjectResult>`)
 	default:
-		s.send(w, r, o)
+		s.send(w, r, o, m.StreamBytesPerSecond)
 	}
 }
 
-func (s *distantStore) removeBatch(w io.Writer, body []byte) {
+func (s *Store) removeBatch(w io.Writer, body []byte) {
 	var asked struct {
 		Keys []string `xml:"Object>Key"`
 	}
-	xml.Unmarshal(body, &asked)
+	_ = xml.Unmarshal(body, &asked) // then no deletion is confirmed
 	fmt.Fprint(w, "<DeleteResult>")
 	for _, key := range asked.Keys {
-		s.remove(key)
+		s.Remove(key)
 		fmt.Fprintf(w, "<Deleted><Key>%s</Key></Deleted>", key)
 	}
 	fmt.Fprint(w, "</DeleteResult>")
 }
 
-func (s *distantStore) list(w io.Writer, prefix, after string) {
+func (s *Store) list(w io.Writer, prefix, after string) {
 	const pageKeys = 1000
-	names, _ := s.find(prefix, "")
+	names, _ := s.Find(prefix, "")
 	for i, key := range names {
 		names[i] = prefix + strings.SplitAfterN(key[len(prefix):], "/", 2)[0]
 	}
@@ -167,7 +193,7 @@ func (s *distantStore) list(w io.Writer, prefix, after string) {
 	fmt.Fprint(w, "</ListBucketResult>")
 }
 
-func (s *distantStore) send(w http.ResponseWriter, r *http.Request, o storedObject) {
+func (s *Store) send(w http.ResponseWriter, r *http.Request, o storedObject, bytesPerSecond int64) {
 	first, last, status := 0, len(o.data)-1, http.StatusOK
 	if n, _ := fmt.Sscanf(r.Header.Get("Range"), "bytes=%d-%d", &first, &last); n > 0 {
 		last = min(last, len(o.data)-1)
@@ -180,11 +206,13 @@ func (s *distantStore) send(w http.ResponseWriter, r *http.Request, o storedObje
 	w.WriteHeader(status)
 	due := time.Now()
 	for part := range slices.Chunk(data, 512<<10) {
-		due = due.Add(time.Duration(len(part)) * time.Second / streamBytesPerSecond)
-		wait.Sleep(r.Context(), time.Until(due))
-		s.sentBytes.Add(int64(len(part)))
+		if bytesPerSecond > 0 {
+			due = due.Add(time.Duration(len(part)) * time.Second / time.Duration(bytesPerSecond))
+			_ = wait.Sleep(r.Context(), time.Until(due)) // the write then fails
+		}
+		s.SentBytes.Add(int64(len(part)))
 		if strings.HasSuffix(r.URL.Path, tier.LogSuffix) {
-			s.sliceBytes.Add(int64(len(part)))
+			s.SliceBytes.Add(int64(len(part)))
 		}
 		if _, err := w.Write(part); err != nil {
 			return
