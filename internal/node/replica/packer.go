@@ -15,6 +15,9 @@ import (
 // for each pack. A mode that followed the recent rate would oscillate, because latency limits a producer's rate.
 const minPackBytes = 128 << 10
 
+// minGather lets the batches of one request, and the requests of one burst, share a pack.
+const minGather = 5 * time.Millisecond
+
 // packer collects what this broker appends as leader into packs, for the followers that read them. It holds the records
 // back from those followers until their pack is in the bucket, or has been given up.
 //
@@ -28,12 +31,14 @@ type packer struct {
 	open     *pack   // nil while no records wait for one
 	sealed   []*pack // are offered in this order
 	numbered uint64
+	sealedAt time.Time // of the last pack that was large enough to upload
 	closed   bool
 }
 
 // pack has new records of some partitions. The logs are read only when it is sealed.
 type pack struct {
 	number    uint64
+	openedAt  time.Time
 	pieces    []*piece
 	sizeBytes int
 	due       *time.Timer // seals it, and then gives it up
@@ -97,10 +102,14 @@ func (pk *packer) take(r *packRun, end int64, sizeBytes int) {
 	}
 	if pk.open == nil {
 		pk.numbered++
-		k := &pack{number: pk.numbered}
+		k := &pack{number: pk.numbered, openedAt: time.Now()}
 		pk.open, k.due = k, time.AfterFunc(transit.PackEvery, func() { pk.sealIfOpen(k) })
 	}
 	k := pk.open
+	if k.sizeBytes < minPackBytes && k.sizeBytes+sizeBytes >= minPackBytes {
+		// The wait only limits the rate of requests, so the time since the last upload counts towards it.
+		k.due.Reset(max(transit.PackEvery-time.Since(pk.sealedAt), min(minGather, transit.PackEvery-time.Since(k.openedAt))))
+	}
 	if k.sizeBytes += sizeBytes; end <= r.taken { // the call for a later append has come first
 		return
 	}
@@ -128,6 +137,7 @@ func (pk *packer) seal() {
 		pk.decideLocked(k, nil)
 		return
 	}
+	pk.sealedAt = time.Now()
 	pieces := slices.Clone(k.pieces)
 	k.due = time.AfterFunc(transit.PutTimeout, func() { pk.decide(k, nil) })
 	pk.shipping.Go(func() { pk.decide(k, pk.upload(pieces)) })

@@ -122,6 +122,20 @@ func TestASmallPackGoesDirectlyAndTheNextOneDoesNot(t *testing.T) {
 	})
 }
 
+func TestAPackWaitsOnlyUntilThePreviousOneIsOldEnough(t *testing.T) {
+	withPacks(t, func(f packReader) {
+		f.writeLarge()
+		time.Sleep(minGather)
+		f.want(2, 3, true)
+		time.Sleep(transit.PackEvery / 2)
+		f.writeLarge()
+		time.Sleep(transit.PackEvery/2 - time.Millisecond)
+		f.wantNothing()
+		time.Sleep(time.Millisecond)
+		f.want(3, 4, true)
+	})
+}
+
 func TestAFullPackDoesNotWaitForItsDeadline(t *testing.T) {
 	withPacks(t, func(f packReader) {
 		fit := int64(f.m.opts.Transit.MaxPackBytes()/minPackBytes - 1)

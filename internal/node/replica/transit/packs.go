@@ -18,7 +18,8 @@ import (
 
 // A record waits at most MaxDelay for the bucket.
 const (
-	// PackEvery is how long a leader collects records for a pack.
+	// PackEvery is the longest that a leader collects records for a pack, and the shortest time between two uploads
+	// of packs that are not full.
 	PackEvery = 250 * time.Millisecond
 	// PutTimeout and getTimeout include the second attempt.
 	PutTimeout, getTimeout = 1500 * time.Millisecond, time.Second
