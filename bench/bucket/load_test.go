@@ -58,7 +58,7 @@ func BenchmarkThroughput(b *testing.B) {
 				c := start(b)
 				c.createLed(path, ledPartitions)
 				syscall.Sync()
-				c.saturate(path, settle)
+				c.saturate(path, regional.Keep) // the store's memory grows for so long
 				cpu, sent, began := c.cpuSeconds(), c.store.SentBytes.Load(), time.Now()
 				written := c.saturate(path, *length)
 				f.add(path, "MB/s", written/1e6/time.Since(began).Seconds())
