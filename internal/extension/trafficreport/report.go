@@ -29,6 +29,8 @@ type Report struct {
 	// PackPuts and PackGets count the bucket requests of replication.
 	PackPuts int64 `json:"pack_puts,omitempty"`
 	PackGets int64 `json:"pack_gets,omitempty"`
+	// PackFault is set if replication through the bucket has failed lately.
+	PackFault bool `json:"pack_fault,omitempty"`
 	// Topics omits those without any traffic. If Truncated is set, it omits others too.
 	Topics    []Topic `json:"topics,omitempty"`
 	Truncated bool    `json:"truncated,omitempty"`
@@ -56,6 +58,8 @@ type Topic struct {
 	// Replicated is what followers received directly, and ViaBucketBytes what they received through the bucket.
 	Replicated     Flow  `json:"replicated,omitzero"`
 	ViaBucketBytes int64 `json:"via_bucket,omitempty"`
+	// UsesBucket is set if the topic has replication.path=bucket.
+	UsesBucket bool `json:"uses_bucket,omitempty"`
 	// Consumed includes share consumers, whose zone is unknown.
 	Consumed Flow `json:"consumed,omitzero"`
 }

@@ -212,11 +212,12 @@ func (m *Manager) Traffic(topic string) *trafficreport.Report {
 		Rack: m.rackOf(m.opts.NodeID), FollowerFetching: m.opts.Config.Selector == rackAwareSelector,
 		Consumers: m.traffic.reportConsumers(),
 	}
+	_, r.PackFault = m.opts.Transit.Fault()
 	r.PackPuts, r.PackGets = m.opts.Transit.Requests()
 	for h := range m.table.Load().topics() {
 		sum := h.traffic()
 		switch {
-		case sum == trafficreport.Topic{Name: sum.Name, Generation: sum.Generation}: // idle
+		case sum == trafficreport.Topic{Name: sum.Name, Generation: sum.Generation, UsesBucket: sum.UsesBucket}: // idle
 		case len(r.Topics) < trafficreport.MaxTopics:
 			r.Topics = append(r.Topics, sum)
 		default:
@@ -237,6 +238,7 @@ func (h *hosted) traffic() trafficreport.Topic {
 		}
 		sum.Generation += p.traffic.generation.get()
 		sum.ProducedBytes += p.traffic.producedBytes.Load()
+		sum.UsesBucket = p.viaBucket.Load()
 		sum.ViaBucketBytes += p.traffic.viaBucketBytes.Load()
 		p.traffic.replicated.addTo(&sum.Replicated)
 		p.traffic.consumed.addTo(&sum.Consumed)

@@ -81,7 +81,7 @@ func (s *Server) conditions() []eventlog.Condition {
 		{Kind: finding.MirrorLagging, For: 5 * time.Minute, Check: broker(b.laggingMirrors)},
 		{Kind: finding.MirrorCommitsStale, For: 5 * time.Minute, Check: broker(b.staleMirrorCommits)},
 		{Kind: finding.BucketUnavailable, For: 2 * time.Minute, Check: broker(b.withoutBucket)},
-		{Kind: finding.BucketBypassed, Check: broker(b.bypassesBucket)},
+		{Kind: finding.BucketBypassed, Linger: time.Minute, Check: broker(b.bypassesBucket)},
 		{Kind: finding.TieredReadsFailing, For: 2 * time.Minute, Check: broker(b.tieredThat(func(t telemetry.TieredSample) bool { return t.ReadCause != "" }))},
 		{Kind: finding.TieredUploadsLate, For: 10 * time.Minute, Check: broker(b.tieredThat(func(t telemetry.TieredSample) bool { return t.Cause != "" }))},
 		{Kind: finding.RestorePointOverdue, Check: broker(b.backupsThat(func(p telemetry.BackupSample) bool { return p.AgeMs > p.AgeLimitMs }))},
@@ -227,8 +227,8 @@ func (b *brokerRole) withoutBucket() subjects {
 }
 
 func (b *brokerRole) bypassesBucket() subjects {
-	_, hasFailed := b.replicas.PackFault()
-	return b.selfIf(hasFailed)
+	fault, hasFailed := b.replicas.PackFault()
+	return b.selfIf(hasFailed && !fault.Resumed)
 }
 
 // unreachableBrokers leaves out those that are down.

@@ -39,13 +39,18 @@ func (p *Plan) weighBucketPath(ctx context.Context, r *cluster.Reader, timeout t
 	}
 	p.Gaps = append(p.Gaps, gaps...)
 	count, worst, writes := traffic.Throttled(brokers)
+	written, isBursty := traffic.MayBeThrottledLater(brokers)
 	switch {
 	case count > 0:
 		p.count("throttled_partitions", int64(count))
 		p.stake("throttled producers", 1)
-		p.warn("Producers may be throttled on %s. %s/%d gets %s in batches of %s, with which one producer can send about %s through the bucket. First set %s.",
+		p.warn("Producers may be throttled on %s. %s/%d gets %s in batches of %s, with which one producer can send at most about %s through the bucket. First set %s.",
 			words.Of(count, "partition"), topic, worst, traffic.Rate(writes.Bytes), words.Bytes(int64(writes.BatchBytes())),
 			traffic.Rate(writes.BucketLimit()), bucketProducerConfigs)
+	case isBursty:
+		p.stake("throttled producers", 1)
+		p.warn("%s is idle now, but its batches have averaged %s, with which a burst gets at most about %s per partition. First set %s.",
+			topic, words.Bytes(int64(written.BatchBytes())), traffic.Rate(written.BucketLimit()), bucketProducerConfigs)
 	case len(gaps) > 0:
 		p.doubt("The current traffic could not be measured. To be safe, give the producers %s.", bucketProducerConfigs)
 	default:

@@ -16,7 +16,8 @@ import (
 )
 
 // planBucketPath switches a topic that gets 1 MiB/s in some batches per second. With 0, the broker has no counters.
-func planBucketPath(t *testing.T, batches int64) *Plan {
+// An idle one has got that for one second, before the sample.
+func planBucketPath(t *testing.T, batches int64, isIdle bool) *Plan {
 	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
 	if err != nil {
 		t.Fatal(err)
@@ -27,7 +28,7 @@ func planBucketPath(t *testing.T, batches int64) *Plan {
 		resp := req.ResponseKind().(*kmsg.DescribeConfigsResponse)
 		resp.Resources = []kmsg.DescribeConfigsResponseResource{{
 			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "orders",
-			Configs: []kmsg.DescribeConfigsResponseResourceConfig{{Name: replicationPathSetting, Value: new("direct"), Source: kmsg.ConfigSourceDefaultConfig}},
+			Configs: []kmsg.DescribeConfigsResponseResourceConfig{{Name: "replication.path", Value: new("direct"), Source: kmsg.ConfigSourceDefaultConfig}},
 		}}
 		return resp, nil, true
 	})
@@ -38,6 +39,9 @@ func planBucketPath(t *testing.T, batches int64) *Plan {
 		if topic, _ := apis.FindTag(&req.(*kmsg.DescribeLogDirsRequest).UnknownTags, trafficreport.Tag); string(topic) == "orders" && batches > 0 {
 			n := seconds.Add(1)
 			report := trafficreport.Report{ClockMs: n * 1000, Partitions: []trafficreport.Partition{{ProducedBytes: n << 20, Batches: n * batches}}}
+			if isIdle {
+				report.Partitions[0] = trafficreport.Partition{ProducedBytes: 1 << 20, Batches: batches}
+			}
 			resp.UnknownTags.Set(trafficreport.Tag, report.Encode())
 		}
 		return resp, nil, true
@@ -47,7 +51,7 @@ func planBucketPath(t *testing.T, batches int64) *Plan {
 		t.Fatal(err)
 	}
 	defer cl.Close()
-	of, change := cluster.OfTopic("orders"), cluster.Change{Set: map[string]string{replicationPathSetting: "bucket"}}
+	of, change := cluster.OfTopic("orders"), cluster.Change{Set: map[string]string{"replication.path": "bucket"}}
 	if !MayHarm(of, change) {
 		t.Error("config set would not plan this change")
 	}
@@ -60,7 +64,7 @@ func planBucketPath(t *testing.T, batches int64) *Plan {
 
 func TestASwitchToTheBucketWarnsOfSmallBatches(t *testing.T) {
 	t.Parallel()
-	p := planBucketPath(t, 64)
+	p := planBucketPath(t, 64, false)
 	for _, want := range []string{"orders/0", "1.0 MiB/s", "16 KiB", "229 KiB/s", "batch.size=", "linger.ms="} {
 		if p.Harmless || !strings.Contains(strings.Join(p.Warnings, " "), want) {
 			t.Errorf("no warning with %q: %+v", want, p)
@@ -68,16 +72,26 @@ func TestASwitchToTheBucketWarnsOfSmallBatches(t *testing.T) {
 	}
 }
 
+func TestASwitchOfAnIdleTopicGoesByItsEarlierBatches(t *testing.T) {
+	t.Parallel()
+	if p := planBucketPath(t, 64, true); p.Harmless || !strings.Contains(strings.Join(p.Warnings, " "), "averaged 16 KiB") {
+		t.Errorf("with small batches: %+v", p)
+	}
+	if p := planBucketPath(t, 2, true); !p.Harmless {
+		t.Errorf("with large batches: %+v", p)
+	}
+}
+
 func TestASwitchToTheBucketWithLargeBatchesJustRuns(t *testing.T) {
 	t.Parallel()
-	if p := planBucketPath(t, 10); !p.Harmless || len(p.Gaps) > 0 || len(p.Cautions) != 1 {
+	if p := planBucketPath(t, 10, false); !p.Harmless || len(p.Gaps) > 0 || len(p.Cautions) != 1 {
 		t.Errorf("%+v", p)
 	}
 }
 
 func TestASwitchToTheBucketSaysThatItCouldNotMeasure(t *testing.T) {
 	t.Parallel()
-	p := planBucketPath(t, 0)
+	p := planBucketPath(t, 0, false)
 	if _, counted := p.Numbers["throttled_partitions"]; counted || len(p.Gaps) == 0 || len(p.Doubts) == 0 {
 		t.Errorf("%+v", p)
 	}

@@ -229,13 +229,12 @@ func isOwn(name string) bool {
 		strings.HasPrefix(name, "mirror.")
 }
 
-// settingsFor returns the settings of the new topic. Throttles name brokers of the old cluster, the consent to
-// delete the tiered records was given for the old topic, and the new cluster may have no bucket to replicate through.
+// settingsFor returns the settings of the new topic. Throttles name brokers of the old cluster, and the consent to
+// delete the tiered records was given for the old topic.
 func settingsFor(old map[string]string, change cluster.Change) (map[string]string, error) {
 	settings := map[string]string{}
 	for name, value := range old {
-		if !isOwn(name) && !strings.HasSuffix(name, ".throttled.replicas") && name != "remote.log.delete.on.disable" &&
-			name != tiering.PathSetting {
+		if !isOwn(name) && !strings.HasSuffix(name, ".throttled.replicas") && name != "remote.log.delete.on.disable" {
 			settings[name] = value
 		}
 	}

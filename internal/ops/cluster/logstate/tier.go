@@ -46,7 +46,7 @@ func TierTroubleOf(r *tiering.Report) TierTrouble {
 
 const (
 	checkStore   = "try the store with \"tidemark tiered check URL\", and look at the leader's log"
-	checkObjects = "\"tidemark tiered check URL TOPIC\" names the objects; put them back, or pass them with \"tidemark topic empty\""
+	checkObjects = "\"tidemark tiered check URL TOPIC\" names the objects; put them back. Only if they are gone for good, pass them with \"tidemark topic empty\""
 )
 
 func readTrouble(cause tiering.Cause) TierTrouble {

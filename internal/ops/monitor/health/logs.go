@@ -171,5 +171,5 @@ func (j *judge) bypassedBucket() {
 	default:
 		return
 	}
-	f.Details, f.Action = details, `Test the bucket with "tidemark tiered check URL".`
+	f.Details, f.Action = details, `Check the store, and remote.log.storage.url and the keys on those brokers.`
 }

@@ -40,6 +40,7 @@ func (r *Report) addRequests(brokers []Broker) {
 	for _, b := range brokers {
 		r.Bucket.PutsPerSecond += b.PackPuts
 		r.Bucket.GetsPerSecond += b.PackGets
+		r.PackFault = r.PackFault || b.PackFault
 	}
 	dollars := r.Prices.requests(r.Bucket.PutsPerSecond, r.Bucket.GetsPerSecond)
 	r.Bucket.Cost.Min = dollars
@@ -50,6 +51,19 @@ func (r *Report) addRequests(brokers []Broker) {
 	}
 }
 
+// bucketTopics returns the topics with replication.path=bucket that do and do not mostly replicate through it.
+func (r Report) bucketTopics() (packed, direct []string) {
+	for _, l := range r.Topics {
+		switch {
+		case l.UsesBucket && l.Replication.mayCross() > l.ViaBucket:
+			direct = append(direct, l.Topic)
+		case l.ViaBucket > 0:
+			packed = append(packed, l.Topic)
+		}
+	}
+	return packed, direct
+}
+
 // addPayoff judges the topics together, because they would share their packs.
 func (r *Report) addPayoff(brokers []Broker) {
 	if r.Partial {
@@ -58,7 +72,7 @@ func (r *Report) addPayoff(brokers []Broker) {
 	var p Payoff
 	switched := map[string]bool{}
 	for _, l := range r.Topics {
-		isDirect := l.ViaBucket == 0 && l.Producers.Unknown > 0 && !types.IsInternalTopic(l.Topic)
+		isDirect := !l.UsesBucket && l.Producers.Unknown > 0 && !types.IsInternalTopic(l.Topic)
 		if isDirect && r.Prices.transfer(l.Replication.CrossZone) >= minPayoffDollars {
 			p.Topics, switched[l.Topic] = append(p.Topics, l.Topic), true
 		}
@@ -85,7 +99,7 @@ func (p Prices) saving(b Broker, switched map[string]bool, remoteBrokers float64
 		case switched[topic]:
 			added += produced
 			crossing += math.Min(f.Replication.CrossZone, produced*remoteBrokers) // a follower still catches up directly
-		case f.ViaBucket > 0:
+		case f.UsesBucket:
 			packedNow += produced
 		}
 	}

@@ -2,6 +2,7 @@ package traffic
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/tidemark-io/tidemark/internal/extension/trafficreport"
@@ -47,11 +48,26 @@ func TestTheBucketsRequestsArePartOfTheTotal(t *testing.T) {
 	for i := range second {
 		second[i].PackPuts, second[i].PackGets = 40, 80
 		orders := &second[i].Topics[0]
+		orders.UsesBucket = true
 		orders.ViaBucketBytes, orders.Replicated, orders.Consumed = orders.Replicated.CrossZone, trafficreport.Flow{}, trafficreport.Flow{}
 	}
 	r, _ := reportOf(first, second)
 	if r.Bucket.Cost.String() != "$180" || r.Total.Cost.String() != "$180 to $788" || r.Total.ViaBucket != 24*mib || r.Payoff != nil {
 		t.Errorf("bucket %v, total %v, %+v", r.Bucket.Cost, r.Total.Cost, r)
+	}
+}
+
+func TestATopicThatSkipsItsBucketIsNamedWithTheCause(t *testing.T) {
+	for hasFailed, cause := range map[bool]string{false: "less than 128 KiB", true: "has failed recently"} {
+		first, second := countersAt(0), countersAt(10)
+		for i := range second {
+			second[i].Topics[0].UsesBucket, second[i].PackFault = true, hasFailed
+		}
+		r, _ := reportOf(first, second)
+		notes := strings.Join(r.Notes(), " ")
+		if r.Payoff != nil || !strings.Contains(notes, "despite replication.path=bucket: orders.") || !strings.Contains(notes, cause) {
+			t.Errorf("the notes are %s", notes)
+		}
 	}
 }
 

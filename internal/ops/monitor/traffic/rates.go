@@ -31,10 +31,15 @@ type Flows struct {
 	Consumers   Flow `json:"consumer_bytes_per_second"`
 	// ViaBucket is what followers receive through the bucket. It is not part of Replication.
 	ViaBucket float64 `json:"bucket_bytes_per_second"`
+	// UsesBucket is set if a topic has replication.path=bucket.
+	UsesBucket bool `json:"uses_bucket,omitempty"`
 }
 
 func (f Flows) plus(o Flows) Flows {
-	return Flows{f.Replication.plus(o.Replication), f.Producers.plus(o.Producers), f.Consumers.plus(o.Consumers), f.ViaBucket + o.ViaBucket}
+	return Flows{
+		f.Replication.plus(o.Replication), f.Producers.plus(o.Producers), f.Consumers.plus(o.Consumers),
+		f.ViaBucket + o.ViaBucket, f.UsesBucket || o.UsesBucket,
+	}
 }
 
 func (f Flows) all() Flow { return f.Replication.plus(f.Producers).plus(f.Consumers) }
@@ -48,6 +53,9 @@ type Broker struct {
 	Consumers        map[trafficreport.ConsumerID]Flow
 	// Partitions are those of Meter.Topic.
 	Partitions map[int32]Writes
+	// Written is all that they have got since the broker started. It is no rate.
+	Written   Writes
+	PackFault bool
 	// PackPuts and PackGets are requests per second.
 	PackPuts, PackGets float64
 }
@@ -101,6 +109,10 @@ func ratesOf(was, now *cluster.TrafficCounters) (Broker, coverage.Gaps) {
 	b := Broker{ID: now.Broker, Rack: now.Rack, FollowerFetching: now.FollowerFetching, Consumers: s.consumers(was.Consumers, now.Consumers)}
 	b.Partitions = s.partitions(was.Partitions, now.Partitions)
 	b.PackPuts, b.PackGets = s.rate(was.PackPuts, now.PackPuts), s.rate(was.PackGets, now.PackGets)
+	b.PackFault = now.PackFault
+	for _, p := range now.Partitions {
+		b.Written = b.Written.plus(Writes{float64(p.ProducedBytes), float64(p.Batches)})
+	}
 	var moved []string
 	b.Topics, moved = s.topics(&was.Report, &now.Report)
 	var gaps coverage.Gaps
@@ -136,6 +148,7 @@ func (s interval) topics(was, now *trafficreport.Report) (rates map[string]Flows
 			Producers:   Flow{Unknown: s.rate(old.ProducedBytes, t.ProducedBytes)},
 			Consumers:   s.flow(old.Consumed, t.Consumed),
 			ViaBucket:   s.rate(old.ViaBucketBytes, t.ViaBucketBytes),
+			UsesBucket:  t.UsesBucket,
 		}
 	}
 	if now.Truncated {

@@ -78,6 +78,8 @@ type Report struct {
 	UnnamedBytesPerSecond float64  `json:"unnamed_consumer_bytes_per_second"`
 	BrokersWithoutRack    []int32  `json:"brokers_without_rack"`
 	Bucket                Requests `json:"bucket_requests"`
+	// PackFault is set if replication through the bucket has failed lately on a broker.
+	PackFault bool `json:"bucket_failed"`
 	// Payoff is nil if the bucket would save nothing, or if the report is partial.
 	Payoff *Payoff `json:"bucket_payoff"`
 }
@@ -109,7 +111,7 @@ func (r *Report) addTopics(brokers []Broker) {
 		}
 	}
 	for topic, flows := range sums {
-		if flows != (Flows{}) {
+		if flows != (Flows{UsesBucket: flows.UsesBucket}) {
 			r.Topics = append(r.Topics, Line{topic, flows, r.costOf(flows.all())})
 		}
 	}

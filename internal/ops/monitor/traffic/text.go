@@ -63,6 +63,14 @@ func (c Cause) Words() string {
 	}[c]
 }
 
+func someOf(topics []string) string {
+	names := strings.Join(topics[:min(len(topics), maxTopicsNamed)], ", ")
+	if len(topics) > maxTopicsNamed {
+		names += fmt.Sprintf(" and %d more", len(topics)-maxTopicsNamed)
+	}
+	return names
+}
+
 // Notes returns sentences on what is unknown and what to do, and on the prices.
 func (r Report) Notes() (notes []string) {
 	add := func(applies bool, format string, args ...any) {
@@ -76,13 +84,16 @@ func (r Report) Notes() (notes []string) {
 	add(r.Bucket.PutsPerSecond+r.Bucket.GetsPerSecond+r.Total.ViaBucket > 0,
 		"Followers receive %s through the bucket, with %s PUTs and %s GETs per second. Those cost %s per month, which the total includes.",
 		Rate(r.Total.ViaBucket), words.Rate(r.Bucket.PutsPerSecond), words.Rate(r.Bucket.GetsPerSecond), r.Bucket.Cost)
+	packed, direct := r.bucketTopics()
+	add(len(packed) > 0, "Replicated through the bucket: %s.", someOf(packed))
+	add(len(direct) > 0, "Replicated mostly directly despite replication.path=bucket: %s.", someOf(direct))
+	add(len(direct) > 0 && r.PackFault, `The bucket has failed recently; "tidemark cluster health" has the cause.`)
+	add(len(direct) > 0 && !r.PackFault, "A broker skips the bucket if it collects less than %s in 250 ms, or a follower is catching up. "+
+		"Acknowledgements are still slow, which throttles producers with small batches. Raise batch.size, or set replication.path=direct.",
+		words.Bytes(minPackBytes))
 	if p := r.Payoff; p != nil {
-		names := strings.Join(p.Topics[:min(len(p.Topics), maxTopicsNamed)], ", ")
-		if len(p.Topics) > maxTopicsNamed {
-			names += fmt.Sprintf(" and %d more", len(p.Topics)-maxTopicsNamed)
-		}
 		add(true, "Replicating %s through the bucket (replication.path=bucket) would save about %s per month, with slower acknowledgements.",
-			names, Dollars(p.Saving))
+			someOf(p.Topics), Dollars(p.Saving))
 	}
 	add(len(r.BrokersWithoutRack) > 0, "No broker.rack on broker %s, so the zone of that traffic is unknown.",
 		strings.ReplaceAll(strings.Trim(fmt.Sprint(r.BrokersWithoutRack), "[]"), " ", ", "))

@@ -12,6 +12,8 @@ const (
 // Writes is what producers send to one partition, per second.
 type Writes struct{ Bytes, Batches float64 }
 
+func (w Writes) plus(o Writes) Writes { return Writes{w.Bytes + o.Bytes, w.Batches + o.Batches} }
+
 // BatchBytes is the mean size of a batch.
 func (w Writes) BatchBytes() float64 {
 	if w.Batches == 0 {
@@ -31,7 +33,7 @@ func Throttled(brokers []Broker) (count int, worst int32, writes Writes) {
 	sums := map[int32]Writes{}
 	for _, b := range brokers {
 		for partition, w := range b.Partitions {
-			sums[partition] = Writes{sums[partition].Bytes + w.Bytes, sums[partition].Batches + w.Batches}
+			sums[partition] = sums[partition].plus(w)
 		}
 	}
 	highest := 0.0
@@ -46,4 +48,17 @@ func Throttled(brokers []Broker) (count int, worst int32, writes Writes) {
 		}
 	}
 	return count, worst, writes
+}
+
+// MayBeThrottledLater returns what Meter.Topic has got so far, if it was idle during the sample and its batches were too
+// small for a pack. Its producers may write in bursts.
+func MayBeThrottledLater(brokers []Broker) (written Writes, ok bool) {
+	var now Writes
+	for _, b := range brokers {
+		written = written.plus(b.Written)
+		for _, w := range b.Partitions {
+			now = now.plus(w)
+		}
+	}
+	return written, now.Bytes == 0 && written.Bytes >= minPackBytes && written.BatchBytes() < minPackBytes
 }
