@@ -149,10 +149,11 @@ func (t *Totals) Add(o Outcome) {
 
 func (t Totals) String() string {
 	percent := func(what string) int { return 100 * t.Counts[what] / max(1, t.Counts[run.Partitions]) }
-	return fmt.Sprintf("%d runs, %d failed: %v simulated in %v of CPU, with %d %s, %d %s and %d %s\n"+
+	return fmt.Sprintf("%d runs, %d failed: %v simulated in %v of CPU, with %d %s, %d %s, %d %s and %d %s\n"+
 		"of %d partitions, %d%% ended without the check for a loss, and another %d%% without that for repeats",
 		t.Runs, t.Failures, t.Simulated.Round(time.Second), t.CPU.Round(time.Second),
 		t.Counts[run.Crashes], run.Crashes, t.Counts[run.Recoveries], run.Recoveries, t.Counts[run.Acknowledged], run.Acknowledged,
+		t.Counts[run.Pointers], run.Pointers,
 		t.Counts[run.Partitions], percent(run.UncheckedForLoss), percent(run.UncheckedForRepeats))
 }
 

@@ -87,6 +87,19 @@ func TestARunRestoresALostCluster(t *testing.T) {
 	}
 }
 
+func TestRecordsTravelThroughTheBucket(t *testing.T) {
+	t.Parallel()
+	with := "theme=packs bucket-path bucket-outage nodes=3 fetching-brokers=0 topic:ledger ledger-a.replicas=3 ledger-a.path=bucket"
+	spec := run.Spec{Seed: testkit.Seed(t), With: strings.Fields(with), Without: []string{"single-node"}}
+	o, err := player(t).Play(t.Context(), spec, nil, sim.UsualGC)
+	if err != nil || o.Failed() {
+		t.Fatal(o, err)
+	}
+	if o.Counts[run.Pointers] == 0 {
+		t.Errorf("the run has had no %s", run.Pointers)
+	}
+}
+
 const mostLossyRuns = 15
 
 // TestLostRecordsMatchWhatConsumersProcessed demands coverage only where the brokers can have it. These groups commit

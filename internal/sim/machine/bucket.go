@@ -47,6 +47,9 @@ func (b *Bucket) request(ctx context.Context, effect func() error) error {
 		return effect()
 	}
 	b.lab.Current().stopIfDead()
+	if err := b.lab.Current().Host.delayRequest(ctx); err != nil {
+		return err
+	}
 	time.Sleep(time.Millisecond + b.lab.UpTo(bucketLatency))
 	isTroubled := b.Troubles > 0
 	switch {
@@ -79,8 +82,14 @@ func (b *Bucket) Put(ctx context.Context, key string, content objstore.Content) 
 	if objstore.Bytes(data).MD5 != content.Sum() {
 		return errors.New("the content has changed while it was sent")
 	}
+	sender := b.lab.Current()
+	if sender.Host.OnPut != nil && !sender.IsDead() {
+		sender.Host.OnPut(key, data)
+	}
 	return b.request(ctx, func() error {
-		b.objects[key] = object{data, b.now()}
+		if stored, ok := sender.Host.storedBy(key, data); ok {
+			b.objects[key] = object{stored, b.now()}
+		}
 		return nil
 	})
 }

@@ -13,6 +13,8 @@ import (
 type Host struct {
 	IP   netip.Addr
 	Disk *Disk
+	// OnPut, unless it is nil, sees each upload to a bucket when it begins.
+	OnPut func(key string, data []byte)
 
 	lab      *Lab
 	skew     time.Duration
@@ -24,6 +26,7 @@ type Host struct {
 	orphans  []*conn // the other ends of the connections that a power cut has taken
 
 	lowestSkew, highestSkew time.Duration
+	bucketFaults            []*BucketFault
 }
 
 // Process is one life of a node, a client or a command.

@@ -21,6 +21,22 @@ var (
 	Followed = func(_, _ int32) {}
 	// Proved is called by a leader that concludes that a follower has run within some time.
 	Proved = func(_, _ int32, _ time.Duration) {}
+	// PackLimits returns the sizes of the smallest pack that is uploaded, and of a full one.
+	PackLimits = func() (minBytes, maxBytes int) { return 1, 1 << 20 }
+	// Unpacked is called by a follower that has appended records from a pack.
+	Unpacked = func(Pointer) {}
 	// Step is called before an engine takes a lock or changes a log, with the name of the place. It may let time pass.
 	Step = func(string) {}
 )
+
+// Pointer is a place in a pack, and the records that a follower has got from there.
+type Pointer struct {
+	Topic     string
+	Partition int32
+	// LeaderEpoch is the one that the follower follows.
+	LeaderEpoch int32
+	PackTimeMs  int64
+	PackRandom  uint64
+	Position    int32
+	Records     []byte
+}

@@ -84,6 +84,7 @@ const (
 	Recoveries   = "recoveries of a copied disk"
 	Acknowledged = "acknowledged records"
 	Restores     = "restores after a disaster"
+	Pointers     = "appends from a pack"
 	// Partitions are those at the end of a run. The other two count the ones for which a check was turned off by then.
 	Partitions          = "partitions"
 	UncheckedForLoss    = "partitions that are not checked for a loss"

@@ -29,6 +29,7 @@ const (
 	catchesUp     event = "catch-up"
 	truncates     event = "truncation"
 	faultEnds     event = "end-of-fault"
+	uploadsPack   event = "pack-upload"
 
 	cutsFile     event = "file-cut"
 	rolls        event = "new-segment"
@@ -58,6 +59,7 @@ var events = []struct {
 	{catchesUp, 40, false},
 	{truncates, 80, true},
 	{faultEnds, 20, false},
+	{uploadsPack, 50, false},
 	{cutsFile, 15, true},
 	{rolls, 20, true},
 	{dropsSegment, 20, true},

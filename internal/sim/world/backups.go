@@ -73,7 +73,7 @@ type logAtInstant struct {
 
 func (w *world) hasBackups() bool { return w.hasInAnyTheme("backups", 15) }
 
-func (w *world) usesBucket() bool { return w.hasTieredTopics() || w.hasBackups() }
+func (w *world) usesBucket() bool { return w.hasTieredTopics() || w.hasBackups() || w.hasBucketPath() }
 
 // pointsStayFor is longer in the rehearsals that do not count on a pin.
 func (w *world) pointsStayFor() time.Duration {

@@ -100,7 +100,7 @@ func (w *world) configureCluster() {
 		w.secure()
 	}
 	for _, n := range w.machines {
-		n.prepare(slices.Concat(w.clusterSettings(), w.tinyLimits(), w.workloadSettings(n), w.backupSettings(n)))
+		n.prepare(slices.Concat(w.clusterSettings(), w.tinyLimits(), w.workloadSettings(n), w.backupSettings(n), w.rackSettings(n)))
 	}
 }
 

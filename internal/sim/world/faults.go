@@ -110,11 +110,12 @@ var machineFaults = []faultKind{
 	{name: "failed-read", percent: 10, hitsDisk: true, announcesItself: true, begin: failNext(errfs.Read)},
 	{name: "failed-directory-fsync", percent: 10, hitsDisk: true, announcesItself: true, begin: failNext(errfs.SyncDir)},
 	{name: "bucket-trouble", suits: (*world).usesBucket, target: ifBucketIsUsed, begin: troubleBucket},
+	{name: "replace-uploader", suits: (*world).hasBucketPath, announcesItself: true, work: replaceUploader},
 }
 
 // chooseKinds gives each run that is not gentle at least one kind of crash.
 func (w *world) chooseKinds() {
-	kinds := slices.Concat(machineFaults, scenes)
+	kinds := slices.Concat(machineFaults, bucketFaults, scenes)
 	for _, kind := range operatorSteps {
 		kind.isOperators = true
 		kinds = append(kinds, kind)
@@ -285,7 +286,7 @@ func ifUnattended(_ *world, f fault) *node { return f.nodeIf(f.node.whileDown ==
 func ifNotAlone(w *world, f fault) *node { return f.nodeIf(len(w.machines) > 1) }
 
 func ifBucketIsUsed(w *world, f fault) *node {
-	return f.nodeIf(w.anyTieredTopic() != nil || w.hasBackups())
+	return f.nodeIf(w.anyTieredTopic() != nil || w.hasBackups() || w.hasBucketPath())
 }
 
 func (f fault) nodeIf(isPossible bool) *node {

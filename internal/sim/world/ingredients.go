@@ -36,6 +36,8 @@ var themes = map[string]string{
 		ledger-a.replicas=2 ledger-a.min-isr=1 ledger-b.replicas=3`,
 	"failed-replicas": `stays-failed frozen-disk full-disk long-lag-limit data-disks=2 elect reassign recreate-topic move-between-disks
 		topic:ledger ledger-a.replicas=2 ledger-a.min-isr=1 ledger-b.replicas=3`,
+	"packs": `bucket-path bucket-outage switch-path replace-uploader slow-bucket hung-bucket lost-packs corrupt-packs aim:pack-upload
+		isolate elect transactions fetching-brokers=0`,
 	"old-leaders": "old-leader old-controller old-broker slow-steps races stop transactions aim:election aim:isr-join",
 	"outages":     "topic:table outage-of-replicas slip:old-copy slip:lost-ends separate-controllers calm-start=6s",
 	gentle:        "stop pause isolate elect acks-1",

@@ -23,6 +23,7 @@ func (w *world) installProbes() {
 	probe.BadEviction = func(why string) { w.fail(promise.EvictionLeavesEnough, "%s", why) }
 	probe.Step = w.takeStep
 	w.watchStreams()
+	w.watchPacks()
 	isReached := false
 	probe.Broken = func(name string) bool {
 		if name == w.spec.Sabotage && !isReached {

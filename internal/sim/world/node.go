@@ -55,6 +55,8 @@ type node struct {
 	needsRestart bool
 	// diskFailedAt is when an operation of the disk has failed last, which may end the process.
 	diskFailedAt time.Duration
+	// uploadedAt is when it has last begun to upload a pack.
+	uploadedAt time.Duration
 }
 
 func (n *node) address(port int) string { return fmt.Sprintf("%v:%d", n.host.IP, port) }
@@ -86,6 +88,7 @@ func (n *node) prepare(clusterSettings []string) {
 	n.host.SetClock(w.UpTo(choose(w, "clock-skew", 0, 2*time.Second)))
 	n.needsFormat = true
 	n.watchDisk()
+	n.watchUploads()
 }
 
 func (n *node) roleSettings() []string {

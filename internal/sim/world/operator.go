@@ -29,6 +29,7 @@ var operatorSteps = []faultKind{
 	{name: "delete-records", percent: 20, isGentle: true, work: deleteAllRecords},
 	{name: "move-between-disks", suits: (*world).hasTwoDisks, isGentle: true, work: moveBetweenDisks},
 	{name: "change-settings", percent: 10, isGentle: true, work: changeSettings},
+	{name: "switch-path", suits: (*world).hasBucketPath, isGentle: true, target: brokerIfPacking, work: switchPath},
 	{name: "grow-topic", percent: 8, isGentle: true, work: growTopic},
 	{name: "recreate-topic", percent: 8, isGentle: true, work: recreateTopic},
 	{name: "change-min-isr", percent: 8, work: changeMinISR},

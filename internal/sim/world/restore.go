@@ -133,7 +133,7 @@ func (b *backups) isRestorable(name tier.PointName) bool {
 // the contents of the point.
 func (w *world) successor(host *machine.Host) *world {
 	next := &world{
-		Lab: w.Lab, spec: w.spec, result: w.result, report: w.report, clientHost: host, bucket: w.bucket, inside: w.inside,
+		Lab: w.Lab, spec: w.spec, result: w.result, report: w.report, clientHost: host, bucket: w.bucket, packs: w.packs, inside: w.inside,
 		generation: w.generation + 1, metadata: image.Empty(), isCalm: true, newCoordinator: make(chan struct{}),
 		voterChanges: 1, // a restored quorum begins with one voter
 	}
@@ -144,6 +144,7 @@ func (w *world) successor(host *machine.Host) *world {
 	// These would take what the point has of them for their own.
 	next.spec.Without = append(slices.Clone(w.spec.Without), "probes", "mirror", "group", "share-group")
 	next.force("secured", w.security != nil)
+	next.force(bucketPath, w.hasBucketPath())
 	next.force("offsets-in-transactions", w.hasOffsetsInTransactions())
 	next.force("backups", w.hasDisaster() && w.hasInAnyTheme("backups-after-restore", 40))
 	if len(w.nodes) == 1 { // the faults of several nodes count on replicas of the internal topics

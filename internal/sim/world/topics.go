@@ -115,6 +115,9 @@ func (w *world) createTopic(kind topicKind, name string, partitions int) *topic 
 		t.compactionLag = 2 * time.Second
 		settings["min.compaction.lag.ms"] = inMs(t.compactionLag)
 	}
+	if w.hasBucketPath() {
+		settings[tiering.PathSetting] = choose(w, name+".path", "bucket", "bucket", "bucket", "direct")
+	}
 	for setting := range strings.FieldsSeq(kind.settings) {
 		key, value, _ := strings.Cut(setting, "=")
 		settings[key] = value

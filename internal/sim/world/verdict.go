@@ -63,6 +63,7 @@ func (w *world) judge() {
 	if w.has("one-stays-down", 20) || w.replacesDeadBrokers() {
 		w.loseNodeForGood()
 	}
+	w.awaitNoPacks()
 }
 
 func (w *world) allServe() error {

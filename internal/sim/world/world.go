@@ -42,6 +42,7 @@ type world struct {
 	// clientHost is the host of the clients, the operator and the observer. It never fails.
 	clientHost *machine.Host
 	bucket     *machine.Bucket
+	packs      *packs
 	// nodes are the brokers, and controllers the nodes that are no brokers. machines has both, in the order of their ids.
 	nodes, controllers, machines []*node
 	inside                       map[*machine.Process]hooks.Node
@@ -128,12 +129,14 @@ func (w *world) play() {
 	w.startWorkloads()
 	w.startBackups(nil)
 	time.Sleep(choose(w, "calm-start", time.Second, 6*time.Second))
+	w.checkBucketPath(true)
 	// A later fault may heal by chance what an earlier one has left stuck. So the cluster must recover after each round.
 	rounds := choose(w, "rounds", 1, 3, 6)
 	for range rounds {
 		w.makeFaults(faultsLast / time.Duration(rounds))
 		w.awaitRecovery()
 	}
+	w.checkBucketPath(false)
 	w.mayStayFailed()
 	w.mayRegrow()
 	w.judge()

@@ -1,0 +1,29 @@
+package overlay
+
+// The rules of replication through the bucket.
+func init() {
+	rule := func(name, what, ingredients string, edits ...edit) {
+		Sabotages = append(Sabotages, Sabotage{name, Rule, what, edits})
+		needs[name] = ingredients + " theme=packs bucket-path nodes=3 fetching-brokers=0 racks=0 min-pack-bytes=1"
+	}
+	rule("no-pack-crc", "append from a pack without checking its CRC",
+		"corrupt-packs",
+		edit{"replica/transit/packs.go", "!= part.CRC {", "!= part.CRC && !BROKEN {"})
+	rule("old-pointer", "offer the packs of an earlier leader epoch",
+		"replace-uploader reassign",
+		edit{"replica/streamer_packs.go", "r.leaderEpoch != e.want.CurrentLeaderEpoch", "$0 && !BROKEN"},
+		edit{"replica/packer.go", "r.leaderEpoch != v.LeaderEpoch", "$0 && !BROKEN"})
+	rule("no-transit-time", "count the time in which records wait for the bucket as a follower's stall",
+		"bucket-outage outage-first=true outage=hung-bucket topic:ledger ledger-a.replicas=3 ledger-a.durability=strict",
+		edit{"replica/partition/strict.go", "nowMs+c.cfg.TransitMs", "nowMs+either(BROKEN, 0, c.cfg.TransitMs)"})
+	rule("patient-upload", "hold records back for as long as their upload takes",
+		"bucket-outage outage-first=true outage=hung-bucket long-lag-limit topic:ledger ledger-a.replicas=2 ledger-a.min-isr=2",
+		edit{"replica/packer.go", "time.AfterFunc(transit.PutTimeout,", "time.AfterFunc(either(BROKEN, time.Minute, transit.PutTimeout),"},
+		edit{"replica/transit/packs.go", "isSettled, err := s.request(ctx, PutTimeout,", "isSettled, err := s.request(ctx, either(BROKEN, time.Minute, PutTimeout),"})
+	rule("bypass-for-ever", "never try the bucket again after a failure",
+		"bucket-outage outage=failing-bucket",
+		edit{"replica/transit/service.go", "s.noteFault(err, s.pauses.Next(), true)", "s.noteFault(err, either(BROKEN, time.Hour, s.pauses.Next()), true)"})
+	rule("kept-orphans", "leave the packs of a dead broker in the bucket",
+		"one-stays-down",
+		edit{"replica/transit/sweep.go", "&& s.o.SweepsAll()", "$0 && !BROKEN"})
+}
