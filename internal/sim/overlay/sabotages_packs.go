@@ -4,13 +4,13 @@ package overlay
 func init() {
 	rule := func(name, what, ingredients string, edits ...edit) {
 		Sabotages = append(Sabotages, Sabotage{name, Rule, what, edits})
-		needs[name] = ingredients + " theme=packs bucket-path nodes=3 fetching-brokers=0 racks=0 min-pack-bytes=1"
+		needs[name] = ingredients + " theme=packs bucket-path nodes=3 fetching-brokers=0 racks=0 min-pack-bytes=1 bucket-faults-hit=all"
 	}
 	rule("no-pack-crc", "append from a pack without checking its CRC",
 		"corrupt-packs",
 		edit{"replica/transit/packs.go", "!= part.CRC {", "!= part.CRC && !BROKEN {"})
 	rule("old-pointer", "offer the packs of an earlier leader epoch",
-		"replace-uploader reassign",
+		"replace-uploader topic:ledger ledger-a.replicas=3 ledger-b.replicas=3",
 		edit{"replica/streamer_packs.go", "r.leaderEpoch != e.want.CurrentLeaderEpoch", "$0 && !BROKEN"},
 		edit{"replica/packer.go", "r.leaderEpoch != v.LeaderEpoch", "$0 && !BROKEN"})
 	rule("no-transit-time", "count the time in which records wait for the bucket as a follower's stall",

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -30,7 +31,7 @@ var bucketFaults = []faultKind{
 
 func bucketFault(name string, draw func(*world) *machine.BucketFault) faultKind {
 	begin := func(w *world, f fault) func() {
-		if w.Chance(40) {
+		if scope := choose(w, "bucket-faults-hit", "all", "one", "either"); scope == "one" || scope == "either" && w.Chance(50) {
 			w.tell("only node %d has trouble with the bucket", f.node.id)
 			w.count("bucket faults of one node")
 			return draw(w).Begin(f.node.host)
@@ -87,26 +88,35 @@ func (w *world) corrupt(pack []byte) []byte {
 	return pack
 }
 
-// replaceUploader holds an upload of a leader until another one is elected. The old one may lead again by then, so that
-// only the leader epoch shows that its pack is stale.
+// replaceUploader holds an upload of a leader until its epoch has ended. It may lead the next one too, or be elected again,
+// so that only the epoch shows that its pack is stale.
 func replaceUploader(w *world, f fault) {
 	p := f.partition
-	if len(w.packReadersOf(p)) == 0 {
+	if !waitUpTo(3*time.Second, func() bool { return len(w.packReadersOf(p)) > 0 && p.replicas[p.state.Leader].end > p.committed }) {
 		return
 	}
 	f.node = w.node(p.state.Leader)
-	if !waitUpTo(2*time.Second, func() bool { return p.replicas[f.node.id].end > p.committed }) {
-		return
-	}
-	defer (&machine.BucketFault{Hangs: true}).Begin(f.node.host)()
+	release := (&machine.BucketFault{Hangs: true}).Begin(f.node.host)
 	if since := machine.Now(); !waitUpTo(time.Second, func() bool { return f.node.uploadedAt >= since }) {
+		release()
 		return
 	}
 	w.announce(f)
-	replaceLeader(w, f)
-	if w.Chance(60) && p.state.HasReplica(f.node.id) {
+	if replicas := p.state.Replicas; len(replicas) > 2 && w.Chance(50) {
+		defer w.move(p, replicas)
+		w.dropFollower(p)
+	} else if replaceLeader(w, f); w.Chance(60) && p.state.HasReplica(f.node.id) {
 		w.noteReassignment(p)
 		w.try(func(ctx context.Context) error { return w.elect(ctx, p, f.node.id, kadm.ElectPreferredReplica) })
 	}
 	time.Sleep(w.UpTo(100 * time.Millisecond))
+	release()
+	time.Sleep(f.lasts)
+}
+
+// dropFollower gives the leader of a partition a new epoch.
+func (w *world) dropFollower(p *partition) {
+	s := p.state
+	at := slices.IndexFunc(s.Replicas, func(id int32) bool { return id != s.Leader })
+	w.move(p, slices.Delete(slices.Clone(s.Replicas), at, at+1))
 }
