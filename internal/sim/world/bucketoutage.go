@@ -17,6 +17,8 @@ import (
 
 const (
 	bucketOutageScene = "bucket-outage"
+	// bucketOutagePercent leaves the scene to half of the runs whose theme is another.
+	bucketOutagePercent = 150
 	// bypassesWithin is how long a record may wait for its acknowledgement.
 	bypassesWithin = 3 * time.Second
 	// bucketOutageLasts is longer than that, and than the lag limit of most runs.
@@ -38,7 +40,7 @@ func (w *world) checkBucketPath(isFirst bool) {
 	if !w.hasBucketPath() {
 		return
 	}
-	hasOutage := w.has(bucketOutageScene, 150) && choose(w, "outage-first", true, false) == isFirst
+	hasOutage := w.has(bucketOutageScene, bucketOutagePercent) && choose(w, "outage-first", true, false) == isFirst
 	if isFirst && !hasOutage {
 		return
 	}
