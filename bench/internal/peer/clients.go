@@ -9,6 +9,7 @@ import (
 	"io"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -70,6 +71,8 @@ type Job struct {
 //	3  has all acknowledgements: []                    has committed and left its group: []
 //
 // It ends if an event is refused, is missing for a minute, or is not the one that belongs in its place.
+//
+// The program Features describes its own jobs, which go through Ask.
 type Client struct {
 	role    string
 	cmd     *exec.Cmd
@@ -78,10 +81,10 @@ type Client struct {
 	log     rig.Output
 }
 
-// StartClient starts a command of ClientCommand. role is produce or consume.
-func StartClient(argv []string, role, eventsFile string) (*Client, error) {
+// StartClient starts a command of ClientCommand. role is its first argument: for Events, produce or consume.
+func StartClient(argv []string, role string, args ...string) (*Client, error) {
 	c := &Client{role: role, cmd: exec.Command(argv[0], argv[1:]...)}
-	c.cmd.Args = append(c.cmd.Args, role, eventsFile)
+	c.cmd.Args = slices.Concat(c.cmd.Args, []string{role}, args)
 	c.cmd.Stderr = &c.log
 	input, errIn := c.cmd.StdinPipe()
 	answers, errOut := c.cmd.StdoutPipe()
@@ -96,6 +99,12 @@ func StartClient(argv []string, role, eventsFile string) (*Client, error) {
 func (c *Client) Begin(j Job) {
 	fmt.Fprintf(c.input, "%s\t%d\t%d\t%d\t%d\t%s\n",
 		j.Topic, j.Partitions, j.BurstEvents, j.Bursts, j.Interval.Nanoseconds(), strings.Join(j.Settings, "\t"))
+}
+
+// Ask hands a job to a program that answers only once.
+func (c *Client) Ask(fields []string) ([]int64, error) {
+	fmt.Fprintln(c.input, strings.Join(fields, "\t"))
+	return c.Answer()
 }
 
 // StartClock lets a producer send the bursts that have a time, and returns when the first is due.

@@ -68,7 +68,6 @@ var (
 	slowLatency    = key{"latency", AtRate(1000), "p99"}
 	fastLatency    = key{"latency", AtRate(20_000), "p99"}
 	manyLatency    = key{"many-partitions", ManyActive, "produce p99"}
-	serialLatency  = key{"many-partitions", OneAtATime, "produce p99"}
 	idleMemory     = key{"memory", "idle, no topic", "memory"}
 	idleCPU        = key{"idle-partitions", "30000 partitions, idle", IdleCPU}
 	firstStart     = key{"start", FirstStart, "time"}

@@ -33,7 +33,7 @@ const (
 )
 
 // publishedRuns are the names of the results that the pages quote. Each is measured and published on its own.
-var publishedRuns = []string{briefRun, "volume", Tools, Rabbit, Compaction}
+var publishedRuns = []string{briefRun, "volume", Tools, Features, Rabbit, Compaction}
 
 // Fill returns the text of the page with the figures of a run, whose own page is runPage. A line of which the run has
 // no figure is left out, and its label is in missing.

@@ -9,10 +9,14 @@ import (
 
 // Pages are the pages that "bench readme" writes.
 var Pages = []Page{
-	{"README.md", []part{{name: Tools, run: Tools, table: &headlineTable, text: (*Results).source}}},
+	{"README.md", []part{
+		{name: Tools, run: Tools, table: &headlineTable, text: (*Results).source},
+		{name: Features, run: Features, table: &featuresHeadlineTable, text: (*Results).source},
+	}},
 	{"docs/reference/performance.md", []part{
 		{name: Tools, run: Tools, table: &kafkaToolsTable, text: (*Results).source},
 		{name: "floor", run: Tools, table: &floorTable},
+		{name: Features, run: Features, table: &featuresTable, text: (*Results).source},
 		{name: Rabbit, run: Rabbit, table: &rabbitTable, text: (*Results).belowRabbit},
 		{name: Compaction, run: Compaction, table: &compactionTable, text: (*Results).source},
 		{name: "source", text: (*Results).source},
@@ -83,18 +87,12 @@ var tailTable = ofThree("ms",
 	quoted("p99, undisturbed", key{"tail", Undisturbed, "p99"}),
 	quoted("p99 while retention deletes", key{"tail", Deleting, "p99"}),
 	quoted("p99 beside a reader of old records", key{"tail", OldReader, "p99"}),
-	quoted("p99.9, undisturbed", key{"tail", Undisturbed, "p99.9"}),
-	quoted("p99.9 while retention deletes", key{"tail", Deleting, "p99.9"}),
-	quoted("p99.9 beside a reader of old records", key{"tail", OldReader, "p99.9"}),
-	quoted("longest wait of a producer, undisturbed", key{"tail", Undisturbed, LongestWait}),
-	quoted("longest wait of a producer while retention deletes", key{"tail", Deleting, LongestWait}),
 )
 
 var latencyTable = ofThree("p99 of single records, ms",
 	quoted("from producer to consumer, at 1,000 per second", slowLatency),
 	quoted("the same at 20,000 per second", fastLatency),
 	quoted("until the acknowledgement, with 1,000 of 10,000 partitions active", manyLatency),
-	quoted("until the acknowledgement, for a producer that sends one record at a time to those partitions", serialLatency),
 )
 
 var distanceTable = ofThree("three nodes, from producer to consumer, ms",
@@ -117,7 +115,6 @@ var burstTable = ofThree("one node, MB/s",
 var replicasTable = ofThree("three nodes, three replicas",
 	quoted("produce 16 KiB batches, one in each request, MB/s", clusterRate),
 	quoted("CPU of all nodes for that, seconds per GB", key{"replicas", clusterRate.what, "CPU"}),
-	quoted("CPU for 1 KiB batches to 1,000 partitions, seconds per GB", key{"replicas", smallBurst.what, "CPU"}),
 )
 
 var memoryTable = ofTwo("memory",
@@ -125,12 +122,10 @@ var memoryTable = ofTwo("memory",
 	quoted("a secured three-node cluster at 1.7 MB/s", headline(16, ProductionMemory)),
 	quoted("with 10,000 idle partitions", key{"memory", "10,000 partitions, idle", "memory"}),
 	quoted("with 30,000, as one of three replicas", key{"idle-partitions", idleCPU.what, "memory"}),
-	quoted("the CPU of that node, % of a core", idleCPU),
 )
 
 var startTable = ofTwo("seconds until a node serves, after",
 	quoted("a first start, which creates the data directory and a topic", firstStart),
-	quoted("the same, if the program must be read from the disk", key{"start", ColdStart, "time"}),
 	quoted("a start after kill -9, with 1 GB in 200 partitions", key{"start", "kill -9 with 1 GB, 200 p, first ack", "time"}),
 	quoted("a request to create 10,000 partitions", key{"many-partitions", "create 10,000 partitions", "time"}),
 )
@@ -143,11 +138,7 @@ var failureTable = ofTwo("seconds until the next acknowledgement, after",
 
 var otherTable = ofTwo("work",
 	quoted("thousand accepts per second in a share group, 16 workers, one record at a time", queueRate),
-	quoted("the same with batches of 500", key{"queues", "one node, batches of 500, workers: 16", queueRate.metric}),
-	quoted("the same with 200 workers, one at a time, if one record in 1,000 takes 10 s",
-		key{"queues", "one node, one record in 1,000 takes 10 s, workers: 200", queueRate.metric}),
 	quoted("memory for a connected client, KiB", key{"clients", "10000 clients", "memory"}),
-	quoted("the same with TLS, after a batch of 16 KiB", key{"clients", "2500 clients with TLS", "memory"}),
 )
 
 var toolsTable = table{head: "| what | figure |", systems: []string{peer.Replicated}, quotes: []quote{

@@ -7,6 +7,7 @@ var rows = map[string]struct{ code, title string }{
 	Tools:             {title: "Kafka's own tools at their defaults, on the local disk"},
 	ToolsZones:        {title: "Kafka's own tools at their defaults, on three replicas in three zones"},
 	ToolsVolume:       {title: "Kafka's own tools at their defaults, on a model of a gp3"},
+	Features:          {title: "Transactions, share groups and new partitions with Java clients, on three replicas in three zones"},
 	EvenFlow:          {title: "An even flow of single events through three nodes"},
 	Production:        {title: "Production: real clients at a fixed rate, on three secured nodes with three replicas"},
 	"lasting":         {title: "Lasting: produce while retention deletes and a consumer reads"},

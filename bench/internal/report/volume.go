@@ -101,7 +101,6 @@ var volumeTable = table{
 		quoted("its p99 while ten consumers read old records", key{VolumeReaders, Quiet, "p99"}),
 		quoted("throughput of those consumers, MB/s", key{VolumeReaders, Backlog, "throughput"}),
 		quoted("one of three volumes has 3 s fsyncs: seconds until write latency recovers", key{VolumeSlow, SlowBroker, UntilUsual}),
-		quoted("the same if it is the volume of the active controller", key{VolumeSlow, SlowLeader, UntilUsual}),
 		quoted("sustained throughput with 16 partitions, MB/s", volumeRate),
 		quoted("write amplification at 1 MB/s to 1,000 partitions", amplification),
 		quoted("IOPS for that", key{VolumeWrites, Thousand, "writes"}),

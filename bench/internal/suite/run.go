@@ -41,7 +41,8 @@ type Options struct {
 	// OtherDurability is strict or replicated.
 	OtherDurability string
 	Pairs           int
-	// Case restricts kafka-tools, production, produce, latency, distance and replicas to cases whose names contain it.
+	// Case restricts kafka-tools, features, production, produce, latency, distance and replicas to cases whose names
+	// contain it.
 	Case string
 	// Slow is the number of rounds for measures that take minutes (start, many-partitions).
 	Slow int
@@ -93,6 +94,7 @@ var rows = []row{
 	{report.ToolsZones, false, 12, (*Run).kafkaToolsInZones},
 	{report.Tools, false, 10, (*Run).kafkaTools},
 	{report.ToolsVolume, false, 5, (*Run).kafkaToolsOnVolume},
+	{report.Features, false, 12, (*Run).features},
 	{"production", false, 100, (*Run).production},
 	// These share the brokers of upDeleting.
 	{"lasting", false, 14, (*Run).lasting},

@@ -30,16 +30,19 @@ var steadyTool = tool{
 // kafkaToolsInZones runs Kafka's own tools against three replicas, with the latency of three zones between them.
 func (r *Run) kafkaToolsInZones() error {
 	r.Out.Settings["The proxy between the nodes of the row "+report.ToolsZones] = []string{linkSettings(zoneDelay)}
-	return r.toolsRow(report.ToolsZones, zoneToolCases, func(p peer.Peer) (s *site, err error) {
-		s = &site{}
-		if s.Cluster, s.links, err = peer.NewDistantCluster(p, joinAtOnce); err != nil {
-			return s, err
-		}
-		if err := s.links.Start(r.o.Self, zoneDelay); err != nil {
-			return s, err
-		}
-		return s, s.Start()
-	})
+	return r.toolsRow(report.ToolsZones, zoneToolCases, r.startZones)
+}
+
+// startZones starts three nodes of the same system as p, each in a zone of its own.
+func (r *Run) startZones(p peer.Peer) (s *site, err error) {
+	s = &site{}
+	if s.Cluster, s.links, err = peer.NewDistantCluster(p, joinAtOnce); err != nil {
+		return s, err
+	}
+	if err := s.links.Start(r.o.Self, zoneDelay); err != nil {
+		return s, err
+	}
+	return s, s.Start()
 }
 
 // steadyFlow returns the median time until an acknowledgement, in ms. Kafka's tools report only whole milliseconds,
