@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// TransitFolder, within a cluster's folder, has the packs by which leaders replicate through the bucket. Each broker
+// TransitFolder is in a cluster's folder, with the packs by which leaders replicate through the bucket. Each broker
 // has a folder of its own there. The brokers' disks have every record of a pack.
 const TransitFolder = "transit/"
 

@@ -83,7 +83,7 @@ func New(o Options) *Service {
 func (s *Service) Start() {
 	s.running.Go(s.probeOnDemand)
 	if s.o.Keep != nil {
-		s.running.Go(s.sweep)
+		go s.sweep() // Close does not wait for it, because a hung directory ignores its context
 	}
 }
 

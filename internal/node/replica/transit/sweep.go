@@ -52,7 +52,9 @@ func (s *Service) sweepOwn(keep time.Duration) {
 
 func (s *Service) sweepAll(keep time.Duration) error {
 	transit := s.o.ClusterID + "/" + tier.TransitFolder
-	entries, err := s.o.Store.List(s.ctx, transit)
+	ctx, cancel := context.WithTimeout(s.ctx, keep)
+	defer cancel()
+	entries, err := s.o.Store.List(ctx, transit)
 	for _, e := range entries {
 		if e.IsFolder() {
 			_, failure := s.deleteOlder(transit+e.Name, keep)

@@ -159,7 +159,7 @@ func TestAFailingStoreIsBypassedUntilEveryRequestWorks(t *testing.T) {
 	})
 }
 
-func TestAStoreThatNeverReturnsGetsNoMoreRequests(t *testing.T) {
+func TestAStoreThatNeverReturnsGetsNoMoreRequestsAndHoldsUpNoShutdown(t *testing.T) {
 	withBrokers(t, func(c cluster) {
 		mounted := make(chan struct{})
 		defer close(mounted)
@@ -169,6 +169,10 @@ func TestAStoreThatNeverReturnsGetsNoMoreRequests(t *testing.T) {
 		c.resumes(c.brokers[0])
 		if puts, _ := c.brokers[0].Requests(); puts != before {
 			c.Errorf("%d more requests hang", puts-before)
+		}
+		time.Sleep(keep) // the sweeps hang too
+		for _, s := range c.brokers {
+			s.Close()
 		}
 	})
 }
