@@ -121,7 +121,11 @@ func (w *world) judgeLeader(p *partition, n *node) {
 		w.stopChecking(p, "the marker of a transaction may be lost")
 	default:
 		p.topic.wentBack = p.topic.wentBack || h.isOldCopy
-		w.followLoss(p, n, loss{from: from, end: p.committed, epoch: r.View.LeaderEpoch, reusedFrom: r.View.EpochStart})
+		reusedFrom := r.View.EpochStart
+		if r.View.AwaitsBucket { // it continues after the tiered records
+			reusedFrom = max(reusedFrom, w.bucketEnd(p))
+		}
+		w.followLoss(p, n, loss{from: from, end: p.committed, epoch: r.View.LeaderEpoch, reusedFrom: reusedFrom})
 	}
 }
 
