@@ -72,7 +72,25 @@ func openProducers(fs vfs.FS, segs *segments.List, names []string, tp types.Topi
 // reload rebuilds the producer state from the newest snapshot up to end and the batches after
 // it, even those below start. tiered are the producers at the end of the log's tiered part, whose
 // batches the segments may lack. After an error it may be called again.
+//
+// Only the headers are read, which are usually right even if a batch is damaged. If they contradict each other, one of them
+// is not, so the batches are replayed again without those that fail their CRC.
 func (p *producers) reload(start, end, nowMs int64, tiered []producerstate.Entry) error {
+	err := p.replayUpTo(start, end, nowMs, tiered, func(record.Batch, *segment.Segment) bool { return true })
+	if errors.Is(err, errContradiction) {
+		return p.replayUpTo(start, end, nowMs, tiered, isIntact)
+	}
+	return err
+}
+
+var errContradiction = errors.New("a batch contradicts those before it")
+
+func isIntact(b record.Batch, seg *segment.Segment) bool {
+	err := seg.Batches(b.BaseOffset(), func(record.Batch) (bool, error) { return false, nil })
+	return !errors.Is(err, segment.ErrCorrupt)
+}
+
+func (p *producers) replayUpTo(start, end, nowMs int64, tiered []producerstate.Entry, counts func(record.Batch, *segment.Segment) bool) error {
 	if p.partial {
 		p.SetEndOffset(none) // otherwise what is there could pass for the state at end
 	}
@@ -89,7 +107,7 @@ func (p *producers) reload(start, end, nowMs int64, tiered []producerstate.Entry
 	if from < end {
 		err := p.segs.Walk(from, func(b record.Batch, seg *segment.Segment) error {
 			p.sinceSnap += int64(b.LengthBytes())
-			if !b.HasProducerID() || b.LastOffset() < from {
+			if !b.HasProducerID() || b.LastOffset() < from || !counts(b, seg) {
 				return nil
 			}
 			return replay(p.tp, p.State, b, nowMs, func(t producerstate.AbortedTxn) error { return p.restoreAborted(seg, t) })
@@ -114,7 +132,7 @@ func replay(tp types.TopicPartition, st *producerstate.State, b record.Batch, no
 	}
 	_, done, err := st.Apply(view, record.OriginReplication, nowMs)
 	if err != nil {
-		return fmt.Errorf("replay producers of %s at offset %d: %w", tp, b.BaseOffset(), err)
+		return fmt.Errorf("replay producers of %s at offset %d: %w: %w", tp, b.BaseOffset(), errContradiction, err)
 	}
 	for _, c := range done {
 		if t, ok := st.Aborted(c); ok {

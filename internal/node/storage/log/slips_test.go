@@ -413,6 +413,26 @@ func TestNoStartChoosesBetweenALogAndOneOfItsSegmentsOnAnotherDisk(t *testing.T)
 }
 
 // The index tells where the range of a fetch ends, and so which aborted transactions the consumer must know.
+func TestFlippedTransactionalBitTakesNoDirectoryOffline(t *testing.T) {
+	fs := vfs.NewMem()
+	h := mustStart(t, fs, testConfig())
+	batches := []record.Batch{txnBatch(0, 1, 0, ""), txnBatch(1, 1, 1, ""), txnBatch(2, 1, -1, "commit"), batchAt(3, "plain")}
+	for _, b := range batches {
+		_, err := h.log(t).AppendAsFollower(b, math.MaxInt32)
+		need(t, err)
+	}
+	need(t, h.stop(true), fs.Remove(slipDir+segment.FileName(4, ".snapshot")))
+	const attributesByte, transactionalBit = 22, 4
+	flipBit(t, fs, segmentPath(0), 8*(len(batches[0])+attributesByte)+transactionalBit)
+
+	h = mustStart(t, fs, testConfig())
+	l := h.log(t)
+	if l.SetHighWatermark(4); l.Dir().IsOffline() || l.LastStableOffset() != 4 {
+		t.Errorf("the last stable offset is %d\n%s", l.LastStableOffset(), h.logged)
+	}
+	need(t, h.stop(false))
+}
+
 func TestFlippedBitInAnIndexHidesNoAbortedTransaction(t *testing.T) {
 	testkit.WithoutRace(t, manyStarts)
 	s := newSlipScene(t, 1<<20, true)
