@@ -31,13 +31,32 @@ func (w *world) noteMove(p *partition, before *image.Partition) {
 	}
 }
 
+// keepsRacks reports whether a partition would lose no rack if another node replaced the dead one.
+func (w *world) keepsRacks(replicas []int32, dead int32) bool {
+	if !w.hasBucketPath() || w.racks() == 0 {
+		return true
+	}
+	racksOf := func(ids []int32) int {
+		racks := map[int32]bool{}
+		for _, id := range ids {
+			racks[id%w.racks()] = true
+		}
+		return len(racks)
+	}
+	others := slices.DeleteFunc(slices.Clone(replicas), func(id int32) bool { return id == dead })
+	return slices.ContainsFunc(w.nodes, func(n *node) bool {
+		after := append(slices.Clip(others), n.id)
+		return n.id != dead && !slices.Contains(others, n.id) && racksOf(after) >= racksOf(replicas)
+	})
+}
+
 // awaitReplacement requires that each partition with a leader leaves a dead node, if there is another one for it, and
 // has all its records afterwards.
 func (w *world) awaitReplacement(dead *node) {
 	w.await(promise.DeadIsReplaced, func(context.Context) error {
 		for _, p := range w.partitions {
 			s := p.state
-			canMove := s.Leader >= 0 && len(s.Replicas)-len(s.AddingReplicas) < len(w.nodes)
+			canMove := s.Leader >= 0 && len(s.Replicas)-len(s.AddingReplicas) < len(w.nodes) && w.keepsRacks(s.Replicas, dead.id)
 			if s.HasReplica(dead.id) && canMove && !p.mayHaveLost {
 				return errors.New(p.describe())
 			}
