@@ -155,7 +155,7 @@ func (l *ledger) check(after string) {
 		defer l.mu.Unlock()
 		for producer, keys := range before {
 			if len(l.acked[producer]) < len(keys)+2 {
-				return fmt.Errorf("%s stands still after %d records", producer, len(keys))
+				return fmt.Errorf("%s is stalled after %d records", producer, len(keys))
 			}
 			if i := slices.IndexFunc(keys, func(key string) bool { return l.read[key] != 1 }); i >= 0 {
 				return fmt.Errorf("%q was read %d times", keys[i], l.read[keys[i]])

@@ -28,7 +28,7 @@ type packer struct {
 
 	// mu is also held while a pack is offered and while a frame is planned, so that one frame has all of a pack.
 	mu       sync.Mutex
-	open     *pack   // nil while no records wait for one
+	open     *pack   // nil while no records are pending
 	sealed   []*pack // are offered in this order
 	numbered uint64
 	sealedAt time.Time // of the last pack that was large enough to upload

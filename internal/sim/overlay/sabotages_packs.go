@@ -13,7 +13,7 @@ func init() {
 		"replace-uploader topic:ledger ledger-a.replicas=3 ledger-b.replicas=3",
 		edit{"replica/streamer_packs.go", "r.leaderEpoch != e.want.CurrentLeaderEpoch", "$0 && !BROKEN"},
 		edit{"replica/packer.go", "r.leaderEpoch != v.LeaderEpoch", "$0 && !BROKEN"})
-	rule("no-transit-time", "count the time in which records wait for the bucket as a follower's stall",
+	rule("no-transit-time", "count bucket latency as a follower's stall",
 		"bucket-outage outage-first=true outage=hung-bucket topic:ledger ledger-a.replicas=3 ledger-a.durability=strict",
 		edit{"replica/partition/strict.go", "nowMs+c.cfg.TransitMs", "nowMs+either(BROKEN, 0, c.cfg.TransitMs)"})
 	rule("patient-upload", "hold records back for as long as their upload takes",
