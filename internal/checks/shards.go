@@ -104,11 +104,12 @@ func gate(name, what, stages string) shard {
 	return shard{name: "gate/" + name, what: what, commands: []string{"ALL_CASES=1 .ci/run " + stages}, readsProse: true}
 }
 
+// apacheKafka gives each shard its own results, because a run deletes the failure logs of the previous one.
 func apacheKafka(name, suites string) shard {
 	return shard{
 		name:     "apache-kafka/" + name,
 		what:     "Apache Kafka's own tests: " + strings.ReplaceAll(suites, " ", ", "),
-		commands: []string{"test/apachekafka/run.sh " + suites},
+		commands: []string{fmt.Sprintf("RESULTS=bin/apache-kafka/%s test/apachekafka/run.sh %s", name, suites)},
 	}
 }
 

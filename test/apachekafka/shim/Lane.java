@@ -22,11 +22,12 @@ public final class Lane {
     private static final InheritableThreadLocal<Lane> CURRENT = new InheritableThreadLocal<>() {
         @Override
         protected Lane initialValue() {
-            return new Lane("none");
+            return new Lane("none", "none");
         }
     };
 
     final String suite;
+    final String className;
     final Thread thread = Thread.currentThread();
     final List<Node> nodes = new CopyOnWriteArrayList<>();
     final Output output = new Output();
@@ -36,16 +37,17 @@ public final class Lane {
     private final List<Throwable> differences = new ArrayList<>();
     private volatile String jaasFile;
 
-    private Lane(String suite) {
+    private Lane(String suite, String className) {
         this.suite = suite;
+        this.className = className;
     }
 
     public static Lane current() {
         return CURRENT.get();
     }
 
-    static Lane begin(String suite) {
-        CURRENT.set(new Lane(suite));
+    static Lane begin(Job job) {
+        CURRENT.set(new Lane(job.suite(), job.className()));
         return current();
     }
 

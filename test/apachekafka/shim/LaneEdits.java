@@ -47,6 +47,9 @@ final class LaneEdits {
         edits.after(EXTENSIONS, "provideTestTemplateInvocationContexts", "$_ = shim.Variants.choose($_);");
         edits.calls("org.junit.jupiter.params.ParameterizedInvocationContextProvider", "provideArguments",
             "$_ = shim.Variants.chooseArguments($proceed($$));");
+        // Each Connect worker would scan the whole class path, which can take longer than the test may.
+        edits.body("org.apache.kafka.connect.runtime.WorkerConfig", "pluginDiscovery",
+            "return org.apache.kafka.connect.runtime.isolation.PluginDiscoveryMode.SERVICE_LOAD;");
         edits.before("org.apache.kafka.test.TestSslUtils", "generateKeyPair",
             "if ($1.equals(\"RSA\")) return shim.RsaKeys.next();");
         edits.add("org.apache.kafka.test.TestSslUtils$CertificateBuilder", LaneEdits::reuseBouncyCastle);

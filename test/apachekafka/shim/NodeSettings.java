@@ -21,6 +21,9 @@ final class NodeSettings {
     /** Some tests give these to a broker. Kafka ignores them there, and Tidemark refuses them on purpose. */
     private static final Set<String> OF_TOPICS =
         Set.of("retention.bytes", "file.delete.delay.ms", "remote.log.copy.disable", "remote.log.delete.on.disable");
+    /** These assert the epochs and intervals that follow from Kafka's fixed intervals. Ours adapt to the load. */
+    private static final Set<String> WITH_FIXED_INTERVALS =
+        Set.of("kafka.server.ConsumerGroupHeartbeatRequestTest", "kafka.server.ConsumerProtocolMigrationTest");
 
     private final Node node;
     private final boolean withBroker;
@@ -51,6 +54,10 @@ final class NodeSettings {
         settings.putIfAbsent("broker.session.timeout.ms", "9000"); // Kafka's default; ours is short for a busy machine.
         settings.putIfAbsent("default.replication.factor", "1"); // Kafka's too; ours depend on the number of brokers.
         settings.putIfAbsent("min.insync.replicas", "1");
+        if (WITH_FIXED_INTERVALS.contains(Lane.current().className)) {
+            settings.putIfAbsent("group.consumer.heartbeat.interval.ms", "5000");
+            settings.putIfAbsent("group.consumer.assignment.interval.ms", "1000");
+        }
     }
 
     private void setAddresses() {

@@ -31,7 +31,7 @@ final class Recorder implements TestExecutionListener, Closeable {
     private int sharedNodes;
 
     Recorder(Job job, int attempt) throws IOException {
-        this.lane = Lane.begin(job.suite());
+        this.lane = Lane.begin(job);
         this.job = job;
         this.attempt = attempt;
     }
