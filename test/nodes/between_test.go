@@ -166,11 +166,15 @@ func TestKAFKA15513_SCRAMBetweenAllRolesBeforeAQuorumExists(t *testing.T) {
 }
 
 // TestKIP368_NodesLogInAgain counts the renewed sessions of the connections to the controller. One that was closed for
-// an expired session would log in anew instead. A replication stream has no requests, so it is replaced.
+// an expired session would log in anew instead. A replication stream has no requests, so it is replaced, even if
+// it is idle and its usual heartbeats are further apart than the session lasts.
 func TestKIP368_NodesLogInAgain(t *testing.T) {
 	c := testkit.Start(t, rig.Spec{
 		Nodes: rig.WithRoles(rig.Both, rig.Broker), Security: &rig.Security{Nodes: rig.SASLPlaintext},
-		Settings: []string{"listener.name.internal.plain.connections.max.reauth.ms=2000", "listener.name.controller.plain.connections.max.reauth.ms=2000"},
+		Settings: []string{
+			"listener.name.internal.plain.connections.max.reauth.ms=2000", "listener.name.controller.plain.connections.max.reauth.ms=2000",
+			"replica.fetch.wait.max.ms=600000", "replica.socket.timeout.ms=600000", "replica.lag.time.max.ms=600000",
+		},
 	})
 	testkit.Await(t, "the topic", func(ctx context.Context) error {
 		_, err := c.Admin().CreateTopic(ctx, 2, 2, nil, "t")

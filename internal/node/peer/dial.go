@@ -64,7 +64,8 @@ type Conn struct {
 	dialledAt  time.Time
 
 	login   *Login
-	renewAt time.Time // when to log in again; zero means never
+	session time.Duration // how long the login lasts, if renewAt is set
+	renewAt time.Time     // when to log in again; zero means never
 }
 
 // Dial connects, asks for the API versions, checks whom it has reached, logs in, and checks the release. ctx limits only that.

@@ -19,6 +19,8 @@ const (
 	maxLoginSteps = 4
 	// A session is renewed when this many percent of it have passed. The rest is for requests on their way.
 	renewAtPercent = 75
+	// checksPerMargin is how often a caller that does not send requests checks for renewal during that rest.
+	checksPerMargin = 4
 	// longestSessionMs keeps the end of a session within the range of a time.
 	longestSessionMs = 365 * 24 * 3600 * 1000
 )
@@ -52,6 +54,15 @@ func (c *Conn) Renew(ctx context.Context) error { return c.renew(ctx, c.ask) }
 // IsRenewalDue reports whether the session is about to end.
 func (c *Conn) IsRenewalDue() bool { return !c.renewAt.IsZero() && !time.Now().Before(c.renewAt) }
 
+// RenewalCheckInterval limits interval so that a caller that checks IsRenewalDue this often notices the end of the
+// session well before the other node does.
+func (c *Conn) RenewalCheckInterval(interval time.Duration) time.Duration {
+	if c.renewAt.IsZero() {
+		return interval
+	}
+	return min(interval, c.session/100*(100-renewAtPercent)/checksPerMargin)
+}
+
 func (c *Conn) renew(ctx context.Context, ask asker) error {
 	if !c.IsRenewalDue() {
 		return nil
@@ -84,7 +95,8 @@ func (c *Conn) logIn(ctx context.Context, ask asker) error {
 		if done {
 			c.renewAt = time.Time{}
 			if ms := min(resp.SessionLifetimeMillis, longestSessionMs); ms > 0 {
-				c.renewAt = sent.Add(time.Duration(ms) * time.Millisecond / 100 * renewAtPercent)
+				c.session = time.Duration(ms) * time.Millisecond
+				c.renewAt = sent.Add(c.session / 100 * renewAtPercent)
 			}
 			return nil
 		}

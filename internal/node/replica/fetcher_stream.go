@@ -76,9 +76,11 @@ func (f *fetcher) stream(ctx context.Context) error {
 		return err
 	}
 	epoch := o.BrokerEpoch()
+	// On an idle stream, only a heartbeat leads to a check of the login.
+	heartbeat := f.conn.nc.RenewalCheckInterval(time.Duration(min(o.Config.FetchWaitMaxMs, math.MaxInt32)) * time.Millisecond)
 	if err := f.conn.nc.OpenStream(&wire.StreamRequest{
 		ReplicaID: o.NodeID, ReplicaEpoch: epoch,
-		HeartbeatMs: int32(min(o.Config.FetchWaitMaxMs, math.MaxInt32)), MaxBytes: int32(o.Config.FetchResponseMaxBytes),
+		HeartbeatMs: int32(heartbeat.Milliseconds()), MaxBytes: int32(o.Config.FetchResponseMaxBytes),
 	}); err != nil {
 		return err
 	}
