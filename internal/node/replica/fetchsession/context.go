@@ -1,6 +1,8 @@
 package fetchsession
 
 import (
+	"slices"
+
 	"github.com/tidemark-io/tidemark/internal/protocol/kerrors"
 	"github.com/tidemark-io/tidemark/internal/protocol/types"
 	"github.com/tidemark-io/tidemark/internal/security/principal"
@@ -8,6 +10,9 @@ import (
 
 // topicIDVersion is the first Fetch version with topic ids instead of names.
 const topicIDVersion = 13
+
+// maxTopicNameBytes is the length of the longest valid topic name.
+const maxTopicNameBytes = 249
 
 // Request is the session part of a Fetch request.
 type Request struct {
@@ -103,7 +108,7 @@ func (c *Cache) Begin(r Request) (*Context, kerrors.Code) {
 // change adds and removes the partitions that the request names. It returns false if the
 // session or the cache then exceeds its limits.
 func (c *Cache) change(s *session, r *Request) bool {
-	if len(r.Partitions) > c.opts.MaxSessionPartitions || len(r.Forgotten) > c.opts.MaxSessionPartitions {
+	if len(r.Partitions) > c.opts.MaxSessionPartitions || len(r.Forgotten) > c.opts.MaxSessionPartitions || hasOversizedName(r.Partitions) {
 		return false
 	}
 	for _, p := range r.Partitions {
@@ -113,6 +118,12 @@ func (c *Cache) change(s *session, r *Request) bool {
 		s.forget(tp)
 	}
 	return len(s.partitions) <= c.opts.MaxSessionPartitions && c.partitions-s.size+len(s.partitions) <= c.opts.MaxPartitions
+}
+
+// hasOversizedName reports whether a name is too long for any topic. A session must not keep such a name: the
+// limits count partitions, and a request can spend 32 KiB on the name of each.
+func hasOversizedName(partitions []Partition) bool {
+	return slices.ContainsFunc(partitions, func(p Partition) bool { return len(p.TP.Topic) > maxTopicNameBytes })
 }
 
 // Partitions returns the partitions to fetch, in the order in which to fill the response.
@@ -158,8 +169,11 @@ func (x *Context) filterIncremental(answers []Answer, listed []bool) (int32, []b
 }
 
 // open creates a session with the partitions of a full request and returns its id. It
-// returns 0 if the cache has no room.
+// returns 0 if the cache has no room, or a topic name is oversized.
 func (x *Context) open(nowMs int64, answers []Answer) int32 {
+	if hasOversizedName(x.partitions) {
+		return invalidID
+	}
 	s, ok := x.cache.create(nowMs, x.owner, x.privileged, x.useIDs, len(answers))
 	if !ok {
 		return invalidID

@@ -10,7 +10,8 @@
 // Invariants:
 //   - A session uses topic ids (Fetch v13 and later) or topic names for its whole life.
 //   - A refused request does not move the session's epoch.
-//   - The cache never holds more sessions and partitions than its limits allow.
+//   - The cache never holds more sessions and partitions than its limits allow, nor a
+//     name that is too long for a topic.
 //
 // The package does no locking. The caller holds one lock around each call, and none of
 // them blocks.

@@ -342,6 +342,25 @@ func TestSessionsAreBounded(t *testing.T) {
 	}
 }
 
+// TestSessionKeepsNoOversizedTopicName: the limits count partitions, so they bound memory only if names are short.
+func TestSessionKeepsNoOversizedTopicName(t *testing.T) {
+	c := newCache(10)
+	longest, oversized := byName(strings.Repeat("t", 249), 0), byName(strings.Repeat("t", 250), 0)
+	id, listed, code := exchange(t, c, Request{Partitions: asking(longest, oversized)}, nil)
+	if n := len(strings.Fields(listed)); id != 0 || n != 2 || code != kerrors.None {
+		t.Errorf("a full request with an oversized name: session %d, %d partitions listed, %v", id, n, code)
+	}
+	if id, _, _ = exchange(t, c, Request{Partitions: asking(longest)}, nil); id == 0 {
+		t.Fatal("the longest valid name got no session")
+	}
+	if _, _, code := exchange(t, c, Request{SessionID: id, Epoch: 1, Partitions: asking(oversized)}, nil); code != kerrors.FetchSessionIDNotFound {
+		t.Errorf("an oversized name added later: %v", code)
+	}
+	if c.Len() != 0 || c.Partitions() != 0 {
+		t.Errorf("%d sessions with %d partitions, want none", c.Len(), c.Partitions())
+	}
+}
+
 // TestRemovedSessionHoldsNothing: a Fetch waits while its session is closed. It must not keep the
 // session's partitions in memory, where no limit counts them, and its client still gets an answer.
 func TestRemovedSessionHoldsNothing(t *testing.T) {
