@@ -33,3 +33,20 @@ func TestNetworksAsHosts(t *testing.T) {
 		}
 	}
 }
+
+// TestLeadingZerosInAnAddress: a DENY stops its host even if the octets are padded. They are decimal, as in Java.
+func TestLeadingZerosInAnAddress(t *testing.T) {
+	for _, host := range []string{"010.001.002.009", "10.1.2.09", "::ffff:010.001.002.009"} {
+		p := Policy{Index: NewIndex(Entry{Name: "t", Principal: Everybody, Host: host, Type: Topic, Pattern: Literal, Operation: All, Permission: Deny})}
+		for address, want := range map[string]Reason{"10.1.2.9": DeniedByEntry, "8.1.2.9": NoMatch} {
+			if got := p.Decide(Client{Address: netip.MustParseAddr(address)}, Read, Topic.Named("t")).Reason; got != want {
+				t.Errorf("%s, from %s: %v, want %v", host, address, got, want)
+			}
+		}
+	}
+	for _, host := range []string{"0256.1.2.9", "010.1.2", "+10.1.2.9", "[::1]", "example.com", Wildcard} {
+		if n := Network(host); n.IsValid() {
+			t.Errorf("the host %q matches %v", host, n)
+		}
+	}
+}
