@@ -231,13 +231,13 @@ bench: build ## speed and memory beside Apache Kafka, RabbitMQ and NATS, over an
 	$(GO) run ./bench/cmd/bench $(BENCH_FLAGS)
 
 .PHONY: bench-publish
-bench-publish: build ## the rows that docs/reference/performance.md quotes, in about 90 minutes, and their tables
+bench-publish: build ## our own workloads of docs/reference/performance.md, in about 30 minutes, and their tables
 	rm -f bench/results/published-*.svg
 	s=0; $(GO) run ./bench/cmd/bench -brief -name published $(BENCH_FLAGS) || s=$$?; $(GO) run ./bench/cmd/bench readme bench/results/published.json && exit $$s
 
 .PHONY: bench-volume
-bench-volume: build ## the rows on models of cloud volumes, as root, in at most 16 minutes, and their table in docs/reference/performance.md
-	s=0; $(GO) run ./bench/cmd/bench -volume -name volume $(BENCH_FLAGS) || s=$$?; $(GO) run ./bench/cmd/bench readme bench/results/volume.json && exit $$s
+bench-volume: build ## the published rows on a model of a cloud volume, as root, in about 8 minutes, and their tables
+	s=0; $(GO) run ./bench/cmd/bench -volume -only volume-lasting,volume-writes -pairs 3 -name volume $(BENCH_FLAGS) || s=$$?; $(GO) run ./bench/cmd/bench readme bench/results/volume.json && exit $$s
 
 .PHONY: bench-tools
 bench-tools: build ## Kafka's own tools on three replicas and on one node, as root, in about 30 minutes, and their tables

@@ -56,13 +56,12 @@ func burst(what string) key { return key{"produce", "100 B in " + what, "through
 
 func distant(perSecond int, metric string) key { return key{"distance", AtRate(perSecond), metric} }
 
-// These are the figures that more than one table has.
+// These are the figures that several tables or goals have.
 var (
 	lastingRate    = key{"lasting", LastingLoad, "throughput"}
 	growingRate    = key{"growing", LastingLoad, "throughput"}
 	promiseRate    = key{"same-promise", LastingLoad, "throughput"}
 	diskRate       = key{"disk", NewBlocks, "throughput"}
-	fsyncTime      = key{"disk", OneFsync, "p50"}
 	smallBurst     = burst("1 KiB, 1000 p, none, 50 a request")
 	fetchRate      = key{"fetch", "warm, 1024 KiB a partition", "throughput"}
 	slowLatency    = key{"latency", AtRate(1000), "p99"}

@@ -72,7 +72,7 @@ func (r *Results) goals() []goal {
 // leads are the figures in which Tidemark is to stay ahead.
 func (r *Results) leads() (all []goal) {
 	for _, system := range []string{peer.Replicated, peer.Strict} {
-		for _, q := range slices.Concat(productionCPUTable.quotes, productionTailTable.quotes) {
+		for _, q := range slices.Concat(productionQuotes(ProductionCPU), productionQuotes("p99")) {
 			all = append(all, r.timesKafka(q.metric+" in production, "+q.what, q.key, system, atMost, 1))
 		}
 		for _, what := range []string{LargeToOne, LargeToSix} {

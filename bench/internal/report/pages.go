@@ -84,10 +84,6 @@ type table struct {
 type quote struct {
 	label string
 	key
-	// longest shows the largest value instead of the median.
-	longest bool
-	// condition is set for a figure of the machine, in which no system is better.
-	condition bool
 	// perCore converts CPU seconds per GB to MB/s per core.
 	perCore bool
 }
@@ -130,7 +126,7 @@ func (t *table) cell(r *Results, q quote, system string) string {
 		mark = ""
 	}
 	isWorse := s.Less && figure > against || !s.Less && figure < against
-	if isWorse && !q.condition {
+	if isWorse {
 		return "**" + grouped(figure) + "**" + mark
 	}
 	return grouped(figure) + mark
@@ -145,10 +141,7 @@ func fewRounds(s *Series) string {
 }
 
 func (q quote) value(s *Series) float64 {
-	switch {
-	case q.longest:
-		return slices.Max(s.Values)
-	case q.perCore:
+	if q.perCore {
 		return 1000 / Median(s.Values)
 	}
 	return Median(s.Values)

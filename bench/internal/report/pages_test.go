@@ -16,6 +16,8 @@ const (
 	runPage = "bench/results/published.md"
 )
 
+var productionTail = headline(16, "p99")
+
 func readFile(t *testing.T, path string) string {
 	t.Helper()
 	b, err := os.ReadFile(root + path)
@@ -63,12 +65,6 @@ func TestPagesHaveTheFiguresOfThePublishedRun(t *testing.T) {
 	}
 }
 
-func TestPagesShowTheLongestOfSeveralKills(t *testing.T) {
-	r := &Results{}
-	put(r, key{"failover", "each kill", "pause"}, peer.Strict, 1, 3, 2)
-	wantLines(t, fillAll(t, r)[1], "six |  | 3.00 |")
-}
-
 func TestSizingShowsThroughputPerCore(t *testing.T) {
 	r := &Results{}
 	put(r, headline(16, ProductionCPU), peer.Strict, 20, 25, 50)
@@ -82,9 +78,9 @@ func TestPagesShowWhatARunHasAndNameWhatItLacks(t *testing.T) {
 	put(r, lastingRate, peer.Strict, 500, 1000, 2000)
 	put(r, promiseRate, peer.Kafka, 20, 20, 20)
 	put(r, promiseRate, peer.Strict, 200, 200, 200)
-	put(r, fastLatency, peer.Kafka, 2, 2, 2)
-	put(r, fastLatency, peer.Replicated, 1, 1, 1)
-	put(r, fastLatency, peer.Strict, 3, 3, 3)
+	put(r, productionTail, peer.Kafka, 2, 2, 2)
+	put(r, productionTail, peer.Replicated, 1, 1, 1)
+	put(r, productionTail, peer.Strict, 3, 3, 3)
 	put(r, diskRate, peer.Disk, 300)
 	page := Pages[1]
 	text, missing, err := page.Fill(readFile(t, page.Path), runPage, r)
@@ -93,8 +89,8 @@ func TestPagesShowWhatARunHasAndNameWhatItLacks(t *testing.T) {
 	}
 	wantLines(t, text, "MB/s | 2,000 | 4,000 | **1,000** |", "| 20.0 |  | 200 |", "| 2.00 | 1.00 | **3.00** |",
 		"(../../"+runPage+")", "2 cores (X) and xfs", "300 MB/s")
-	if strings.Contains(text, "| fetch") || !strings.Contains(strings.Join(missing, "\n"), "fetch") {
-		t.Errorf("%s must leave out the fetch and say so, but misses %q", page.Path, missing)
+	if strings.Contains(text, "| an idle node") || !strings.Contains(strings.Join(missing, "\n"), "an idle node") {
+		t.Errorf("%s must leave out the idle node and say so, but misses %q", page.Path, missing)
 	}
 }
 
@@ -129,24 +125,24 @@ func fillAs(t *testing.T, name string, r *Results) (texts []string) {
 // TestPagesAndGoalsAgree: by the median of the rounds' ratios, which is 1.5, Kafka would win on one page only.
 func TestPagesAndGoalsAgree(t *testing.T) {
 	r := &Results{}
-	put(r, fastLatency, peer.Kafka, 4, 8, 10)
-	put(r, fastLatency, peer.Replicated, 6, 7, 15)
+	put(r, productionTail, peer.Kafka, 4, 8, 10)
+	put(r, productionTail, peer.Replicated, 6, 7, 15)
 	texts := fillAll(t, r)
 	wantLines(t, texts[1], "| 8.00 | 7.00 |  |")
-	wantLines(t, r.Markdown(), "| 0.88 (0.88–1.50) |", "20,000 records a second, `replicated`, times Kafka | at most 1 | 0.88 | yes |")
+	wantLines(t, r.Markdown(), "| 0.88 (0.88–1.50) |", "p99 in production, Java, lz4, 16 KiB, `replicated`, times Kafka | at most 1 | 0.88 | yes |")
 }
 
 func TestPagesMarkAFigureOfTooFewRounds(t *testing.T) {
 	r := &Results{}
-	put(r, fastLatency, peer.Kafka, 2, 2, 2)
-	put(r, fastLatency, peer.Strict, 4, 4)
+	put(r, productionTail, peer.Kafka, 2, 2, 2)
+	put(r, productionTail, peer.Strict, 4, 4)
 	texts := fillAll(t, r)
 	wantLines(t, texts[1], "| 2.00 |  | **4.00** (2 of 3 rounds) |")
 }
 
 func TestPagesSayWhichMeasureFailed(t *testing.T) {
 	r := &Results{}
-	put(r, fastLatency, peer.Kafka, 2, 2, 2)
+	put(r, productionTail, peer.Kafka, 2, 2, 2)
 	const notice = "Measurements that failed are left out"
 	if text := fillAll(t, r)[1]; strings.Contains(text, notice) {
 		t.Errorf("nothing failed, but the page says so:\n%s", text)
@@ -159,7 +155,7 @@ func TestPagesSayWhichMeasureFailed(t *testing.T) {
 
 func TestPageWithoutItsMarksIsRefused(t *testing.T) {
 	page := Pages[1]
-	for _, text := range []string{"no marks", strings.Replace(readFile(t, page.Path), endMark+"\n\n<!-- bench:production-p99", "<!-- bench:production-p99", 1)} {
+	for _, text := range []string{"no marks", strings.ReplaceAll(readFile(t, page.Path), endMark, "") + endMark} {
 		if _, _, err := page.Fill(text, runPage, &Results{}); err == nil {
 			t.Errorf("a page of %d bytes was taken", len(text))
 		}
@@ -227,14 +223,14 @@ func TestProductionIsComparedWithKafkaAndTheFloor(t *testing.T) {
 
 func TestATailThatVariesSeveralfoldShowsItsRangeAndHasNoRatio(t *testing.T) {
 	r := &Results{}
-	put(r, fastLatency, peer.Kafka, 10, 20, 29)
-	put(r, fastLatency, peer.Replicated, 4, 5, 6)
-	put(r, fastLatency, peer.Strict, 7, 8, 21)
+	put(r, productionTail, peer.Kafka, 10, 20, 29)
+	put(r, productionTail, peer.Replicated, 4, 5, 6)
+	put(r, productionTail, peer.Strict, 7, 8, 21)
 	wantLines(t, r.Markdown(), "| 5.00 | 7.00–21.0 | 20.0 | 0.25 (0.21–0.40) |  |")
 	texts := fillAll(t, r)
 	wantLines(t, texts[1], "| 20.0 | 5.00 | 7.00–21.0 |")
 
-	r.series(fastLatency, peer.Kafka).Values[2] = 30
-	wantLines(t, r.Markdown(), "| 5.00 | 7.00–21.0 | 10.0–30.0 |  |  |", "second, `replicated`, times Kafka | at most 1 |  | not measured |")
+	r.series(productionTail, peer.Kafka).Values[2] = 30
+	wantLines(t, r.Markdown(), "| 5.00 | 7.00–21.0 | 10.0–30.0 |  |  |", "p99 in production, Java, lz4, 16 KiB, `replicated`, times Kafka | at most 1 |  | not measured |")
 	wantLines(t, fillAll(t, r)[1], "| 10.0–30.0 | 5.00 | 7.00–21.0 |")
 }

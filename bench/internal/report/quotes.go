@@ -15,25 +15,16 @@ var Pages = []Page{
 	}},
 	{"docs/reference/performance.md", []part{
 		{name: Tools, run: Tools, table: &kafkaToolsTable, text: (*Results).source},
-		{name: "floor", run: Tools, table: &floorTable},
 		{name: Features, run: Features, table: &featuresTable, text: (*Results).source},
 		{name: Rabbit, run: Rabbit, table: &rabbitTable, text: (*Results).belowRabbit},
 		{name: Compaction, run: Compaction, table: &compactionTable, text: (*Results).source},
 		{name: "source", text: (*Results).source},
-		{name: "production-cpu", table: &productionCPUTable},
-		{name: "production-p99", table: &productionTailTable},
-		{name: "lasting", table: &lastingTable, text: func(r *Results, _ string) string { return r.diskSentences() }},
-		{name: "tail", table: &tailTable},
-		{name: "latency", table: &latencyTable},
-		{name: "distance", table: &distanceTable},
-		{name: "volume", table: &volumeTable, text: (*Results).belowVolumes, run: "volume"},
-		{name: "bursts", table: &burstTable},
+		{name: Production, table: &productionTable},
+		{name: "lasting", table: &lastingTable, text: func(r *Results, _ string) string { return r.diskSentence() }},
 		{name: "memory", table: &memoryTable},
 		{name: "starts", table: &startTable},
-		{name: "replicas", table: &replicasTable},
-		{name: "failures", table: &failureTable},
-		{name: "other", table: &otherTable},
 		{name: "tools", table: &toolsTable},
+		{name: "volume", table: &volumeTable, text: (*Results).belowVolumes, run: "volume"},
 	}},
 	sizingPage,
 }
@@ -68,77 +59,29 @@ func productionQuotes(metric string) (quotes []quote) {
 	return quotes
 }
 
-var productionCPUTable = table{
-	head:    "| CPU of all three nodes, seconds per GB | Kafka | `replicated` | `strict` | the floor |",
-	systems: []string{peer.Kafka, peer.Replicated, peer.Strict, peer.Floor},
-	quotes:  productionQuotes(ProductionCPU),
-}
-
-var productionTailTable = ofThree("p99 from producer to consumer, ms", productionQuotes("p99")...)
+var productionTable = ofThree("three secured nodes",
+	quoted("5,000 events per second: CPU of all nodes, seconds per GB", headline(16, ProductionCPU)),
+	quoted("p99 from producer to consumer, ms", headline(16, "p99")),
+	quoted("40,000 events per second: CPU of all nodes, seconds per GB", headline(256, ProductionCPU)),
+	quoted("p99 from producer to consumer, ms", headline(256, "p99")),
+)
 
 var lastingTable = ofThree("one node",
 	quoted("sustained throughput, MB/s", lastingRate),
 	quoted("CPU of the broker for that, seconds per GB", key{"lasting", LastingLoad, "CPU"}),
-	quoted("a topic that is still growing, MB/s", growingRate),
 	quoted("equal durability: Kafka with `flush.messages=1`, MB/s", promiseRate),
-)
-
-var tailTable = ofThree("ms",
-	quoted("p99, undisturbed", key{"tail", Undisturbed, "p99"}),
-	quoted("p99 while retention deletes", key{"tail", Deleting, "p99"}),
-	quoted("p99 beside a reader of old records", key{"tail", OldReader, "p99"}),
-)
-
-var latencyTable = ofThree("p99 of single records, ms",
-	quoted("from producer to consumer, at 1,000 per second", slowLatency),
-	quoted("the same at 20,000 per second", fastLatency),
-	quoted("until the acknowledgement, with 1,000 of 10,000 partitions active", manyLatency),
-)
-
-var distanceTable = ofThree("three nodes, from producer to consumer, ms",
-	quoted("p50 at 1,000 records per second", distant(1000, "p50")),
-	quoted("p99 of the same", distant(1000, "p99")),
-	quoted("p50 at 20,000 records per second", distant(20_000, "p50")),
-	quoted("p99 of the same", distant(20_000, "p99")),
-	quote{label: "p50 of a round trip between the nodes, measured meanwhile", key: distant(20_000, RoundTrip+"p50"), condition: true},
-)
-
-var burstTable = ofThree("one node, MB/s",
-	quoted("produce 16 KiB batches to 16 partitions, one in each request", burst("16 KiB, 16 p, none")),
-	quoted("the same, four in each request", burst("16 KiB, 16 p, none, 4 a request")),
-	quoted("the same, all 16 in each request", burst("16 KiB, 16 p, none, 16 a request")),
-	quoted("produce 64 KiB batches", burst("64 KiB, 16 p, none")),
-	quoted("produce 1 KiB batches to 1,000 partitions", smallBurst),
-	quoted("fetch from the page cache", fetchRate),
-)
-
-var replicasTable = ofThree("three nodes, three replicas",
-	quoted("produce 16 KiB batches, one in each request, MB/s", clusterRate),
-	quoted("CPU of all nodes for that, seconds per GB", key{"replicas", clusterRate.what, "CPU"}),
 )
 
 var memoryTable = ofTwo("memory",
 	quoted("an idle node, MiB", idleMemory),
-	quoted("a secured three-node cluster at 1.7 MB/s", headline(16, ProductionMemory)),
-	quoted("with 10,000 idle partitions", key{"memory", "10,000 partitions, idle", "memory"}),
-	quoted("with 30,000, as one of three replicas", key{"idle-partitions", idleCPU.what, "memory"}),
+	quoted("a secured three-node cluster at 1.7 MB/s, MiB", headline(16, ProductionMemory)),
+	quoted("one of three nodes with 30,000 idle partitions, MiB", key{"idle-partitions", idleCPU.what, "memory"}),
+	quoted("a connected client, KiB", key{"clients", "10000 clients", "memory"}),
 )
 
 var startTable = ofTwo("seconds until a node serves, after",
 	quoted("a first start, which creates the data directory and a topic", firstStart),
 	quoted("a start after kill -9, with 1 GB in 200 partitions", key{"start", "kill -9 with 1 GB, 200 p, first ack", "time"}),
-	quoted("a request to create 10,000 partitions", key{"many-partitions", "create 10,000 partitions", "time"}),
-)
-
-var failureTable = ofTwo("seconds until the next acknowledgement, after",
-	quote{label: "kill -9 of a leader; for Tidemark the longest of six", key: key{"failover", "each kill", "pause"}, longest: true},
-	quoted("a node stops answering, with [short timeouts](cluster.md#a-silent-machine)", key{"silence", "another node", "pause"}),
-	quoted("the active controller stops answering", key{"silence", "the active controller", "pause"}),
-)
-
-var otherTable = ofTwo("work",
-	quoted("thousand accepts per second in a share group, 16 workers, one record at a time", queueRate),
-	quoted("memory for a connected client, KiB", key{"clients", "10000 clients", "memory"}),
 )
 
 var toolsTable = table{head: "| what | figure |", systems: []string{peer.Replicated}, quotes: []quote{
@@ -190,13 +133,11 @@ func (r *Results) release(system string) string {
 	return system + " " + version
 }
 
-// diskSentences returns a line for each figure of the disk that the run has.
-func (r *Results) diskSentences() (text string) {
-	if s := r.series(diskRate, peer.Disk); s != nil {
-		text += fmt.Sprintf("Without a broker, the disk sustained %s MB/s of fsynced appends.\n", grouped(Median(s.Values)))
+// diskSentence gives the disk's own throughput, if the run has it.
+func (r *Results) diskSentence() string {
+	s := r.series(diskRate, peer.Disk)
+	if s == nil {
+		return ""
 	}
-	if s := r.series(fsyncTime, peer.Disk); s != nil {
-		text += fmt.Sprintf("One small append with its fsync took %s ms.\n", grouped(Median(s.Values)))
-	}
-	return text
+	return fmt.Sprintf("Without a broker, the disk sustained %s MB/s of fsynced appends.\n", grouped(Median(s.Values)))
 }

@@ -65,20 +65,6 @@ var kafkaToolsTable = ofThree(toolsCorner, slices.Concat(headlineTable.quotes, [
 	quoted("Three replicas at "+SteadyFlow+": CPU time, seconds", zonesSteadyAck.cost(BrokerCPU)),
 })...)
 
-var floorTable = table{
-	head:    "| against the floor | `replicated` | the floor without a disk | `strict` | the floor |",
-	systems: []string{peer.Replicated, peer.FloorInMemory, peer.Strict, peer.Floor},
-	quotes: []quote{
-		quoted("Three replicas, 1 partition, MiB/s", zonesToOne),
-		quoted("Three replicas, 6 partitions, MiB/s", zonesToSix),
-		quoted("Write amplification of that run", zonesToSix.cost(DiskWrites)),
-		quoted("Three replicas: median acknowledgement at "+SteadyFlow+", ms", zonesSteadyAck),
-		quoted("One node, 1 partition, MiB/s", nodeToOne),
-		quoted("One node, 6 partitions, MiB/s", nodeToSix),
-		quoted("One node on a gp3 model, 1 partition, MiB/s", volumeToOne),
-	},
-}
-
 // timesFloor is a goal for the ratio of a durability to its floor.
 func (r *Results) timesFloor(what string, k key, system string, b bound, limit float64) goal {
 	floor := peer.Floor

@@ -87,26 +87,11 @@ func (r *Results) volumeGoals() (all []goal) {
 	)
 }
 
-var volumeTable = table{
-	head:    "| on a model of a gp3 | Kafka | `relaxed` | `replicated` | `strict` |",
-	systems: []string{peer.Kafka, peer.Relaxed, peer.Replicated, peer.Strict},
-	// The sentence below the table says how many rounds there were.
-	quotes: []quote{
-		quoted("overload, at a tenth of the scale: brokers fenced", overloadFencings),
-		quoted("throughput meanwhile, MB/s", key{VolumeOverload, Bulk, "throughput"}),
-		quoted("p99 of a quiet topic meanwhile, ms", overloadP99),
-		quoted("baseline p99 of a quiet topic, ms", key{VolumeCatchUp, Quiet, UsualP99}),
-		quoted("its p99 while a broker catches up", key{VolumeCatchUp, Quiet, "p99"}),
-		quoted("catch-up throughput of that broker, MB/s", key{VolumeCatchUp, Backlog, "throughput"}),
-		quoted("its p99 while ten consumers read old records", key{VolumeReaders, Quiet, "p99"}),
-		quoted("throughput of those consumers, MB/s", key{VolumeReaders, Backlog, "throughput"}),
-		quoted("one of three volumes has 3 s fsyncs: seconds until write latency recovers", key{VolumeSlow, SlowBroker, UntilUsual}),
-		quoted("sustained throughput with 16 partitions, MB/s", volumeRate),
-		quoted("write amplification at 1 MB/s to 1,000 partitions", amplification),
-		quoted("IOPS for that", key{VolumeWrites, Thousand, "writes"}),
-		quoted("startup after kill -9 with 1,000 quiet logs and a cold cache, seconds", crashStart),
-	},
-}
+var volumeTable = ofThree("one node on a gp3 model",
+	quoted("sustained throughput with 16 partitions, MB/s", volumeRate),
+	quoted("write amplification at 1 MB/s to 1,000 partitions", amplification),
+	quoted("IOPS for that", key{VolumeWrites, Thousand, "writes"}),
+)
 
 // belowVolumes says where the figures of volumeTable come from.
 func (r *Results) belowVolumes(link string) string {

@@ -35,5 +35,5 @@ func TestRunOnVolumesFillsOnlyItsOwnSection(t *testing.T) {
 		t.Error("the README has changed")
 	}
 	before, _, _ := strings.Cut(readFile(t, Pages[1].Path), "<!-- bench:volume -->")
-	wantLines(t, texts[1], before, "ms | 100 (1 of 3 rounds) |  |  | **200** (1 of 3 rounds) |", "local disk: none", "wrote 100 MB/s")
+	wantLines(t, texts[1], before, "MB/s |  |  | 85.0 (1 of 3 rounds) |", "local disk: none", "wrote 100 MB/s")
 }

@@ -29,15 +29,17 @@ func TestBriefRunIsPlannedWithinItsBudget(t *testing.T) {
 	}
 }
 
-func TestBriefRunHasThreeRoundsOfEveryRowButFailover(t *testing.T) {
-	for _, row := range briefTodo() {
-		if rounds := briefly(row.name).rounds; rounds < report.LeastRounds && row.name != "failover" {
-			t.Errorf("%s has %d rounds", row.name, rounds)
-		}
+func TestBriefRunHasOnlyTheQuotedCellsOfProduction(t *testing.T) {
+	var names []string
+	for _, c := range productionCells(Options{Brief: true}.forRow(report.Production).Case) {
+		names = append(names, c.name())
+	}
+	if want := []string{"Java, lz4, 16 KiB", "Java, lz4, 256 KiB"}; !slices.Equal(names, want) {
+		t.Errorf("got %v, want %v", names, want)
 	}
 }
 
-// TestBriefRun: each row gets its own rounds, and one that would not end in time makes room for a shorter one.
+// TestBriefRun: a row that would not end in time makes room for a shorter one.
 func TestBriefRun(t *testing.T) {
 	var ran []string
 	counted := func(name string) row {
@@ -49,22 +51,8 @@ func TestBriefRun(t *testing.T) {
 		}}
 	}
 	r := runRows(t, Options{Brief: true, Pairs: 3, Budget: briefTime("lasting") - time.Second},
-		counted("balance"), counted("failover"), counted("lasting"), counted("fetch"))
-	if !slices.Equal(ran, []string{"fetch", "fetch", "fetch", "failover"}) || r.Out.Absent["lasting"] == "" {
+		counted("balance"), counted("lasting"), counted("memory"))
+	if !slices.Equal(ran, []string{"memory", "memory", "memory"}) || r.Out.Absent["lasting"] == "" {
 		t.Errorf("ran %v, left out %v", ran, r.Out.Absent)
-	}
-}
-
-// TestKafkaMakesRoomForLaterRows: only as long as the time is short.
-func TestKafkaMakesRoomForLaterRows(t *testing.T) {
-	r := testRun(Options{Brief: true})
-	needed := briefTime("queues") + leastTime("replicas")
-	r.end = time.Now().Add(needed - time.Second)
-	if !r.withoutKafka("queues") || r.withoutKafka("lasting") {
-		t.Error("with too little time, queues must run without Kafka, and lasting has no other form")
-	}
-	r.end = time.Now().Add(needed + time.Hour)
-	if r.withoutKafka("queues") {
-		t.Error("Kafka is left out although there is time")
 	}
 }

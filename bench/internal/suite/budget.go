@@ -3,7 +3,6 @@ package suite
 import (
 	"fmt"
 	"iter"
-	"slices"
 	"time"
 )
 
@@ -12,8 +11,8 @@ import (
 // nothing new begins, and the run lists what it left out. A measure that has begun is
 // always finished, so a run may take a little longer.
 //
-// A brief run has no shares, because no row has a round to spare. If time is short, some rows run
-// without Apache Kafka. A row that would still not end in time is left out, so that a shorter one may run.
+// A brief run has no shares, because no row has a round to spare. A row that would not end in time is
+// left out, so that a shorter one may run.
 
 // shareOut sets the deadline of row i of todo.
 func (r *Run) shareOut(todo []row, i int) {
@@ -55,32 +54,11 @@ func (r *Run) over(what string) bool {
 
 // fits reports whether a row may begin, and otherwise records that it is left out.
 func (r *Run) fits(row string) bool {
-	if r.o.Brief && len(r.o.Rows) == 0 && time.Until(r.end) < leastTime(row) {
+	if r.o.Brief && len(r.o.Rows) == 0 && time.Until(r.end) < briefTime(row) {
 		r.leaveOut(row)
 		return false
 	}
 	return !r.over(row)
-}
-
-// withoutKafka reports whether Apache Kafka must be left out of a row, so that the rows after it
-// still have time.
-func (r *Run) withoutKafka(name string) bool {
-	if !r.o.Brief || briefly(name).aloneSeconds == 0 {
-		return false
-	}
-	todo, needed := r.todo(), briefTime(name)
-	for _, later := range todo[slices.IndexFunc(todo, func(t row) bool { return t.name == name })+1:] {
-		needed += leastTime(later.name)
-	}
-	return needed > time.Until(r.end)
-}
-
-// leastTime returns how long a row of a brief run takes in its smallest form.
-func leastTime(row string) time.Duration {
-	if seconds := briefly(row).aloneSeconds; seconds > 0 {
-		return time.Duration(seconds) * time.Second
-	}
-	return briefTime(row)
 }
 
 func (r *Run) leaveOut(what string) {

@@ -39,9 +39,6 @@ func (r *Run) failoverOf(p peer.Peer) error {
 	}
 	var pauses latency.Histogram
 	kills := killsPerRound * r.o.Pairs
-	if r.spares(p, peer.Kafka) { // each takes it half a minute
-		kills = 1
-	}
 	for kill := range kills {
 		pause, err := killLeader(c, producers, kill%len(c))
 		if err != nil {

@@ -49,19 +49,16 @@ func (r *Run) fetch() error {
 		}
 	}()
 	r.settle()
-	if !r.fetchRounds(ready, "fetch", "warm") || r.o.Brief {
+	if !r.fetchRounds(ready, "fetch", "warm") {
 		return nil
 	}
 	return r.fetchCold(ready)
 }
 
-// fetchRounds reads the topics with three fetch sizes, in a brief run with the largest. A whole
-// run also traces one pass. It returns false if the time is used up.
+// fetchRounds reads the topics with three fetch sizes. A whole run also traces one pass.
+// It returns false if the time is used up.
 func (r *Run) fetchRounds(ready []fetched, row, how string) bool {
 	sizes := []int{1024, 256, 64}
-	if r.o.Brief {
-		sizes = sizes[:1]
-	}
 	for round := range r.rounds(row, r.o.Pairs) {
 		for _, kib := range sizes {
 			what := fmt.Sprintf("%s, %d KiB a partition", how, kib)

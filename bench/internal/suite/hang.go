@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
-	"slices"
 	"sync"
 	"time"
 
@@ -29,7 +28,7 @@ var patience = func(o Options, row string) time.Duration {
 	if o.Volume {
 		return 3*time.Minute + o.Time
 	}
-	if !o.Brief || row == "lasting" || row == "growing" { // which write gigabytes, however slow the disk is
+	if !o.Brief || row == "lasting" { // which writes gigabytes, however slow the disk is
 		return 10 * time.Minute
 	}
 	return min(30*time.Second+briefTime(row), 110*time.Second)
@@ -65,10 +64,6 @@ func (r *Run) one(row row) {
 	out.Versions, out.Settings, out.Absent = maps.Clone(out.Versions), maps.Clone(out.Settings), maps.Clone(out.Absent)
 	own.o, own.Out, own.progress = r.o.forRow(row.name), &out, &progress{last: time.Now()}
 	own.brokers = r.brokersFor(row.name)
-	if r.withoutKafka(row.name) {
-		own.brokers = slices.DeleteFunc(own.brokers, func(p peer.Peer) bool { return p.Name() == peer.Kafka })
-		own.leaveOut(peer.Kafka + " in " + row.name)
-	}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

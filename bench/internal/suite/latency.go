@@ -17,11 +17,7 @@ var quantiles = map[string]float64{"p50": .5, "p90": .9, "p99": .99, "p99.9": .9
 // latency measures the latency of messages at a fixed rate.
 func (r *Run) latency() error {
 	r.up()
-	rates := []int{1000, 20_000, 100_000}
-	if r.o.Brief {
-		rates = rates[:2]
-	}
-	r.latencyOn(singles(slices.DeleteFunc(slices.Clone(r.running), isCeiling)), "latency", rates...)
+	r.latencyOn(singles(slices.DeleteFunc(slices.Clone(r.running), isCeiling)), "latency", 1000, 20_000, 100_000)
 	return nil
 }
 

@@ -45,7 +45,7 @@ func (r *Run) many() error {
 			return err
 		}
 	}
-	if r.o.Brief || r.o.Time > 0 {
+	if r.o.Time > 0 {
 		return nil
 	}
 	r.idleConsumers(r.onEach(row, systems, func(p peer.Peer) error { return r.paced(p, "1 of 10,000 partitions active", few, 1) }))
@@ -74,13 +74,11 @@ func (r *Run) grow(p peer.Peer, few string) error {
 			return err
 		}
 	}
-	if !r.o.Brief { // it has the row latency
-		if err := load.CreateTopics(p.Addr(), load.Topic{Name: few, Partitions: 10}); err != nil {
-			return err
-		}
-		if err := r.paced(p, "1 of 10 partitions active", few, 1); err != nil {
-			return err
-		}
+	if err := load.CreateTopics(p.Addr(), load.Topic{Name: few, Partitions: 10}); err != nil {
+		return err
+	}
+	if err := r.paced(p, "1 of 10 partitions active", few, 1); err != nil {
+		return err
 	}
 	at := time.Now()
 	if err := r.createLarge(p); err != nil {

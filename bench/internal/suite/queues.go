@@ -49,9 +49,6 @@ func (r *Run) queueCases(nodes int) (names []string, plans []queuework.Plan) {
 	}
 	for _, batch := range []int{1, 500} {
 		for _, workers := range []int{1, 16, 200} {
-			if r.o.Brief && workers != 16 {
-				continue
-			}
 			add(fmt.Sprintf("batches of %d, workers: %d", batch, workers), queuework.Plan{Workers: workers, Batch: batch, For: measureTime})
 		}
 	}
@@ -71,16 +68,13 @@ func nodesName(nodes int) string {
 // queues compares share groups and RabbitMQ's quorum queue, each with one partition or queue that has a backlog.
 func (r *Run) queues() error {
 	r.down()
-	if r.o.Brief {
-		return r.queuesOn(1)
-	}
 	return errors.Join(r.queuesOn(1), r.queuesOn(3))
 }
 
 func (r *Run) queuesOn(nodes int) error {
 	names, plans := r.queueCases(nodes)
 	killCase := nodesName(nodes) + ", kill -9, batches of 500, workers: 16"
-	kill := nodes == 1 && !r.o.Brief && strings.Contains(killCase, r.o.Case)
+	kill := nodes == 1 && strings.Contains(killCase, r.o.Case)
 	if len(plans) == 0 && !kill || r.over("queues, "+nodesName(nodes)) {
 		return nil
 	}

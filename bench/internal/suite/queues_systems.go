@@ -20,7 +20,7 @@ const slowBacklog = 205 * slowEvery
 func (r *Run) startQueueSystems(nodes int) (systems []queueSystem, stop func()) {
 	rabbit := &rabbitSystem{}
 	started := make(chan error, 1)
-	if r.wanted(peer.RabbitQ) && !r.o.Brief {
+	if r.wanted(peer.RabbitQ) {
 		if err := rabbit.prepare(r, nodes); err != nil {
 			r.Out.Absent["RabbitMQ"] = err.Error()
 		}

@@ -2,7 +2,6 @@ package suite
 
 import (
 	"errors"
-	"slices"
 	"strings"
 	"time"
 
@@ -27,9 +26,8 @@ func (r *Run) replicas() error {
 		clusters = append(clusters, c)
 	}
 	to := names{row: "replicas", cpuRow: "replicas"}
-	if r.o.Brief { // Apache Kafka takes minutes to get warm with 3,000 replicas
-		ours := slices.DeleteFunc(slices.Clone(clusters), func(c peer.Cluster) bool { return c.Name() == peer.Kafka })
-		return errors.Join(r.produceOn(clusters, goalCases[:1], to), r.produceOn(ours, goalCases[len(goalCases)-1:], to))
+	if r.o.Brief {
+		return r.produceOn(clusters, []produceCase{goalCases[0], goalCases[len(goalCases)-1]}, to)
 	}
 	err := r.produceOn(clusters, goalCases, to)
 	r.latencyOn(clusters, "replicas", 1000, 20_000)
