@@ -91,7 +91,9 @@ func (d *Detector) Observe(lg *Ledger, now Now, samples []series.Sample, skips f
 			continue
 		}
 		c := &check{detector: d, ledger: lg, now: now, sample: s, key: series.Key{Group: group, Topic: s.Topic, Companion: isCompanion}, skips: skips(group)}
-		switch c.begin(); {
+		c.begin()
+		lg.coalesce(c.of)
+		switch {
 		case s.Share:
 			c.checkQueues()
 		case isCompanion:

@@ -150,7 +150,30 @@ func (lg *Ledger) merged(e entry) (_ entry, same []entry, isNews bool) {
 	return all, same, len(same) > 1 || all != same[0]
 }
 
-// claim records lost records, unless other entries explain them. It returns false if there is no room.
+// coalesce merges the open entries of one kind that overlap. They come from coordinators that found the same records
+// before they had read each other's findings. Only the group's coordinator calls it, because another broker could
+// overwrite a range that has grown since it last read Topic.
+func (lg *Ledger) coalesce(of subject) {
+	type class struct {
+		kind    finding.Kind
+		givenUp bool
+	}
+	last := map[class]entry{}
+	for _, e := range lg.find(of, (*entry).isOpen) {
+		key := class{e.Kind, e.GivenUp}
+		if earlier := last[key]; earlier.overlaps(e.Range) {
+			both := earlier
+			both.merge(e.Range)
+			both.Rewound, both.GivenUpMs = earlier.Rewound && e.Rewound, max(earlier.GivenUpMs, e.GivenUpMs)
+			lg.put(both, earlier, e)
+			e = both
+		}
+		last[key] = e
+	}
+}
+
+// claim records lost records, unless other entries explain them. It returns false if there is no room. The open
+// entries must be coalesced, or joining two of them would count records twice.
 func (lg *Ledger) claim(now Now, e entry) bool {
 	isSibling := func(o *entry) bool { return o.isOpen() && o.Kind == e.Kind && o.Partition == e.Partition }
 	if e.Count = min(e.Count, e.To-e.From, maxLostCount); e.Partition != AllPartitions { // offsets replace a summary

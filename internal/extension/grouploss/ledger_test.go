@@ -70,6 +70,23 @@ func (tp *topic) compacted() (lg *Ledger) {
 	return lg
 }
 
+// settle lets the brokers exchange their changes, and returns the losses on which they must then agree.
+func (tp *topic) settle(t *rapid.T, brokers []*Ledger) []Loss {
+	for range 3 {
+		for _, lg := range brokers {
+			tp.save(lg)
+			tp.follow(lg)
+		}
+	}
+	want := tp.compacted().Losses()
+	for _, lg := range brokers {
+		if tp.follow(lg); !lg.IsSaved() || !cmp.Equal(lg.Losses(), want) {
+			t.Fatalf("a broker has %+v, and the topic %+v", lg.Losses(), want)
+		}
+	}
+	return want
+}
+
 func skipOf(from, to int64) entry {
 	return entry{Kind: finding.RecordsSkipped, subject: subject{Group: "g/1", Topic: "t"}, Range: Range{From: from, To: to, Count: to - from, Bound: Exact}}
 }
@@ -100,18 +117,7 @@ func TestLedgersAgreeAndNothingReopens(t *testing.T) {
 			}
 			lg.Changes(now)
 		}
-		for range 3 {
-			for _, lg := range brokers {
-				tp.save(lg)
-				tp.follow(lg)
-			}
-		}
-		want := tp.compacted().Losses()
-		for _, lg := range brokers {
-			if tp.follow(lg); !lg.IsSaved() || !cmp.Equal(lg.Losses(), want) {
-				t.Fatalf("a broker has %+v, and the topic %+v", lg.Losses(), want)
-			}
-		}
+		want := tp.settle(t, brokers)
 		var open int64
 		for _, l := range want {
 			if l.IsOpen() {
@@ -314,4 +320,61 @@ func TestManyRangesAreJoinedWithoutLosingTheirCount(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A new coordinator finds some of the same records before it has read its predecessor's findings.
+func TestRecordsThatSeveralBrokersClaimCountOnce(t *testing.T) {
+	const blocks, blockOffsets, lostPerBlock = 7, 10, 6
+	lostIn := func(from, to int64) (n int64) {
+		for offset := from; offset < to; offset++ {
+			if offset%blockOffsets < lostPerBlock {
+				n++
+			}
+		}
+		return n
+	}
+	rapid.Check(t, func(t *rapid.T) {
+		tp, brokers := topic{read: map[*Ledger]int{}}, []*Ledger{{}, {}, {}}
+		for _, step := range rapid.SliceOfN(rapid.IntRange(0, 3), 1, 60).Draw(t, "steps") {
+			lg, now := rapid.SampledFrom(brokers).Draw(t, "broker"), Now{WallMs: rapid.Int64Range(1, 9).Draw(t, "clock")}
+			switch step {
+			case 0, 1:
+				block := blockOffsets * rapid.Int64Range(0, blocks-1).Draw(t, "block")
+				from := rapid.Int64Range(0, lostPerBlock-1).Draw(t, "from")
+				e := skipOf(block+from, block+rapid.Int64Range(from+1, lostPerBlock).Draw(t, "to"))
+				lg.coalesce(e.subject)
+				lg.claim(now, e)
+			case 2:
+				tp.save(lg)
+			default:
+				tp.follow(lg)
+			}
+			lg.Changes(now)
+		}
+		tp.settle(t, brokers)
+		brokers[0].coalesce(skipOf(0, 1).subject)
+		var seen []Range
+		for _, l := range tp.settle(t, brokers) {
+			for _, r := range l.Ranges {
+				if r.Count > lostIn(r.From, r.To) || slices.ContainsFunc(seen, r.overlaps) {
+					t.Fatalf("records count twice in %+v, after %+v", r, seen)
+				}
+				seen = append(seen, r)
+			}
+		}
+	})
+}
+
+func TestTheCoordinatorMergesItsPredecessorsFinding(t *testing.T) {
+	w := newRunningWorld()
+	w.skip()
+	late := w.ledger.all()[0]
+	late.From, late.Count = 20, 40
+	var predecessor Ledger
+	predecessor.claim(w.now(), late)
+	w.ledger.Replay(predecessor.Unsaved(1)[0])
+	w.pass(10)
+	if got := w.findings(); got != "skipped 50 [10,60)" {
+		t.Errorf("got %q", got)
+	}
 }
