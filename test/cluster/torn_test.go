@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/tidemark-io/tidemark/internal/protocol/record"
 	"github.com/tidemark-io/tidemark/internal/testkit"
 )
 
@@ -48,7 +49,8 @@ func (c *cluster) loseThePrepare(name string, versions *kversion.Versions) {
 	heals := []func(){old.host.mutePort(port, others[0].host), old.host.mutePort(port, others[1].host)}
 	// The answer comes when the write times out. A coordinator that does not wait has sent markers by then.
 	answer := testkit.Do(c.dial(old, old.Node.FirstListener().Name), commit, kmsg.NewPtrEndTxnResponse())
-	if written := len(old.stored(transactionLog, 0)) - len(replicated); answer.ErrorCode == 0 || written == 0 {
+	prepared := old.stored(transactionLog, 0)
+	if written := len(prepared) - len(replicated); answer.ErrorCode == 0 || written == 0 {
 		c.t.Fatalf("EndTxn wrote %d bytes and got code %d, want a Prepare record and an error", written, answer.ErrorCode)
 	}
 	old.Kill()
@@ -57,8 +59,9 @@ func (c *cluster) loseThePrepare(name string, versions *kversion.Versions) {
 		return topic != transactionLog || (p.Leader > 0 && p.Leader != old.id)
 	})
 	for i, n := range others {
-		if !bytes.Equal(n.stored(transactionLog, 0), replicated) {
-			c.t.Fatalf("the Prepare record has reached node %d", n.id)
+		// The new coordinator may already have appended records of its own.
+		if got := n.stored(transactionLog, 0); !bytes.HasPrefix(got, replicated) || bytes.HasPrefix(got, prepared[:len(replicated)+record.HeaderSize]) {
+			c.t.Fatalf("node %d lacks replicated records, or has the Prepare record", n.id)
 		}
 		heals[i]()
 	}
