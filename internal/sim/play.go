@@ -93,7 +93,7 @@ func (p Player) Search(ctx context.Context, first run.Spec, jobs int, see func(O
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	slots := make(chan struct{}, jobs)
-	ordered := make(chan chan played, 4*jobs)
+	ordered := make(chan chan played, 4*(jobs-1)) // a single job does not run ahead of see, which may end the search
 	players.Go(func() {
 		for spec := first; ; spec.Seed++ {
 			result := make(chan played, 1)
