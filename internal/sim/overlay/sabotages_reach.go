@@ -19,6 +19,7 @@ func init() {
 		}},
 	)
 	needs["serve-damage"] = "theme=bad-disks nodes=3 flipped-bits topic:ledger faults-at-once=1 rounds=6"
-	needs["no-proof"] = "theme=old-leaders nodes=4 old-leader topic:ledger ledger-a.replicas=3 ledger-b.replicas=3 ledger-a.pace=3s ledger-b.pace=3s"
+	needs["no-proof"] = "theme=old-leaders nodes=4 old-leader old-leader-is-alone=true faults-at-once=1 pause-between-faults=1s " +
+		"topic:ledger ledger-a.replicas=3 ledger-b.replicas=3 ledger-a.pace=3s ledger-b.pace=3s"
 	needs["old-heartbeat"] = "theme=old-leaders old-broker"
 }

@@ -88,12 +88,28 @@ func keepOldController(w *world, f fault) func() {
 	}
 }
 
-// keepOldLeader cuts a leader off, and asks it for final answers before it hears of its successor.
+// keepOldLeader cuts a leader off, and asks it for final answers before it hears of its successor. One that reaches other
+// brokers soon learns from them that it is fenced. One that only clients reach has nothing but its lease to go by.
 func keepOldLeader(w *world, f fault) func() {
-	heal := cutOffFromControllers(w, f)
+	cut := cutOffFromControllers
+	if choose(w, "old-leader-is-alone", false, true) {
+		cut = cutOffFromNodes
+	}
+	heal := cut(w, f)
 	return func() {
 		w.askOldLeader(f.node)
 		heal()
+	}
+}
+
+// cutOffFromNodes counts as a delay only while it heals, because no held request arrives before that.
+func cutOffFromNodes(w *world, f fault) func() {
+	heal := isolate(w, f)
+	return func() {
+		w.faults.delaying++
+		heal()
+		w.faults.delaying--
+		w.faults.delayedAt = machine.Now()
 	}
 }
 
