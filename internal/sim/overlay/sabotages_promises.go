@@ -180,6 +180,9 @@ func init() {
 		"theme=gentle single-node mirror mirrored-transactions": "mirror-shows-aborted",
 		"single-node recreated-topics":                          "inherited-commit no-deletion",
 
+		"theme=power single-node parked-groups power-cut surviving-percent=0 " +
+			"topic:ledger ledger-a.durability=relaxed ledger-a.pace=60ms": "no-rewind",
+
 		"single-node":                                               "torn-start no-creation no-start logged-bug",
 		"theme=gentle single-node members":                          "dead-member",
 		"theme=gentle single-node group":                            "commit-ahead",
@@ -190,7 +193,6 @@ func init() {
 		"theme=gentle single-node mirror secured promotion=cutover": "hidden-authorizer",
 		"theme=gentle single-node topic:archive restore-in-the-end": "short-restore",
 		"theme=gentle single-node accept-no-loss":                   "untold-log",
-		"theme=outages nodes=3 parked-groups slip:lost-ends":        "no-rewind",
 		"nodes=3 wrong-default":                                     "untold-difference",
 		"nodes=4 replace-dead-brokers one-stays-down":               "no-replacement",
 	} {

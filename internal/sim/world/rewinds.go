@@ -31,7 +31,7 @@ func isElectedUncleanly(p *image.Partition) bool {
 	return len(p.Replicas) > 1 && p.LeaderRecoveryState == recordschema.Recovering
 }
 
-// parked is a group that has committed the high watermark once, in a leader epoch or before it.
+// parked is a group whose last commit was the high watermark, in a leader epoch or before it.
 type parked struct {
 	group  string
 	offset int64
@@ -39,6 +39,7 @@ type parked struct {
 }
 
 // parkGroups leaves groups behind that never send another request, so only their coordinator can rewind them.
+// Within a leader epoch, two groups commit in turn. So one of them is parked near the end that an election may lose.
 func parkGroups(ps *probes) {
 	c := ps.newCounter("parker")
 	p := c.topics[0].partitions[0]
@@ -59,8 +60,12 @@ func parkGroups(ps *probes) {
 		return nil
 	})
 	for i := 0; !c.isOver && len(all) < maxParked; i++ {
-		c.pause(3 * time.Second)
+		c.pause(300 * time.Millisecond)
 		c.group = fmt.Sprint("parked-", i)
+		if older := len(all) - 2; older >= 0 && p.state != nil && all[older].epoch == p.state.LeaderEpoch {
+			c.group = all[older].group
+			all = slices.Delete(all, older, older+1) // its offset is unknown unless this commit is confirmed
+		}
 		if offset := p.committed; p.state != nil && c.commit(offset) {
 			c.lookAtMetadata()
 			c.lookAt(p)
