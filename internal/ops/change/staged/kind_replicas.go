@@ -109,7 +109,7 @@ func (p *Plan) movable(_ *State, r *Reading) Decision {
 		switch {
 		case !known:
 			return unseen(minISR+" of "+p.Topic, "it was not read")
-		case int64(len(want)) < least:
+		case int64(len(want)) < least && !r.Now.Topic(p.Topic).HasDefaultMinISR:
 			return is(Halt, "%s would have %s, fewer than %s=%d", p.Topic, words.Of(len(want), "replica"), minISR, least)
 		case at.Leader < 0:
 			return is(Waits, "%s/%d has no leader to copy from", at.Topic, at.Partition)

@@ -84,6 +84,8 @@ type Topic struct {
 	Settings map[string]string `json:"settings"`
 	// Inherited are the keys in Settings whose values come from the cluster.
 	Inherited []string `json:"inherited,omitempty"`
+	// HasDefaultMinISR is set if nobody has configured min.insync.replicas. It then shrinks with the replicas.
+	HasDefaultMinISR bool `json:"default_min_isr,omitempty"`
 }
 
 // Partition is the state of one partition.

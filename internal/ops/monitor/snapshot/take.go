@@ -196,6 +196,9 @@ func (t taker) settings(ctx context.Context) {
 				continue
 			}
 			topic.Settings[s.Name] = *s.Value
+			if s.Name == minISR {
+				topic.HasDefaultMinISR = s.Source == kmsg.ConfigSourceDefaultConfig.String()
+			}
 			if !own {
 				topic.Inherited = append(topic.Inherited, s.Name)
 			}
