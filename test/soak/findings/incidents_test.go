@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -69,7 +70,14 @@ var incidents = []incident{
 	}},
 	{name: "an expired certificate", want: kinds{finding.CertificateExpired}, cause: func(s *site, _ *volume.Volume) func() {
 		renew(s.t, s.Cluster, s.Nodes[0].Node, time.Now().Add(30*time.Second))
-		return func() { renew(s.t, s.Cluster, s.Nodes[0].Node, time.Now().AddDate(1, 0, 0)) }
+		return func() {
+			// The alert fires before the expiry, so the other views may all agree before the history's next check.
+			testkit.Until(s.t, "the history has the expiry", func() bool {
+				_, ongoing, _ := s.history()
+				return slices.Contains(ongoing, finding.CertificateExpired)
+			})
+			renew(s.t, s.Cluster, s.Nodes[0].Node, time.Now().AddDate(1, 0, 0))
+		}
 	}},
 	{name: "a stuck consumer", want: kinds{finding.GroupLate}, cause: func(s *site, _ *volume.Volume) func() {
 		s.run("group", "expect", "billing", "--max-delay", "30s")
