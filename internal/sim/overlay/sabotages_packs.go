@@ -14,7 +14,7 @@ func init() {
 		edit{"replica/streamer_packs.go", "r.leaderEpoch != e.want.CurrentLeaderEpoch", "$0 && !BROKEN"},
 		edit{"replica/packer.go", "r.leaderEpoch != v.LeaderEpoch", "$0 && !BROKEN"})
 	// A stalled follower is removed only if the other one keeps up, so that one must be in the leader's rack. A disk that
-	// moves on other partitions gets ten times as long, and no simulated cluster is idle enough to rule that out.
+	// moves on other partitions gets ten times as long, which would hide the first edit, so the second removes that too.
 	rule("no-transit-time", "count bucket latency as a follower's stall, whatever its other partitions do",
 		"racks=2 bucket-outage outage-first=true outage=hung-bucket "+
 			"topic:ledger ledger-a.replicas=3 ledger-a.min-isr=2 ledger-a.durability=strict ledger-a.path=bucket",

@@ -65,6 +65,9 @@ func start(ctx context.Context, args []string) error {
 	if err := flags.Parse(args[1:]); err != nil {
 		return err
 	}
+	if o.jobs < 1 {
+		return fmt.Errorf("-jobs is %d, and must be at least 1", o.jobs)
+	}
 	hasSeed := false
 	flags.Visit(func(f *flag.Flag) { hasSeed = hasSeed || f.Name == "seed" })
 	if args[0] == "search" && !hasSeed {
