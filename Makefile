@@ -231,7 +231,7 @@ bench: build ## speed and memory beside Apache Kafka, RabbitMQ and NATS, over an
 	$(GO) run ./bench/cmd/bench $(BENCH_FLAGS)
 
 .PHONY: bench-publish
-bench-publish: build ## our own workloads of docs/reference/performance.md, in about 30 minutes, and their tables
+bench-publish: build ## our own workloads of docs/reference/performance.md, in about 35 minutes, and their tables
 	rm -f bench/results/published-*.svg
 	s=0; $(GO) run ./bench/cmd/bench -brief -name published $(BENCH_FLAGS) || s=$$?; $(GO) run ./bench/cmd/bench readme bench/results/published.json && exit $$s
 
@@ -240,7 +240,7 @@ bench-volume: build ## the published rows on a model of a cloud volume, as root,
 	s=0; $(GO) run ./bench/cmd/bench -volume -only volume-lasting,volume-writes -pairs 3 -name volume $(BENCH_FLAGS) || s=$$?; $(GO) run ./bench/cmd/bench readme bench/results/volume.json && exit $$s
 
 .PHONY: bench-tools
-bench-tools: build ## Kafka's own tools on three replicas and on one node, as root, in about 30 minutes, and their tables
+bench-tools: build ## Kafka's own tools on three replicas and on one node, as root, in 20 to 60 minutes, and their tables
 	$(GO) run ./bench/cmd/bench -only three-zones,kafka-tools,kafka-tools-volume -pairs 3 -name kafka-tools $(BENCH_FLAGS)
 	$(GO) run ./bench/cmd/bench readme bench/results/kafka-tools.json
 
