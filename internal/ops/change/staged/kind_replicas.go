@@ -110,11 +110,11 @@ func (p *Plan) movable(_ *State, r *Reading) Decision {
 		case !known:
 			return unseen(minISR+" of "+p.Topic, "it was not read")
 		case int64(len(want)) < least && !r.Now.Topic(p.Topic).HasDefaultMinISR:
-			return is(Halt, "%s would have %s, fewer than %s=%d", p.Topic, words.Of(len(want), "replica"), minISR, least)
+			return is(Halt, "%s would have %s, fewer than %s=%d; lower that setting first", p.Topic, words.Of(len(want), "replica"), minISR, least)
 		case at.Leader < 0:
 			return is(Waits, "%s/%d has no leader to copy from", at.Topic, at.Partition)
 		case down >= 0:
-			return is(Waits, "broker %d is not up", want[down])
+			return is(Waits, "broker %d is not up; if it is gone for good, abort and plan again", want[down])
 		case !slices.Equal(at.Replicas, want):
 			moves++
 			first = cmp.Or(first, fmt.Sprintf(", first %s/%d from %v to %v", at.Topic, at.Partition, at.Replicas, want))
