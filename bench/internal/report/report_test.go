@@ -9,6 +9,10 @@ func TestRatioIsThatOfTheMediansWithTheRangeOfTheRounds(t *testing.T) {
 	if !ok || s != (Spread{Median: 2, Min: 2, Max: 4}) {
 		t.Errorf("%+v %v", s, ok)
 	}
+	s, ok = r.Ratio(&Series{Values: []float64{30, 40, 50}}, &Series{Values: []float64{10}})
+	if !ok || s != (Spread{Median: 4, Min: 3, Max: 5}) {
+		t.Errorf("with a base that was measured once: %+v %v", s, ok)
+	}
 	if _, ok := r.Ratio(nil, nil); ok {
 		t.Error("a ratio of nothing")
 	}

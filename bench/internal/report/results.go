@@ -118,9 +118,10 @@ func ratiosOfRounds(a, b *Series) (s Spread, ok bool) {
 		return s, false
 	}
 	var ratios []float64
-	for i := range min(len(a.Values), len(b.Values)) {
-		if b.Values[i] > 0 {
-			ratios = append(ratios, a.Values[i]/b.Values[i])
+	for i, value := range a.Values {
+		// A base with fewer rounds, such as the bare volume, keeps its last figure.
+		if last := len(b.Values) - 1; last >= 0 && b.Values[min(i, last)] > 0 {
+			ratios = append(ratios, value/b.Values[min(i, last)])
 		}
 	}
 	return SpreadOf(ratios), len(ratios) > 0
