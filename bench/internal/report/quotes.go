@@ -84,11 +84,11 @@ var startTable = ofTwo("seconds until a node serves, after",
 	quoted("a start after kill -9, with 1 GB in 200 partitions", key{"start", "kill -9 with 1 GB, 200 p, first ack", "time"}),
 )
 
-var toolsTable = table{head: "| what | figure |", systems: []string{peer.Replicated}, quotes: []quote{
-	quoted("records per second of a bare poll loop, with 64 handlers of 1 ms", key{"consumers", "bare franz-go poll loop", "rate"}),
-	quoted("of package `consumer`, with the same", key{"consumers", "package consumer", "rate"}),
-	quoted("of `push` to such an endpoint, which uses up both cores", key{"push", "64 at once", "rate of push, bare"}),
-	quoted("memory of `push`, 400 MB behind, MiB", key{"push", "400 MB behind", "peak memory"}),
+var toolsTable = table{head: "| workload | `replicated` |", systems: []string{peer.Replicated}, quotes: []quote{
+	quoted("a plain poll loop, records per second", key{"consumers", "bare franz-go poll loop", "rate"}),
+	quoted("package `consumer`, records per second", key{"consumers", "package consumer", "rate"}),
+	quoted("`push`, records per second", key{"push", "64 at once", "rate of push, bare"}),
+	quoted("memory of `push` with a backlog, MiB", key{"push", "400 MB behind", "peak memory"}),
 }}
 
 var compactionTable = ofTwo("compaction on an idle node",
@@ -102,6 +102,7 @@ var rabbitTable = table{
 	quotes: []quote{
 		quoted("throughput, thousand messages per second", key{Rabbit, Pipelined, "throughput"}),
 		quoted("median confirm latency with one message in flight, ms", key{Rabbit, Serial, "p50"}),
+		quoted("its p99, ms", key{Rabbit, Serial, "p99"}),
 	},
 }
 
