@@ -46,7 +46,7 @@ func TestPartitionsAreNotAddedUnderAStreamsGroupWithState(t *testing.T) {
 		s.runStreams(counter, streamsapp.Counting(counter, clicks))
 		broken := "streams application " + counter + " cannot run with more partitions"
 		s.both(toSix, clicks).wants(4, broken, "dual-publish")
-		s.tm("change run early --all").wants(2, "^switch +stopped .*"+broken, "nothing has been changed yet")
+		s.tm("change run early --all").wants(2, "^switch +stopped .*"+broken, "Nothing has been changed yet")
 		s.tm("topic grow %s -p 6 --dry-run", clicks).wants(0, "It has 3 partitions", "^! The "+broken)
 		s.tm("topic delete %s --dry-run", clicks).wants(0, counter+" stops without its input topic")
 		s.tm("topic delete %s-changelog --dry-run", counter).wants(0, counter+" restores its state from")
@@ -90,7 +90,7 @@ func TestPartitionsAreNotAddedToACompactedLog(t *testing.T) {
 		s.tm(toSix+"--dir early", prices).wants(0)
 		s.send(prices, ids("k", 30))
 		s.both(toSix, prices).wants(4, "deleted keys and old values come back", "dual-publish")
-		s.tm("change run early --all").wants(2, "is compacted", "nothing has been changed yet")
+		s.tm("change run early --all").wants(2, "is compacted", "Nothing has been changed yet")
 		s.tm("topic grow %s -p 6 --dry-run", prices).wants(0, "It has 3 partitions", "^! The topic .* is compacted")
 		s.tm("topic grow %s -p 6", prices).wants(4, "It has 3 partitions", "^! The topic .* is compacted", "add --yes")
 		s.tm("topic grow %s -p 2", prices).wants(1)

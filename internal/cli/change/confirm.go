@@ -61,7 +61,7 @@ const earlyAbort = "The abort lifts the write fence early: a running producer ma
 	"reorder the records of a key. Restart the producers."
 
 func planOfAbort(c *change.Change, now time.Time) *admin.Plan {
-	p := &admin.Plan{Title: "Abort the " + c.Plan.Title(), Notes: []string{"Can be undone: " + c.Plan.Undo(&c.State) + "."}}
+	p := &admin.Plan{Title: "Abort the " + c.Plan.Title(), Notes: []string{undoSentence(c)}}
 	if c.GuardsOrder(now) {
 		p.Warnings = append(p.Warnings, earlyAbort)
 	}

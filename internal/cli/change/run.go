@@ -345,7 +345,7 @@ func (r *runner) step(ctx context.Context, t change.Tools) error {
 	}
 	if d.Word == staged.Halt {
 		return app.Finding("%s stopped: %s", name, d.Text).
-			Fix("fix the cause and continue with --resume REASON, or end it with \"tidemark change abort %s --why REASON\". Can be undone: %s", c.Dir, c.Plan.Undo(&c.State))
+			Fix("fix the cause and continue with --resume REASON, or end it with \"tidemark change abort %s --why REASON\". %s", c.Dir, undoSentence(c))
 	}
 	return app.Inconclusive("%s is not done: %s", name, d.Text).Fix("run it again to keep waiting")
 }

@@ -151,11 +151,7 @@ func showNext(a *app.App, c *change.Change) {
 		a.Printf(" (%s)", hint)
 	}
 	a.Printf(", with \"tidemark change run %s\"\n", c.Dir)
-	if undo := c.Plan.Undo(&c.State); strings.HasSuffix(undo, staged.Unchanged) {
-		a.Printf("%s\n", staged.Unchanged)
-	} else {
-		a.Printf("%s\n", sayUndo("", undo))
-	}
+	a.Printf("%s\n", sayUndo("", c.Plan.Undo(&c.State)))
 	if later := c.Plan.UndoAfterSwitch(&c.State); later != "" {
 		a.Printf("%s\n", sayUndo(" after the switch", later))
 	}
@@ -163,10 +159,19 @@ func showNext(a *app.App, c *change.Change) {
 
 // sayUndo turns a result of Plan.Undo into a line.
 func sayUndo(when, undo string) string {
+	if strings.HasSuffix(undo, staged.Unchanged) {
+		return staged.Unchanged
+	}
 	if why, isFinal := strings.CutPrefix(undo, "nothing: "); isFinal {
 		return "cannot be undone" + when + ": " + why
 	}
 	return "can be undone" + when + ": " + undo
+}
+
+// undoSentence says what an abort would undo now.
+func undoSentence(c *change.Change) string {
+	line := sayUndo("", c.Plan.Undo(&c.State))
+	return strings.ToUpper(line[:1]) + line[1:] + "."
 }
 
 func abortCommand(a *app.App) *cobra.Command {

@@ -34,7 +34,7 @@ func removeNodeRules() Rules {
 			{name: Unregister, move: retire},
 		},
 		needs: NeedQuorum,
-		undo: says("the cordon, and the moves that are still under way; " +
+		undo: says("the cordon, and the moves in progress; " +
 			"replicas that have left and a vote that was removed do not return"),
 		moves: &moveRules{
 			goal:      (*Plan).removalGoal,

@@ -67,7 +67,7 @@ func moveFlags(more ...string) []string { return append(more, "rate", "fill-limi
 
 // undoMoves is Rules.undo for a kind that does nothing but move replicas.
 func undoMoves(*Plan) string {
-	return "the moves that are still under way; a partition that has moved goes back only with another change"
+	return "the moves in progress; reverting a completed move takes another change"
 }
 
 func (p *Plan) validatePlacement(rules *Rules) error {

@@ -196,7 +196,7 @@ func (p *Plan) Title() string {
 	if title := p.Kind.Rules().title; title != nil {
 		return title(p)
 	}
-	return fmt.Sprintf("%s of %s", p.Kind, p.Topic)
+	return fmt.Sprintf("%s change for %s", p.Kind, p.Topic)
 }
 
 // SwitchHarm says why the step Switch needs confirmation, or is "" if it does not.

@@ -251,12 +251,14 @@ func TestJudge(t *testing.T) {
 
 		{"can move", Replicas, Check, func(p *Plan, _ *State, _ *Reading) { moveTo(p, 1, 2) }, Holds, "3 partitions to move"},
 		{"a group in trouble does not matter", Replicas, Check, func(p *Plan, _ *State, r *Reading) { moveTo(p, 1, 2); expire(r, 1) }, Holds, ""},
-		{"too few replicas", Replicas, Check, func(p *Plan, _ *State, _ *Reading) { moveTo(p, 1) }, Halt, "min.insync.replicas=2; lower"},
+		{"too few replicas", Replicas, Check, func(p *Plan, _ *State, _ *Reading) { moveTo(p, 1) }, Halt,
+			"would have 1 replica, fewer than min.insync.replicas=2; lower that setting first"},
 		{"the default min ISR shrinks too", Replicas, Check, func(p *Plan, _ *State, r *Reading) {
 			moveTo(p, 1)
 			r.Now.Topics[0].HasDefaultMinISR = true
 		}, Holds, "3 partitions to move"},
-		{"a broker is down", Replicas, Check, func(p *Plan, _ *State, _ *Reading) { moveTo(p, 1, 4) }, Waits, "4 is not up; if it is gone"},
+		{"a broker is down", Replicas, Check, func(p *Plan, _ *State, _ *Reading) { moveTo(p, 1, 4) }, Waits,
+			"broker 4 is not up; if it is gone for good, abort and plan again"},
 		{"still copying", Replicas, Switch, func(p *Plan, _ *State, r *Reading) {
 			moveTo(p, 1, 2, 3)
 			r.Now.Partitions[1].ISR, r.BadMs = []int32{1}, patienceMs
