@@ -20,7 +20,7 @@ const natsModule = "github.com/nats-io/nats-server/v2"
 type natsPrograms struct{ server, client string }
 
 // buildNATS builds both from the versions in the client's go.mod. The first time, that takes a
-// minute or two. It returns nil if they cannot be built, and records why.
+// minute or two. If they cannot be built, it returns nil, and the run fails.
 func (r *Run) buildNATS() *natsPrograms {
 	if !r.wanted(peer.NATS) {
 		return nil
@@ -49,7 +49,7 @@ func (r *Run) buildNATS() *natsPrograms {
 
 func (r *Run) builtNATS(n *natsPrograms, err error) *natsPrograms {
 	if err != nil {
-		r.Out.Absent[peer.NATS] = err.Error()
+		r.fail("rabbitmq on "+peer.NATS, err)
 		return nil
 	}
 	r.Out.Versions[peer.NATS] = strings.TrimPrefix(command(r.o.Root, n.server, "--version"), "nats-server: v") + " (Go module), file storage"
