@@ -146,7 +146,8 @@ vet: nested ## go vet of all modules; lint runs it too
 
 .PHONY: nested
 nested: ## go vet of the nested modules and their tools, which lint does not see
-	@for m in $(NESTED); do (cd $$m && $(QUICK) $(GO) vet ./... tool && echo "ok   $$m"); done
+	@for m in $(NESTED); do (cd $$m && $(QUICK) $(GO) vet ./... && echo "ok   $$m"); done
+	@cd bench/natsclient && $(QUICK) $(GO) vet tool
 
 .PHONY: tidy
 tidy: ## house rules: layers, pure cores, sizes, wrapped pages and their links
