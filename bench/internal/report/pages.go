@@ -106,7 +106,9 @@ func (t *table) write(r *Results) (text string, missing []string) {
 	return t.head + "\n" + strings.Repeat("|---", len(t.systems)+1) + "|\n" + text, missing
 }
 
-// cell returns one figure, in bold if Apache Kafka is better, or nothing.
+func isTidemark(system string) bool { return system == peer.Strict || system == peer.Replicated }
+
+// cell returns one figure, or nothing. Tidemark's is bold if a peer in the table is better.
 func (t *table) cell(r *Results, q quote, system string) string {
 	s := r.series(q.key, system)
 	if s == nil {
@@ -115,18 +117,19 @@ func (t *table) cell(r *Results, q quote, system string) string {
 	if s.varies() {
 		return s.extremes(grouped)
 	}
-	kafka := r.series(q.key, peer.Kafka)
 	figure := q.value(s)
-	against := figure
-	if t.systems[0] == peer.Kafka && kafka != nil && !kafka.varies() {
-		against = q.value(kafka)
+	isBetter := func(other string) bool {
+		o := r.series(q.key, other)
+		if isTidemark(other) || o == nil || o.varies() {
+			return false
+		}
+		return s.Less && q.value(o) < figure || !s.Less && q.value(o) > figure
 	}
 	mark := fewRounds(s)
 	if t.unmarked {
 		mark = ""
 	}
-	isWorse := s.Less && figure > against || !s.Less && figure < against
-	if isWorse {
+	if isTidemark(system) && slices.ContainsFunc(t.systems, isBetter) {
 		return "**" + grouped(figure) + "**" + mark
 	}
 	return grouped(figure) + mark

@@ -102,7 +102,7 @@ var rabbitTable = table{
 	quotes: []quote{
 		quoted("throughput, thousand messages per second", key{Rabbit, Pipelined, "throughput"}),
 		quoted("median confirm latency with one message in flight, ms", key{Rabbit, Serial, "p50"}),
-		quoted("its p99, ms", key{Rabbit, Serial, "p99"}),
+		quoted("p99 confirm latency with one message in flight, ms", key{Rabbit, Serial, "p99"}),
 	},
 }
 
@@ -116,7 +116,7 @@ func (r *Results) source(link string) string {
 }
 
 func (r *Results) belowRabbit(link string) string {
-	return r.sourceBeside(link, r.release("RabbitMQ")+" and "+r.release(peer.NATS)) + "\n"
+	return r.sourceBeside(link, r.release("RabbitMQ")+" and "+r.release(peer.NATS)) + " Bold figures are worse than a peer's.\n"
 }
 
 func (r *Results) sourceBeside(link, others string) string {
