@@ -244,6 +244,7 @@ func stopsForOthers(s *site) {
 	}
 	s.tm("change plan replicas slow --to 1 --brokers 2 --dir slow --rate 1 --stall 2s "+fast+anyDisk).wants(0, `2 partitions to move, 10 MiB to copy in about \d+ days`)
 	s.tm("change run slow --all").wants(2, "no progress for", "slow/0: broker 2 copies from broker 1")
+	s.tm("change status slow").wants(2, "the replicas change for slow has stopped").lacks("not reverted")
 	s.both("cluster moves").wants(0, `^slow/0 +2 +2 +1 +\S+ MiB +10 MiB +broker 2 copies from broker 1`)
 	s.until("all replicas in sync", "cluster describe --check").wants(0, "1 reassignment in progress")
 	s.tm("change plan balance --dir busy --sample 0").wants(4, "1 move under way, first that of slow/0")

@@ -246,8 +246,11 @@ func (c *Change) Abort(ctx context.Context, t Tools, why string) (err error) {
 }
 
 // Leftovers names the settings that a change which is over could not set back, because their
-// brokers were down.
+// brokers were down. Until then, its throttles are in use, or it will retry them.
 func (c *Change) Leftovers() (all []string) {
+	if !c.State.Over() {
+		return nil
+	}
 	left := c.State.Throttles
 	if c.State.Aborted {
 		left = slices.Concat(left, c.State.Replaced)

@@ -197,6 +197,21 @@ func TestChangeThatWasSetBackIsNotDone(t *testing.T) {
 	}
 }
 
+func TestOnlyAChangeThatHasEndedHasLeftovers(t *testing.T) {
+	throttles := staged.Facts{Throttles: []staged.Setting{{Of: staged.OfBroker(2), Key: "leader.replication.throttled.rate"}}}
+	for _, end := range []staged.Entry{{Event: staged.Aborted, Facts: throttles}, {Step: staged.Leaders, Event: staged.Done}} {
+		c := Change{State: staged.NewState(staged.Balance)}
+		c.State.Replay(staged.Balance, staged.Entry{Step: staged.Move, Event: staged.Acting, Action: staged.Submit, Facts: throttles})
+		if left := c.Leftovers(); len(left) > 0 {
+			t.Errorf("a running move has the leftovers %q", left)
+		}
+		c.State.Replay(staged.Balance, end)
+		if left := c.Leftovers(); !slices.Equal(left, []string{"leader.replication.throttled.rate of broker 2"}) {
+			t.Errorf("after %s, the leftovers are %q", end.Event, left)
+		}
+	}
+}
+
 type fakeOutbox struct{ held bool }
 
 func (o *fakeOutbox) Hold(context.Context) error    { o.held = true; return nil }
