@@ -264,7 +264,7 @@ func (d desk) changesAndMoves() {
 		if out, err := exec.Command(testkit.Binary(d.t), append([]string{"change", "-b", d.bootstrap, "--timeout", "1m"}, args...)...).CombinedOutput(); err != nil {
 			d.t.Fatalf("%v: %s", err, out)
 		}
-		d.shows("Retention of payments: " + map[string]string{"plan": "planned", "run": "at step switch"}[args[0]])
+		d.shows("Retention change for payments: " + map[string]string{"plan": "planned", "run": "at step switch"}[args[0]])
 	}
 
 	topics, err := d.cluster.Admin().ListTopics(d.t.Context(), "audit-log")

@@ -217,7 +217,7 @@ func (s *site) checkFilesOfTheTools() {
 		s.t.Errorf("the stored evidence does not miss the deleted topic:\n%s", out)
 	}
 	s.run(0, "offsets samples --from position.json")
-	if out := s.run(0, "change status change"); !strings.Contains(out, "retention of grown") {
+	if out := s.run(0, "change status change"); !strings.Contains(out, "retention change for grown") {
 		s.t.Errorf("the change is shown as\n%s", out)
 	}
 }
