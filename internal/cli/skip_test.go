@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -152,6 +153,19 @@ func TestGroupSkip(t *testing.T) {
 		s.wantsOffset("replay", 8)
 		s.says(0, "", "group reset replay --topic orders --to -7 --live --yes", "7 records read again", "fenced 1 member")
 		s.wantsOffset("replay", 1)
+	})
+	run("consume rejoins after a live reset", func(t *testing.T, s skipScene) {
+		s.commit("audit", 8, "")
+		var consumer sync.WaitGroup
+		t.Cleanup(consumer.Wait) // after a failure, the test's context stops it
+		consumer.Go(func() { s.finds("consume orders --group audit --count 5", "8\n9\n7\n8\n9\n", "has fenced this member") })
+		testkit.Until(t, "the commit", func() bool {
+			offsets, _ := s.adm.FetchOffsets(t.Context(), "audit")
+			got, _ := offsets.Lookup("orders", 0)
+			return got.At == 10
+		})
+		s.says(0, "", "group reset audit --topic orders --to 7 --live --yes", "fenced 1 member")
+		consumer.Wait()
 	})
 }
 

@@ -2,9 +2,11 @@ package consume
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/tidemark-io/tidemark/internal/cli/app"
@@ -39,6 +41,7 @@ func (r *reader) member() []kgo.Opt {
 	for p := range r.spans {
 		topics[p.topic] = true
 	}
+	unassign := func(context.Context, *kgo.Client, map[string][]int32) { r.assigned.Store(nil) }
 	return []kgo.Opt{
 		kgo.ConsumerGroup(r.o.group),
 		kgo.ConsumeTopics(slices.Collect(maps.Keys(topics))...),
@@ -47,7 +50,8 @@ func (r *reader) member() []kgo.Opt {
 		// These assignors hand out all partitions at once. A cooperative one first gives a
 		// new member none, which --exit-at-end would take for the end.
 		kgo.Balancers(kgo.RangeBalancer(), kgo.RoundRobinBalancer()),
-		kgo.OnPartitionsRevoked(func(context.Context, *kgo.Client, map[string][]int32) { r.assigned.Store(nil) }),
+		kgo.OnPartitionsRevoked(unassign),
+		kgo.OnPartitionsLost(unassign),
 		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, got map[string][]int32) {
 			if len(got) == 0 { // then the client does not call resume
 				r.assigned.Store(&assignment{})
@@ -74,6 +78,17 @@ func (r *reader) resume(_ context.Context, commits kgoOffsets) (kgoOffsets, erro
 	return commits, nil
 }
 
+// rejoinsAfter reports whether the command survives err, and then tells the user. It does if the group has fenced the
+// member, as after a live reset or an expired session. With --exit-at-end it fails: an export must not repeat records.
+func (r *reader) rejoinsAfter(ctx context.Context, err error) bool {
+	isFenced := errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.IllegalGeneration)
+	if !isFenced || r.o.group == "" || r.o.exitAtEnd || r.enough() || ctx.Err() != nil {
+		return false
+	}
+	r.a.Note("note: group %s has fenced this member; it rejoins at the committed offsets, so records may repeat", r.o.group)
+	return true
+}
+
 // commit commits printed records, also if the user has just interrupted the command.
 func (r *reader) commit(parent context.Context, cl *kgo.Client, printed []*kgo.Record) error {
 	if r.o.group == "" || r.o.noCommits || len(printed) == 0 {
@@ -81,7 +96,7 @@ func (r *reader) commit(parent context.Context, cl *kgo.Client, printed []*kgo.R
 	}
 	ctx, cancel := r.a.Request(context.WithoutCancel(parent))
 	defer cancel()
-	if err := cl.CommitRecords(ctx, printed...); err != nil {
+	if err := cl.CommitRecords(ctx, printed...); err != nil && !r.rejoinsAfter(parent, err) {
 		return app.Explain(err, "", "group %s may re-read the last records: commit", r.o.group)
 	}
 	return nil

@@ -31,16 +31,36 @@ func withoutLeader(req *kmsg.MetadataRequest, address, topic string) *kmsg.Metad
 	return resp
 }
 
-func TestConsumeWaitsForAnElectionAtItsStart(t *testing.T) {
+// startWithTea starts a cluster whose topic orders has one record.
+func startWithTea(t *testing.T) (fake *kfake.Cluster, address string) {
+	t.Helper()
 	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer fake.Close()
-	address := fake.ListenAddrs()[0]
+	t.Cleanup(fake.Close)
+	address = fake.ListenAddrs()[0]
 	if err := testkit.ClientOf(t, address).ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("tea")}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
+	return fake, address
+}
+
+// consumeOrders returns the command's standard output and standard error together.
+func consumeOrders(t *testing.T, address string, flags ...string) (string, error) {
+	t.Helper()
+	var out bytes.Buffer
+	a := &app.App{In: strings.NewReader(""), Out: &out, Err: &out}
+	root := &cobra.Command{Use: "tidemark", SilenceUsage: true, SilenceErrors: true}
+	a.Bind(root)
+	root.AddCommand(Command(a))
+	root.SetArgs(append([]string{"-b", address, "--timeout", "1m", "consume", "orders"}, flags...))
+	err := root.ExecuteContext(t.Context())
+	return out.String(), err
+}
+
+func TestConsumeWaitsForAnElectionAtItsStart(t *testing.T) {
+	fake, address := startWithTea(t)
 	var lookups atomic.Int32
 	fake.ControlKey(int16(kmsg.Metadata), func(request kmsg.Request) (kmsg.Response, error, bool) {
 		fake.KeepControl()
@@ -50,13 +70,7 @@ func TestConsumeWaitsForAnElectionAtItsStart(t *testing.T) {
 		}
 		return withoutLeader(req, address, "orders"), nil, true
 	})
-	var out bytes.Buffer
-	a := &app.App{In: strings.NewReader(""), Out: &out, Err: &out}
-	root := &cobra.Command{Use: "tidemark", SilenceUsage: true, SilenceErrors: true}
-	a.Bind(root)
-	root.AddCommand(Command(a))
-	root.SetArgs([]string{"-b", address, "--timeout", "1m", "consume", "orders", "--exit-at-end"})
-	if err := root.ExecuteContext(t.Context()); err != nil || out.String() != "tea\n" {
-		t.Errorf("it printed %q, and ended with %v", &out, err)
+	if out, err := consumeOrders(t, address, "--exit-at-end"); err != nil || out != "tea\n" {
+		t.Errorf("it printed %q, and ended with %v", out, err)
 	}
 }

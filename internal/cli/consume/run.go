@@ -350,7 +350,7 @@ func (r *reader) poll(ctx context.Context, cl *kgo.Client) (kgo.Fetches, error) 
 	}
 	fetches := cl.PollFetches(ctx)
 	for _, e := range fetches.Errors() {
-		if !errors.Is(e.Err, ctx.Err()) {
+		if !errors.Is(e.Err, ctx.Err()) && !r.rejoinsAfter(ctx, e.Err) {
 			return nil, r.explain(e)
 		}
 	}
