@@ -154,19 +154,22 @@ func TestGroupSkip(t *testing.T) {
 		s.says(0, "", "group reset replay --topic orders --to -7 --live --yes", "7 records read again", "fenced 1 member")
 		s.wantsOffset("replay", 1)
 	})
-	run("consume rejoins after a live reset", func(t *testing.T, s skipScene) {
-		s.commit("audit", 8, "")
-		var consumer sync.WaitGroup
-		t.Cleanup(consumer.Wait) // after a failure, the test's context stops it
-		consumer.Go(func() { s.finds("consume orders --group audit --count 5", "8\n9\n7\n8\n9\n", "has fenced this member") })
-		testkit.Until(t, "the commit", func() bool {
-			offsets, _ := s.adm.FetchOffsets(t.Context(), "audit")
-			got, _ := offsets.Lookup("orders", 0)
-			return got.At == 10
-		})
-		s.says(0, "", "group reset audit --topic orders --to 7 --live --yes", "fenced 1 member")
-		consumer.Wait()
+}
+
+func TestConsumeRejoinsAfterALiveReset(t *testing.T) {
+	t.Parallel()
+	s := newSkipScene(t, tidemarktest.Start(t, tidemarktest.Options{}).BootstrapServers())
+	s.commit("audit", 8, "")
+	var consumer sync.WaitGroup
+	t.Cleanup(consumer.Wait) // after a failure, the test's context stops it
+	consumer.Go(func() { s.finds("consume orders --group audit --count 5", "8\n9\n7\n8\n9\n", "has fenced this member") })
+	testkit.Until(t, "the commit", func() bool {
+		offsets, _ := s.adm.FetchOffsets(t.Context(), "audit")
+		got, _ := offsets.Lookup("orders", 0)
+		return got.At == 10
 	})
+	s.says(0, "", "group reset audit --topic orders --to 7 --live --yes", "fenced 1 member")
+	consumer.Wait()
 }
 
 func TestOnApacheKafkaOnlyAStoppedGroupSkips(t *testing.T) {
