@@ -78,15 +78,23 @@ func (r *reader) resume(_ context.Context, commits kgoOffsets) (kgoOffsets, erro
 	return commits, nil
 }
 
-// rejoinsAfter reports whether the command survives err, and then tells the user. It does if the group has fenced the
-// member, as after a live reset or an expired session. With --exit-at-end it fails: an export must not repeat records.
-func (r *reader) rejoinsAfter(ctx context.Context, err error) bool {
-	isFenced := errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.IllegalGeneration)
-	if !isFenced || r.o.group == "" || r.o.exitAtEnd || r.enough() || ctx.Err() != nil {
-		return false
+// isFenced reports whether the group has dropped the member, as after a live reset or an expired session.
+func isFenced(err error) bool {
+	return errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.IllegalGeneration)
+}
+
+// rejoin lets a fenced member continue from the group's offsets. It fails if the command is about to end, and with
+// --exit-at-end, because an export must not repeat records.
+func (r *reader) rejoin(ctx context.Context, cause error) error {
+	if r.o.exitAtEnd || r.enough() || ctx.Err() != nil {
+		return app.Failed("group %s has fenced this member: %w", r.o.group, cause).
+			Fix("run the command again to resume at the committed offsets; records may repeat")
 	}
-	r.a.Note("note: group %s has fenced this member; it rejoins at the committed offsets, so records may repeat", r.o.group)
-	return true
+	if !r.fenced {
+		r.a.Note("note: group %s has fenced this member; it rejoins at the committed offsets, so records may repeat", r.o.group)
+	}
+	r.fenced = true
+	return nil
 }
 
 // commit commits printed records, also if the user has just interrupted the command.
@@ -96,9 +104,13 @@ func (r *reader) commit(parent context.Context, cl *kgo.Client, printed []*kgo.R
 	}
 	ctx, cancel := r.a.Request(context.WithoutCancel(parent))
 	defer cancel()
-	if err := cl.CommitRecords(ctx, printed...); err != nil && !r.rejoinsAfter(parent, err) {
+	switch err := cl.CommitRecords(ctx, printed...); {
+	case isFenced(err):
+		return r.rejoin(parent, err)
+	case err != nil:
 		return app.Explain(err, "", "group %s may re-read the last records: commit", r.o.group)
 	}
+	r.fenced = false
 	return nil
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// fenceAtCommit refuses the first commit.
+// fenceAtCommit refuses one more commit.
 func fenceAtCommit(fake *kfake.Cluster, cause *kerr.Error) {
 	fake.ControlKey(int16(kmsg.OffsetCommit), func(req kmsg.Request) (kmsg.Response, error, bool) {
 		asked, resp := req.(*kmsg.OffsetCommitRequest).Topics[0], req.ResponseKind().(*kmsg.OffsetCommitResponse)
@@ -20,29 +20,32 @@ func fenceAtCommit(fake *kfake.Cluster, cause *kerr.Error) {
 	})
 }
 
-func TestAFencedMemberRejoinsUnlessTheCommandEnds(t *testing.T) {
+func TestAFencedMemberRejoinsWithOneNote(t *testing.T) {
+	for _, cause := range []*kerr.Error{kerr.UnknownMemberID, kerr.IllegalGeneration} {
+		fake, address := startWithTea(t)
+		fenceAtCommit(fake, cause)
+		fenceAtCommit(fake, cause)
+		out, err := consumeOrders(t, address, "--group", "audit", "--from", "start", "--count", "3")
+		if err != nil || strings.Count(out, "tea\n") != 3 || strings.Count(out, "has fenced this member") != 1 {
+			t.Errorf("after %s it printed %q, and ended with %v", cause.Message, out, err)
+		}
+	}
+}
+
+func TestARefusedCommitFailsIfTheMemberCannotRejoin(t *testing.T) {
 	for _, c := range []struct {
-		flag    string
-		cause   *kerr.Error
-		rejoins bool
+		flag  string
+		cause *kerr.Error
+		want  string
 	}{
-		{"--count=2", kerr.UnknownMemberID, true},
-		{"--count=2", kerr.IllegalGeneration, true},
-		{"--count=2", kerr.GroupAuthorizationFailed, false},
-		{"--count=1", kerr.UnknownMemberID, false},
-		{"--exit-at-end", kerr.UnknownMemberID, false},
+		{"--count=2", kerr.GroupAuthorizationFailed, "group audit may re-read the last records"},
+		{"--count=1", kerr.UnknownMemberID, "group audit has fenced this member"},
+		{"--exit-at-end", kerr.UnknownMemberID, "group audit has fenced this member"},
 	} {
-		t.Run(c.flag+" "+c.cause.Message, func(t *testing.T) {
-			t.Parallel()
-			fake, address := startWithTea(t)
-			fenceAtCommit(fake, c.cause)
-			out, err := consumeOrders(t, address, "--group", "audit", "--from", "start", c.flag)
-			if c.rejoins && (err != nil || strings.Count(out, "tea\n") != 2 || !strings.Contains(out, "has fenced this member")) {
-				t.Errorf("it printed %q, and ended with %v; want the record again after a note", out, err)
-			}
-			if !c.rejoins && (err == nil || !strings.Contains(err.Error(), "may re-read the last records")) {
-				t.Errorf("it printed %q, and ended with %v; want the refused commit", out, err)
-			}
-		})
+		fake, address := startWithTea(t)
+		fenceAtCommit(fake, c.cause)
+		if out, err := consumeOrders(t, address, "--group", "audit", "--from", "start", c.flag); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("with %s it printed %q, and ended with %v; want %q", c.flag, out, err, c.want)
+		}
 	}
 }

@@ -205,6 +205,7 @@ type reader struct {
 	masked   int64    // of those
 	doubted  int64    // records that are left out, although a condition could not be compared
 	warned   bool     // about a record that could not be decoded
+	fenced   bool     // since the last commit
 	noted    []string // the notes that are printed only once
 
 	message      messages.Message // of the present record
@@ -350,7 +351,11 @@ func (r *reader) poll(ctx context.Context, cl *kgo.Client) (kgo.Fetches, error) 
 	}
 	fetches := cl.PollFetches(ctx)
 	for _, e := range fetches.Errors() {
-		if !errors.Is(e.Err, ctx.Err()) && !r.rejoinsAfter(ctx, e.Err) {
+		if r.o.group != "" && isFenced(e.Err) {
+			if err := r.rejoin(ctx, e.Err); err != nil {
+				return nil, err
+			}
+		} else if !errors.Is(e.Err, ctx.Err()) {
 			return nil, r.explain(e)
 		}
 	}
