@@ -159,7 +159,7 @@ func inDir(do func(ctx context.Context, dir string) error) func(*cobra.Command, 
 func open(dir string, toRun bool) (*change.Change, error) {
 	c, err := change.Open(dir, toRun)
 	if errors.Is(err, change.ErrBusy) {
-		return nil, app.Refused("%s: %w", dir, err)
+		return nil, app.Refused("%s: %w", dir, err).Fix("wait for that command to finish, or interrupt it")
 	}
 	if err == nil {
 		return c, nil

@@ -149,7 +149,7 @@ func PlanGrow(ctx context.Context, r *cluster.Reader, topic string, partitions i
 	p.count("keys_moving_percent", moving)
 	p.note("It has %s and gets %s. It cannot shrink again.", words.Of(have, "partition"), words.Count(partitions-have)+" more")
 	p.warn("About %d %% of all keys will map to a different partition. Old records stay where they are.", moving)
-	p.note("A consumer with auto.offset.reset=latest may skip the records written to a new partition before it discovers that partition.")
+	p.note("On Apache Kafka, or without committed offsets, a consumer with auto.offset.reset=latest may skip the first records of a new partition.")
 	logs, gaps := coverage.Seen(r.Bounds(ctx, topic))
 	p.Gaps = gaps
 	d := p.dependentsOf(ctx, r, topic)
